@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid};
 
+use crate::BoundSession;
 use crate::blocklist::Blocklist;
 use crate::fast::TokenSlots;
 use crate::features::archive::Preferences;
 use crate::features::last_activity::LastActivity;
 use crate::features::pending::Pending;
 use crate::features::pep::{Item, NodeConfig};
-use crate::features::push::{PushRegistration, PushTarget};
+use crate::features::push::{self, PhoneRooms, PushRegistration, PushTarget};
 use crate::features::roster::Contact;
 use crate::shared_map::SharedMap;
 
@@ -161,11 +162,19 @@ impl AccountData {
     /// What the nodes of the account's sessions need to know of this data.
     pub fn profile(&self) -> Profile {
         Profile {
-            avatar: self.avatar_for(None).map(|avatar| avatar.hash.clone()),
+            avatar: self.hash_for_rooms(),
             blocklist: self.blocked.clone(),
             has_blocklist: !self.blocked.entries().is_empty(),
             push_sessions: self.pushes.entries().iter().filter_map(|(_, registration)| registration.session).collect(),
+            rooms: None,
         }
+    }
+
+    /// The profile for the node of one session.
+    pub fn profile_for(&self, bound: &BoundSession) -> Profile {
+        let profile = self.profile();
+        let rooms = profile.push_sessions.contains(&bound.session.id).then(|| push::phone_rooms(self, bound));
+        Profile { rooms: rooms.filter(|rooms| *rooms != PhoneRooms::default()).map(Arc::new), ..profile }
     }
 }
 
@@ -173,7 +182,8 @@ impl AccountData {
 /// session, and again when it changes.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Profile {
-    /// The hash of the avatar, if everybody may see it. The node adds it to the session's presence in rooms.
+    /// The hash of the avatar, if everybody may see it; empty if the user has turned it off. The node adds it to the session's
+    /// presence in rooms.
     pub avatar: Option<Arc<str>>,
     /// The node applies it to what occupants of rooms send to the session alone. A home before 0.15.0 leaves it empty.
     pub blocklist: Blocklist,
@@ -181,4 +191,6 @@ pub struct Profile {
     pub has_blocklist: bool,
     /// The ids of the sessions that have enabled push.
     pub push_sessions: Vec<u64>,
+    /// `None` if the session has no push, or there is nothing to know of its rooms.
+    pub rooms: Option<Arc<PhoneRooms>>,
 }

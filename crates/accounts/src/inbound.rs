@@ -1,7 +1,6 @@
 //! The home of the receiver's account decides everything that arrives: existence first, then blocking, then the rules of the
 //! stanza's kind.
 
-use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{Encoded, Jid, Message, MessageKind, PresenceKind, Stanza, StanzaError};
 
 use crate::features::{blocking, last_activity, messages, pep, presence, push, subscription, unavailable};
@@ -96,8 +95,9 @@ impl Decision {
             Stanza::Message(_) if is_blocked && !is_from_own_room && !self.state.blocks(&account, from) => {}
             _ if !exists || is_blocked => return undeliverable(stanza),
             Stanza::Message(message) => {
+                let first = self.steps.len();
                 messages::file_received(self, from, to, message, encoded)?;
-                push::note_arrival(self, &account, Urgency::of(stanza));
+                push::note_message(self, &account, from, stanza, first);
             }
             Stanza::Iq(iq) if to.resource().is_none() => {
                 let request = remote::account_iq(from, to, iq).ok_or_else(unavailable)?;

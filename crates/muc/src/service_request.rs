@@ -54,6 +54,13 @@ pub enum ServiceRequest {
     SetItems(Vec<Element>),
     /// Replace the vCard.
     SetVCard(Element),
+    /// Put the hash of an account's new avatar into its presences. A node asks for this, not an operator.
+    ShowAvatar {
+        /// The account.
+        jid: BareJid,
+        /// Empty if the room may see no avatar.
+        hash: String,
+    },
     /// Return the configuration form.
     ReadOptions,
     /// Set the given fields of the room's configuration.
@@ -167,6 +174,7 @@ impl ServiceRequest {
                 (IqKind::Set, Element::new("query", ns::MUC_ADMIN).with_children(items.iter().cloned()))
             }
             ServiceRequest::SetVCard(vcard) => (IqKind::Set, vcard.clone()),
+            ServiceRequest::ShowAvatar { jid, hash } => (IqKind::Set, own("avatar").with("jid", jid.as_str()).with("hash", hash)),
             ServiceRequest::ReadOptions => (IqKind::Get, owner()),
             ServiceRequest::Configure(options) => (IqKind::Set, owner().with_child(form(options))),
             ServiceRequest::ListAffiliations { after, max } => {

@@ -133,10 +133,19 @@ impl Encoded {
 
     /// The value of the stanza's `type` attribute.
     pub fn kind(&self) -> Option<&str> {
+        self.value_after(" type=")
+    }
+
+    /// The value of the stanza's `from` attribute, still escaped.
+    pub fn sender(&self) -> Option<&str> {
+        self.value_after(" from=")
+    }
+
+    fn value_after(&self, prefix: &str) -> Option<&str> {
         let tag = str::from_utf8(self.rest.split(|byte| *byte == b'>').next()?).ok()?;
         // Values have no raw quotes, so names and values alternate between the quotes.
         let pieces = || tag.split('\'').skip(1);
-        pieces().zip(pieces().skip(1)).step_by(2).find_map(|(name, value)| (name == " type=").then_some(value))
+        pieces().zip(pieces().skip(1)).step_by(2).find_map(|(name, value)| (name == prefix).then_some(value))
     }
 
     /// The reverse of [`Encoded::for_receiver`]. `None` if the stanza is not addressed to `to`.

@@ -2,16 +2,36 @@
 
 use crate::{Element, Message, ns};
 
+/// The XML of an encrypted message contains one of these. Searching for them is faster than parsing.
+pub const ENCRYPTION_HINTS: [&str; 2] = ["encrypt", "<openpgp"];
+
 impl Message {
     /// Whether the message has a subject or a body, encrypted or not. Chat states, markers, receipts and reactions do not count.
     /// Clients send many of those, often automatically.
     pub fn is_talk(&self) -> bool {
         self.payloads.iter().any(is_text)
     }
+
+    /// Whether the message has content that the server cannot read.
+    pub fn is_encrypted(&self) -> bool {
+        self.payloads.iter().any(is_ciphertext)
+    }
 }
 
 pub(crate) fn is_text(payload: &Element) -> bool {
-    matches!((payload.name(), payload.namespace()), ("body" | "subject", ns::CLIENT) | ("encryption", ns::ENCRYPTION))
+    matches!((payload.name(), payload.namespace()), ("body" | "subject", ns::CLIENT)) || is_ciphertext(payload)
+}
+
+/// No scheme requires a fallback body, or the element of XEP-0380.
+fn is_ciphertext(payload: &Element) -> bool {
+    match (payload.name(), payload.namespace()) {
+        // XEP-0384: a message without a payload only maintains the keys.
+        ("encrypted", omemo @ ("eu.siacs.conversations.axolotl" | "urn:xmpp:omemo:1" | "urn:xmpp:omemo:2")) => {
+            payload.child("payload", omemo).is_some()
+        }
+        ("encryption", ns::ENCRYPTION) | ("openpgp", "urn:xmpp:openpgp:0") | ("x", "jabber:x:encrypted") => true,
+        _ => false,
+    }
 }
 
 #[cfg(test)]
@@ -23,6 +43,8 @@ mod tests {
         let cases = [
             ("<body>hi</body>", true),
             ("<subject/>", true),
+            ("<encrypted xmlns='eu.siacs.conversations.axolotl'><header/><payload>AA</payload></encrypted>", true),
+            ("<encrypted xmlns='urn:xmpp:omemo:2'><header/></encrypted>", false),
             ("<encryption xmlns='urn:xmpp:eme:0' namespace='urn:xmpp:omemo:2'/>", true),
             ("<body>hi</body><active xmlns='http://jabber.org/protocol/chatstates'/>", true),
             ("<composing xmlns='http://jabber.org/protocol/chatstates'/>", false),

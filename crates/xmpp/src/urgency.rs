@@ -36,23 +36,34 @@ impl Urgency {
 
     /// Whether a queued stanza has this urgency.
     pub fn is_of(self, outgoing: &Outgoing) -> bool {
+        self.parse_if_likely(outgoing).is_some_and(|stanza| Urgency::of(&stanza) == Some(self))
+    }
+
+    /// Parses a queued stanza, unless its text shows that it cannot have this urgency.
+    pub fn parse_if_likely(self, outgoing: &Outgoing) -> Option<Stanza> {
         let (name, bytes) = match outgoing {
             Outgoing::Stanza(encoded) => (Some(encoded.name), &encoded.rest),
             Outgoing::Whole(bytes) | Outgoing::Copy(bytes) => (StanzaName::of(bytes), bytes),
         };
         // Most stanzas of a room are presences and markers. Parsing each for every phone would be slow.
+        let [encrypted, openpgp] = talk::ENCRYPTION_HINTS;
         let hints: &[&str] = match (self, name) {
-            (Urgency::Message, Some(StanzaName::Message)) => &["<body", "<invite", ns::ENCRYPTION, ns::CONFERENCE, ns::MENTIONS],
+            (Urgency::Message, Some(StanzaName::Message)) => {
+                &["<body", "<invite", encrypted, openpgp, ns::CONFERENCE, ns::MENTIONS]
+            }
             (Urgency::Message, Some(StanzaName::Presence)) => &["'subscribe'", "'332'", "'333'"],
             (Urgency::Call, Some(StanzaName::Message)) => &[ns::CALLS],
-            _ => return false,
+            _ => return None,
         };
-        let parse = || match outgoing {
-            Outgoing::Stanza(encoded) => Stanza::from_text(&encoded.for_receiver("a@b")),
-            _ => Stanza::from_text(bytes),
-        };
-        str::from_utf8(bytes).is_ok_and(|text| hints.iter().any(|hint| text.contains(hint)))
-            && parse().is_ok_and(|stanza| Urgency::of(&stanza) == Some(self))
+        let text = str::from_utf8(bytes).ok()?;
+        if !hints.iter().any(|hint| text.contains(hint)) {
+            return None;
+        }
+
+        match outgoing {
+            Outgoing::Stanza(encoded) => Stanza::from_text(&encoded.for_receiver("a@b")).ok(),
+            _ => Stanza::from_text(bytes).ok(),
+        }
     }
 }
 
@@ -100,6 +111,9 @@ mod tests {
             (message("headline", "<body>news</body>"), None),
             (message("error", "<body>hi</body><error type='cancel'/>"), None),
             (element("encryption", ns::ENCRYPTION, ""), Some(Message)),
+            (element("encrypted", "urn:xmpp:omemo:2", "<payload/>"), Some(Message)),
+            (element("openpgp", "urn:xmpp:openpgp:0", "AA"), Some(Message)),
+            (element("x", "jabber:x:encrypted", "AA"), Some(Message)),
             (element("x", ns::MUC_USER, "<invite/>"), Some(Message)),
             (element("x", ns::MUC_USER, "<decline/>"), None),
             (element("x", ns::CONFERENCE, ""), Some(Message)),

@@ -38,6 +38,26 @@ impl AccountData {
         let picture = self.item(ns::AVATAR_DATA, hash)?;
         (is_on && is_readable(ns::AVATAR_METADATA) && is_readable(ns::AVATAR_DATA)).then_some(Avatar { hash, metadata, picture })
     }
+
+    /// See [`crate::Profile::avatar`].
+    pub(crate) fn hash_for_rooms(&self) -> Option<Arc<str>> {
+        if let Some(avatar) = self.avatar_for(None) {
+            return Some(avatar.hash.clone());
+        }
+
+        let is_open = |node: &str| self.nodes.get(node).is_some_and(|config| matches!(config.access, Access::Open));
+        let ((_, hash), metadata) = self.items.under(ns::AVATAR_METADATA).iter().max_by_key(|(_, item)| item.serial)?;
+        if !is_open(ns::AVATAR_METADATA) {
+            return None;
+        }
+        if !metadata.inline()?.as_str().contains("<info ") {
+            return Some(Arc::default());
+        }
+
+        // Rooms keep the old hash between a new picture, which evicts the old one, and its metadata.
+        let awaits_metadata = self.items.under(ns::AVATAR_DATA).iter().any(|(_, picture)| picture.serial > metadata.serial);
+        (awaits_metadata && is_open(ns::AVATAR_DATA) && hash.len() <= HASH_DIGITS).then(|| hash.clone())
+    }
 }
 
 impl Avatar<'_> {
@@ -127,6 +147,9 @@ fn with_new_hash(bound: &BoundSession, hash: Option<&str>) -> Option<(Encoded, E
 pub(crate) fn directed(data: &AccountData, to: &Jid, sent: &Presence) -> Presence {
     let mut shown = sent.clone();
     data.avatar(|config| config.admits(data.contacts.get(&to.to_bare()))).inspect(|avatar| add_hash(&mut shown, avatar.hash));
+    if data.hash_for_rooms().is_some_and(|hash| hash.is_empty()) {
+        add_hash(&mut shown, "");
+    }
     shown
 }
 

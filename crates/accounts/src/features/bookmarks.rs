@@ -7,6 +7,7 @@ use conclave_xmpp::{BareJid, Condition, Element, Fragment, Jid, Limit, StanzaErr
 
 use super::pep::publishing::{self, INLINE_BYTES_MAX};
 use super::pep::{self, Item, NodeConfig, Payload, events};
+use super::push::Notify;
 use super::{bad_request, jid_of, private_xml};
 use crate::{AccountData, DataChange, Decision};
 
@@ -43,6 +44,30 @@ fn parsed(item: &Item) -> Option<Element> {
 /// Whether the account joins `room` automatically, and wants its phone to announce each message (XEP-0492).
 pub(super) fn wants_all_talk(data: &AccountData, room: &BareJid) -> bool {
     let Some(bookmark) = data.item(ns::BOOKMARKS, room.as_str()).and_then(parsed) else { return false };
+    is_autojoin(&bookmark) && setting_in(&bookmark) == Notify::Always
+}
+
+/// Which messages of `room` the account's phones announce.
+pub(super) fn setting(data: &AccountData, room: &BareJid) -> Notify {
+    data.item(ns::BOOKMARKS, room.as_str()).and_then(restriction).unwrap_or_default()
+}
+
+/// The rooms of which the account's phones do not announce all talk.
+pub(super) fn settings(data: &AccountData) -> BTreeMap<BareJid, Notify> {
+    let restricted = data.items.under(ns::BOOKMARKS).iter().filter_map(|((_, id), item)| Some((id, restriction(item)?)));
+    restricted.filter_map(|(id, setting)| Some((BareJid::parse(id).ok()?, setting))).collect()
+}
+
+/// The setting of a bookmark, unless it is the default. Most bookmarks need no parsing for that.
+fn restriction(item: &Item) -> Option<Notify> {
+    let xml = item.inline()?.as_str();
+    if !xml.contains("<never") && !xml.contains("<on-mention") {
+        return None;
+    }
+    Some(setting_in(&parsed(item)?)).filter(|setting| *setting != Notify::Always)
+}
+
+fn setting_in(bookmark: &Element) -> Notify {
     let extensions = bookmark.child("extensions", ns::BOOKMARKS).into_iter().flat_map(Element::children);
     let settings =
         extensions.filter(|notify| notify.namespace().starts_with("urn:xmpp:notification-settings:")).flat_map(Element::children);
@@ -52,7 +77,11 @@ pub(super) fn wants_all_talk(data: &AccountData, room: &BareJid) -> bool {
             .all(|(name, own)| setting.attribute(name).is_none_or(|value| value == *own))
     };
     let most_specific = settings.filter(is_for_phones).max_by_key(|setting| setting.attributes().len());
-    is_autojoin(&bookmark) && most_specific.is_none_or(|setting| !matches!(setting.name(), "never" | "on-mention"))
+    match most_specific.map(Element::name) {
+        Some("never") => Notify::Never,
+        Some("on-mention") => Notify::OnMention,
+        _ => Notify::Always,
+    }
 }
 
 fn is_autojoin(conference: &Element) -> bool {

@@ -1,7 +1,9 @@
 //! Push notifications (XEP-0357). A push only wakes an app, which then resumes its session or logs in. This file has the
-//! registrations; `wakes` decides which get a push, and `notifications` sends it.
+//! registrations; `rule` says what wakes a phone, `wakes` which registrations get the push,
+//! and `notifications` sends it.
 
 mod notifications;
+mod rule;
 mod wakes;
 
 use std::sync::Arc;
@@ -9,10 +11,11 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Condition, Element, Fragment, Jid, Limit, Session, StanzaError, ns};
 
 use super::{AccountFeature, bad_request, jid_of};
-use crate::{AccountData, AccountIq, DataChange, Decision};
+use crate::{AccountData, AccountIq, BoundSession, DataChange, Decision};
 pub use notifications::{PushId, PushOutcome};
+pub use rule::{Notify, PhoneRooms, WakeRule};
 pub use wakes::PushRequest;
-pub(crate) use wakes::{note_arrival, wake_session};
+pub(crate) use wakes::{note_arrival, note_message, phone_rooms, wake_session};
 
 /// The most registrations of an account. Each costs a stanza for every push, and a reinstalled app leaves its old one behind.
 const REGISTRATIONS_MAX: usize = 10;
@@ -93,8 +96,8 @@ pub(crate) fn pass_on(decision: &mut Decision, from: &Session, to: Option<u64>) 
     }
 }
 
-fn is_bound(decision: &Decision, account: &BareJid, registration: &PushRegistration) -> bool {
-    decision.state.of(account).any(|bound| Some(bound.session.id) == registration.session && !bound.is_orphaned())
+fn session_of<'a>(decision: &'a Decision, account: &'a BareJid, registration: &PushRegistration) -> Option<&'a BoundSession> {
+    decision.state.of(account).find(|bound| Some(bound.session.id) == registration.session && !bound.is_orphaned())
 }
 
 fn store(decision: &mut Decision, account: &BareJid, target: &PushTarget, registration: PushRegistration) {

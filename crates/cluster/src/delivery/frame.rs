@@ -255,9 +255,8 @@ impl Frame {
         let direct = |direct: &Direct| match direct {
             Direct::Stanza { bytes, .. } => EFFECT_BYTES + bytes.len(),
             Direct::Spliced(spliced) => size_of::<Direct>() + spliced.stanza.rest.len() + size_of_val(&spliced.to[..]),
-            Direct::Profile(..) | Direct::Replaced(_) | Direct::Ended(_) | Direct::HoldsPending(_) | Direct::Moved { .. } => {
-                EFFECT_BYTES
-            }
+            Direct::Profile(_, profile) => EFFECT_BYTES + profile.rooms.as_ref().map_or(0, |rooms| rooms.bytes()),
+            Direct::Replaced(_) | Direct::Ended(_) | Direct::HoldsPending(_) | Direct::Moved { .. } => EFFECT_BYTES,
         };
         // The sessions of an account share one blocklist.
         let blocklist = self.direct.iter().find_map(|direct| match direct {

@@ -1,12 +1,12 @@
 //! Applies the steps of a decision about accounts, and turns them into a frame and archive records.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_accounts::features::messages::FiledMessage;
 use conclave_accounts::features::pending::{PendingChange, Tracking};
 use conclave_accounts::{AccountStep, BoundSession, DataChange, Delivery, Profile, SessionChange};
 use conclave_muc::archive::Archived;
-use conclave_xmpp::{BareJid, Encoded, Fragment, Session};
+use conclave_xmpp::{BareJid, Encoded, Fragment, Session, ns};
 
 use super::{AppliedEntry, Shard};
 use crate::delivery::frame::{Direct, Frame, Spliced};
@@ -16,6 +16,9 @@ impl Shard {
         let (index, time) = (self.applied, self.time);
         let changing: BTreeSet<_> = steps.iter().filter_map(may_change_profile).collect();
         let profiles: Vec<_> = changing.into_iter().map(|account| (account, self.sessions.data(account).profile())).collect();
+        let phones = steps.iter().flat_map(|step| self.phones_with_other_rooms(step));
+        let phones: BTreeMap<_, _> = phones.map(|phone| (phone.id, phone)).collect();
+
         for step in steps {
             if let AccountStep::Erase(account) = step {
                 applied.archived.extend(self.sessions.data(account).archive.map(|archive| Archived::Ended {
@@ -41,10 +44,36 @@ impl Shard {
         }
         self.tell_holders(steps, frame);
         for (account, before) in profiles {
-            let now = self.sessions.data(account).profile();
+            let data = self.sessions.data(account);
             // The profile goes first, so that the node has it before the client gets the result and sends its next stanza.
-            self.sessions.of(account).filter(|_| now != before).for_each(|bound| put_profile(bound, now.clone(), frame));
+            if data.profile() != before {
+                self.sessions.of(account).for_each(|bound| put_profile(bound, data.profile_for(bound), frame));
+            }
         }
+        phones.values().for_each(|phone| self.send_profile(phone, frame));
+    }
+
+    /// The sessions with push whose [`Profile::rooms`] may differ after `step`.
+    fn phones_with_other_rooms(&self, step: &AccountStep) -> Vec<Session> {
+        let concerned: Vec<&BoundSession> = match step {
+            AccountStep::Data(account, DataChange::Item((node, _), _) | DataChange::Node(node, None))
+            | AccountStep::Trim(account, node, _)
+                if &**node == ns::BOOKMARKS =>
+            {
+                self.sessions.of(account).collect()
+            }
+            AccountStep::State(session, _, after) => self
+                .sessions
+                .get(session)
+                .filter(|bound| bound.is(|before| before.directed != after.directed))
+                .into_iter()
+                .collect(),
+            _ => return Vec::new(),
+        };
+
+        let has_push =
+            |session: &&Session| self.sessions.data(&session.jid.to_bare()).profile().push_sessions.contains(&session.id);
+        concerned.into_iter().map(|bound| &bound.session).filter(has_push).cloned().collect()
     }
 
     fn store_unarchived(&mut self, filed: &FiledMessage) {
@@ -88,8 +117,9 @@ impl Shard {
 
     /// Sends the account's profile to a node that has just got the session.
     pub(super) fn send_profile(&self, session: &Session, frame: &mut Frame) {
-        let profile = self.sessions.data(&session.jid.to_bare()).profile();
-        if let Some(bound) = self.sessions.get(session).filter(|_| profile != Profile::default()) {
+        let Some(bound) = self.sessions.get(session) else { return };
+        let profile = self.sessions.data(&session.jid.to_bare()).profile_for(bound);
+        if profile != Profile::default() {
             put_profile(bound, profile, frame);
         }
     }

@@ -267,12 +267,13 @@ fn encode_direct(direct: &Direct, previous: &mut PreviousBlocklist) -> proto::Di
         Direct::Spliced(spliced) => {
             proto::Direct { spliced: Some(accounts::encode_spliced(spliced)), ..proto::Direct::default() }
         }
-        Direct::Profile(session, Profile { avatar, blocklist, has_blocklist, push_sessions }) => {
+        Direct::Profile(session, Profile { avatar, blocklist, has_blocklist, push_sessions, rooms }) => {
             let profile = proto::Profile {
                 avatar: avatar.as_deref().map(str::to_owned),
                 blocklist: previous.encode(blocklist),
                 has_blocklist: *has_blocklist,
                 push_sessions: push_sessions.clone(),
+                rooms: rooms.as_deref().map(accounts::encode_phone_rooms),
             };
             proto::Direct { profile: Some(profile), ..to(session) }
         }
@@ -288,9 +289,13 @@ fn decode_direct(direct: proto::Direct, previous: &mut PreviousBlocklist) -> Dec
         return accounts::decode_spliced(spliced).map(Direct::Spliced);
     }
     let session = read_session(direct.session)?;
-    if let Some(proto::Profile { avatar, blocklist, has_blocklist, push_sessions }) = direct.profile {
+    if let Some(proto::Profile { avatar, blocklist, has_blocklist, push_sessions, rooms }) = direct.profile {
+        let rooms = rooms.as_ref().map(accounts::decode_phone_rooms).map(Arc::new);
         let blocklist = previous.decode(blocklist.as_ref());
-        return Ok(Direct::Profile(session, Profile { avatar: avatar.map(Arc::from), blocklist, has_blocklist, push_sessions }));
+        return Ok(Direct::Profile(
+            session,
+            Profile { avatar: avatar.map(Arc::from), blocklist, has_blocklist, push_sessions, rooms },
+        ));
     }
     Ok(match (direct.stanza, direct.moves) {
         (Some(bytes), _) => Direct::Stanza { session, node: direct.node, bytes: bytes.into() },

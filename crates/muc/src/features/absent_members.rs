@@ -5,17 +5,22 @@ use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, StanzaName, StanzaWriter};
 
 use crate::affiliation::Affiliation;
-use crate::change::Said;
+use crate::change::Change;
 use crate::room::{Existing, Room};
 
 /// A larger room is no private group, and one message would cause too many pushes.
 const AFFILIATES_MAX: usize = 1000;
 
 impl Room {
-    /// Whether absent members must hear of this message.
-    pub fn wakes_members(&self, said: &Said) -> bool {
+    /// Whether absent members must hear of this change.
+    pub fn wakes_members(&self, change: &Change) -> bool {
+        if self.private_group().is_none() {
+            return false;
+        }
+
+        let Change::Message(said) = change else { return matches!(change, Change::Announce(_)) };
         let message = || Outgoing::Stanza(StanzaWriter::new(StanzaName::Message).fragment(&said.content).finish());
-        self.private_group().is_some() && said.historic && Urgency::Message.is_of(&message())
+        said.historic && Urgency::Message.is_of(&message())
     }
 
     /// The accounts that hear of talk. The home of each decides whether a phone of theirs is absent.

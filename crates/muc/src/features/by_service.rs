@@ -6,7 +6,7 @@ use std::ops::Bound;
 use conclave_xmpp::{BareJid, Element, Feature, Iq, ns};
 
 use crate::affiliation::Affiliation;
-use crate::features::{affiliation_change, announcement, create, idle, import, invitation, role_change};
+use crate::features::{affiliation_change, announcement, create, idle, import, invitation, occupant_avatar, role_change};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
 use crate::role::Role;
@@ -34,6 +34,7 @@ pub(crate) fn decide(
         "import" => import::decide_messages(iq),
         "import-subject" => import::decide_subject(iq),
         "say" | "say-as" => announcement::decide(iq),
+        "avatar" => Ok(occupant_avatar::decide(iq)),
         "invite" => invitation::decide(iq),
         "destroy" => idle::destroy(room, asked, context),
         _ => Err(Refusal::service_unavailable("the room does not support this request")),

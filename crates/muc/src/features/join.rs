@@ -12,8 +12,8 @@ use crate::features::detached_sessions::{self, News};
 use crate::features::leave::Parting;
 use crate::features::versions::{Follows, NamedVersions};
 use crate::features::{
-    avatar, capacity, create, guests, history, invite_token, leave, members_only, message, nickname, password, presence, subject,
-    timed,
+    avatar, capacity, create, guests, history, invite_token, leave, members_only, message, nickname, occupant_avatar, password,
+    presence, subject, timed,
 };
 use crate::occupant::{Occupant, Seat};
 use crate::occupant_list::OccupantList;
@@ -108,7 +108,7 @@ pub(crate) fn seat(stanza: &Presence, request: &RoomRequest, context: &Context) 
     let presence = cleaned(&stanza.payloads);
     message::check_size(&presence, context)?;
     PRESENCE.check_len(presence.as_str().len())?;
-    let presence = avatar::with_update(presence, stanza, context);
+    let presence = occupant_avatar::unmarked(&presence, stanza).unwrap_or_else(|| avatar::with_update(presence, stanza, context));
     let (session, lang) = (request.session.clone(), stanza.head.lang.clone());
     Ok(Seat { session, attachment: request.attachment, detached: None, presence, lang, follows: Follows::of(stanza) })
 }

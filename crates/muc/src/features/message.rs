@@ -99,7 +99,7 @@ fn is_signal(stanza: &MessageStanza) -> bool {
 fn is_historic(stanza: &MessageStanza) -> bool {
     let has = |name, namespace| stanza.payloads.iter().any(|payload| payload.is(name, namespace));
     let kept = has("body", ns::CLIENT)
-        || has("encryption", ns::ENCRYPTION)
+        || stanza.is_encrypted()
         || has("store", ns::HINTS)
         || stanza.payloads.iter().any(|payload| payload.namespace() == ns::CHAT_MARKERS);
     kept && !has("no-store", ns::HINTS) && !has("no-permanent-store", ns::HINTS)

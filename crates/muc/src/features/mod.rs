@@ -51,6 +51,7 @@
 //! | §10.9 | the tombstone of a destroyed room | `room_tombstone` |
 //! | none | sessions that have lost their connection | `detached_sessions` |
 //! | XEP-0486 | the picture of a room | `avatar` |
+//! | XEP-0398 | the picture of an occupant | `occupant_avatar` |
 //! | XEP-0050 | commands | `commands` |
 //! | XEP-0317 | hats, and the commands for them | `hats`, `hat_commands` |
 //! | XEP-0436, 0463 | versions of presences and affiliations | `versions` |
@@ -95,6 +96,7 @@ pub(crate) mod mention;
 pub(crate) mod message;
 pub(crate) mod nickname;
 pub(crate) mod non_groupchat;
+pub(crate) mod occupant_avatar;
 pub(crate) mod password;
 pub(crate) mod presence;
 pub(crate) mod private_message;

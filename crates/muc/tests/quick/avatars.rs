@@ -1,7 +1,10 @@
 //! The picture of a room (XEP-0486): owners set it, everybody who may see the room reads it, and a change is told.
+//! Also the pictures of occupants (XEP-0398).
 
 use crate::stage;
 use crate::stage::{Stage, Transcript, configure, join};
+use conclave_muc::service_request::ServiceRequest;
+use conclave_xmpp::BareJid;
 use expect_test::expect;
 
 /// The first bytes of a GIF and of a PNG, in base64. Nobody looks at the rest.
@@ -173,5 +176,37 @@ fn a_client_comes_back_unseen_whether_its_seat_has_the_empty_update_or_not() {
         stage.service.feature_level = 4;
         let sent = stage.play(&format!("ann: DETACHED\n{way}\n{}", join("ann", "Ann")));
         assert!(sent.contains("<subject/>") && !sent.contains("owner < "), "{sent}");
+    }
+}
+
+/// What the owner sees when Ann's avatar changes.
+fn show_avatar(stage: &mut Stage, hash: &str) -> Vec<String> {
+    let sent = stage.serve(&ServiceRequest::ShowAvatar { jid: BareJid::from_stored("ann@h"), hash: hash.to_owned() });
+    sent.lines().filter(|line| line.starts_with("owner <")).map(str::to_owned).collect()
+}
+
+#[test]
+fn a_new_avatar_changes_each_seat_once_and_keeps_the_status() {
+    let mut stage = Stage::opened();
+    stage.play(&(join("ann", "Ann") + &join("ann/2", "Ann")));
+    stage.play("ann: <presence to='r@c/Ann'><show>xa</show></presence>");
+
+    for hash in ["a", "", "b"] {
+        let seen = show_avatar(&mut stage, hash);
+        assert!(seen.iter().all(|presence| presence.contains(&format!("<photo>{hash}</photo>"))), "{seen:?}");
+        assert!(matches!(&seen[..], [_, last] if last.contains("<show>xa</show>")), "{seen:?}");
+        assert!(show_avatar(&mut stage, hash).is_empty());
+    }
+}
+
+#[test]
+fn a_new_avatar_shows_nobody_who_has_left_or_hides_it() {
+    for presence in ["type='unavailable'>", "><x xmlns='vcard-temp:x:update'><photo/></x>"] {
+        let mut stage = Stage::opened();
+        stage.play(&format!("{}ann: <presence to='r@c/Ann' {presence}</presence>", join("ann", "Ann")));
+
+        for hash in ["a", "", "b"] {
+            assert!(show_avatar(&mut stage, hash).is_empty(), "{presence}");
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use conclave_muc::change::Destruction;
 use conclave_muc::service_request::{Listed, NS, RoomOptions, ServiceRequest, ShownOption};
+use conclave_muc::{Context, Outcome};
 use conclave_xmpp::{BareJid, Feature, Stanza, Timestamp};
 use expect_test::expect;
 
@@ -328,4 +329,16 @@ fn who_takes_the_nick_of_a_posted_message_has_no_claim_on_it() {
     let retract = format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'/>", posted.message.stanza_id);
     let said = stage.play(&format!("bob: <message to='r@c' type='groupchat'>{retract}</message>"));
     assert!(said.contains("only your own messages"), "{said}");
+}
+
+#[test]
+fn a_posted_message_wakes_the_absent_members_of_a_private_group() {
+    for (members_only, expected) in [("0", false), ("1", true)] {
+        let mut stage = Stage::opened();
+        stage.serve(&ServiceRequest::Configure(options(&[("membersonly", &[members_only])])));
+
+        let context = Context::outside_a_cluster(stage.service.clone().into(), stage.now);
+        let Ok(Outcome::Log(posted)) = say("news", None).decided_by(&stage.room, &context) else { panic!("nothing is posted") };
+        assert_eq!(stage.room.wakes_members(&posted), expected);
+    }
 }

@@ -1,6 +1,7 @@
 //! Connects this node to the homes of all shards. The home of a shard is the replica that leads its Raft group. An edge is this
 //! node's client-facing side of a shard.
 
+pub(crate) mod avatars;
 mod fast_tokens;
 mod pushes;
 mod remote;
@@ -119,6 +120,10 @@ impl Hub {
         vital::spawn(
             "the task that checks sessions after an absence",
             absence::watch(hub.journal.clone(), Arc::downgrade(&hub), shared.score_verdicts),
+        );
+        vital::spawn(
+            "the task that tells rooms of new avatars",
+            avatars::announce(Arc::downgrade(&hub), hub.sessions.new_avatars.clone()),
         );
         hub.peers.standby.open(&hub);
         hub
@@ -291,9 +296,14 @@ impl Hub {
     }
 
     pub(crate) fn ask_own(&self, shard: u16, kind: RequestKind) -> oneshot::Receiver<Option<Verdict>> {
+        self.ask_as(&self.own, shard, kind)
+    }
+
+    /// Sends a request from a pseudo-session, which gets no stanzas.
+    fn ask_as(&self, session: &Session, shard: u16, kind: RequestKind) -> HomeDecision {
         let number = self.sessions.next_id();
         let (done, answer) = oneshot::channel();
-        let request = Request { session: self.own.clone(), generation: 0, number, floor: number, kind };
+        let request = Request { session: session.clone(), generation: 0, number, floor: number, kind };
         self.put(shard, PendingRequest { request, turn: Turn::default(), done: Some(done) });
         answer
     }

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use conclave_accounts::features::push::PushOutcome;
-use conclave_xmpp::{BareJid, Jid};
+use conclave_xmpp::{BareJid, Condition, Jid};
 use tokio::time::Instant;
+use tracing::info;
 
 /// How long a failure counts. This is above the longest pause between two retries of a push.
 const REMEMBERED_FOR: Duration = Duration::from_secs(10 * 60);
@@ -27,10 +28,15 @@ struct Outage {
 }
 
 impl PushServices {
-    pub fn note(&mut self, PushOutcome { account, service, has_failed }: PushOutcome) {
+    pub fn note(&mut self, PushOutcome { account, service, has_failed, error, .. }: PushOutcome) {
         let before = self.0.remove(&service);
         if !has_failed || self.0.len() >= SERVICES_MAX {
             return;
+        }
+
+        if before.is_none() {
+            let cause = error.map_or("no answer", Condition::as_str);
+            info!(name: "push_failed", "a push to the service at {} failed: {cause}", service.domain());
         }
 
         let other_failed_at =
@@ -78,6 +84,8 @@ mod tests {
                 account: BareJid::from_stored(account),
                 service: Jid::parse(service).unwrap(),
                 has_failed,
+                id: Default::default(),
+                error: None,
             });
             assert_eq!(services.check().is_err(), is_raised, "{account} at {service}: {services:?}");
         }

@@ -15,6 +15,8 @@ use crate::common::sites::{ALLOWS_LOOPBACK, Site, World};
 use crate::common::{CONCLAVE, DevServer, RawClient, Reach};
 
 const ROOM: &str = "hall@conference.a.example";
+const MUTED: &str = "muted@conference.a.example";
+const OWN: &str = "own@conference.a.example";
 /// The publish options of Conversations, and of Monal.
 const FIELDS: [&str; 2] =
     ["<field var='secret'><value>s3</value></field>", "<field var='pushModule'><value>monalProdiOS</value></field>"];
@@ -60,6 +62,11 @@ fn set(client: &mut RawClient, to: &str, payload: &str) {
     client.ask(&format!("<iq type='set' id='set' {to}>{payload}</iq>"), "id='set' type='result'");
 }
 
+fn bookmark(client: &mut RawClient, room: &str, content: &str) {
+    let item = format!("<item id='{room}'><conference xmlns='{}' autojoin='true'>{content}</conference></item>", ns::BOOKMARKS);
+    set(client, "", &format!("<pubsub xmlns='{}'><publish node='{}'>{item}</publish></pubsub>", ns::PUBSUB, ns::BOOKMARKS));
+}
+
 fn close(mut phone: RawClient) {
     phone.ask("</stream:stream>", "</stream:stream>");
 }
@@ -101,12 +108,7 @@ fn each_state_of_a_session_gets_its_push(site: &Site, mut service: PushService) 
     service.expect_last("ended");
 
     let (_, mut member) = phone(&service, "member");
-    let bookmark = format!("<item id='{ROOM}'><conference xmlns='{}' autojoin='true'/></item>", ns::BOOKMARKS);
-    set(
-        &mut member,
-        "",
-        &format!("<pubsub xmlns='{}'><publish node='{}'>{bookmark}</publish></pubsub>", ns::PUBSUB, ns::BOOKMARKS),
-    );
+    bookmark(&mut member, ROOM, "");
     desk.ask(&format!("<presence to='{ROOM}/Desk'>{MUC}</presence>"), "<subject");
     CONCLAVE.run(&site.node.dir, &["room", "set", ROOM, "membersonly=1"]).success();
     set(
@@ -117,6 +119,26 @@ fn each_state_of_a_session_gets_its_push(site: &Site, mut service: PushService) 
     close(member);
     desk.send(&format!("<message type='groupchat' to='{ROOM}'>{text}</message>"));
     service.expect_last("member");
+
+    // The next push would be for this phone, if its own words or a muted room woke it.
+    let (_, mut muting) = phone(&service, "muting");
+    let never = "<extensions><notify xmlns='urn:xmpp:notification-settings:1'><never/></notify></extensions>";
+    bookmark(&mut muting, MUTED, never);
+    for room in [MUTED, OWN] {
+        muting.ask(&format!("<presence to='{room}/Phone'>{MUC}</presence>"), "<subject");
+        set(
+            &mut muting,
+            &format!("to='{room}'"),
+            &format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER),
+        );
+    }
+    desk.ask(
+        &format!("<presence to='{MUTED}/Desk'>{MUC}</presence><message type='groupchat' to='{MUTED}'>{text}</message>"),
+        "<subject",
+    );
+    muting.until(text);
+    muting.ask(&format!("<message type='groupchat' to='{OWN}'><body>mine</body></message>"), "mine");
+    drop(muting);
 
     let (_, mut connected) = phone(&service, "connected");
     desk.send(&chat("connected", text));

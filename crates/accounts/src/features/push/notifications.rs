@@ -9,22 +9,22 @@ use conclave_xmpp::{
     BareJid, Condition, Element, Iq, Jid, Stanza, StanzaError, StanzaName, StanzaWriter, keyed_hash, ns, stanza_text,
 };
 
-use super::{LIFETIME_MS, PushRegistration, PushTarget, is_bound, registrations, store};
+use super::{LIFETIME_MS, PushRegistration, PushTarget, registrations, session_of, store};
 use crate::{AccountDirectory, Content, DataChange, Decision, RemoteStanza};
 
 /// How long the home waits for an answer before each retry. The retries outlast a failover of the gateway, or a restart of the
 /// service.
 const RETRY_AFTER_MS: [u64; 5] = [15_000, 30_000, 30_000, 60_000, 300_000];
 
-/// A service that answers with `wait` is overloaded, and gets fewer tries.
-const BUSY_TRIES_MAX: u32 = 3;
+/// A service that answers with an error gets fewer tries. It may be overloaded, or the error may be permanent.
+const ERROR_TRIES_MAX: u32 = 3;
 
 /// Stands in for the text. The service of Conversations gives a push high priority only if it has one.
 const BODY: &str = "New message";
 
 /// The id of a push's IQ. A push comes from the domain, so that the service does not learn the account. The id therefore leads the
 /// answer back.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub struct PushId {
     /// When the push was sent, on the shard clock.
     pub sent: u64,
@@ -58,12 +58,16 @@ impl fmt::Display for PushId {
 /// What became of one push, for monitoring.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PushOutcome {
+    /// The push. One that gets an error fails again when its retry is due.
+    pub id: PushId,
     /// The account whose phone was to be woken.
     pub account: BareJid,
     /// The push service.
     pub service: Jid,
     /// Whether the service was silent or reported a fault. A service that ends a registration works.
     pub has_failed: bool,
+    /// The error in the service's answer, if any.
+    pub error: Option<Condition>,
 }
 
 /// Sends a push now, or at the end of the pause.
@@ -115,25 +119,40 @@ impl Decision {
         let now = self.at.clock;
         for (target, registration) in registrations(self, account, |_, one| one.expires <= now) {
             // An app that only ever resumes its session does not enable push again.
-            let renewed =
-                is_bound(self, account, &registration).then_some(PushRegistration { expires: now + LIFETIME_MS, ..registration });
+            let renewed = session_of(self, account, &registration)
+                .is_some()
+                .then_some(PushRegistration { expires: now + LIFETIME_MS, ..registration });
             self.change(account, DataChange::Push(target, renewed));
         }
 
         let mut outcomes = Vec::new();
         for (target, registration) in registrations(self, account, |_, one| one.due.is_some_and(|due| due <= now)) {
-            if registration.tries > 0 {
-                outcomes.push(PushOutcome { account: account.clone(), service: target.0.clone(), has_failed: true });
+            if let Some(sent) = registration.sent.filter(|_| registration.tries > 0) {
+                let id = PushId::new(&*self.at.directory, account, &target, sent);
+                outcomes.push(PushOutcome {
+                    id,
+                    account: account.clone(),
+                    service: target.0.clone(),
+                    has_failed: true,
+                    error: None,
+                });
             }
             send(self, account, &target, registration);
         }
         outcomes
     }
 
-    /// Takes the answer to a push for `account` (§7.1). Only the service knows the id. A push that will be retried has no
-    /// outcome yet.
+    /// Takes the answer to a push for `account` (§7.1). Only the service knows the id.
     pub fn push_answered(&mut self, account: &BareJid, id: PushId, answer: &Iq) -> Vec<PushOutcome> {
         let error = answer.payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
+        let is_temporary = error.is_some_and(|error| error.attribute("type") == Some("wait"));
+        let error = error.map(StanzaError::condition_of);
+
+        // Any other error may pass: the service of Monal reports an outage at Apple as `bad-request` of the type `cancel`.
+        let has_ended =
+            !is_temporary && matches!(error, Some(Condition::ItemNotFound | Condition::Forbidden | Condition::PolicyViolation));
+        let has_failed = error.is_some() && !has_ended;
+
         // An app that has enabled push again may have mended what the service complains about.
         let is_answered = |target: &PushTarget, one: &PushRegistration| {
             PushId::new(&*self.at.directory, account, target, id.sent) == id && (one.tries > 0 || one.due.is_some())
@@ -141,20 +160,14 @@ impl Decision {
 
         let mut outcomes = Vec::new();
         for (target, registration) in registrations(self, account, is_answered) {
-            let mut outcome = PushOutcome { account: account.clone(), service: target.0.clone(), has_failed: error.is_some() };
-            match error.map(|error| (error.attribute("type") == Some("wait"), StanzaError::condition_of(error))) {
-                Some((true, _)) if registration.tries < BUSY_TRIES_MAX => continue,
-                Some((false, Condition::ItemNotFound | Condition::Forbidden | Condition::PolicyViolation)) => {
-                    outcome.has_failed = false;
-                    self.change(account, DataChange::Push(target, None));
-                }
-                // Other errors keep the registration: the service of Monal reports its own faults as `bad-request`.
-                _ if registration.tries > 0 && registration.sent == Some(id.sent) => {
-                    store(self, account, &target, PushRegistration { due: None, tries: 0, ..registration });
-                }
-                _ => {}
+            outcomes.push(PushOutcome { id, account: account.clone(), service: target.0.clone(), has_failed, error });
+
+            let is_retried = has_failed && registration.tries < ERROR_TRIES_MAX;
+            if has_ended {
+                self.change(account, DataChange::Push(target, None));
+            } else if !is_retried && registration.tries > 0 && registration.sent == Some(id.sent) {
+                store(self, account, &target, PushRegistration { due: None, tries: 0, ..registration });
             }
-            outcomes.push(outcome);
         }
         outcomes
     }

@@ -1,12 +1,14 @@
-//! Which registrations get a push. While the session of one is bound, only the session's node can tell that its app sleeps.
+//! Which registrations get a push. If a stanza reaches the session of one, only the session's node can tell that its app sleeps.
+
+use std::collections::BTreeMap;
 
 use conclave_xmpp::urgency::Urgency;
-use conclave_xmpp::{BareJid, Jid, Session};
+use conclave_xmpp::{BareJid, Jid, Nick, Session, Stanza};
 
-use super::{is_bound, notifications, pass_on, registrations, remove};
-use crate::Decision;
+use super::{PhoneRooms, WakeRule, notifications, pass_on, registrations, remove, session_of};
 use crate::features::bookmarks;
 use crate::planted::{self, Bug};
+use crate::{AccountData, AccountStep, BoundSession, Decision};
 
 /// What a node or a room's home tells the home of an account. A duplicate costs one more push at most.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -60,12 +62,46 @@ fn ignores_all(decision: &Decision, account: &BareJid, speakers: &[Vec<Jid>]) ->
     !speakers.is_empty() && speakers.iter().all(is_ignored)
 }
 
-/// Wakes the apps without a session, if the stanza that has arrived is important.
+/// Wakes the apps without an available session, if the stanza that has arrived is important.
 pub(crate) fn note_arrival(decision: &mut Decision, account: &BareJid, urgency: Option<Urgency>) {
+    wake_except(decision, account, urgency, BoundSession::is_available);
+}
+
+/// Wakes the apps that miss a message. The steps from `first` on have filed it.
+pub(crate) fn note_message(decision: &mut Decision, account: &BareJid, from: &Jid, stanza: &Stanza, first: usize) {
+    let Some(data) = decision.state.stored_data(account).filter(|data| !data.pushes.entries().is_empty()) else { return };
+    let reached = decision.steps[first..].iter().find_map(|step| match step {
+        AccountStep::Message(filed) => Some([&filed.receivers[..], &filed.carbons[..]].concat()),
+        _ => None,
+    });
+    let Some(reached) = reached else { return };
+
+    let sender = from.to_bare();
+    let setting = bookmarks::setting(data, &sender);
+    let rooms = PhoneRooms { settings: [(sender, setting)].into(), ..PhoneRooms::default() };
+    let urgency = WakeRule { account, blocklist: &data.blocked, rooms: &rooms, nicks: &BTreeMap::new() }.urgency(from, stanza);
+
+    // A session that takes messages gets all that are meant for it, at the latest after its offline messages.
+    wake_except(decision, account, urgency, |bound| bound.takes_messages() || reached.contains(&bound.session));
+}
+
+fn wake_except(decision: &mut Decision, account: &BareJid, urgency: Option<Urgency>, is_reached: impl Fn(&BoundSession) -> bool) {
     let Some(urgency) = urgency else { return };
-    for registered in registrations(decision, account, |_, one| !is_bound(decision, account, one)) {
+    for registered in registrations(decision, account, |_, one| !session_of(decision, account, one).is_some_and(&is_reached)) {
         notifications::wake(decision, account, registered, urgency);
     }
+}
+
+/// What the holder of a session with push needs for the [`WakeRule`].
+pub(crate) fn phone_rooms(data: &AccountData, bound: &BoundSession) -> PhoneRooms {
+    // A room that has refused a nick is listed with several, and the refused one may belong to somebody else.
+    let mut nicks = BTreeMap::new();
+    for seat in bound.state.iter().flat_map(|state| &state.directed) {
+        nicks.entry(seat.to_bare()).and_modify(|nick| *nick = None).or_insert(seat.resource());
+    }
+
+    let remote_nicks = nicks.into_iter().filter_map(|(room, nick)| Some((room, Nick::from_stored(nick?)))).collect();
+    PhoneRooms { settings: bookmarks::settings(data), remote_nicks }
 }
 
 pub(crate) fn wake_session(decision: &mut Decision, session: &Session, urgency: Urgency) {

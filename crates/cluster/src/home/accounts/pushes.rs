@@ -1,6 +1,6 @@
 //! The timers and requests for the push registrations of this shard's accounts (XEP-0357).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_accounts::byte_rate::ByteRate;
 use conclave_accounts::features::push::{PushId, PushOutcome, PushRequest};
@@ -30,13 +30,16 @@ pub(super) struct Pushes {
     pub deadlines: Deadlines,
     /// The account of each recent push.
     recent: BTreeMap<PushId, BareJid>,
+    /// The recent pushes whose failure is counted.
+    failed: BTreeSet<PushId>,
     added: BTreeMap<BareJid, ByteRate>,
     outcomes: Vec<PushOutcome>,
 }
 
 impl Pushes {
     fn note_outcomes(&mut self, outcomes: Vec<PushOutcome>) {
-        self.outcomes.extend(outcomes);
+        let new = outcomes.into_iter().filter(|outcome| !outcome.has_failed || self.failed.insert(outcome.id));
+        self.outcomes.extend(new);
         self.outcomes.truncate(OUTCOMES_MAX);
     }
 }
@@ -89,6 +92,7 @@ impl Accounts {
         {
             oldest.remove();
         }
+        self.pushes.failed.retain(|id| id.sent + ANSWER_MS_MAX > home.shared.clock.0);
         self.pushes.added.retain(|_, rate| !rate.is_rested(REGISTRATIONS_PER_MINUTE, home.shared.clock.0));
     }
 

@@ -31,7 +31,7 @@ type Speakers = BTreeMap<BareJid, Vec<Jid>>;
 
 impl Rooms {
     pub(super) fn note_talk(&mut self, home: &mut HomeContext, change: &ShardChange) {
-        let ShardChange::Room { room, origin: Some(origin), change: Change::Message(said) } = change else { return };
+        let ShardChange::Room { room, origin: Some(origin), change } = change else { return };
         let domains = &home.shared.directory.domains;
         let has_push = domains.has_gateway && domains.has_accounts && home.has(Feature::Push);
         if !has_push {
@@ -44,8 +44,11 @@ impl Rooms {
             return;
         }
 
-        let Some(group) = home.shard.room(room).filter(|room| room.wakes_members(said)) else { return };
-        let addresses = group.public_addresses(&said.nick);
+        let Some(group) = home.shard.room(room).filter(|room| room.wakes_members(change)) else { return };
+        let addresses = match change {
+            Change::Message(said) => group.public_addresses(&said.nick),
+            _ => vec![room.clone().into()],
+        };
         match before {
             None => self.wake_members(home, room, &Speakers::from([(speaker, addresses)])),
             Some(before) => _ = before.insert(speaker, addresses),

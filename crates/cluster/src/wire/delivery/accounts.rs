@@ -5,9 +5,9 @@ use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::ImportRequest;
 use conclave_accounts::features::offline::Untaken;
 use conclave_accounts::features::pending::Taken;
-use conclave_accounts::features::push::PushRequest;
+use conclave_accounts::features::push::{Notify, PhoneRooms, PushRequest};
 use conclave_xmpp::urgency::Urgency;
-use conclave_xmpp::{BareJid, FullJid, Iq, Jid, Message, Presence, Stanza};
+use conclave_xmpp::{BareJid, FullJid, Iq, Jid, Message, Nick, Presence, Stanza};
 
 use super::blocking::{decode_addresses, encode_addresses};
 use super::{Decoded, full_jid, proto, read_session, session, stanza};
@@ -108,6 +108,24 @@ pub(super) fn decode_push(proto::Push { what, members, by, speakers }: proto::Pu
         ),
         What::Revoke(account) => PushRequest::Revoke(BareJid::from_stored(&account), by),
     })
+}
+
+pub(super) fn encode_phone_rooms(PhoneRooms { settings, remote_nicks }: &PhoneRooms) -> proto::PhoneRooms {
+    let with =
+        |wanted: Notify| settings.iter().filter(|(_, setting)| **setting == wanted).map(|(room, _)| room.to_string()).collect();
+    let remote_seats = remote_nicks.iter().map(|(room, nick)| room.with_nick(nick).to_string()).collect();
+    proto::PhoneRooms { never: with(Notify::Never), on_mention: with(Notify::OnMention), remote_seats }
+}
+
+pub(super) fn decode_phone_rooms(rooms: &proto::PhoneRooms) -> PhoneRooms {
+    let never = rooms.never.iter().map(|room| (BareJid::from_stored(room), Notify::Never));
+    let on_mention = rooms.on_mention.iter().map(|room| (BareJid::from_stored(room), Notify::OnMention));
+    let seats = rooms.remote_seats.iter().filter_map(|seat| seat.split_once('/'));
+
+    PhoneRooms {
+        settings: never.chain(on_mention).collect(),
+        remote_nicks: seats.map(|(room, nick)| (BareJid::from_stored(room), Nick::from_stored(nick))).collect(),
+    }
 }
 
 pub(super) fn encode_last(last: &[(u16, u64)]) -> proto::LastEnvelopes {

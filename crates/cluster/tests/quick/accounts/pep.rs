@@ -32,6 +32,27 @@ fn contacts_get_one_presence_for_each_change_of_the_avatar() {
 }
 
 #[test]
+fn rooms_keep_the_old_hash_until_the_new_metadata_comes() {
+    let mut world = World::with(&["ann/1", "ann/2", "cat/1"]);
+    let picture = "<data xmlns='urn:xmpp:avatar:data'>AAAA</data>";
+    let metadata = "<metadata xmlns='urn:xmpp:avatar:metadata'><info bytes='3'/></metadata>";
+
+    for (node, id, item, expected) in [
+        (ns::AVATAR_DATA, "a", picture, None),
+        (ns::AVATAR_METADATA, "a", metadata, Some("a")),
+        (ns::AVATAR_DATA, "b", picture, Some("a")),
+        (ns::AVATAR_METADATA, "b", metadata, Some("b")),
+        (ns::AVATAR_METADATA, "off", "<metadata xmlns='urn:xmpp:avatar:metadata'/>", Some("")),
+    ] {
+        world.ask("ann/1", &publish(node, id, item, &[("access_model", "open")]));
+        assert_eq!(world.client("ann/2").profile.borrow().avatar.as_deref(), expected, "{node} {id}");
+    }
+
+    world.send("ann/2", "<presence to='cat@o'/>");
+    has(&world.read("cat/1"), "<photo/>");
+}
+
+#[test]
 fn a_directed_presence_has_the_hash_if_its_receiver_may_see_the_avatar() {
     let mut world = World::with(&["ann/1", "bob/1", "cat/1"]);
     world.send("ann/1", &publish(ns::AVATAR_DATA, "a", &payload(20), &[]));

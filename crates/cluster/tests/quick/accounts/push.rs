@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use conclave_accounts::features::push::PushRequest;
+use conclave_accounts::features::push::{PushRequest, WakeRule};
 use conclave_accounts::{Content, RemoteStanza, remote};
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_muc::OwnDomains;
+use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::urgency::Urgency;
-use conclave_xmpp::{BareJid, ns};
+use conclave_xmpp::{BareJid, Encoded, ns};
 
 use super::stanzas::{between, blocking, chat, has, presence, publish, set};
 use super::world::{World, account};
@@ -36,6 +37,36 @@ impl World {
     fn close_phone(&mut self) {
         self.tell(PushRequest::Closed(self.client("ann/1").session.clone()));
         self.log_out("ann/1");
+    }
+
+    fn bookmark(&mut self, room: &str, autojoin: &str, notify: &str) {
+        let extensions = format!("<extensions><notify xmlns='urn:xmpp:notification-settings:1'>{notify}</notify></extensions>");
+        let bookmark = format!("<conference xmlns='{}' autojoin='{autojoin}'>{extensions}</conference>", ns::BOOKMARKS);
+        self.ask("ann/2", &publish(ns::BOOKMARKS, room, &bookmark, &[]));
+    }
+
+    /// Sends a message from Ann's desk, or from another server.
+    fn arrive(&mut self, from: &str, to: &str, kind: &str, content: &str) {
+        let rest = format!("to='{to}' type='{kind}'>{content}</message>");
+        if from == "ann/2" {
+            self.send(from, &format!("<message {rest}"));
+        } else {
+            let remote = RemoteStanza::from_text(format!("<message from='{from}' {rest}").as_bytes()).unwrap();
+            self.ask_own(0, RequestKind::Remote(remote.into()));
+        }
+    }
+
+    /// Whether the phone's node asks for a push because of the last stanza in the queue.
+    fn wakes_parked_phone(&mut self) -> bool {
+        let stanzas = self.read("ann/1");
+        let last = stanzas.lines().last().unwrap().as_bytes();
+        let queued =
+            Encoded::of_receiver(last, "ann@o/1").map_or_else(|| Outgoing::Whole(last.to_vec().into()), Outgoing::Stanza);
+
+        let profile = self.client("ann/1").profile.borrow().clone();
+        let rooms = profile.rooms.unwrap_or_default();
+        WakeRule { account: &account("ann"), blocklist: &profile.blocklist, rooms: &rooms, nicks: &Default::default() }
+            .has_urgency(&queued, Urgency::Message)
     }
 
     /// The ids of all pushes so far.
@@ -76,13 +107,17 @@ fn pushes_pause_and_are_retried_until_the_service_answers() {
             "chat call asleep! ok 60",
             "lost! ok 60 chat!",
             "replaced 60 chat asleep!",
+            "unavailable marker chat! ok 60 subscribe!",
+            "unavailable carbons chat",
+            "negative subscribe chat!",
             "7777000 asleep!",
             "close marker block chat unblock subscribe! ok 60 subscribe",
             "close chat! chat ok chat 9 1! ok 60",
             "close chat! 1 call! call 1!",
             "close chat! 14 1! busy 29 1! busy 60 chat!",
             "close chat! 15! 30! 30! 60! 300! 9000",
-            "close chat! bad-request 60 chat! item-not-found 60 chat",
+            "close chat! bad-request 14 1! ok 60",
+            "close chat! bad-request 15! bad-request 30! bad-request 600 chat! item-not-found 60 chat",
             "close chat! forbidden 60 chat",
             "close chat! policy-violation 60 chat",
             "close chat! ok chat crash 10! crash ok 60",
@@ -107,6 +142,7 @@ fn silence_and_faults_count_against_a_service_but_the_end_of_a_registration_does
         ("15 30 ok", &[true, true, false]),
         ("busy 15", &[true]),
         ("bad-request", &[true]),
+        ("bad-request 15 ok", &[true, false]),
         ("item-not-found", &[false]),
     ] {
         let mut world = World::with_phone();
@@ -130,6 +166,9 @@ fn play(world: &mut World, event: &str) {
         "subscribe" => _ = world.send("bob/1", &presence("ann", event)),
         "block" | "unblock" => _ = world.send("ann/2", &blocking(event, "bob")),
         "disable" => _ = world.send("ann/2", &set(&format!("<disable xmlns='{}' jid='push'/>", ns::PUSH))),
+        "unavailable" => _ = world.send("ann/1", "<presence type='unavailable'/>"),
+        "negative" => _ = world.send("ann/1", "<presence><priority>-1</priority></presence>"),
+        "carbons" => _ = world.send("ann/1", &set(&format!("<enable xmlns='{}'/>", ns::CARBONS))),
         "asleep" => world.tell(PushRequest::Wake(phone, Urgency::Message)),
         "own-password" => world.tell(PushRequest::Revoke(account("ann"), Some(phone.id))),
         "other-password" => world.tell(PushRequest::Revoke(account("ann"), Some(phone.id + 1))),
@@ -158,13 +197,76 @@ fn a_room_wakes_only_a_member_whose_bookmark_asks_for_all_talk() {
         ("r@rooms", "1", "<on-mention identity-category='client' identity-type='phone'/><always/>", 0),
     ] {
         let mut world = World::with_phone();
-        let extensions = format!("<extensions><notify xmlns='urn:xmpp:notification-settings:1'>{notify}</notify></extensions>");
-        let bookmark = format!("<conference xmlns='{}' autojoin='{autojoin}'>{extensions}</conference>", ns::BOOKMARKS);
-        world.ask("ann/1", &publish(ns::BOOKMARKS, room, &bookmark, &[]));
+        world.bookmark(room, autojoin, notify);
         world.close_phone();
         world.tell(PushRequest::Talk(BareJid::from_stored("r@rooms"), vec![account("ann"), account("cat")], Vec::new()));
-        assert_eq!(world.pushes().len(), expected, "{room}: {bookmark}");
+        assert_eq!(world.pushes().len(), expected, "{room} {autojoin} {notify}");
     }
+}
+
+#[test]
+fn the_same_messages_wake_a_parked_phone_and_an_absent_one() {
+    let text = "<body>hi</body>";
+    let mention = "<mentions xmlns='urn:xmpp:mmn:0'/><store xmlns='urn:xmpp:hints'/>";
+
+    for (from, to, content, expected) in [
+        ("eve@far/1", "ann@o", text, true),
+        ("eve@far/1", "ann@o/2", text, true),
+        ("eve@far/1", "ann@o", "<encrypted xmlns='urn:xmpp:omemo:2'><payload/></encrypted>", true),
+        ("eve@far/1", "ann@o", "<encrypted xmlns='urn:xmpp:omemo:2'><header/></encrypted>", false),
+        ("ann/2", "ann@o", text, false),
+        ("ann/2", "ann@o/2", text, false),
+        ("muted@far", "ann@o", mention, false),
+        ("other@far", "ann@o", mention, true),
+    ] {
+        let mut world = World::with_phone();
+        play(&mut world, "carbons");
+        world.bookmark("muted@far", "1", "<never/>");
+        world.read_all();
+
+        world.arrive(from, to, "chat", content);
+        assert_eq!(world.wakes_parked_phone(), expected, "parked: {from} to {to}: {content}");
+
+        world.close_phone();
+        world.arrive(from, to, "chat", content);
+        assert_eq!(world.pushes().len(), usize::from(expected), "absent: {from} to {to}: {content}");
+    }
+}
+
+#[test]
+fn talk_wakes_a_parked_phone_as_its_bookmark_says() {
+    let mut world = World::with_phone();
+    let join = |nick: &str| format!("<presence to='r@far/{nick}'><x xmlns='{}'/></presence>", ns::MUC);
+    world.ask("ann/1", &join("Nan"));
+
+    for (notify, speaker, content, expected) in [
+        ("", "Eve", "<body>hi</body>", true),
+        ("", "Nan", "<body>hi</body>", false),
+        ("<never/>", "Eve", "<body>Nan!</body>", false),
+        ("<on-mention/>", "Eve", "<body>hi</body>", false),
+        ("<on-mention/>", "Eve", "<body>bananas</body>", false),
+        ("<on-mention/>", "Eve", "<body>hi, NAN!</body>", true),
+        ("<on-mention/>", "Eve", "<body>yes</body><reply xmlns='urn:xmpp:reply:0' to='r@far/Nan'/>", true),
+        ("<on-mention/>", "Eve", "<body>yes</body><reply xmlns='urn:xmpp:reply:0' to='r@far/Nancy'/>", false),
+        ("<on-mention/>", "Eve", "<body>you</body><reference xmlns='urn:xmpp:reference:0' uri='xmpp:ann@o'/>", true),
+        ("<on-mention/>", "Eve", "<openpgp xmlns='urn:xmpp:openpgp:0'/>", true),
+        ("<always/>", "Eve", "<body>hi</body>", true),
+    ] {
+        world.bookmark("r@far", "1", notify);
+        world.arrive(&format!("r@far/{speaker}"), "ann@o/1", "groupchat", content);
+        assert_eq!(world.wakes_parked_phone(), expected, "{notify} {speaker}: {content}");
+    }
+
+    world.ask("ann/2", &set(&format!("<block xmlns='{}'><item jid='r@rooms/Eve'/></block>", ns::BLOCKING)));
+    for (speaker, expected) in [("Eve", false), ("Bob", true)] {
+        let talk = format!("<message to='ann@o/1' from='r@rooms/{speaker}' type='groupchat'><body>hi</body></message>");
+        world.client("ann/1").inbox.borrow_mut().push(talk);
+        assert_eq!(world.wakes_parked_phone(), expected, "{speaker}");
+    }
+
+    world.ask("ann/1", &join("Ann"));
+    world.arrive("r@far/Nan", "ann@o/1", "groupchat", "<body>hi</body>");
+    assert!(world.wakes_parked_phone(), "the room may have refused the first nick");
 }
 
 #[test]

@@ -140,7 +140,7 @@ impl SessionHandle {
     }
 
     /// The rooms in which the session has a seat, as far as the edges know.
-    pub(super) fn rooms(&self) -> MutexGuard<'_, RoomsOfSession> {
+    pub(in crate::sessions) fn rooms(&self) -> MutexGuard<'_, RoomsOfSession> {
         self.rooms.locked()
     }
 

@@ -105,10 +105,12 @@ impl Requests {
         if let Some(iq) = vcard::request(&stanza).filter(|iq| iq.head.to.as_ref().is_some_and(|to| to.resource().is_some())) {
             return self.ask_account_through(room, iq.clone()).await;
         }
-        if let Stanza::Presence(presence) = &mut stanza
-            && let Some(hash) = &self.handle.profile().avatar
-        {
-            avatar::add_hash(presence, hash);
+        if let Stanza::Presence(presence) = &mut stanza {
+            match self.handle.profile().avatar.as_deref() {
+                Some("") => conclave_muc::mark_without_avatar(presence),
+                Some(hash) => avatar::add_hash(presence, hash),
+                None => {}
+            }
         }
         if self.handle.profile().blocklist.blocks_private_message(&self.handle.session.jid, &stanza) {
             return self.reply(blocking::refuse(&stanza).err().and_then(|error| stanza.error_reply(&error)));

@@ -14,6 +14,7 @@ use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, Jid, JidError, Nick, Session, Stanza, Timestamp};
 
 use crate::locks::Locked;
+use crate::sessions::hub::avatars::NewAvatars;
 use crate::sessions::session::budget::BudgetTable;
 use crate::sessions::session::handle::{EndCause, SessionHandle, Taken};
 use crate::telemetry::metrics::{Metrics, Refused};
@@ -34,6 +35,7 @@ pub struct SessionTable {
     pub(crate) budgets: BudgetTable,
     /// The sessions that have enabled push since the task for pushes last looked, by id.
     pub(crate) new_phones: Mutex<HashMap<u64, Weak<SessionHandle>>>,
+    pub(crate) new_avatars: Arc<NewAvatars>,
     metrics: Arc<Metrics>,
 }
 
@@ -45,6 +47,7 @@ impl SessionTable {
         SessionTable {
             accounts: RwLock::default(),
             new_phones: Mutex::default(),
+            new_avatars: Arc::default(),
             node,
             next_id,
             limits,
@@ -203,7 +206,12 @@ impl conclave_cluster::Sessions for ShardSessions {
     }
 
     fn note_profile(&self, session: &Arc<SessionHandle>, profile: &Profile) {
-        session.profile().clone_from(profile);
+        let former = std::mem::replace(&mut *session.profile(), profile.clone());
+        // The profile that comes with the binding is no change.
+        if former.avatar != profile.avatar && session.standing().bound {
+            self.table.new_avatars.note(session);
+        }
+
         if session.outbound().set_push(profile.push_sessions.contains(&session.session.id)) {
             session.mirror_push();
             self.table.new_phones.locked().insert(session.session.id, Arc::downgrade(session));

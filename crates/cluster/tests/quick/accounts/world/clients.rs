@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
-use conclave_accounts::{BindOptions, SessionRequest};
+use conclave_accounts::{BindOptions, Profile, SessionRequest};
 use conclave_cluster::Sessions;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::journal::marks::Progress;
@@ -29,6 +29,7 @@ pub struct Client {
     taken: Cell<u64>,
     /// All stanzas that the client has got.
     pub inbox: RefCell<Vec<String>>,
+    pub profile: RefCell<Profile>,
     read: Cell<usize>,
     /// The numbers of the answered requests, each with the log index that the edge had reached.
     pub answered: BTreeMap<u64, u64>,
@@ -69,6 +70,10 @@ impl Sessions for OfNode<'_> {
 
     fn progress(&self, session: &usize) -> Progress {
         Progress { taken: self.1[*session].taken.get(), has_more: false }
+    }
+
+    fn note_profile(&self, session: &usize, profile: &Profile) {
+        self.1[*session].profile.replace(profile.clone());
     }
 
     fn replaced(&self, session: &usize) {
@@ -112,6 +117,7 @@ impl World {
             is_parked: false.into(),
             taken: 0.into(),
             inbox: RefCell::default(),
+            profile: RefCell::default(),
             read: 0.into(),
             answered: BTreeMap::new(),
         });

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use conclave_accounts::features::push::PushRequest;
+use conclave_accounts::features::push::{PhoneRooms, PushRequest, WakeRule};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::journal::push_watch::PushWatch;
@@ -59,11 +59,26 @@ impl Phone {
             Some((_, Ok(Some(Verdict::Done)))) | None => None,
             Some((urgency, _)) => Some(urgency),
         };
-        let (session, is_crowded) = (&handle.session, handle.outbound().is_crowded());
-        let due = handle.outbound().with(|backlog| self.watch.poll(backlog, is_parked, is_crowded, now));
+        let due = self.poll(handle, is_parked, now);
+        let session = &handle.session;
         let ask = |urgency| {
             hub.ask_own(hub.shard_of(&session.jid.to_bare()), RequestKind::Push(PushRequest::Wake(session.clone(), urgency)))
         };
         self.asked = due.max(failed).map(|urgency| (urgency, ask(urgency)));
+    }
+
+    fn poll(&mut self, handle: &SessionHandle, is_parked: bool, now: u64) -> Option<Urgency> {
+        let is_crowded = handle.outbound().is_crowded();
+        let profile = handle.profile().clone();
+        let unknown = PhoneRooms::default();
+        let seats = handle.rooms();
+
+        let rule = WakeRule {
+            account: &handle.session.jid.to_bare(),
+            blocklist: &profile.blocklist,
+            rooms: profile.rooms.as_deref().unwrap_or(&unknown),
+            nicks: seats.nicks(),
+        };
+        handle.outbound().with(|backlog| self.watch.poll(backlog, &rule, is_parked, is_crowded, now))
     }
 }
