@@ -41,7 +41,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "blocked-occupant-replayed",
         what: "A session that moves catches up on the private messages of a blocked occupant.",
-        proofs: &[simulated("a_blocked_user_gets_through_no_room", 0, "I29")],
+        proofs: &[simulated("a_blocked_user_gets_through_no_room", 1, "I29")],
     },
     Planted {
         name: "blocklist-ignored",

@@ -78,8 +78,11 @@ impl BlockingPlay {
 
     /// Each path works for the friend, and each blocked IQ gets one error.
     pub fn check_without_faults(&mut self) {
-        PATHS.into_iter().for_each(|path| self.send_both(path));
-        self.play.run(500);
+        // A burst could overflow a stream between nodes, which loses the stanzas that are not logged.
+        for path in PATHS {
+            self.send_both(path);
+            self.play.settle();
+        }
         self.check();
 
         for sent in &self.sent {
