@@ -77,7 +77,7 @@ pub enum Delivery {
 }
 
 impl Delivery {
-    /// The delivery of a pending message. It counts as a copy, because nodes bounce no copies.
+    /// The delivery of a pending message. It counts as a copy: a node asks for its acknowledgement, and does not bounce it.
     pub(crate) fn pending(to: &Jid) -> Delivery {
         Delivery::Archived { to: to.clone(), is_copy: true }
     }

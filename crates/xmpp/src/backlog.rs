@@ -48,6 +48,16 @@ impl Outgoing {
         }
     }
 
+    /// Whether the stanza may bounce, or become an offline message, unless the client acknowledges it.
+    #[inline]
+    pub fn comes_back_if_unread(&self) -> bool {
+        match self {
+            Outgoing::Stanza(_) => false,
+            Outgoing::Whole(_) => true,
+            Outgoing::Copy(bytes) => StanzaName::of(bytes) == Some(StanzaName::Message),
+        }
+    }
+
     /// This stanza with a `<delay/>` (XEP-0203) that names `from`. `None` if the stanza needs no `<delay/>`, for example because
     /// it already has one.
     pub fn delayed(&self, from: &str, sent: impl Into<Stamp>) -> Option<Outgoing> {
@@ -146,6 +156,8 @@ pub struct Backlog {
     capacity: Capacity,
     /// How many stanzas were written before stream management began to count.
     uncounted: u64,
+    /// How many of the stanzas up to `before` were discarded without an acknowledgement.
+    discarded: u64,
     before: u64,
     written: u64,
     /// The highest stanza count (`h` of XEP-0198) that the client has acknowledged.
@@ -194,6 +206,7 @@ impl Backlog {
             stanzas: VecDeque::new(),
             capacity: Capacity::default(),
             uncounted: 0,
+            discarded: 0,
             before: 0,
             written: 0,
             acknowledged: 0,
@@ -278,6 +291,7 @@ impl Backlog {
     /// writing.
     pub fn end_counting(&mut self) {
         self.forget(self.written);
+        self.discarded = 0;
         (self.is_counted, self.released, self.proven) = (false, u64::MAX, u64::MAX);
     }
 
@@ -318,9 +332,9 @@ impl Backlog {
         }
     }
 
-    /// The positions of the kept stanzas among all that the backlog has ever had. The client has taken those before.
+    /// The positions of the stanzas that the client has not taken, among all that the backlog has ever had.
     pub fn positions(&self) -> Range<u64> {
-        self.uncounted + self.before..self.uncounted + self.end()
+        self.uncounted + self.before - self.discarded..self.uncounted + self.end()
     }
 
     /// The stanzas that are not written yet.
@@ -365,6 +379,7 @@ impl Backlog {
         let is_over = |kept: u64, bytes: usize| kept > 1 && (kept > kept_max.stanzas as u64 || bytes > kept_max.bytes);
         while is_over(self.written - self.before, self.written_bytes) {
             self.forget(self.before + 1);
+            self.discarded += 1;
         }
         let (stanza, time) = self.stanzas.get((self.written - 1 - self.before) as usize)?;
         self.resumed.take_if(|resumed| self.written > resumed.end);
@@ -377,6 +392,7 @@ impl Backlog {
     pub fn acknowledge(&mut self, h: u32) -> Result<(), Miscount> {
         self.acknowledged = counted(h, self.before, self.written)?;
         self.forget(self.acknowledged);
+        self.discarded = 0;
         Ok(())
     }
 

@@ -175,8 +175,16 @@ impl FiledMessage {
             None => (Delivery::Refusable(to), self.stanza.clone()),
         };
         send(&self.receivers, &delivery, &stanza);
-        if !self.carbons.is_empty() {
-            send(&self.carbons, &Delivery::Session, &carbons::wrap(self, &stanza));
+        if self.carbons.is_empty() {
+            return;
+        }
+
+        let carbon = carbons::wrap(self, &stanza);
+        if self.tracking.is_none() {
+            return send(&self.carbons, &Delivery::Session, &carbon);
+        }
+        for session in &self.carbons {
+            send(std::slice::from_ref(session), &Delivery::pending(&session.jid), &carbon);
         }
     }
 }

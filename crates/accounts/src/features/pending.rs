@@ -17,9 +17,9 @@ use conclave_xmpp::{BareJid, Encoded, Jid, Session, Timestamp};
 use crate::{AccountData, BoundSessions, Serial};
 pub use offline_page::{OfflineMessage, OfflinePage};
 
-/// Above this many entries, an account joins neighbouring ranges of its archive, at the risk of duplicates. The delivery of one page
-/// of offline messages stays well below.
-const ENTRIES_MAX: usize = 2000;
+/// Above this many pairs of neighbouring ranges, an account joins some, at the risk of duplicates. The delivery of one page of
+/// offline messages stays well below.
+const PAIRS_MAX: usize = 2000;
 
 /// One unarchived message, or all received messages in a range of the archive. Its key is the log index at which it begins.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -213,10 +213,15 @@ impl AccountData {
 
     /// The quotas limit the unarchived messages, and so the ranges that have no range as their neighbour.
     fn limit_ranges(&mut self) {
-        while self.pending.entries().len() > ENTRIES_MAX {
+        while self.pending.entries().len() > PAIRS_MAX {
             let neighbours = || self.pending.entries().windows(2).filter(|pair| pair.iter().all(|(_, one)| one.is_archived()));
+            if neighbours().nth(PAIRS_MAX).is_none() {
+                return;
+            }
+
+            // A join of unlike ranges loses holders. It spares both ends, where messages arrive and are delivered.
             let alike = neighbours().find(|pair| pair[0].1.tracking == pair[1].1.tracking);
-            let Some([(first, older), (second, newer)]) = alike.or_else(|| neighbours().next()) else { return };
+            let Some([(first, older), (second, newer)]) = alike.or_else(|| neighbours().nth(PAIRS_MAX / 2)) else { return };
 
             let holders = older.tracking.holders.iter().copied().filter(|session| newer.is_held_by(*session)).collect();
             let joined = Pending {
@@ -325,11 +330,26 @@ mod tests {
     }
 
     #[test]
+    fn many_unarchived_messages_do_not_undo_the_delivery_of_a_range() {
+        let quota = Quota { is_talk: true, is_of_stranger: true };
+        let unarchived = Some(Arc::new(Unarchived { quota, bytes: 1, fallback: Fallback::Drop }));
+        let mut data = AccountData::default();
+        [1, 2].into_iter().for_each(|index| data.track(index, &held_by(PHONE)));
+        for index in (3..).take(PAIRS_MAX) {
+            data.track(index, &Tracking { unarchived: unarchived.clone(), ..held_by(PHONE) });
+        }
+
+        data.note_resent(&(1..=1), &[DESK].into(), 5000);
+        data.note_taken(DESK, 5000);
+        assert_eq!(ranges(&data)[0], 2..=2);
+    }
+
+    #[test]
     fn too_many_ranges_are_joined_and_no_message_leaves_them() {
         let mut data = AccountData::default();
-        let indexes = 0..ENTRIES_MAX as u64 + 10;
+        let indexes = 0..PAIRS_MAX as u64 + 10;
         indexes.clone().for_each(|index| data.track(index, &held_by([PHONE, DESK][index as usize % 2])));
-        assert_eq!(data.pending.entries().len(), ENTRIES_MAX);
+        assert_eq!(data.pending.entries().len(), PAIRS_MAX + 1);
 
         data.note_taken(DESK, indexes.end);
         assert!(indexes.step_by(2).all(|index| data.pending_at(index).is_some()));

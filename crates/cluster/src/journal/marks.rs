@@ -2,6 +2,9 @@
 
 use std::collections::VecDeque;
 
+/// Beyond this many marks, the newest one moves instead. A client may read without ever acknowledging.
+const MARKS_MAX: usize = 4096;
+
 /// How far a client has taken the stanzas of its account.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Progress {
@@ -11,7 +14,7 @@ pub struct Progress {
     pub has_more: bool,
 }
 
-/// The marks in a queue. No two have the same position, so the queue's limits bound them.
+/// The marks in a queue, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Marks {
     ahead: VecDeque<Mark>,
@@ -27,10 +30,8 @@ struct Mark {
 
 impl Marks {
     pub fn add(&mut self, position: u64, index: u64) {
-        match self.ahead.back_mut().filter(|last| last.position == position) {
-            Some(last) => last.index = index,
-            None => self.ahead.push_back(Mark { position, index }),
-        }
+        self.ahead.truncate(MARKS_MAX - 1);
+        self.ahead.push_back(Mark { position, index });
     }
 
     /// Notes that the client has taken `position` stanzas.

@@ -182,6 +182,19 @@ fn a_message_that_another_session_of_the_account_gets_does_not_go_back() {
 }
 
 #[test]
+fn a_node_asks_for_the_acknowledgement_of_each_direct_message_and_carbon() {
+    let server = DevServer::start();
+    let (mut desk, mut phone, _) = train(&server);
+    let _tablet = server.bind("user", "tablet");
+    phone.ask("<iq type='set' id='carbons'><enable xmlns='urn:xmpp:carbons:2'/></iq>", "<r ");
+    for device in ["phone", "tablet"] {
+        desk.send(&unarchived(device, &format!("user@localhost/{device}"), "hello"));
+        phone.until("hello");
+        phone.until("<r ");
+    }
+}
+
+#[test]
 fn a_parked_session_ends_when_its_queue_runs_over() {
     let server = DevServer::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "100")]);
     let (mut desk, phone, token) = train(&server);

@@ -27,8 +27,10 @@ fn counts_fit_between_the_oldest_stanza_that_is_kept_and_the_newest_also_beyond_
         backlog.prove();
         (0..5).for_each(|number| backlog.push(message(number), UNKNOWN));
         written(&mut backlog, Amount { stanzas: 4, ..ROOMY });
+        assert_eq!(backlog.positions(), before..before + 5, "a discarded stanza counts as taken");
         let answers = [0, 6, 3, 3, 2].map(|has| backlog.acknowledge((before + has) as u32));
         assert_eq!(answers, [Err(Miscount::Low), Err(Miscount::High(before + 5)), Ok(()), Ok(()), Err(Miscount::Low)]);
+        assert_eq!(backlog.positions().start, before + 3);
         assert_eq!(backlog.resume((before + 3) as u32, "h"), Ok(()));
         assert_eq!(written(&mut backlog, ROOMY), [3, 4].map(message));
     }

@@ -150,7 +150,8 @@ impl Decision {
     /// Sends an offline message to the fetching sessions, which become its holders. Returns whether it sent anything.
     pub fn resend(&mut self, account: &BareJid, message: &OfflineMessage, ties: &mut TieBreaker) -> bool {
         let receivers = self.state.fetching(account);
-        if receivers.is_empty() {
+        // A message that the state store has failed to read waits for a retry.
+        if receivers.is_empty() || matches!(message.content, Some(Received { body: Body::Unread(_), .. })) {
             return false;
         }
 

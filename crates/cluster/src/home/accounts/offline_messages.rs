@@ -132,8 +132,10 @@ impl Accounts {
             });
         }
 
-        // The sessions stay marked as fetching. The first that takes this page starts the next fetch.
+        // The sessions stay marked as fetching. The first that takes this page starts the next fetch. If none does, the review
+        // starts it, because a parked phone is woken only for what reaches its queue.
         if has_more && has_sent {
+            self.reviews.set_at_latest(&account, home.shared.clock.plus(RETRY_MS));
             return self.start_next_fetch(home, &account);
         }
         self.end_round(home, account);

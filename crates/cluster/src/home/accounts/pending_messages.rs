@@ -58,7 +58,7 @@ impl Accounts {
     }
 
     fn note_binding(&mut self, home: &HomeContext, change: &SessionChange) {
-        if let SessionChange::Bound { session, .. } | SessionChange::Unbound { session } = change {
+        if let SessionChange::Bound { session, replaces: Some(_), .. } | SessionChange::Unbound { session } = change {
             self.review_later(home, &session.jid.to_bare(), LAST_REPORT_MS);
         }
     }
@@ -86,6 +86,10 @@ impl Accounts {
                 }
             }
             self.log_decision(home, decision, None);
+
+            if home.speculative_accounts().awaits_offline(&account) {
+                self.fetch_offline(home, account);
+            }
         }
     }
 }

@@ -163,6 +163,32 @@ fn a_long_backlog_takes_one_entry_and_arrives_page_by_page() {
 }
 
 #[test]
+fn a_session_that_takes_no_page_gets_the_next_after_a_timeout() {
+    let mut world = World::with(&["ann/1"]);
+    world.send_all("ann/1", ["1", "2", "3"].map(|digit| chat("bob", &digit.repeat(400 * 1024))));
+    world.settle();
+    world.log_in("bob/2");
+    world.client("bob/2").is_parked.set(true);
+    assert_eq!(bodies(&world.read("bob/2")).len(), 2);
+
+    (0..3).for_each(|_| world.wait());
+    assert_eq!(bodies(&world.read("bob/2")).len(), 1);
+}
+
+#[test]
+fn an_unarchived_message_outlasts_a_failed_read() {
+    let mut world = World::with(&["ann/1"]);
+    world.ask("ann/1", &hinted("bob", "1", "no-permanent-store"));
+    world.checkpoint(1);
+    world.homes[1].replica.release_values(u64::MAX);
+
+    let store = std::mem::take(&mut world.homes[1].store);
+    assert_eq!(visit(&mut world), [""; 0]);
+    world.homes[1].store = store;
+    assert_eq!(visit(&mut world), ["1"]);
+}
+
+#[test]
 fn neither_markers_nor_strangers_use_up_the_room_for_a_contacts_unarchived_text() {
     let mut world = contacts();
     let text = hinted("bob", &"x".repeat(400 * 1024), "no-permanent-store");

@@ -74,14 +74,14 @@ impl Outflow {
     pub fn batch(&mut self, outbound: &Outbound, to: &Bytes, framing: Framing) -> WriteBatch {
         let mut queue = outbound.queue();
         let mut batch = WriteBatch::new();
-        // Whether the batch has a stanza that needs a prompt acknowledgement. Without one, it bounces or causes a push.
+        // Whether the batch has a stanza that needs a prompt acknowledgement. Without one, it comes back or causes a push.
         let (mut is_urgent, has_push) = (false, outbound.has_push());
         while !batch.is_full() && queue.is_writable() {
             if self.framed.front().is_some_and(|(before, _)| *before <= queue.backlog.progress().0) {
                 self.framed.pop_front().into_iter().for_each(|(_, framed)| batch.push_framed(framed));
             } else if let Some(outgoing) = queue.backlog.write_next(outbound.limits) {
                 let is_important = || [Urgency::Message, Urgency::Call].iter().any(|urgency| urgency.is_of(&outgoing));
-                is_urgent = is_urgent || matches!(*outgoing, Outgoing::Whole(_)) || (has_push && is_important());
+                is_urgent = is_urgent || outgoing.comes_back_if_unread() || (has_push && is_important());
                 batch.push(&outgoing, to, framing);
             } else {
                 break;
