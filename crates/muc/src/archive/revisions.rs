@@ -137,7 +137,7 @@ impl Revision {
         }
     }
 
-    fn ids(&self) -> impl Iterator<Item = &CompactString> {
+    pub(crate) fn ids(&self) -> impl Iterator<Item = &CompactString> {
         [Some(&self.message.stanza_id), self.message.id.as_ref(), self.origin_id.as_ref()].into_iter().flatten()
     }
 }

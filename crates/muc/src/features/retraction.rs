@@ -165,8 +165,21 @@ pub(crate) fn decide_own(
         (true, _) => said.content = without_text(&lookup.id),
         (false, turn) => said.slowed = turn?,
     }
+    if context.service.has(Feature::LastingRetractions) && corrects_another(&said.content, &revisions) {
+        said.content = without_text(&lookup.id);
+    }
+
     said.revisions = to_wipe(&lookup.room, existing, revisions, context);
     Ok(Outcome::Log(Change::Message(said)))
+}
+
+/// Whether a retraction also corrects a message that it does not wipe. That would bypass [`check_correction`]. A correction of the
+/// wiped message itself is a fallback for clients that know no retractions.
+fn corrects_another(content: &Fragment, revisions: &[Revision]) -> bool {
+    let Some(replace) = content.start_tag("replace", ns::CORRECT) else { return false };
+    let corrected = replace.attribute("id");
+    let is_corrected = |revision: &Revision| revision.ids().any(|id| Some(id.as_str()) == corrected);
+    !revisions.iter().any(|revision| !revision.is_wiped && is_corrected(revision))
 }
 
 /// Whether the retraction wipes a message. It does unless its target is missing, already wiped, or itself a retraction.

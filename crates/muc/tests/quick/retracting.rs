@@ -275,3 +275,16 @@ fn a_retracted_message_cannot_be_corrected() {
         assert_eq!(letters(&stage), ".b.xyz");
     }
 }
+
+#[test]
+fn a_retraction_corrects_only_the_message_that_it_wipes() {
+    for (retracted, corrected, passes) in [("unknown", "1", false), ("1", "1", false), ("3", "1", false), ("3", "3", true)] {
+        let (mut stage, [oops, _]) = talked();
+        stage.play(&moderate("owner", &oops));
+        stage.play(&say("ann", "3", "<body>other</body>"));
+
+        let retraction = format!("<retract xmlns='urn:xmpp:message-retract:1' id='{retracted}'/></message>");
+        let sent = stage.play(&correct("ann", "4", "again", corrected).replace("</message>", &retraction));
+        assert_eq!(sent.lines().any(|line| line.starts_with("bob <") && line.contains("again")), passes, "{sent}");
+    }
+}
