@@ -133,13 +133,13 @@ impl NodeConfig {
             "title" => self.title = text(field)?,
             "description" => self.description = text(field)?,
             "type" => self.payload_type = text(field)?,
+            "item_expire" if matches!(field.value(), Ok("max" | "")) => self.expire_seconds = None,
             // The account's other clients rely on all items and events of these nodes.
             _ if is_private(node) => return None,
             "persist_items" => self.persists = boolean(field)?,
             "deliver_payloads" => self.delivers_payloads = boolean(field)?,
             "notify_retract" => self.notifies_retract = boolean(field)?,
             "notify_delete" => self.notifies_delete = boolean(field)?,
-            "item_expire" if matches!(field.value(), Ok("max" | "")) => self.expire_seconds = None,
             "item_expire" => {
                 let seconds: u64 = field.value().ok()?.trim().parse().ok()?;
                 self.expire_seconds = u32::try_from(seconds).ok().filter(|seconds| *seconds > 0);

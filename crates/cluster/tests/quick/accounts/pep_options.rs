@@ -100,7 +100,8 @@ fn persist_items_in_a_publication_holds_for_its_item_only() {
 #[test]
 fn no_option_makes_bookmarks_vanish() {
     let mut world = World::with(&["ann/1"]);
-    world.ask("ann/1", &publish(ns::BOOKMARKS, "a", &payload(20), &[("persist_items", "0")]));
+    let options = [("persist_items", "0"), ("item_expire", "max")];
+    has(&world.ask("ann/1", &publish(ns::BOOKMARKS, "a", &payload(20), &options)), RESULT);
     has(&world.ask("ann/1", &configure(ns::BOOKMARKS, &OF_LEVEL_15)), RESULT);
     world.tick(60_000);
     assert_eq!(stored(&mut world), "a");
