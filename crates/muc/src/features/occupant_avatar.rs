@@ -7,7 +7,6 @@ use crate::change::Change;
 use crate::occupant::{Occupant, Seat};
 use crate::request::RoomIq;
 use crate::room::Outcome;
-use crate::service_request::NS;
 
 /// Says that the account has no avatar (XEP-0153 §4.1). A client hides its avatar with the same element, but the room stores
 /// that one as `<photo/>`. So the end tag shows that the next avatar may replace it.
@@ -15,17 +14,19 @@ const NO_AVATAR: &str = "<x xmlns='vcard-temp:x:update'><photo></photo></x>";
 
 /// A node's mark in a presence, which the room replaces with [`NO_AVATAR`].
 const MARK: &str = "no-avatar";
+/// Rooms relay no element of this namespace, so a home before 0.15.0 drops the mark.
+const MARK_NS: &str = ns::MUC_ADMIN;
 
 /// Tells the room that the sender of a presence has turned its avatar off.
 pub fn mark_without_avatar(presence: &mut Presence) {
     if presence.kind == PresenceKind::Available {
-        presence.payloads.push(Element::new(MARK, NS));
+        presence.payloads.push(Element::new(MARK, MARK_NS));
     }
 }
 
 /// The content to store for a presence with the mark; `None` for any other.
 pub(crate) fn unmarked(content: &Fragment, stanza: &Presence) -> Option<Fragment> {
-    stanza.payloads.iter().any(|payload| payload.is(MARK, NS)).then(|| with_hash(content, ""))
+    stanza.payloads.iter().any(|payload| payload.is(MARK, MARK_NS)).then(|| with_hash(content, ""))
 }
 
 /// Decides [`crate::service_request::ServiceRequest::ShowAvatar`]. A duplicate changes nothing.
@@ -48,7 +49,6 @@ fn changes(occupant: &Occupant, hash: &str) -> Vec<Change> {
 fn with_hash(content: &Fragment, hash: &str) -> Fragment {
     let of_client = content.as_str().strip_suffix(NO_AVATAR).unwrap_or(content.as_str());
     let Ok(mut payloads) = stanza_text::elements(of_client.as_bytes()) else { return content.clone() };
-    payloads.retain(|payload| !payload.is(MARK, NS));
 
     let is_update = |payload: &Element| payload.is("x", ns::VCARD_UPDATE);
     let photo = payloads.iter().find(|payload| is_update(payload)).and_then(|update| update.child("photo", ns::VCARD_UPDATE));
