@@ -74,7 +74,7 @@ impl Directory {
     /// log in today may tomorrow.
     pub async fn has_name(&self, account: &BareJid) -> Result<bool, LoginError> {
         let filter = self.query.named(account.local().unwrap_or_default());
-        let found = self.gate.pass(async { self.search(&Search::new(filter, 1)).await }).await?;
+        let found = self.gate.pass(async { self.search(&Search::sample(filter, 1)).await }).await?;
         Ok(found.has_more || !found.entries.is_empty())
     }
 

@@ -29,6 +29,8 @@ pub enum Fault {
     Silent,
     Busy,
     Malformed,
+    /// A search ends with adminLimitExceeded, after its entries.
+    AdminLimit,
 }
 
 pub fn person(uid: &'static str, uuid: &'static str) -> Entry {
@@ -77,6 +79,7 @@ impl DirectoryState {
             }
             (Some(Fault::Silent), _) => Vec::new(),
             (Some(Fault::Malformed), SEARCH) => vec![element(0x64, &[]), result(0x65, 0)],
+            (Some(Fault::AdminLimit), SEARCH) => self.entries.iter().map(encoded).chain([result(0x65, 11)]).collect(),
             (Some(Fault::Busy), BIND) => vec![result(0x61, 51)],
             (_, BIND) => {
                 let password = String::from_utf8(std::iter::from_fn(|| read(&mut fields)).last()?.1).ok()?;

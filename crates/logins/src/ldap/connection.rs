@@ -23,12 +23,17 @@ const TRANSIENT: [u32; 2] = [51, 52];
 
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
 
+/// The result codes timeLimitExceeded and adminLimitExceeded. A search without an index meets them in a large directory.
+const SERVER_LIMITS: [u32; 2] = [3, 11];
+
 /// `ldap3` panics on such a response.
 const MALFORMED: &str = "its response is not valid LDAP";
 
 pub(super) struct Search {
     pub filter: String,
     entries_max: i32,
+    /// Whether some of the matching entries are enough. A login must know them all.
+    is_sample: bool,
     /// Also holds for the bind that follows.
     pub deadline: Instant,
 }
@@ -46,7 +51,11 @@ pub(super) struct Found {
 
 impl Search {
     pub fn new(filter: String, entries_max: i32) -> Search {
-        Search { filter, entries_max, deadline: Instant::now() + CALLS_MAX }
+        Search { filter, entries_max, is_sample: false, deadline: Instant::now() + CALLS_MAX }
+    }
+
+    pub fn sample(filter: String, entries_max: i32) -> Search {
+        Search { is_sample: true, ..Search::new(filter, entries_max) }
     }
 }
 
@@ -62,7 +71,8 @@ impl Directory {
             let found = ldap.search(&self.base, Scope::Subtree, &search.filter, self.query.attributes()).await;
             let ldap3::SearchResult(entries, result) = found.map_err(unsearched)?;
             let has_more = result.rc == SIZE_LIMIT_EXCEEDED;
-            if !has_more {
+            let has_enough = search.is_sample && !entries.is_empty() && SERVER_LIMITS.contains(&result.rc);
+            if !has_more && !has_enough {
                 result.success().map_err(unsearched)?;
             }
 

@@ -43,7 +43,7 @@ impl Directory {
 
     /// Returns some entries that match `ldap_filter` and show an id.
     async fn sample(&self, server: usize) -> Result<Vec<SearchEntry>, String> {
-        let search = Search::new(self.query.everybody(), SAMPLE_ENTRIES);
+        let search = Search::sample(self.query.everybody(), SAMPLE_ENTRIES);
         let found = self.search_at(server, &search).await?;
 
         let mut cause = format!("no entry matches {}; check `ldap_name_attribute` and `ldap_filter`", search.filter);

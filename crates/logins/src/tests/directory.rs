@@ -130,3 +130,16 @@ async fn the_probe_fails_where_a_login_would_and_binds_as_no_user() {
     }
     assert!(mock.state().passwords.is_empty());
 }
+
+#[tokio::test]
+async fn a_partial_result_is_enough_for_the_alarm_but_not_for_a_login() {
+    let mock = MockDirectory::start(person("ann", "1"));
+    mock.state().fault = Some(Fault::AdminLimit);
+    let directory = directory(&mock.settings());
+
+    assert_eq!(directory.check().await, Ok(()));
+    assert_verdict(log_in(&directory, "secret").await, "later: cannot search");
+
+    mock.state().entries.clear();
+    assert!(directory.check().await.is_err());
+}
