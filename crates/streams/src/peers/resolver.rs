@@ -11,11 +11,15 @@ use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use hickory_resolver::system_conf::read_system_conf;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// How long the addresses of one family wait for those of the other. Some firewalls drop AAAA queries (RFC 4074 §4.1). This is
 /// longer than in RFC 8305 §3, because a later answer is not used.
 const RESOLUTION_DELAY: Duration = Duration::from_secs(1);
+
+/// How long the negative answer of a spare name server waits for the others. A public spare knows no internal names. The wait is
+/// short, because each negative answer takes this long while the first server is down.
+const NEGATIVE_DELAY: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cache {
@@ -46,19 +50,31 @@ impl Resolver {
         Ok(Resolver { servers: config.name_servers.into_iter().map(build).collect::<Result<_, _>>()? })
     }
 
-    /// The first answer of any name server, which may have no records. Fails only if all fail (RFC 1034 §5.3.3).
+    /// The first records that any name server has, or none. Fails only if all servers fail (RFC 1034 §5.3.3).
     pub async fn records(&self, name: &Name, kind: RecordType) -> Result<Vec<RData>, NetError> {
-        let mut lookups: FuturesUnordered<_> = self.servers.iter().map(|server| server.lookup(name.clone(), kind)).collect();
-        let mut failure = NetError::NoConnections;
+        let mut lookups = FuturesUnordered::new();
+        for (index, server) in self.servers.iter().enumerate() {
+            let lookup = server.lookup(name.clone(), kind);
+            lookups.push(async move { (index, lookup.await) });
+        }
 
-        while let Some(outcome) = lookups.next().await {
-            match outcome {
-                Ok(found) => return Ok(found.answers().iter().map(|record| record.data.clone()).collect()),
-                Err(cause) if cause.is_no_records_found() => return Ok(Vec::new()),
-                Err(cause) => failure = cause,
+        let mut failure = NetError::NoConnections;
+        let mut negative_since: Option<Instant> = None;
+
+        loop {
+            let next = match negative_since {
+                Some(since) => timeout_at(since + NEGATIVE_DELAY, lookups.next()).await.unwrap_or(None),
+                None => lookups.next().await,
+            };
+            match next {
+                Some((_, Ok(found))) => return Ok(found.answers().iter().map(|record| record.data.clone()).collect()),
+                Some((_, Err(cause))) if !cause.is_no_records_found() => failure = cause,
+                Some((0, Err(_))) => return Ok(Vec::new()),
+                Some((_, Err(_))) => negative_since = negative_since.or(Some(Instant::now())),
+                None if negative_since.is_some() => return Ok(Vec::new()),
+                None => return Err(failure),
             }
         }
-        Err(failure)
     }
 
     /// IPv4 goes first: a broken route for IPv6 is common, and would cost a timeout for each stream.

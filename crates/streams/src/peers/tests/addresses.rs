@@ -89,6 +89,15 @@ async fn a_refusal_or_a_dropped_query_does_not_hide_the_other_answers() {
     }
 }
 
+#[tokio::test]
+async fn a_quick_spare_server_does_not_hide_an_internal_name() {
+    let internal = NameServer::start_with(Some(Flaw::Delays(Duration::from_millis(10))));
+    internal.point("xmpp-server", "b.example", "192.0.2.1:1".parse().unwrap());
+    let spare = NameServer::start();
+
+    assert_eq!(noted(&[internal.address, spare.address], "b.example").await, ["192.0.2.1:1"]);
+}
+
 #[test]
 fn records_of_one_priority_come_first_as_often_as_their_weights_say() {
     let targets = [(1, 500), (0, 63), (0, 191)].map(|(priority, weight)| (SRV::new(priority, weight, 0, Name::root()), false));
