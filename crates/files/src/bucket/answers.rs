@@ -30,6 +30,9 @@ fn texts<'a>(xml: &'a str, tag: &'a str) -> impl Iterator<Item = &'a str> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
     use super::*;
 
     const AMAZON: &str = "xmlns='http://s3.amazonaws.com/doc/2006-03-01/'";
@@ -46,6 +49,26 @@ mod tests {
             let xml = format!("<ListBucketResult {namespace}>{more}<Contents><Key>a/b</Key></Contents></ListBucketResult>");
             assert_eq!(Listing::parse(&xml), Some(Listing { keys: vec!["a/b".to_owned()], is_truncated }), "{xml}");
             assert_eq!(Listing::parse(&xml[..xml.len() - 1]), None);
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(3), failure_persistence: None, ..Default::default() })]
+
+        #[test]
+        fn a_listing_gives_all_its_keys_and_its_beginning_gives_none(
+            keys in prop::collection::vec("[0-9a-f/]{1,8}", 0..4),
+            other in "( |<KeyCount>1</KeyCount>|<Prefix>&lt;Key>a</Prefix>|<Owner/>){0,3}",
+            is_truncated in any::<bool>(),
+            cut in any::<usize>(),
+        ) {
+            let contents: Vec<String> = keys.iter().map(|key| format!("<Contents><Key>{key}</Key></Contents>")).collect();
+            let contents = contents.join(other.as_str());
+            let xml = format!("<ListBucketResult>{other}{contents}<IsTruncated>{is_truncated}</IsTruncated></ListBucketResult>");
+
+            let expected = Listing { keys, is_truncated };
+            prop_assert_eq!(Listing::parse(&xml), Some(expected));
+            prop_assert_eq!(Listing::parse(&xml[..cut % xml.len()]), None);
         }
     }
 }
