@@ -131,7 +131,8 @@ impl FileCall {
 
     /// What follows a success. A refusal always closes the connection, because a body may be unread.
     fn persistence(&self) -> Persistence {
-        let stays_open = self.request.allows_another() && self.connection.requests < REQUESTS_MAX;
+        // Proxies pool connections for longer than `IDLE_MAX`, so an upload could meet the closing, and get 502.
+        let stays_open = self.request.allows_another() && !self.connection.is_of_proxy && self.connection.requests < REQUESTS_MAX;
         if stays_open { Persistence::KeepAlive } else { Persistence::Close }
     }
 }

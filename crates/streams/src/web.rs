@@ -29,6 +29,8 @@ pub(crate) struct WebConnection {
     pub binding: Option<ChannelBinding>,
     /// How many requests have begun.
     pub requests: usize,
+    /// Whether the other end is a reverse proxy.
+    pub is_of_proxy: bool,
 }
 
 pub struct Response {

@@ -86,7 +86,8 @@ async fn upgrade(tcp: TcpStream, web: &WebSocket, deadline: Instant, terms: &Ter
     // Browsers cannot use channel binding, but other WebSocket clients can. Behind a proxy there is no channel binding data,
     // because the client's TLS ends at the proxy.
     let binding = if web.is_behind_proxy { Some(ChannelBinding::default()) } else { binding };
-    let mut connection = WebConnection { io, input: BytesMut::with_capacity(1024), binding, requests: 0 };
+    let mut connection =
+        WebConnection { io, input: BytesMut::with_capacity(1024), binding, requests: 0, is_of_proxy: web.is_behind_proxy };
 
     if has_proxy_header {
         connection.io.read_buf(&mut connection.input).await?;
