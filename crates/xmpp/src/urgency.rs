@@ -80,7 +80,12 @@ fn of_payload(payload: &Element) -> Option<Urgency> {
             payload.child("forwarded", ns::FORWARD)?.child("message", ns::CLIENT)?.children().filter_map(of_payload).max()
         }
         ("x", ns::MUC_USER) => payload.child("invite", ns::MUC_USER).map(|_| Urgency::Message),
-        ("x", ns::CONFERENCE) | ("mentions", ns::MENTIONS) => Some(Urgency::Message),
+        ("x", ns::CONFERENCE) => Some(Urgency::Message),
+        // The retraction of a mention comes in the same form.
+        ("mentions", ns::MENTIONS) => {
+            let mut content = payload.children().flat_map(Element::children).flat_map(Element::children);
+            content.all(|inner| !matches!(inner.name(), "retract" | "apply-to")).then_some(Urgency::Message)
+        }
         // Each join ends with the subject, which is no news.
         ("subject", ns::CLIENT) => None,
         _ => talk::is_text(payload).then_some(Urgency::Message),
@@ -118,6 +123,14 @@ mod tests {
             (element("x", ns::MUC_USER, "<decline/>"), None),
             (element("x", ns::CONFERENCE, ""), Some(Message)),
             (element("mentions", ns::MENTIONS, forwarded), Some(Message)),
+            (
+                element(
+                    "mentions",
+                    ns::MENTIONS,
+                    &forwarded.replace("<body>", "<retract xmlns='urn:xmpp:message-retract:1'/><body>"),
+                ),
+                None,
+            ),
             (element("received", ns::CARBONS, forwarded), Some(Message)),
             (element("sent", ns::CARBONS, forwarded), None),
             (element("result", ns::MAM, forwarded), None),
