@@ -25,6 +25,9 @@ const WITHOUT_FILES: [&str; 2] = ["c5933f7", "6d9da96"];
 /// This later one had no imports or suspensions yet.
 const WITHOUT_IMPORTS: &str = "3f3d55e";
 
+/// These later ones had no offline messages outside the archive yet.
+const WITHOUT_UNARCHIVED: [&str; 3] = ["6b768df", "0381c844", "25ed71a1"];
+
 /// This second recording of a release has other data in its accounts, and neither files nor imports.
 const WITH_OTHER_ACCOUNTS: &str = "0381c844-second";
 
@@ -53,10 +56,14 @@ fn what_released_versions_have_stored_still_opens() {
                 return;
             }
             check_file_and_source(c2s, web, node);
-            if commit != WITHOUT_IMPORTS {
-                check_imported_room(c2s);
-                check_second_import(node);
-                check_imported_and_suspended_accounts(c2s);
+            if commit == WITHOUT_IMPORTS {
+                return;
+            }
+            check_imported_room(c2s);
+            check_second_import(node);
+            check_imported_and_suspended_accounts(c2s);
+            if !WITHOUT_UNARCHIVED.contains(&commit) {
+                RawClient::after(c2s, 4, "user4", "unarchived").ask("<presence/>", "Burn this.");
             }
         };
         for path in files_in(release.path()) {
