@@ -47,7 +47,11 @@ const WORDS: [(&str, &str); 30] = [
         "I28",
         "Rosters, blocklists and PEP nodes are linearizable, and a client that applies results and pushes in order has the server's state.",
     ),
-    ("I29", "Nothing reaches a blocked or unsubscribed account, or a later account of the same name."),
+    (
+        "I29",
+        "Nothing reaches a blocked or unsubscribed account, or a later account of the same name. Nothing that a blocked \
+         person addresses to an account reaches it, also not through a room.",
+    ),
     ("I33", "During a lasting fault, some node is ready, and a ready node serves every room that has a majority."),
 ];
 

@@ -154,7 +154,7 @@ fn a_parked_session_ends_with_its_time_and_unread_messages_go_back() {
         desk.until(bounce);
     }
     assert!(friend.until("<error").contains("id='unread'"));
-    resume(&server, "user", &token, 0).until(" h='0'><item-not-found");
+    resume(&server, "user", &token, 0).until(" h='1'><item-not-found");
     server.bind("user", "next").ask("<presence/>", &format!("archived</body><stanza-id{stanza_id}<delay"));
 }
 

@@ -138,7 +138,7 @@ fn a_private_message_goes_back_only_if_no_session_of_the_nick_has_read_it() {
 }
 
 #[test]
-fn an_inviter_learns_that_the_only_session_of_the_invitee_never_took_the_invitation() {
+fn an_unarchived_invitation_that_its_only_session_never_took_waits_for_the_next() {
     let server = DevServer::start();
     let mut host = host(&server);
     for (whois, invitee) in [("moderators", "user2"), ("anyone", "user3")] {
@@ -148,7 +148,6 @@ fn an_inviter_learns_that_the_only_session_of_the_invitee_never_took_the_invitat
         ));
         host.until("id='whois' type='result'");
         let mut phone = available(server.bind(invitee, "phone"));
-        // An archived invitation would wait for the next session.
         phone.ask("<iq type='set' id='prefs'><prefs xmlns='urn:xmpp:mam:2' default='never'/></iq>", "</prefs>");
         enable(&mut phone, 1);
         // The session that the inviter names is gone, so the room invites the account.
@@ -157,10 +156,10 @@ fn an_inviter_learns_that_the_only_session_of_the_invitee_never_took_the_invitat
         let invitation = phone.until("</message>");
         assert_eq!(invitation.contains("user@localhost"), whois == "anyone", "{invitation}");
         lose(phone);
-        host.until(&format!("from='{ROOM}' id='{whois}' type='error'"));
-        let error = host.until("</message>");
-        assert!(error.contains("<recipient-unavailable"), "{error}");
-        assert_eq!(error.contains(invitee), whois == "anyone", "{error}");
+
+        let again = server.bind(invitee, "next").ask("<presence/>", "</message>");
+        assert!(again.contains("<invite ") && !again.contains("<stanza-id"), "{again}");
+        assert_eq!(again.contains("user@localhost"), whois == "anyone", "{again}");
     }
 }
 

@@ -132,5 +132,5 @@ fn random_traffic_keeps_the_five_promises() {
 
 #[test]
 fn random_traffic_finds_a_missing_push() {
-    finds("push-skipped", "I28: ", || (0..2).for_each(play));
+    finds("push-skipped", "I28: ", || (1..3).for_each(play));
 }

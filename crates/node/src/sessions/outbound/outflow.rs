@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use conclave_xmpp::backlog::{Amount, Outgoing};
+use conclave_xmpp::backlog::Amount;
 use conclave_xmpp::management;
 use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::web_socket::Framing;
