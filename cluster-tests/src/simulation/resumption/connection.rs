@@ -145,7 +145,7 @@ impl Process {
             }
             Up::Close => {
                 held.stop_mirroring();
-                held.backlog(Backlog::end_counting);
+                held.queue.borrow_mut().end_counting();
                 // A node sends this only for a session with push. For any other, the home has nothing to change.
                 let closed = RequestKind::Push(PushRequest::Closed(held.session.clone()));
                 self.ask_own(shard_of_account(&held.session), closed).await;

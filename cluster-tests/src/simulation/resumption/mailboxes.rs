@@ -164,6 +164,10 @@ impl Mailboxes {
         if self.is_lively && self.now() < self.devices[at].rests_until {
             return;
         }
+        // An app that quits closes its stream, and reads no more.
+        if self.is_lively && self.play.cluster.once_in(40) {
+            return self.devices[at].stream.take().into_iter().for_each(ClientStream::log_out);
+        }
         self.read(at);
 
         let device = &mut self.devices[at];
@@ -223,8 +227,6 @@ impl Mailboxes {
             device.rests_until = cluster.tasks.now() + cluster.pick(&RESTS_MS);
             if cluster.once_in(2) {
                 stream.abandon();
-            } else if cluster.once_in(4) {
-                stream.log_out();
             } else {
                 stream.disconnect(cluster.once_in(2));
                 device.stream = Some(stream);

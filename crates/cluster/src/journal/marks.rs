@@ -19,6 +19,7 @@ pub struct Progress {
 pub(super) struct Marks {
     ahead: VecDeque<Mark>,
     taken: u64,
+    has_ended: bool,
 }
 
 #[derive(Debug)]
@@ -30,6 +31,10 @@ struct Mark {
 
 impl Marks {
     pub fn add(&mut self, position: u64, index: u64) {
+        if self.has_ended {
+            return;
+        }
+
         self.ahead.truncate(MARKS_MAX - 1);
         self.ahead.push_back(Mark { position, index });
     }
@@ -42,13 +47,15 @@ impl Marks {
         }
 
         if self.ahead.is_empty() {
-            self.discard();
+            self.ahead.shrink_to_fit();
         }
         Progress { taken: self.taken, has_more: !self.ahead.is_empty() }
     }
 
-    /// Drops the marks that the client has not passed.
-    pub fn discard(&mut self) {
+    /// Notes that the client has taken `position` stanzas, and takes no more.
+    pub fn end_at(&mut self, position: u64) {
+        self.advance(position);
+        self.has_ended = true;
         self.ahead = VecDeque::new();
     }
 }

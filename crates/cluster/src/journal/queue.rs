@@ -140,6 +140,15 @@ impl Queue {
         Progress { has_more: progress.has_more || matches!(self.stage, Stage::Arriving(_)), ..progress }
     }
 
+    /// Ends stream management, because the client has closed its stream. An app that quits reads no more, so what it has not
+    /// acknowledged stays pending.
+    pub fn end_counting(&mut self) {
+        if self.backlog.is_counted() {
+            self.marks.end_at(self.backlog.positions().start);
+        }
+        self.backlog.end_counting();
+    }
+
     /// Notes that the batch `under_way` has been written, or that its write has failed.
     pub fn written(&mut self, now: Duration) {
         self.under_way = Amount::default();
@@ -212,8 +221,7 @@ impl Queue {
     /// Refuses further stanzas. Returns those that the client may not have received.
     pub fn close(&mut self) -> VecDeque<Outgoing> {
         self.shut();
-        self.marks.advance(self.backlog.positions().start);
-        self.marks.discard();
+        self.marks.end_at(self.backlog.positions().start);
         self.backlog.take()
     }
 
@@ -288,8 +296,9 @@ mod tests {
         assert_eq!(queue.progress(), Progress { taken: 10, has_more: true });
 
         queue.backlog.acknowledge(1).unwrap();
-        queue.close();
+        queue.end_counting();
         push_marked(&mut queue, 40);
+        queue.backlog.write_next(LIMITS);
         assert_eq!(queue.progress(), Progress { taken: 20, has_more: false });
     }
 

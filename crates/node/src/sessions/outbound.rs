@@ -100,6 +100,10 @@ impl Outbound {
         self.queue().resume(has, domain)
     }
 
+    pub(crate) fn end_counting(&self) {
+        self.change(Queue::end_counting);
+    }
+
     pub(crate) fn mark(&self, shard: u16, index: u64) {
         self.queue().mark(shard, index);
     }

@@ -195,6 +195,17 @@ fn a_node_asks_for_the_acknowledgement_of_each_direct_message_and_carbon() {
 }
 
 #[test]
+fn a_client_that_closes_its_stream_gets_its_unacknowledged_message_again() {
+    let server = DevServer::start();
+    let (mut desk, mut phone, _) = train(&server);
+    desk.send("<message type='chat' to='user@localhost/phone'><body>hello</body></message>");
+    phone.until("hello");
+    phone.send("</stream:stream>");
+    phone.rest();
+    server.bind("user", "next").ask("<presence/>", "hello");
+}
+
+#[test]
 fn a_parked_session_ends_when_its_queue_runs_over() {
     let server = DevServer::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "100")]);
     let (mut desk, phone, token) = train(&server);

@@ -18,7 +18,7 @@ use conclave_cluster::edge::PATIENCE_MS;
 use conclave_cluster::journal::{SnapshotHeader, numbers};
 use conclave_cluster::routing::bounce;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
-use conclave_xmpp::backlog::{Backlog, Outgoing};
+use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Element, Encoded, IqKind, Jid, Presence, Stanza, StanzaError};
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::timeout;
@@ -232,12 +232,12 @@ impl Requests {
     /// Makes the session non-resumable, and leaves all its rooms. Private messages from occupants bounce if the client has not
     /// read them.
     ///
-    /// `has_closed` means that the client closed its stream cleanly. Nothing bounces then, because such a client reads all
-    /// stanzas even if it does not acknowledge them.
+    /// `has_closed` means that the client closed its stream cleanly. Nothing bounces then, because such a client may read
+    /// stanzas without acknowledging them.
     pub async fn end_in_rooms(&mut self, has_closed: bool) {
         self.stop_resumption();
         if has_closed {
-            self.handle.outbound().with(Backlog::end_counting);
+            self.handle.outbound().end_counting();
         } else if !self.shards.is_empty() {
             self.bounce_whispers(self.handle.outbound().with(|backlog| backlog.whole()).stanzas.into());
         }
