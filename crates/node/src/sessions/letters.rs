@@ -7,7 +7,9 @@ use conclave_cluster::journal::numbers;
 use conclave_muc::Letter;
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Element, Feature, Jid, Message, Stanza, ns};
+use futures_util::FutureExt;
 use tokio::sync::{Semaphore, mpsc};
+use tokio::task::unconstrained;
 use tracing::{debug, warn};
 
 use crate::sessions::edge_task::EdgeContext;
@@ -39,10 +41,16 @@ pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Posted>) {
         // Acquiring cannot fail, because the semaphore is never closed.
         let permit = under_way.clone().acquire_owned().await.ok();
         let Some(hub) = hub.upgrade() else { return };
-        tasks::spawn(async move {
+        let mut carrying = Box::pin(async move {
             carry(&hub, letter).await;
             drop(permit);
         });
+
+        // The first poll sends the request. It happens here, because tasks start in any order, and a retraction must not overtake
+        // its mention.
+        if unconstrained(&mut carrying).now_or_never().is_none() {
+            tasks::spawn(carrying);
+        }
     }
 }
 

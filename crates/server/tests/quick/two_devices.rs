@@ -163,6 +163,23 @@ fn an_unarchived_invitation_that_its_only_session_never_took_waits_for_the_next(
     }
 }
 
+#[test]
+fn the_letters_of_a_room_reach_an_account_in_order() {
+    let server = DevServer::start();
+    let mut host = host(&server);
+    let mut phone = available(server.bind("user2", "phone"));
+
+    let invite = |number| format!("<invite to='user2@localhost'><reason>{number}</reason></invite>");
+    let message =
+        |number| format!("<message to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'>{}</x></message>", invite(number));
+    host.send(&(0..8).map(message).collect::<String>());
+
+    for number in 0..8 {
+        let invitation = phone.until("</message>");
+        assert!(invitation.contains(&format!("<reason>{number}<")), "{invitation}");
+    }
+}
+
 /// Asks the nick until this session gets a request, because a home learns of a parking a moment after the client. Returns the
 /// id that the asker has used, and the one that the session sees.
 fn ask_until_asked(host: &mut RawClient, asked: &mut RawClient, name: &str) -> (String, String) {
