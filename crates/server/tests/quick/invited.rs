@@ -109,7 +109,7 @@ fn a_withdrawal_by_id_or_link_stops_even_an_invitee_who_has_shown_the_token() {
         let mut invitee = present(&server, 0, &token, "type='result'/>");
 
         let list = server.dev.user(&["invitations"]);
-        let (id, _) = list.split_once(": for ann@localhost, from an operator, until 2").unwrap();
+        let (id, _) = list.split_once(" for ann@localhost, from an operator, until 2").unwrap();
         assert!(!server.dev.user(&["invitations", "--json"]).contains(&token));
         present(&server, 0, id, "item-not-found");
 

@@ -27,7 +27,7 @@ pub(super) fn list(form: &AsJson, node: &WhichNode) -> Result<String, CliError> 
         let inviter = line.inviter.as_deref().unwrap_or("an operator");
         let until = Timestamp(line.until.saturating_mul(1000));
         let remark = if line.usable { "" } else { "; not usable now" };
-        format!("{}: for {account}, from {inviter}, until {until}{remark}", line.id)
+        format!("{} for {account}, from {inviter}, until {until}{remark}", line.id)
     })
 }
 
