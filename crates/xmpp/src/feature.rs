@@ -173,8 +173,8 @@ features! {
 
     /// Direct messages that are pending until a client takes them, also outside the archive.
     PendingMessages = 15,
-    /// Blocking of what a person sends through a room.
-    BlockingInRooms = 15,
+    /// Unavailable presences for each resource of a blocked contact.
+    BlockedPresences = 15,
     /// Retractions that follow a mention, and end later corrections.
     LastingRetractions = 15,
     /// Further options of PEP nodes, such as expiry and the access model `roster`, and subscriptions of several devices.

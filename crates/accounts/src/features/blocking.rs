@@ -136,7 +136,7 @@ fn cut_off(decision: &mut Decision, account: &BareJid, after: &AccountData) {
     }
 
     // Many clients ignore a presence from the bare JID, and only the contact's home knows the resources.
-    if decision.has(Feature::BlockingInRooms) && !available.is_empty() {
+    if decision.has(Feature::BlockedPresences) && !available.is_empty() {
         let local = seen.into_iter().filter(|jid| jid.resource().is_none() && jid.domain() == account.domain());
         decision.post(account, local.cloned(), &Content::Blocked);
     }
