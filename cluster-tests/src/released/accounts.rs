@@ -39,7 +39,7 @@ pub(super) async fn furnish(ada: &mut ClusterClient, bruno: &mut ClusterClient) 
     ada.send("<presence type='subscribe' to='user2@localhost'/>").await;
     ada.send("<message type='chat' to='user2@localhost' id='due'><body>Your book is due.</body></message>").await;
     let hint = format!("<no-permanent-store xmlns='{}'/>", ns::HINTS);
-    ada.send(&format!("<message type='chat' to='user4@localhost' id='burn'><body>Burn this.</body>{hint}</message>")).await;
+    ada.send(&format!("<message type='chat' to='admin@localhost' id='burn'><body>Burn this.</body>{hint}</message>")).await;
     // Its result shows that the approval is logged.
     ada.ask("user@localhost", "get", &format!("<query xmlns='{}'/>", ns::ROSTER)).await;
     bruno.send("<presence type='subscribe' to='user@localhost'/>").await;

@@ -63,7 +63,7 @@ fn what_released_versions_have_stored_still_opens() {
             check_second_import(node);
             check_imported_and_suspended_accounts(c2s);
             if !WITHOUT_UNARCHIVED.contains(&commit) {
-                RawClient::after(c2s, 4, "user4", "unarchived").ask("<presence/>", "Burn this.");
+                RawClient::after(c2s, 4, "admin", "unarchived").ask("<presence/>", "Burn this.");
             }
         };
         for path in files_in(release.path()) {
