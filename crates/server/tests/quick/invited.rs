@@ -140,10 +140,11 @@ fn the_invite_token_of_a_suspended_or_deleted_account_admits_nobody_to_a_room() 
         joined.contains("affiliation='member'")
     };
 
+    // The room's home learns of each change a moment after the command has ended.
     server.dev.user(&["suspend", "user"]);
-    assert!(!becomes_member(), "suspended");
+    within(LIMIT, "the suspension to stop the token", || (!becomes_member()).then_some(()));
     server.dev.user(&["unsuspend", "user"]);
-    assert!(becomes_member());
+    within(LIMIT, "the token to work again", || becomes_member().then_some(()));
 
     server.dev.user(&["del", "user"]);
     server.dev.user(&["source", "user", "ldap"]);
