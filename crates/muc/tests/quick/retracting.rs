@@ -269,7 +269,7 @@ fn a_retracted_message_cannot_be_corrected() {
             assert!(sent.contains("cannot be corrected") && !sent.contains("bob <"), "{sent}");
         }
 
-        // Another sender has the same id, and Ann uses hers anew.
+        // Another sender has the same id, and Ann reuses her id.
         stage.play(&correct("bob", "3", "x", "2"));
         stage.play(&(say("ann", "1", "<body>y</body>") + &correct("ann", "4", "z", "1")));
         assert_eq!(letters(&stage), ".b.xyz");

@@ -78,7 +78,7 @@ impl Decision {
         }
     }
 
-    /// Bounces or drops the oldest message that has no living holder, and cannot wait. Returns false if there is none.
+    /// Bounces or drops the oldest `no-store` message whose sessions have all ended. Returns false if there is none.
     pub fn give_up_undeliverable(&mut self, account: &BareJid) -> bool {
         let Some((_, pending)) = self.state.oldest_undeliverable(account) else { return false };
         match pending.tracking.fallback().cloned() {
