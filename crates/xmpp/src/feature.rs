@@ -181,6 +181,15 @@ features! {
     PepOptions = 15,
     /// Withdrawn invitations to create an account.
     InvitationWithdrawal = 15,
+
+    /// Retractions that end corrections by any id, and reach every mentioned member.
+    ThoroughRetractions = 16,
+    /// Addresses with characters newer than Unicode 3.2, and domains that are equal in both spellings.
+    WiderAddresses = 16,
+    /// The remote rooms of a session, for the notice of a gap.
+    RemoteRooms = 16,
+    /// Components that use all services.
+    ComponentServices = 16,
 }
 
 impl Feature {
