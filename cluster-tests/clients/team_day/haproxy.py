@@ -31,7 +31,8 @@ class ProxiedCluster(Cluster):
     def configuration(self) -> str:
         """The survivors begin without weight, so that all clients get the doomed node."""
         process = f"global\n log stdout local0\n maxconn 100\n stats socket {self.admin_socket} level admin\n"
-        text = re.sub(r"(?m)^global\n(.+\n)+", process, SHIPPED.read_text())
+        for_clients = SHIPPED.read_text().partition("\n# Remotes:")[0]
+        text = re.sub(r"(?m)^global\n(.+\n)+", process, for_clients)
         text = re.sub(r"(?m)^listen c2s_tls\n(.+\n)+|^ *bind \[::\].*\n", "", text).replace("0.0.0.0", "127.0.0.1")
 
         source = os.environ["CONCLAVE_PROXY_PROTOCOL_FROM"]

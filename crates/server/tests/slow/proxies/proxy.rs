@@ -29,7 +29,9 @@ pub struct Proxy {
 
 impl Proxy {
     pub fn haproxy(dev: &Dev) -> Proxy {
-        let mut config = HAPROXY.to_owned();
+        // The sections for remotes need an address for each node. `.ci/peers` tests them.
+        let (for_clients, _) = HAPROXY.split_once("\n# Remotes:").unwrap();
+        let mut config = for_clients.to_owned();
         if !geteuid().is_root() {
             // Only root can drop privileges.
             for keyword in ["chroot", "user", "group"] {
