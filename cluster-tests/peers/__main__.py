@@ -26,7 +26,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--conclave", type=Path, default=target / "debug/conclave")
     parser.add_argument("--scansion", type=Path, default=target / "debug/scansion")
     parser.add_argument("--results", type=Path, default=target / "peers", help="gets the settings and logs of each case")
-    parser.add_argument("--rounds", type=int, default=20, help="how often each fault hits the traffic")
+    parser.add_argument("--rounds", type=int, help="how often each fault hits; by default 20 in `traffic`, and 10 in `losses`")
     parser.add_argument("--scenarios", default="", metavar="REGEX", help="play only these, even if they are exceptions")
     parser.add_argument("--jobs", type=int, default=2, help="how many cases run side by side")
     parser.add_argument("--inside", help=argparse.SUPPRESS)

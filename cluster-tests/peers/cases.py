@@ -6,25 +6,40 @@ from functools import partial
 from . import judge_test
 from .faults import FAULTS
 from .lab import Lab
-from .parts import components, dev, federation, interrupted, scenarios, size, traffic
+from .parts import (
+    components,
+    dev,
+    excepted,
+    federation,
+    interrupted,
+    proxied,
+    scenarios,
+    size,
+    traffic,
+)
+from .parts.losses import cases as losses
+from .parts.losses import judge_test as losses_judge_test
 from .parts.moving import move
 from .servers import SERVERS
-from .sites import WAYS, Setup
-
-SETUPS = [Setup(server, way) for server in SERVERS for way in WAYS]
+from .sites import SETUPS
 
 CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
-    "judge": judge_test.run,
+    "judge/traffic": judge_test.run,
+    "judge/losses": losses_judge_test.run,
     "dev": dev.run,
     "components": components.run,
+    "haproxy": proxied.run,
     **{f"sample/{setup}": partial(interrupted.sample, setup) for setup in SETUPS},
     **{f"spec/{setup}": partial(scenarios.run, setup) for setup in SETUPS},
+    **{f"excepted/{setup}": partial(excepted.run, setup) for setup in SETUPS},
     **{f"killed/{role}/{setup}": partial(interrupted.run, setup, role) for role in ("gateway", "home") for setup in SETUPS},
     **{f"s2s/{name}/{server}": partial(case, server) for name, case in federation.CASES.items() for server in SERVERS},
     **{f"traffic/{fault}/{setup}": partial(traffic.run, setup, fault) for fault in FAULTS for setup in SETUPS},
+    **{f"losses/{name}": case for name, case in losses.CASES.items()},
     **{f"moving/{server}": partial(move.run, server) for server in SERVERS},
     **{f"size/{server}": partial(size.run, server) for server in SERVERS},
 }
 
 # What `.ci/run` has time for.
-SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "moving/ejabberd", "moving/prosody", "dev", "components", "judge"]
+SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "moving/ejabberd", "moving/prosody", "dev", "components"]
+SELECTION += ["haproxy", "judge"]

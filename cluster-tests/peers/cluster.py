@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from .lab import PASSWORD, SECRET, WAIT_SECONDS_MAX, call, spawn, until, write
-from .network import NODES, address
+from .network import NODES, STARTTLS, address, on_machine
 from .xmpp import Client
 
 Settings = dict[str, object]
@@ -31,17 +31,28 @@ LIMITS: Settings = {
 
 
 class Cluster:
-    def __init__(self, program: Path, settings: Settings) -> None:
+    def __init__(self, program: Path, settings: Settings, machines_before: int = 0) -> None:
         self.program = program
-        self.service = f"conference.{settings['domain']}"
+        self.machines_before = machines_before
+        self.domain = str(settings["domain"])
+        self.service = str(settings.get("service_domain", f"conference.{self.domain}"))
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         # The node that takes the test's own requests. A fault must spare it.
         self.bystander = NODES[0]
         shared = LIMITS | {"initial_nodes": len(NODES), "http": ["0.0.0.0:9222"]} | settings
         write("secret", SECRET)
         for node in NODES:
-            own = shared | {"dir": f"data/node{node}"}
-            write(f"node{node}.toml", "".join(f"{key} = {json.dumps(value)}\n" for key, value in own.items()))
+            own = shared | {"dir": f"data/{self.name(node)}"}
+            write(f"{self.name(node)}.toml", "".join(f"{key} = {json.dumps(value)}\n" for key, value in own.items()))
+
+    def machine(self, node: int) -> int:
+        return self.machines_before + node
+
+    def name(self, node: int) -> str:
+        return f"node{self.machine(node)}"
+
+    def address(self, node: int) -> str:
+        return address(self.machine(node))
 
     async def form(self) -> None:
         """By invitations, because seeds would number the nodes in any order."""
@@ -49,14 +60,14 @@ class Cluster:
         self.start(first)
         await until("the first node", self.status)
         for node in others:
-            token = await self.command("cluster", "invite", f"{address(node)}:7400")
+            token = await self.command("cluster", "invite", f"{self.address(node)}:7400")
             await self.command("cluster", "join", token.strip(), at=node)
             self.start(node)
         await self.healthy()
 
     def start(self, node: int) -> None:
-        serve = ["serve", "--config", f"node{node}.toml", "--peer-listen", f"{address(node)}:7400"]
-        self.processes[node] = spawn(f"node{node}", "nsenter", f"--net=/run/netns/node{node}", self.program, *serve)
+        serve = ["serve", "--config", f"{self.name(node)}.toml", "--peer-listen", f"{self.address(node)}:7400"]
+        self.processes[node] = spawn(self.name(node), *on_machine(self.machine(node)), self.program, *serve)
 
     def avoid(self, *nodes: int) -> None:
         self.bystander = min(set(NODES) - set(nodes))
@@ -72,12 +83,12 @@ class Cluster:
 
     async def command(self, *words: str, at: int | None = None) -> str:
         limit = ["timeout", str(2 * WAIT_SECONDS_MAX)]
-        return await asyncio.to_thread(call, *limit, self.program, *words, "--dir", f"data/node{at or self.bystander}")
+        return await asyncio.to_thread(call, *limit, self.program, *words, "--dir", f"data/{self.name(at or self.bystander)}")
 
     async def ask(self, request: str, **fields: object) -> dict[str, Any]:
         """Uses the admin socket, which is cheaper than a command. The answer is empty if the node does not run."""
         try:
-            reader, writer = await asyncio.open_unix_connection(f"data/node{self.bystander}/admin.sock")
+            reader, writer = await asyncio.open_unix_connection(f"data/{self.name(self.bystander)}/admin.sock")
             with closing(writer):
                 writer.write(json.dumps({"ask": request, **fields}).encode() + b"\n")
                 return dict(json.loads(await asyncio.wait_for(reader.readline(), WAIT_SECONDS_MAX) or "{}"))
@@ -114,8 +125,19 @@ class Cluster:
         return f"{name}@{self.service}"
 
     async def new_user(self, name: str, node: int) -> Client:
+        await self.add_account(name, node)
+        return await self.log_in(name, "desk", node)
+
+    async def add_account(self, name: str, node: int | None = None) -> None:
         await self.command("user", "add", name, "--password-file", write("password", PASSWORD), at=node)
-        return await Client.log_in(address(node), f"{name}@{DOMAIN}/desk", has_tls=True)
+
+    async def log_in(self, name: str, resource: str, node: int) -> Client:
+        return await Client.log_in(self.address(node), f"{name}@{self.domain}/{resource}", has_tls=True)
+
+    def incoming_streams(self, node: int) -> int:
+        """How many connections of other servers the node has accepted."""
+        sockets = call(*on_machine(self.machine(node)), "ss", "-Htn", "state", "established", f"sport = {STARTTLS[1]}")
+        return len(sockets.splitlines())
 
     def log(self, node: int) -> str:
-        return Path(f"node{node}.log").read_text()
+        return Path(f"{self.name(node)}.log").read_text()

@@ -24,8 +24,8 @@ class Crowd(Stream):
         self.joining: set[tuple[str, str]] = set()
         self.errors: list[str] = []
 
-    async def connect(self) -> None:
-        await asyncio.get_running_loop().create_connection(lambda: self, PEER, 5347)
+    async def connect(self, host: str = PEER) -> None:
+        await asyncio.get_running_loop().create_connection(lambda: self, host, 5347)
         header = await self.open(f"xmlns='jabber:component:accept' to='{CROWD}'")
         self.send(f"<handshake>{sha1((header.attrib['id'] + SECRET).encode()).hexdigest()}</handshake>")
         await self.element("handshake")

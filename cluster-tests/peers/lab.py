@@ -22,7 +22,7 @@ POLL_SECONDS = 0.05
 class Lab:
     conclave: Path
     scansion: Path
-    rounds: int
+    rounds: int | None
     scenario_pattern: str
     given_scenarios: list[Path]
 
@@ -38,6 +38,12 @@ def call(*command: str | Path) -> str:
     return done.stdout
 
 
+def keep_data_in_memory() -> None:
+    """Many clusters on one disk would stall it, and the gateways would move for that."""
+    Path("data").mkdir()
+    call("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "data")
+
+
 def write(name: str, text: str) -> str:
     """Writes a private file, and returns its absolute path."""
     path = Path(name).absolute()
@@ -51,11 +57,17 @@ def write_settings(name: str, **values: object) -> str:
 
 
 async def until(what: str, holds: Callable[[], object], seconds: float = WAIT_SECONDS_MAX) -> None:
+    assert await holds_within(seconds, holds), f"waited {seconds} s for {what}"
+
+
+async def holds_within(seconds: float, holds: Callable[[], object]) -> bool:
     """Polls a function, which may be async."""
     deadline = time.monotonic() + seconds
     while not (await result if isinstance(result := holds(), Awaitable) else result):
-        assert time.monotonic() < deadline, f"waited {seconds} s for {what}"
+        if time.monotonic() >= deadline:
+            return False
         await asyncio.sleep(POLL_SECONDS)
+    return True
 
 
 async def listening(host: str, port: int) -> bool:

@@ -30,10 +30,19 @@ def create() -> None:
     ip("link add name switch address 02:00:00:00:00:09 up type bridge")
     ip(f"address add {PEER}/24 dev switch")
     for node in NODES:
-        ip(f"netns add node{node}")
-        ip(f"link add name port{node} up master switch type veth peer name cable netns node{node}")
-        for words in "link set lo up", f"address add {address(node)}/24 dev cable", "link set cable up":
-            ip(f"-netns node{node} {words}")
+        add_machine(node)
+
+
+def add_machine(number: int) -> None:
+    ip(f"netns add node{number}")
+    ip(f"link add name port{number} up master switch type veth peer name cable netns node{number}")
+    for words in "link set lo up", f"address add {address(number)}/24 dev cable", "link set cable up":
+        ip(f"-netns node{number} {words}")
+
+
+def on_machine(number: int) -> list[str]:
+    """The beginning of a command that runs there."""
+    return ["nsenter", f"--net=/run/netns/node{number}"]
 
 
 def plug(node: int, is_plugged: bool) -> None:

@@ -27,6 +27,9 @@ class Server:
     has_dialback: bool = False
     # How long ejabberd bounces stanzas after a failed handshake. This is its default.
     retry_seconds_max: int = 300
+    has_room_archives: bool = False
+    # From servers and components. This is Prosody's default.
+    stanza_bytes_max: int = 524_288
     process: subprocess.Popen[bytes] = field(init=False)
 
     async def start(self) -> None:
@@ -46,12 +49,19 @@ class Server:
 
     def prepare(self) -> list[str]:
         """Writes the settings, and returns the command."""
-        settings = partial(write_settings, address=PEER, retry_seconds_max=self.retry_seconds_max)
+        settings = partial(
+            write_settings,
+            address=PEER,
+            retry_seconds_max=self.retry_seconds_max,
+            stanza_bytes_max=self.stanza_bytes_max,
+            room_archives=str(self.has_room_archives).lower(),
+        )
         if self.name == "prosody":
             return ["prosody", "-F", "--config", settings("prosody.cfg.lua", dialback=str(self.has_dialback).lower())]
         # The manual's advice for ejabberd's machine. It holds only in this network namespace.
         Path("/proc/sys/net/ipv4/tcp_retries2").write_text("5")
-        path = settings("ejabberd.yml", dialback="mod_s2s_dialback: {}" if self.has_dialback else "")
+        dialback = "mod_s2s_dialback: {}" if self.has_dialback else ""
+        path = settings("ejabberd.yml", dialback=dialback, mam="mod_mam: {}" if self.has_room_archives else "")
         variables = [f"EJABBERD_CONFIG_PATH={path}", "EJABBERD_LOG_PATH=data/ejabberd.log", f"HOME={Path.cwd()}"]
         variables.append(f"ERL_LIBS=/usr/lib/{platform.machine()}-linux-gnu")
         # `ejabberdctl` would change the user. Schedulers that spin would take the CPU from the nodes.

@@ -3,11 +3,11 @@
 import asyncio
 from dataclasses import dataclass
 
-from . import certificates, cluster, network, servers
+from . import certificates, cluster, haproxy, network, servers
 from .cluster import Cluster, Settings
 from .lab import Lab, until
 from .network import NETWORK, NODES, PEER, STARTTLS
-from .servers import Server
+from .servers import SERVERS, Server
 
 OUR_DOMAINS = [cluster.DOMAIN, f"conference.{cluster.DOMAIN}"]
 PEER_DOMAINS = [servers.DOMAIN, servers.OWN_ROOMS]
@@ -46,14 +46,18 @@ class Site:
     def __init__(self, lab: Lab, server: Server, settings: Settings) -> None:
         self.server = server
         self.cluster = Cluster(lab.conclave, ADMIN | settings)
+        self.is_federated = "s2s" in settings
         # Between SASL's success and the next stream features, Prosody 0.12 sends new stanzas ahead of its queue (mod_s2s).
-        self.peer_keeps_order = server.name != "prosody" or "s2s" not in settings
+        self.peer_keeps_order = server.name != "prosody" or not self.is_federated
 
-    async def start(self, ours: Side = USUAL, theirs: Side = USUAL) -> None:
+    async def start(self, ours: Side = USUAL, theirs: Side = USUAL, has_haproxy: bool = False) -> None:
         certificates.issue("conclave", OUR_DOMAINS, ours.certificate)
         certificates.issue("peer", PEER_DOMAINS, theirs.certificate)
-        to_us = network.records(OUR_DOMAINS, ours.service, [network.address(node) for node in NODES])
+        entrances = [haproxy.ADDRESS] if has_haproxy else [network.address(node) for node in NODES]
+        to_us = network.records(OUR_DOMAINS, ours.service, entrances)
         network.serve_names(to_us + network.records(PEER_DOMAINS, theirs.service, [PEER]))
+        if has_haproxy:
+            await haproxy.start()
         await asyncio.gather(self.server.start(), self.cluster.form())
         await self.cluster.gateway()
 
@@ -68,12 +72,17 @@ class Site:
 class Setup:
     server: str
     way: str
+    has_haproxy: bool = False
 
     def __str__(self) -> str:
-        return f"{self.server}-{self.way}"
+        return f"{self.server}-{self.way}" + ("-haproxy" if self.has_haproxy else "")
 
     async def start(self, lab: Lab, more: Settings | None = None, server: Server | None = None) -> Site:
-        site = Site(lab, server or Server(self.server), WAYS[self.way] | (more or {}))
-        await site.start()
+        proxied = haproxy.SETTINGS[self.way] if self.has_haproxy else {}
+        site = Site(lab, server or Server(self.server), WAYS[self.way] | proxied | (more or {}))
+        await site.start(has_haproxy=self.has_haproxy)
         await site.connected()
         return site
+
+
+SETUPS = [Setup(server, way) for server in SERVERS for way in WAYS]

@@ -31,14 +31,18 @@ class Stream(asyncio.Protocol):
         self.unread: deque[Element] = deque()
         self.on_stanza: Callable[[Element], None] = self.unread.append
         self.changed = asyncio.Event()
-        self.is_closed = False
+        self.closed = asyncio.Event()
         self.stanzas_received = 0
+
+    @property
+    def is_closed(self) -> bool:
+        return self.closed.is_set()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast("asyncio.Transport", transport)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self.is_closed = True
+        self.closed.set()
         self.changed.set()
 
     def data_received(self, data: bytes) -> None:
@@ -52,6 +56,8 @@ class Stream(asyncio.Protocol):
                 self.header.remove(element)
                 self.stanzas_received += name(element) in ("message", "presence", "iq")
                 self.on_stanza(element)
+            elif self.depth == 0:
+                self.close()
         self.changed.set()
 
     async def open(self, attributes: str) -> Element:

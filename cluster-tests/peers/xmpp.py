@@ -16,6 +16,9 @@ IDS = count()
 
 class Client(Stream):
     jid: str
+    resumption_id: str | None = None
+    # All since resumption was enabled.
+    stanzas_sent: list[str]
 
     @classmethod
     async def connect(cls, host: str, domain: str, has_tls: bool = False) -> Self:
@@ -58,12 +61,28 @@ class Client(Stream):
         self.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>")
         self.resumption_id = (await self.element("enabled")).get("id")
         self.stanzas_received = 0
+        self.stanzas_sent = []
+
+    def send(self, text: str) -> None:
+        if self.resumption_id and text.startswith(("<message", "<presence", "<iq")):
+            self.stanzas_sent.append(text)
+        super().send(text)
+
+    def acknowledge(self) -> None:
+        if self.resumption_id:
+            self.send(f"<a xmlns='urn:xmpp:sm:3' h='{self.stanzas_received}'/>")
 
     async def resume(self, host: str) -> Self:
         client = await self.authenticate(host, self.jid, has_tls=True)
         client.unread.extend(self.unread)
+        client.stanzas_received = self.stanzas_received
         client.send(f"<resume xmlns='urn:xmpp:sm:3' previd='{self.resumption_id}' h='{self.stanzas_received}'/>")
-        await client.element("resumed")
+        handled = int((await client.element("resumed")).attrib["h"])
+
+        client.resumption_id = self.resumption_id
+        client.stanzas_sent = self.stanzas_sent[:handled]
+        for stanza in self.stanzas_sent[handled:]:
+            client.send(stanza)
         return client
 
     async def request(self, kind: str, to: str | None, payload: str, seconds: float = WAIT_SECONDS_MAX) -> Element | None:
@@ -96,14 +115,20 @@ class Client(Stream):
 
     async def archive(self, room: str) -> list[str]:
         """The texts of all messages of a room (XEP-0313)."""
+        assert await self.queries_archive(room, WAIT_SECONDS_MAX), f"{room} did not give its archive"
+        results = [result for stanza in self.unread for result in stanza.iterfind("{*}result")]
+        texts = {result.get("id"): result.findtext(".//{*}body", "") for result in results}
+        self.unread.clear()
+        return list(texts.values())
+
+    async def queries_archive(self, room: str, seconds: float) -> bool:
+        """Asks for one page after the other. Returns whether all came."""
         after = ""
-        texts: dict[str | None, str] = {}
         while True:
             page = f"<set xmlns='http://jabber.org/protocol/rsm'><max>250</max>{after}</set>"
-            answer = await self.result("set", room, f"<query xmlns='urn:xmpp:mam:2'>{page}</query>")
-            results = [result for stanza in self.unread for result in stanza.iterfind("{*}result")]
-            texts |= {result.get("id"): result.findtext(".//{*}body", "") for result in results}
-            self.unread.clear()
+            answer = await self.request("set", room, f"<query xmlns='urn:xmpp:mam:2'>{page}</query>", seconds)
+            if answer is None or answer.get("type") != "result":
+                return False
             if answer.find("{*}fin[@complete='true']") is not None:
-                return list(texts.values())
+                return True
             after = f"<after>{answer.findtext('.//{*}last')}</after>"

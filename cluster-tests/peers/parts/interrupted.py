@@ -8,9 +8,9 @@ from pathlib import Path
 
 from ..cluster import FEW_SHARDS
 from ..lab import Lab, call
-from ..scripts import SPEC, Player, chosen, rooms
+from ..scripts import SPEC, Player, chosen, exceptions, rooms, scenarios, with_service
 from ..sites import Setup, Site
-from . import traffic
+from . import excepted, traffic
 
 # More would make the steps time out on two cores.
 ABREAST_MAX = 30
@@ -95,12 +95,13 @@ class Killer:
 
 
 async def run(setup: Setup, role: str, lab: Lab) -> None:
-    await Killer(lab, await setup.start(lab), role).play(chosen(lab, setup))
+    await Killer(lab, await setup.start(lab), role).play(with_service(chosen(lab, setup)))
 
 
 async def sample(setup: Setup, lab: Lab) -> None:
-    """Kills the gateway once in scenarios from all over the list, and once under traffic."""
+    """Kills the gateway once in scenarios from all over the list, and once under traffic. Then tries the exceptions."""
     site = await setup.start(lab, FEW_SHARDS)
-    scripts = [script for script in chosen(lab, setup)[::SAMPLE_EVERY] if script.stem not in FRAGILE]
+    scripts = [script for script in with_service(chosen(lab, setup))[::SAMPLE_EVERY] if script.stem not in FRAGILE]
     await Killer(lab, site, "gateway").play(max(batches(scripts), key=len))
     await traffic.play(site, "kill", rounds=1)
+    await excepted.all_fail(lab, site, with_service(exceptions(setup, scenarios(lab))))

@@ -1,9 +1,10 @@
 """The scenarios in exact mode, with the clients at a peer and the rooms at Conclave."""
 
 from ..lab import Lab
-from ..scripts import Player, chosen
+from ..scripts import Player, chosen, exceptions, scenarios
 from ..sites import Setup, Site
 from ..stream import shown
+from . import excepted
 
 
 async def relays_vcards(site: Site) -> None:
@@ -24,3 +25,5 @@ async def run(setup: Setup, lab: Lab) -> None:
         await player.await_leaves([script])
     player.conclude()
     await relays_vcards(player.site)
+    if not lab.scenario_pattern:
+        await excepted.all_fail(lab, player.site, exceptions(setup, scenarios(lab)))

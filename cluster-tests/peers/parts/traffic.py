@@ -12,6 +12,8 @@ from ..servers import Server
 from ..sites import Setup, Site
 from ..talk import MESSAGES_PER_SECOND, Announcer, Occupant
 
+ROUNDS = 20
+
 # The talk before a fault: longer than the second after which the gateway asks for a confirmation. It varies, so that faults
 # hit all phases of that second.
 LEAD_SECONDS = (2, 3)
@@ -131,4 +133,4 @@ async def play(site: Site, name: str, rounds: int) -> None:
 async def run(setup: Setup, fault: str, lab: Lab) -> None:
     # The second kill can hit a handshake, and ejabberd would then stay away for minutes.
     server = Server(setup.server, retry_seconds_max=5) if fault == "double-kill" else None
-    await play(await setup.start(lab, server=server), fault, lab.rounds)
+    await play(await setup.start(lab, server=server), fault, lab.rounds or ROUNDS)

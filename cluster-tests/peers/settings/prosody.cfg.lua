@@ -16,8 +16,11 @@ allow_unencrypted_plain_auth = true
 allow_registration = true
 authentication = "internal_plain"
 s2s_secure_auth = not $dialback
+s2s_stanza_size_limit = $stanza_bytes_max
+-- The manual's advice. Prosody forgets unacknowledged stanzas above this number, by default 500.
+smacks_max_queue_size = 10000
 modules_enabled = {
-  "saslauth", "tls", "disco", "register", "roster", "ping", "vcard", "blocklist",
+  "saslauth", "tls", "disco", "register", "roster", "ping", "vcard", "blocklist", "smacks",
   $dialback and "dialback" or nil,
 }
 -- An invitation that one scenario leaves would reach the next.
@@ -27,6 +30,9 @@ VirtualHost "site.example"
 
 Component "rooms.site.example" "muc"
 muc_room_locking = false
+modules_enabled = { $room_archives and "muc_mam" or nil }
+storage = { muc_log = "memory" }
+storage_archive_item_limit = 100000
 
 Component "conference.site.example"
 component_secret = "$secret"
