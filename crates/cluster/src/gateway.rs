@@ -9,6 +9,7 @@ pub mod lease;
 pub mod leftovers;
 pub mod limits;
 mod portable;
+mod size_limit;
 pub mod step_down;
 pub mod takeover;
 pub mod writing;

@@ -35,12 +35,12 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
-use crate::peers::{Streams, Transport};
+use crate::peers::{LAST_READ_MAX, SETTLE_MAX, Streams, Transport};
 use addresses::Addresses;
 use link::{Link, LinkKey};
 use takeover::{Moves, SharedLeftovers};
 
-/// A stopping gateway waits this long for each of: its last stanzas, their confirmation, and the answers of the homes.
+/// A stopping gateway waits this long for its last stanzas, and again for the answers of the homes.
 const LAST_WORDS_MAX: Duration = Duration::from_secs(1);
 
 /// How often a stopping gateway checks whether what it waits for has happened.
@@ -143,7 +143,11 @@ impl Gateway {
 
         match end {
             End::Lost => self.lease.locked().revoke(),
-            End::Leaving | End::Gray { .. } => self.close_streams().await,
+            End::Leaving | End::Gray { .. } => tokio::select! {
+                () = self.close_streams() => {}
+                // The last stanzas are routed only under a lease.
+                () = self.keep_lease() => {}
+            },
         }
 
         self.abort_streams();
@@ -216,7 +220,7 @@ impl Gateway {
 
         self.closing.cancel();
         self.link_tasks.close();
-        let _ = timeout(LAST_WORDS_MAX, self.link_tasks.wait()).await;
+        let _ = timeout(SETTLE_MAX + LAST_READ_MAX, self.link_tasks.wait()).await;
 
         let streams = self.streams.borrow().clone();
         if let Some(streams) = streams {

@@ -8,6 +8,7 @@
 //!  Streams::connect ─► host, to_server (names, guard) ─► RemoteStream
 //! ```
 
+mod acknowledgements;
 mod components;
 mod connection;
 pub(crate) mod files;
@@ -28,11 +29,16 @@ mod to_server;
 mod transport;
 mod trust;
 
+use std::sync::Arc;
+
+use conclave_node::sessions::session::ack_counter::Unhandled;
 use conclave_xmpp::{BareJid, Encoded, Jid, Stanza};
+use futures_util::future::BoxFuture;
 
 pub use conclave_node::listeners::forwarding::Listener;
+pub use connection::{LAST_READ_MAX, SETTLE_MAX};
 pub use policy::a_labels;
-pub use remote_stream::RemoteStream;
+pub use remote_stream::{PeerAcks, RemoteStream};
 pub use setup::Setup;
 pub use streams::Streams;
 pub use transport::Transport;
@@ -51,13 +57,19 @@ pub enum RemoteKind {
     Server,
 }
 
-/// Takes what the remotes send. No method may wait, because many users share the stream that is being read.
+/// Keeps a remote's stanza from being acknowledged, until it is dropped. `None` on a stream without XEP-0198.
+pub type AckGuard = Option<Arc<Unhandled>>;
+
+/// Takes what the remotes send. No method may block, because many users share the stream that is being read.
 pub trait Receiver: Send + Sync {
     /// The stanza has `from` and `to`. Its remote may speak for `from`, and `to` is at one of our domains.
-    fn stanza(&self, stanza: Stanza);
+    fn stanza(&self, stanza: Stanza, guard: AckGuard);
 
     /// A stanza was skipped or is invalid, and `from` must get `reply`. The addresses are checked like those of a stanza.
-    fn refused(&self, from: &Jid, to: &Jid, reply: Encoded);
+    fn refused(&self, from: &Jid, to: &Jid, reply: Encoded, guard: AckGuard);
+
+    /// Returns when the standby has the replies to all stanzas whose guards are dropped, and this node is still the gateway.
+    fn mirrored(&self) -> BoxFuture<'_, ()>;
 
     /// A component has authenticated. Its stanzas follow.
     fn component(&self, domain: BareJid, stream: RemoteStream);

@@ -63,7 +63,7 @@ pub enum Miscount {
 
 /// Expands `h`, the client's 32-bit count of received stanzas, to 64 bits. Fails unless the result is in `before..=sent`.
 /// `before` is the number of stanzas that the server no longer keeps for resending.
-pub(crate) fn counted(h: u32, before: u64, sent: u64) -> Result<u64, Miscount> {
+pub fn counted(h: u32, before: u64, sent: u64) -> Result<u64, Miscount> {
     let more = i64::from(h.wrapping_sub(before as u32) as i32);
     match before.checked_add_signed(more) {
         Some(has) if has < before => Err(Miscount::Low),

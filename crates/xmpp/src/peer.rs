@@ -51,6 +51,10 @@ pub enum Event {
     },
     /// An element was dropped for this reason.
     Dropped(&'static str),
+    /// The peer asks how many of its stanzas are handled (XEP-0198 §4).
+    AckRequested,
+    /// The peer has handled this many of our stanzas.
+    Acknowledged(u32),
 }
 
 /// Why a stream is over.
@@ -146,6 +150,11 @@ impl<R: Role> Machine<R> {
         self.wire.peer_bytes_max
     }
 
+    /// How many stanzas the peer has sent since XEP-0198 was enabled, up to the last event. `None` if it is not enabled.
+    pub fn counted(&self) -> Option<u64> {
+        self.wire.counted
+    }
+
     fn handle(&mut self, xml: Parsed) -> Result<(), End> {
         let Machine { role, wire } = self;
         let (element, skipped) = match xml {
@@ -157,15 +166,19 @@ impl<R: Role> Machine<R> {
             }
             Parsed::Read(XmlEvent::Element(element)) if !Stanza::is_named(&element) => return role.element(&element, wire),
             Parsed::Read(XmlEvent::Element(element)) => (Some(element), None),
-            Parsed::Skipped(Skipped { start, why, .. }) => (start.filter(Stanza::is_named), Some(why)),
+            Parsed::Skipped(Skipped { start: Some(start), .. }) if !Stanza::is_named(&start) => {
+                return wire.unexpected("an element within the limits");
+            }
+            Parsed::Skipped(Skipped { start, why, .. }) => (start, Some(why)),
         };
         if !wire.is_proven {
             return Err(End::ours(StreamCondition::NotAuthorized, "authenticate before sending stanzas"));
         }
         wire.emit(match element {
             Some(element) => stanzas::read(role, element, skipped, wire.limits.proven.stanza_bytes_max)?,
-            None => Event::Dropped("it exceeds a limit, and is no stanza"),
+            None => Event::Dropped("its start tag exceeds a limit"),
         });
+        wire.counted = wire.counted.map(|count| count + 1);
         Ok(())
     }
 }

@@ -2,6 +2,7 @@
 //! domain by SASL EXTERNAL (XEP-0178) or by dialback (XEP-0220).
 
 mod incoming;
+mod management;
 mod outgoing;
 
 use hmac::{Hmac, KeyInit, Mac};

@@ -25,7 +25,7 @@ mod fast;
 pub(crate) mod features;
 pub(crate) mod header;
 mod inline;
-mod management;
+pub(crate) mod management;
 mod nonces;
 mod offer;
 mod oversized;

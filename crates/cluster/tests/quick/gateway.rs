@@ -1,16 +1,14 @@
-//! The rules of the gateway, against a peer that stalls and breaks its stream.
+//! The rules of the gateway.
 
-use std::collections::VecDeque;
+mod confirmations;
 
 use conclave_accounts::RemoteStanza;
-use conclave_cluster::gateway::confirmations::{AfterBreak, Confirmations};
 use conclave_cluster::gateway::limits::{registered_domain, take_longest};
-use conclave_cluster::gateway::writing::{KEEP_ALL, write_batch};
+use conclave_cluster::gateway::writing::{BatchLimits, write_batch};
 use conclave_cluster::gateway::{address_of, session_for};
 use conclave_muc::OwnDomains;
 use conclave_xmpp::backlog::{Backlog, Outgoing};
 use conclave_xmpp::{BareJid, Jid, Stanza, Timestamp};
-use proptest::prelude::*;
 
 fn shared(xml: &str) -> Outgoing {
     Outgoing::Stanza(Stanza::from_text(xml.as_bytes()).unwrap().relayed_from("hall@rooms"))
@@ -23,115 +21,8 @@ fn backlog(stanzas: impl IntoIterator<Item = Outgoing>) -> Backlog {
     backlog
 }
 
-const STANZAS: usize = 20;
-
-enum Written {
-    Stanza { session: usize, number: u64 },
-    Ping(u64),
-}
-
-/// Three sessions that share a stream.
-struct Line {
-    backlogs: [Backlog; 3],
-    confirmations: Confirmations<usize>,
-    unread: VecDeque<Written>,
-    /// Answers outlive their stream, as those of another server do.
-    answers: VecDeque<u64>,
-    received: [u64; 3],
-    is_ended: [bool; 3],
-    /// The peer ends the stream when it reads this stanza.
-    poison: Option<(usize, u64)>,
-    now: u64,
-}
-
-impl Line {
-    fn new(poison: Option<(usize, u64)>) -> Line {
-        let (backlogs, confirmations) = ([(); 3].map(|()| backlog(vec![shared("<message/>"); STANZAS])), Confirmations::new(50));
-        Line {
-            backlogs,
-            confirmations,
-            unread: VecDeque::new(),
-            answers: VecDeque::new(),
-            received: [0; 3],
-            is_ended: [false; 3],
-            poison,
-            now: 0,
-        }
-    }
-
-    /// The steps below 7 make progress, and the others are faults.
-    fn step(&mut self, step: usize) {
-        match step {
-            0..3 => self.write(step),
-            3 => {
-                self.now += 500;
-                let is_due = self.confirmations.ping_at().is_some_and(|at| at <= self.now);
-                self.unread.extend(is_due.then(|| Written::Ping(self.confirmations.ping(self.now))));
-            }
-            4 | 5 => self.read(),
-            6 => {
-                for (session, count) in self.answers.pop_front().map(|ping| self.confirmations.answered(ping)).unwrap_or_default()
-                {
-                    assert!(count <= self.received[session], "a stanza is confirmed that the peer has not read");
-                    self.backlogs[session].acknowledge(count as u32).unwrap();
-                }
-            }
-            7 => _ = self.answers.pop_front(),
-            _ => self.break_stream(step == 8),
-        }
-    }
-
-    fn write(&mut self, session: usize) {
-        if self.confirmations.has_capacity() && !self.is_ended[session] && self.backlogs[session].write_next(KEEP_ALL).is_some() {
-            let number = self.backlogs[session].progress().0;
-            self.unread.push_back(Written::Stanza { session, number });
-            self.confirmations.wrote(session, number, 40_000, self.now);
-        }
-    }
-
-    fn read(&mut self) {
-        match self.unread.pop_front() {
-            Some(Written::Stanza { session, number }) if self.poison == Some((session, number)) => self.break_stream(false),
-            Some(Written::Stanza { session, number }) => {
-                assert!(number <= self.received[session] + 1, "a gap");
-                self.received[session] = self.received[session].max(number);
-            }
-            Some(Written::Ping(number)) => self.answers.push_back(number),
-            None => {}
-        }
-    }
-
-    fn break_stream(&mut self, is_own: bool) {
-        self.unread.clear();
-        match self.confirmations.broke(is_own) {
-            AfterBreak::Rewind(sessions) => sessions.into_iter().for_each(|session| self.backlogs[session].rewind()),
-            AfterBreak::End(sessions) => sessions.into_iter().for_each(|session| self.is_ended[session] = true),
-        }
-    }
-
-    /// Runs without faults. Every session must then have ended, or have all its stanzas confirmed.
-    fn settle(&mut self) {
-        (0..7).cycle().take(7000).for_each(|step| self.step(step));
-        for (backlog, is_ended) in self.backlogs.iter().zip(self.is_ended) {
-            assert!(is_ended || backlog.whole().before == STANZAS as u64);
-        }
-    }
-}
-
-proptest! {
-    #[test]
-    fn a_peer_that_stalls_and_breaks_gets_all_in_order(steps in prop::collection::vec(0..10_usize, 0..200)) {
-        let mut line = Line::new(None);
-        steps.into_iter().for_each(|step| line.step(step));
-        line.settle();
-    }
-
-    #[test]
-    fn a_stanza_that_breaks_the_stream_ends_only_its_own_session(session in 0..3_usize, number in 1..=STANZAS as u64) {
-        let mut line = Line::new(Some((session, number)));
-        line.settle();
-        prop_assert_eq!(line.is_ended, [0, 1, 2].map(|other| other == session));
-    }
+fn up_to(stanza_bytes_max: usize) -> BatchLimits {
+    BatchLimits { stanza_bytes_max, further_bytes_max: usize::MAX }
 }
 
 #[test]
@@ -145,11 +36,15 @@ fn nothing_above_the_peers_limit_is_written() {
         (shared(&format!("<message type='groupchat'>{long}</message>")), (false, 0, true)),
     ] {
         let mut out = Vec::new();
-        let unwritten =
-            write_batch(&mut backlog([stanza, shared("<message id='next'/>")]), &Jid::from_stored("ann@far/r"), 1000, &mut out);
+        let taken = write_batch(
+            &mut backlog([stanza, shared("<message id='next'/>")]),
+            &Jid::from_stored("ann@far/r"),
+            up_to(1000),
+            &mut out,
+        );
         let out = String::from_utf8(out).unwrap();
-        assert_eq!((out.contains("resource-constraint"), unwritten.bounced.len(), unwritten.has_gap), expected, "{out}");
-        assert!(out.len() < 1000 && out.contains("next") != unwritten.has_gap, "{out}");
+        assert_eq!((out.contains("resource-constraint"), taken.bounced.len(), taken.has_gap), expected, "{out}");
+        assert!(out.len() < 1000 && out.contains("next") != taken.has_gap, "{out}");
     }
 }
 
@@ -206,7 +101,7 @@ fn what_would_end_a_peers_stream_or_pass_for_a_subject_is_left_out() {
     ] {
         let (message, mut out) =
             (|payload| format!("<message to='ann@far/r' from='hall@rooms'><body>hi</body>{payload}</message>"), Vec::new());
-        write_batch(&mut backlog([shared(&message(payload))]), &Jid::from_stored("ann@far/r"), usize::MAX, &mut out);
+        write_batch(&mut backlog([shared(&message(payload))]), &Jid::from_stored("ann@far/r"), up_to(usize::MAX), &mut out);
         assert!(Stanza::from_text(&out) == Stanza::from_text(message(kept).as_bytes()), "{:.200}", String::from_utf8_lossy(&out));
     }
 }

@@ -39,6 +39,9 @@ const CALLS_MAX: usize = 2_500;
 /// How long the last bytes may take after either side has closed.
 const LINGER_MAX: Duration = Duration::from_secs(5);
 
+/// How long a stopping node forwards after it has asked the gateway to close a stream. The gateway needs 3 s at most.
+const LEAVING_MAX: Duration = Duration::from_secs(4);
+
 /// The gateway's end of a connection that another node has accepted.
 pub struct Forwarded {
     pub listener: Listener,
@@ -46,6 +49,8 @@ pub struct Forwarded {
     pub io: DuplexStream,
     /// Drop this together with `io`. It ends the call even if the peer reads nothing.
     pub call: DropGuard,
+    /// Cancelled when the other node stops in order. The gateway must then close the stream.
+    pub leaving: CancellationToken,
 }
 
 type Take = Box<dyn Fn(Forwarded) -> bool + Send + Sync>;
@@ -93,9 +98,21 @@ pub struct Call<'a> {
 }
 
 impl Call<'_> {
-    /// Forwards the connection until either side closes it.
-    pub async fn forward(self, tcp: TcpStream) {
-        copy(tcp, self.sender, self.received, CancellationToken::new()).await;
+    /// Forwards the connection until either side closes it. When this node is `leaving`, it asks the gateway to do so.
+    pub async fn forward(self, tcp: TcpStream, leaving: &CancellationToken) {
+        let sender = self.sender.downgrade();
+        let leave = async {
+            leaving.cancelled().await;
+            if let Some(sender) = sender.upgrade() {
+                let _ = sender.send(Chunk { is_leaving: true, ..Chunk::default() });
+            }
+            sleep(LEAVING_MAX).await;
+        };
+
+        tokio::select! {
+            () = copy(tcp, self.sender, self.received, CancellationToken::new()) => {}
+            () = leave => {}
+        }
     }
 }
 
@@ -111,9 +128,16 @@ impl Gateway for Forwarding {
         let (listener, address) = arrival.ok_or_else(|| Status::invalid_argument("the first message has no valid arrival"))?;
         let ((io, ours), (sender, sent)) = (tokio::io::duplex(WINDOW_BYTES), mpsc::unbounded_channel());
         let closing = CancellationToken::new();
-        if !take(Forwarded { listener, address, io, call: closing.clone().drop_guard() }) {
+        let leaving = CancellationToken::new();
+        if !take(Forwarded { listener, address, io, call: closing.clone().drop_guard(), leaving: leaving.clone() }) {
             return Err(Status::unavailable("the node is not serving as the gateway"));
         }
+
+        let received = received.inspect(move |chunk| {
+            if chunk.as_ref().is_ok_and(|chunk| chunk.is_leaving) {
+                leaving.cancel();
+            }
+        });
         tasks::spawn(copy(ours, sender, received, closing));
         Ok(Response::new(UnboundedReceiverStream::new(sent).map(Ok).boxed()))
     }

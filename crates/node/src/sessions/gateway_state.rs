@@ -23,7 +23,7 @@ pub struct GatewayState {
     pub offered_by: watch::Sender<u32>,
     /// Cancelled when this node must give up the role for good.
     pub leaving: CancellationToken,
-    /// Tracks the gateway task until it has left.
+    /// Tracks the gateway task until it has left, and the connections that this node forwards.
     pub task: TaskTracker,
 }
 

@@ -83,15 +83,20 @@ impl RawClient {
         stream
     }
 
-    /// Answers the gateway's next ping, and so confirms all before it. Returns when the gateway has read the answer.
+    /// Answers the gateway's next ping, and so confirms all before it. Returns the addresses of the answer.
     #[track_caller]
-    pub fn confirm(&mut self) {
+    pub fn answer_ping(&mut self) -> String {
         let ping = self.until(PING);
         let route = format!("from='{}' to='{}'", last(&ping, "to"), last(&ping, "from"));
-        self.ask(
-            &format!("<iq {route} id='{}' type='result'/><iq {route} id='read' {PING}", last(&ping, "id")),
-            "id='read' type='result'/>",
-        );
+        self.send(&format!("<iq {route} id='{}' type='result'/>", last(&ping, "id")));
+        route
+    }
+
+    /// Like `answer_ping`, but returns when the gateway has read the answer.
+    #[track_caller]
+    pub fn confirm(&mut self) {
+        let route = self.answer_ping();
+        self.ask(&format!("<iq {route} id='read' {PING}"), "id='read' type='result'/>");
     }
 
     /// Joins the room in the name of a remote user.

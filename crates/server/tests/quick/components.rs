@@ -86,6 +86,24 @@ fn a_write_confirms_until_the_component_has_answered_a_ping() {
 }
 
 #[test]
+fn a_stanza_above_an_unannounced_limit_goes_back_alone() {
+    let (server, address) = start(&[]);
+    let mut desk = server.bind("user", "desk");
+    let mut bridge = connect(address);
+    bridge.confirm();
+
+    desk.send(&["before", &"x".repeat(50_000), "after"].map(|text| chat("bot@bridge.localhost", text)).concat());
+    bridge.until("before</body>");
+    bridge.answer_ping();
+    bridge.until("after</body>");
+    bridge.send("<stream:error><policy-violation xmlns='urn:ietf:params:xml:ns:xmpp-streams'/></stream:error>");
+    bridge.rest();
+
+    assert_eq!(connect(address).until("after</body>").matches("<message").count(), 1);
+    desk.until("too long for the recipient");
+}
+
+#[test]
 fn a_remote_room_keeps_its_order_and_hears_a_leave_before_the_next_join() {
     let (server, address) = start(&[]);
     let (mut desk, mut bridge) = (server.bind("user", "desk"), bridge_at(address));

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use conclave_config::Addresses;
 use conclave_server::admin::client::AdminClient;
 use conclave_server::admin::{AdminRequest, AdminResponse};
 use conclave_testkit::name_server::NameServer;
@@ -27,26 +28,60 @@ fn component(address: SocketAddr, prefix: &str, secret: &str) -> RawClient {
     bot
 }
 
-#[test]
-fn peers_are_served_at_every_node_and_wait_out_a_takeover() {
-    let (file, names) = (tempfile::NamedTempFile::new().unwrap(), NameServer::start());
+/// Three nodes that listen for servers and for `bot.localhost`.
+fn start(names: &NameServer) -> DevServer {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("components");
     std::fs::write(&file, "bot.localhost sesame").unwrap();
     let settings = [
         ("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0"),
-        ("CONCLAVE_COMPONENTS_FILE", file.path().to_str().unwrap()),
+        ("CONCLAVE_COMPONENTS_FILE", file.to_str().unwrap()),
         ("CONCLAVE_S2S", "127.0.0.1:0"),
         ("CONCLAVE_S2S_NAME_SERVERS", &names.address.to_string()),
     ];
-    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &settings);
+    DevServer::start_in(dir, 3, &settings)
+}
+
+fn addresses(server: &DevServer, node: usize) -> Addresses {
+    match AdminClient::connect(&server.dev.node_dir(node)).unwrap().ask(&AdminRequest::Status) {
+        Ok(AdminResponse::Status(status)) => status.addresses,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn gateway(server: &DevServer) -> usize {
+    within(LIMIT, "a gateway", || server.dev.status(1)?["gateway"].as_u64()) as usize
+}
+
+#[test]
+fn a_forwarding_node_that_stops_has_its_streams_closed_and_read_to_the_end() {
+    let names = NameServer::start();
+    let server = start(&names);
+    let mut user = server.bind("user", "desk");
+    let forwarder = if gateway(&server) == 2 { 3 } else { 2 };
+    let at = addresses(&server, forwarder);
+
+    let mut bot = component(at.component[0], "", "sesame");
+    bot.until("urn:xmpp:ping");
+    let mut peer = RawClient::connect(at.s2s[0]);
+    peer.ask(&header(ns::SERVER, "localhost"), "<starttls");
+
+    send_signal(server.dev.process_of(forwarder - 1), Signal::TERM);
+    peer.until("</stream:stream>");
+    bot.until("</stream:stream>");
+    bot.send("<message to='user@localhost/desk'><body>under way</body></message></stream:stream>");
+    user.until("under way");
+}
+
+#[test]
+fn peers_are_served_at_every_node_and_wait_out_a_takeover() {
+    let names = NameServer::start();
+    let server = start(&names);
     let (mut user, mut former) = (server.bind("user", "desk"), None);
-    let nodes =
-        [1, 2, 3].map(|node| match AdminClient::connect(&server.dev.node_dir(node)).unwrap().ask(&AdminRequest::Status) {
-            Ok(AdminResponse::Status(status)) => status,
-            other => panic!("{other:?}"),
-        });
-    for (node, status) in nodes.iter().enumerate() {
-        assert!(component(status.addresses.component[0], "", "wrong").rest().contains("<not-authorized"));
-        let mut bot = component(status.addresses.component[0], "", "sesame");
+    let nodes = [1, 2, 3].map(|node| addresses(&server, node));
+    for (node, at) in nodes.iter().enumerate() {
+        assert!(component(at.component[0], "", "wrong").rest().contains("<not-authorized"));
+        let mut bot = component(at.component[0], "", "sesame");
         // Longer than the window of a forwarded connection.
         let body = format!("<body>{}</body>", node.to_string().repeat(100_000));
         bot.ask(&format!("<message to='user@localhost/desk'>{body}</message>"), "<handshake/>");
@@ -54,12 +89,12 @@ fn peers_are_served_at_every_node_and_wait_out_a_takeover() {
         user.send(&format!("<message to='bot.localhost'>{body}</message>"));
         bot.until(&body);
         assert!(former.replace(bot).is_none_or(|mut former| former.rest().contains("<conflict")));
-        RawClient::connect(status.addresses.s2s[0]).ask(&header(ns::SERVER, "localhost"), "<starttls");
+        RawClient::connect(at.s2s[0]).ask(&header(ns::SERVER, "localhost"), "<starttls");
     }
-    let gateway = within(LIMIT, "a gateway", || server.dev.status(1)?["gateway"].as_u64()) as usize;
+    let gateway = gateway(&server);
     send_signal(server.dev.process_of(gateway - 1), Signal::KILL);
     let survivors = (1..).zip(&nodes).filter(|(node, _)| *node != gateway);
-    for mut early in survivors.map(|(_, status)| RawClient::connect(status.addresses.s2s[0])).collect::<Vec<_>>() {
+    for mut early in survivors.map(|(_, at)| RawClient::connect(at.s2s[0])).collect::<Vec<_>>() {
         early.ask(&header(ns::SERVER, "localhost"), "<starttls");
     }
 }

@@ -20,7 +20,7 @@ use tokio::sync::{Notify, oneshot};
 use super::Gateway;
 use super::link::Link;
 use super::remote_session::{self, Takeover};
-use crate::peers::RemoteKind;
+use crate::peers::{AckGuard, RemoteKind};
 
 /// The inbox of a user. A shared stream cannot make one sender wait, and after a join a client asks for all vCards at once.
 const INBOX: Amount = Amount { stanzas: 1024, bytes: 1024 * 1024 };
@@ -77,10 +77,11 @@ pub(super) struct Inbound {
     pub remote: Box<RemoteStanza>,
     /// In bytes.
     pub size: usize,
+    pub guard: AckGuard,
 }
 
 pub(super) enum Work {
-    Route(Box<RemoteStanza>),
+    Route(Inbound),
     /// Bind the session, and then drop this.
     Bind(oneshot::Sender<()>),
     End,
@@ -251,9 +252,9 @@ impl Address {
             return Some(Work::Bind(done));
         }
 
-        let Inbound { remote, size } = state.inbox.pop_front()?;
-        state.inbox_bytes -= size;
-        Some(Work::Route(remote))
+        let inbound = state.inbox.pop_front()?;
+        state.inbox_bytes -= inbound.size;
+        Some(Work::Route(inbound))
     }
 
     pub fn set_handle(&self, handle: Option<&Arc<SessionHandle>>) {

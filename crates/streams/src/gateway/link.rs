@@ -16,7 +16,7 @@ use conclave_xmpp::{BareJid, Jid};
 use tokio::sync::Notify;
 
 use super::Gateway;
-use crate::peers::{RemoteKind, RemoteStream, Route};
+use crate::peers::{AckGuard, RemoteKind, RemoteStream, Route};
 
 /// The reader's own replies that may wait for the writer. More are dropped, because the reader must not wait.
 const REPLY_BYTES_MAX: usize = 256 * 1024;
@@ -56,7 +56,7 @@ pub(super) struct Link {
 struct State {
     /// The sessions that have stanzas to write, each at most once.
     ready: VecDeque<Arc<Outlet>>,
-    replies: Vec<u8>,
+    replies: Replies,
     answers: Vec<u64>,
     /// A component's new connection.
     offered: Option<RemoteStream>,
@@ -68,6 +68,14 @@ struct State {
     failure: Option<String>,
     oldest_unconfirmed: Option<u64>,
     answered_elsewhere_at: Option<u64>,
+}
+
+/// The stanzas that belong to no session.
+#[derive(Default)]
+struct Replies {
+    bytes: Vec<u8>,
+    /// One for each stanza.
+    guards: Vec<AckGuard>,
 }
 
 /// A link's end of a session's queue.
@@ -127,9 +135,15 @@ impl Link {
 
     /// Writes a stanza that belongs to no session, and so is never confirmed or repeated.
     pub fn reply(&self, stanza: &[u8]) {
-        self.change(|state| {
-            if state.replies.len() + stanza.len() <= REPLY_BYTES_MAX {
-                state.replies.extend_from_slice(stanza);
+        self.refuse(stanza, None);
+    }
+
+    /// Like `reply`. The refused stanza is not acknowledged before the socket has its error.
+    pub fn refuse(&self, error: &[u8], guard: AckGuard) {
+        self.change(|State { replies, .. }| {
+            if replies.bytes.len() + error.len() <= REPLY_BYTES_MAX {
+                replies.bytes.extend_from_slice(error);
+                replies.guards.push(guard);
             }
         });
     }

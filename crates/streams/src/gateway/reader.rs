@@ -12,10 +12,11 @@ use conclave_node::locks::Locked;
 use conclave_node::telemetry::metrics::Refused;
 use conclave_node::ticks;
 use conclave_xmpp::{BareJid, Encoded, Jid, Stanza, StanzaError, ns};
+use futures_util::future::BoxFuture;
 
-use super::Gateway;
 use super::addresses::{Address, Inbound};
-use crate::peers::{Receiver, RemoteStream};
+use super::{Gateway, until};
+use crate::peers::{AckGuard, Receiver, RemoteStream};
 
 /// The highest value of `account_bytes_per_minute`. A domain gets no more, so that its arithmetic cannot overflow.
 const BYTES_PER_MINUTE_MAX: u64 = 1 << 40;
@@ -23,7 +24,7 @@ const BYTES_PER_MINUTE_MAX: u64 = 1 << 40;
 pub(super) struct Reader(pub Arc<Gateway>);
 
 impl Receiver for Reader {
-    fn stanza(&self, stanza: Stanza) {
+    fn stanza(&self, stanza: Stanza, guard: AckGuard) {
         let Some(remote) = RemoteStanza::of(stanza) else { return };
         if PushId::answered_by(&remote).is_none() && self.0.intercept_ping(&remote) {
             return;
@@ -32,8 +33,8 @@ impl Receiver for Reader {
         let from = remote.from.clone();
         let to = remote.to.clone();
         self.0.hub.metrics.stanzas_in.inc();
-        if let Err(Some(reply)) = self.0.charge_rates(remote).and_then(|inbound| self.0.post(inbound)) {
-            self.refused(&from, &to, reply);
+        if let Err(Some(reply)) = self.0.charge_rates(remote, guard.clone()).and_then(|inbound| self.0.post(inbound)) {
+            self.refused(&from, &to, reply, guard);
         }
     }
 
@@ -41,8 +42,15 @@ impl Receiver for Reader {
         self.0.may_be_replaced()
     }
 
-    fn refused(&self, from: &Jid, to: &Jid, reply: Encoded) {
-        self.0.link(to, from).reply(&reply.for_receiver(from.as_str()));
+    fn refused(&self, from: &Jid, to: &Jid, reply: Encoded, guard: AckGuard) {
+        self.0.link(to, from).refuse(&reply.for_receiver(from.as_str()), guard);
+    }
+
+    fn mirrored(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            self.0.hub.journal.flush().await;
+            until(|| self.0.has_lease()).await;
+        })
     }
 
     fn component(&self, domain: BareJid, stream: RemoteStream) {
@@ -73,7 +81,7 @@ impl Gateway {
 
     /// An address pays for what goes to rooms or into an archive, and its domain for everything.
     /// Returns the stanza with its size, or the error for its sender.
-    fn charge_rates(&self, remote: RemoteStanza) -> Result<Inbound, Option<Encoded>> {
+    fn charge_rates(&self, remote: RemoteStanza, guard: AckGuard) -> Result<Inbound, Option<Encoded>> {
         let service = self.hub.service();
         let account = remote.from.to_bare();
         let size = byte_rate::size(&remote.stanza);
@@ -89,7 +97,9 @@ impl Gateway {
         }
 
         let counted = self.addresses.locked().rates.count(payers, &remote.stanza, size, ticks::now());
-        let Err((per_minute, wait_ms)) = counted else { return Ok(Inbound { remote: Box::new(remote), size: size as usize }) };
+        let Err((per_minute, wait_ms)) = counted else {
+            return Ok(Inbound { remote: Box::new(remote), size: size as usize, guard });
+        };
 
         self.hub.metrics.refused.count(Refused::Budget);
         match Excess::of(remote.stanza, per_minute, wait_ms) {
@@ -97,7 +107,7 @@ impl Gateway {
             Excess::Shortened(stanza) => {
                 let size = byte_rate::size(&stanza) as usize;
                 let shortened = RemoteStanza { stanza: *stanza, from: remote.from, to: remote.to };
-                Ok(Inbound { remote: Box::new(shortened), size })
+                Ok(Inbound { remote: Box::new(shortened), size, guard })
             }
         }
     }

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_accounts::remote::can_bounce;
 use conclave_accounts::{RemoteStanza, rooms};
 use conclave_cluster::edge::Undelivered;
 use conclave_cluster::gateway::lease::Renewal;
@@ -19,8 +20,9 @@ use tokio::time::{sleep, sleep_until, timeout};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::Gateway;
-use super::addresses::{Address, Work};
+use super::addresses::{Address, Inbound, Work};
 use super::link::Outlet;
+use crate::peers::AckGuard;
 use crate::router;
 
 /// How many sessions in a row try to tell an address that it has left a room. Each lasts `remote_patience_seconds` if the remote
@@ -77,6 +79,10 @@ pub(super) async fn run(gateway: Arc<Gateway>, address: Arc<Address>, takeover: 
             }
         }
         if gateway.resigned.is_cancelled() {
+            if !session.handle().is_ended() && session.handle().unconfirmed().stanzas > 0 {
+                // The successor writes the last answers.
+                let _ = task.bind(&session).await;
+            }
             return gateway.leftovers.put(&gateway.hub, session);
         }
 
@@ -164,6 +170,7 @@ impl RemoteSession {
     async fn read(&self, session: &mut OpenSession, meter: &mut Meter) -> bool {
         let handle = session.handle().clone();
         let resigned = &self.gateway.resigned;
+        let mut has_tried_to_bind = false;
 
         // A gateway that stops in order still has its lease, and empties the inbox.
         while !handle.is_ended() && (!resigned.is_cancelled() || self.gateway.has_lease()) {
@@ -176,7 +183,13 @@ impl RemoteSession {
             match self.address.take_work() {
                 Some(Work::End) => return true,
                 Some(Work::Bind(_tried)) => _ = self.bind(session).await,
-                Some(Work::Route(remote)) => Box::pin(self.route(session, meter, remote)).await,
+                Some(Work::Route(inbound)) => {
+                    if !has_tried_to_bind && self.needs_mirror(&inbound) {
+                        has_tried_to_bind = true;
+                        let _ = self.bind(session).await;
+                    }
+                    Box::pin(self.route(session, meter, inbound)).await;
+                }
                 None if resigned.is_cancelled() => break,
                 None => tokio::select! {
                     () = self.address.wait_for_work() => {}
@@ -188,17 +201,24 @@ impl RemoteSession {
         false
     }
 
-    fn refuse(&self, sender: &Jid, stanza: &Stanza, text: &str) {
+    /// Whether the stanza will be acknowledged, and an error from an account would have to survive this node.
+    fn needs_mirror(&self, Inbound { remote, guard, .. }: &Inbound) -> bool {
+        guard.is_some() && remote.to.domain() != self.gateway.domains.rooms.as_str() && can_bounce(&remote.stanza)
+    }
+
+    fn refuse(&self, sender: &Jid, stanza: &Stanza, text: &str, guard: AckGuard) {
         if let Some(error) = stanza.error_reply(&StanzaError::wait(text)) {
-            self.address.link.reply(&error.for_receiver(sender.as_str()));
+            self.address.link.refuse(&error.for_receiver(sender.as_str()), guard);
         }
     }
 
-    async fn route(&self, session: &mut OpenSession, meter: &mut Meter, remote: Box<RemoteStanza>) {
+    async fn route(&self, session: &mut OpenSession, meter: &mut Meter, Inbound { remote, guard, .. }: Inbound) {
+        session.requests.routed = guard.as_ref().map(Arc::downgrade).unwrap_or_default();
+
         if remote.to.domain() != self.gateway.domains.rooms.as_str() {
             let is_query = matches!(remote.stanza, Stanza::Iq(_)) && remote.to.resource().is_none();
             if is_query && !session.handle().outbound().has_room_for_queries() {
-                return self.refuse(&remote.from, &remote.stanza, "your server reads too slowly; try again later");
+                return self.refuse(&remote.from, &remote.stanza, "your server reads too slowly; try again later", guard);
             }
             return router::route_remote(&session.requests, remote).await;
         }
@@ -217,7 +237,7 @@ impl RemoteSession {
                 NotBound::TooMany => "your account has too many sessions here; leave the rooms on another device",
                 _ => "the other nodes cannot be reached at the moment; try again",
             };
-            return self.refuse(&from, &stanza, text);
+            return self.refuse(&from, &stanza, text, guard);
         }
 
         if matches!(&stanza, Stanza::Message(message) if matches!(message.kind, MessageKind::Normal | MessageKind::Error)) {
@@ -237,6 +257,8 @@ impl RemoteSession {
         }
 
         router::deliver(&mut session.requests, stanza, self.gateway.node.settings.limits.rooms_per_session_max, None).await;
+        drop(guard);
+
         if let Some(until) = meter.pause() {
             self.gateway.resigned.run_until_cancelled(sleep_until(until)).await;
         }

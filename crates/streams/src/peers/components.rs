@@ -1,6 +1,5 @@
 //! Authenticates a component that has connected (XEP-0114), and hands its stream to the gateway.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use conclave_node::seed;
@@ -10,10 +9,10 @@ use conclave_xmpp::component::FromComponent;
 use conclave_xmpp::peer::End;
 use tokio::time::timeout;
 
-use super::connection::{Io, Permits, RemoteConnection};
+use super::connection::{Accepted, RemoteConnection};
 use super::{Listener, RemoteStream, Streams};
 
-pub(super) async fn admit(streams: Arc<Streams>, address: SocketAddr, io: Io, permits: Permits) {
+pub(super) async fn admit(streams: Arc<Streams>, Accepted { address, io, permits, leaving }: Accepted) {
     let transport = &streams.transport;
     let secrets = transport.policy.borrow().components();
     let mut connection =
@@ -31,7 +30,8 @@ pub(super) async fn admit(streams: Arc<Streams>, address: SocketAddr, io: Io, pe
     };
     let listed = domain.clone();
     let revoked = transport.revoked(move |policy| policy.components().get(&listed) == secrets.get(&listed));
-    let (stream, reading) = RemoteStream::split(connection, streams.gate.clone(), revoked, permits);
+    let (mut stream, reading) = RemoteStream::split(connection, streams.gate.clone(), revoked, permits);
+    stream.leaving = leaving;
     if let Some(receiver) = streams.gate.receiver() {
         receiver.component(domain, stream);
         tasks::spawn(reading);

@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::io;
 use std::mem::MaybeUninit;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -13,9 +14,16 @@ use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
-/// Timeout for closing a stream. A gateway that stops waits this long before its successor can begin.
+/// Timeout for closing a stream that has no more stanzas for us.
 pub(super) const CLOSE_MAX: Duration = Duration::from_millis(300);
+
+/// Before an orderly close, the gateway waits this long until the stream has no unconfirmed stanza.
+pub const SETTLE_MAX: Duration = Duration::from_secs(1);
+
+/// After its closing tag, the gateway reads this long for that of the remote. A handover pauses all remotes meanwhile.
+pub const LAST_READ_MAX: Duration = Duration::from_secs(2);
 
 /// Timeout for one address of a remote to answer. After it, the next address is tried.
 pub(super) const ADDRESS_MAX: Duration = Duration::from_secs(5);
@@ -39,6 +47,21 @@ pub(super) type Io = Box<dyn Duplex>;
 /// Whatever must live as long as a connection, such as its slot.
 pub(super) type Permits = Box<dyn Send>;
 
+/// A connection that this node or another has accepted.
+pub(super) struct Accepted {
+    pub address: SocketAddr,
+    pub io: Io,
+    pub permits: Permits,
+    /// Cancelled when the node that forwards the connection stops.
+    pub leaving: CancellationToken,
+}
+
+impl Accepted {
+    pub fn here(address: SocketAddr, tcp: TcpStream, permits: Permits) -> Accepted {
+        Accepted { address, io: Box::new(tcp), permits, leaving: CancellationToken::new() }
+    }
+}
+
 pub(super) struct RemoteConnection<R> {
     pub io: Io,
     pub machine: Machine<R>,
@@ -57,15 +80,24 @@ impl<R: Role> RemoteConnection<R> {
             // One read may hold hundreds of stanzas. The sessions must get to empty their inboxes in between.
             tokio::task::consume_budget().await;
             match self.machine.poll()? {
-                Some(Event::Send(_)) if self.has_said_farewell => {}
-                Some(Event::Send(_)) if self.unsent.len() > UNSENT_BYTES_MAX => {
-                    return Err(End::Broken("the peer does not read its answers".to_owned()));
-                }
-                Some(Event::Send(xml)) => self.unsent.extend(xml.as_bytes()),
+                Some(Event::Send(xml)) => self.send(&xml)?,
                 Some(event) => return Ok(event),
                 None => poll_fn(|context| self.poll_read(context)).await.map_err(broken)?,
             }
         }
+    }
+
+    /// Queues an element, unless our stream has ended.
+    pub fn send(&mut self, xml: &str) -> Result<(), End> {
+        if self.has_said_farewell {
+            return Ok(());
+        }
+        if self.unsent.len() > UNSENT_BYTES_MAX {
+            return Err(End::Broken("the peer does not read its answers".to_owned()));
+        }
+
+        self.unsent.extend(xml.as_bytes());
+        Ok(())
     }
 
     /// Negotiates until the stream is authenticated and all our answers are written.

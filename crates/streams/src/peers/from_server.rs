@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_node::seed;
+use conclave_xmpp::management::acknowledgement;
 use conclave_xmpp::peer::{End, Event};
 use conclave_xmpp::s2s::{Claim, FromServer};
 use conclave_xmpp::{BareJid, Condition, StreamCondition};
@@ -13,7 +14,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::debug;
 
-use super::connection::{CLOSE_MAX, Io, Permits, RemoteConnection};
+use super::acknowledgements::Acknowledgements;
+use super::connection::{Accepted, LAST_READ_MAX, RemoteConnection, SETTLE_MAX};
 use super::quotas::Pace;
 use super::trust::Trust;
 use super::{Listener, RemoteKind, Streams, to_server};
@@ -26,6 +28,7 @@ struct Incoming<'a> {
     trust: &'a Trust,
     address: SocketAddr,
     connection: RemoteConnection<FromServer>,
+    acks: Acknowledgements,
     /// When the stream has been unproven or idle for too long.
     deadline: Instant,
     /// Counts the stream for its address, and after the proof for its domain.
@@ -34,7 +37,8 @@ struct Incoming<'a> {
     dialbacks: JoinSet<(Claim, Result<(), Condition>)>,
 }
 
-pub(super) async fn serve(streams: Arc<Streams>, listener: Listener, address: SocketAddr, io: Io, _permits: Permits) {
+pub(super) async fn serve(streams: Arc<Streams>, listener: Listener, accepted: Accepted) {
+    let Accepted { address, io, permits: _permits, leaving } = accepted;
     let transport = &streams.transport;
     let trust = transport.federation.as_ref().map(|federation| &federation.trust).ok_or("the gateway's node has no `s2s`");
     let (trust, share, _slot) =
@@ -52,15 +56,23 @@ pub(super) async fn serve(streams: Arc<Streams>, listener: Listener, address: So
         trust,
         address,
         connection,
+        acks: Acknowledgements::new(streams.gate.clone()),
         deadline,
         _share: share,
         proven: Vec::new(),
         dialbacks: JoinSet::new(),
     };
-    let end = match streams.closing.run_until_cancelled(incoming.read(listener)).await {
-        Some(Err(end)) => end,
-        Some(Ok(())) | None => incoming.read_last().await,
+
+    let read = tokio::select! {
+        read = incoming.read(listener) => read,
+        () = streams.closing.cancelled() => Ok(()),
+        () = leaving.cancelled() => Ok(()),
     };
+    let end = match read {
+        Ok(()) => incoming.read_last().await,
+        Err(end) => end,
+    };
+
     // A stream that only asked about a key ends by the timeout, and is no refusal.
     if end.error().is_some_and(|error| error.condition != StreamCondition::ConnectionTimeout) {
         transport.note_refusal(listener, address, &end);
@@ -79,24 +91,59 @@ impl Incoming<'_> {
             tokio::select! {
                 biased;
                 Some(Ok((claim, outcome))) = self.dialbacks.join_next() => self.connection.machine.verified(&claim, outcome),
+                count = self.acks.due() => self.acknowledge(count)?,
                 event = self.connection.next() => self.handle(event?).await?,
                 () = sleep_until(self.deadline) => return if self.proven.is_empty() { Err(late()) } else { Ok(()) },
             }
         }
     }
 
-    /// Closes our side, and takes the stanzas that are under way, because no server repeats them.
+    /// Closes our side, and takes the stanzas that are under way, because few servers repeat them.
     async fn read_last(&mut self) -> End {
+        if let Ok(Err(end)) = timeout(SETTLE_MAX, self.settle()).await {
+            return end;
+        }
+
         self.connection.say_farewell(None);
         let reading = async {
             loop {
                 match self.connection.next().await {
-                    Ok(event) => self.streams.gate.pass(event),
+                    Ok(event) => self.pass(event),
                     Err(end) => return end,
                 }
             }
         };
-        timeout(CLOSE_MAX, reading).await.unwrap_or_else(|_| End::Broken("the peer did not answer the closing tag".to_owned()))
+        timeout(LAST_READ_MAX, reading)
+            .await
+            .unwrap_or_else(|_| End::Broken("the peer did not answer the closing tag".to_owned()))
+    }
+
+    /// Reads on until all stanzas are acknowledged. No `<a/>` can follow the closing tag, and the server returns or repeats the rest.
+    async fn settle(&mut self) -> Result<(), End> {
+        let mut acknowledged = None;
+        while acknowledged < self.connection.machine.counted() {
+            self.acks.request();
+            tokio::select! {
+                biased;
+                count = self.acks.due() => {
+                    self.acknowledge(count)?;
+                    acknowledged = Some(count);
+                }
+                event = self.connection.next() => self.pass(event?),
+            }
+        }
+        Ok(())
+    }
+
+    fn acknowledge(&mut self, count: u64) -> Result<(), End> {
+        self.connection.send(&acknowledgement(count).to_string())
+    }
+
+    fn pass(&mut self, event: Event) {
+        match event {
+            Event::AckRequested => self.acks.request(),
+            event => self.streams.gate.pass(event, self.acks.guard(self.connection.machine.counted())),
+        }
     }
 
     async fn handle(&mut self, event: Event) -> Result<(), End> {
@@ -111,7 +158,7 @@ impl Incoming<'_> {
                 self._share = self.streams.quotas.proven(&domain).ok_or_else(too_many)?;
                 self.proven.push((domain.clone(), self.streams.quotas.pace(domain)));
             }
-            event => self.streams.gate.pass(event),
+            event => self.pass(event),
         }
         if !self.proven.is_empty() {
             self.deadline = now + IDLE_MAX;

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::connection::tuned;
+use super::connection::{Accepted, tuned};
 use super::{Listener, Streams, Transport};
 use crate::client::RemoteEnd;
 use crate::listener::{self, Service};
@@ -40,10 +40,13 @@ struct Port {
     transport: Arc<Transport>,
     forwarding: Forwarding,
     cluster: Cluster,
-    /// Closes the listener before a handover, so that remotes try their next address.
+    /// Closes the listener before a handover, so that remotes try their next address. Has the gateway close the
+    /// forwarded streams.
     leaving: CancellationToken,
-    /// Closes the forwarded connections.
+    /// Closes the connections that wait for a gateway.
     shutdown: CancellationToken,
+    /// A stopping node waits for these.
+    forwarded: TaskTracker,
 }
 
 pub(super) fn start(node: &Node, transport: &Arc<Transport>, forwarding: &Forwarding, listeners: Vec<(TcpListener, Listener)>) {
@@ -55,7 +58,8 @@ pub(super) fn start(node: &Node, transport: &Arc<Transport>, forwarding: &Forwar
         let slots = if listener == Listener::Component { &components } else { &servers };
         let (transport, forwarding) = (transport.clone(), forwarding.clone());
         let (leaving, shutdown) = (node.hub.gateway.leaving.clone(), node.shutdown.clone());
-        let port = Port { listener, transport, forwarding, cluster: node.cluster.clone(), leaving, shutdown };
+        let forwarded = node.hub.gateway.task.clone();
+        let port = Port { listener, transport, forwarding, cluster: node.cluster.clone(), leaving, shutdown, forwarded };
         tasks::spawn(listener::accept(socket, Arc::new(port), slots.clone(), farewells.clone(), TaskTracker::new()));
     }
 }
@@ -76,11 +80,10 @@ impl Service for Port {
     async fn serve(self: Arc<Self>, tcp: TcpStream, remote: RemoteEnd, slot: ConnectionSlot) {
         let (tcp, address) = (tuned(tcp), remote.socket());
         match self.shutdown.run_until_cancelled(self.await_gateway(address)).await {
-            Some(Ok(Gateway::Here(streams))) => streams.accept(self.listener, address, Box::new(tcp), Box::new(slot)),
+            Some(Ok(Gateway::Here(streams))) => streams.accept(self.listener, Accepted::here(address, tcp, Box::new(slot))),
             Some(Ok(Gateway::At(node, call))) => tokio::select! {
-                () = call.forward(tcp) => {}
+                () = self.forwarded.track_future(call.forward(tcp, &self.leaving)) => {}
                 () = self.replaced(node) => {}
-                () = self.shutdown.cancelled() => {}
             },
             Some(Err(cause)) => self.transport.note_refusal(self.listener, address, cause),
             None => {}

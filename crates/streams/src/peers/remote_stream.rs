@@ -7,13 +7,13 @@ use std::task::{Context, Poll, Waker};
 
 use conclave_node::locks::Locked;
 use conclave_xmpp::StreamError;
-use conclave_xmpp::peer::{self, End, Role};
+use conclave_xmpp::peer::{self, End, Event, Role};
 use tokio::io::{AsyncWrite, AsyncWriteExt, WriteHalf};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::connection::{CLOSE_MAX, Io, Permits, RemoteConnection};
+use super::connection::{CLOSE_MAX, Io, LAST_READ_MAX, Permits, RemoteConnection};
 use super::streams::Gate;
 
 /// The writing half of a stream. TLS buffers, so flush after writing. Dropping it closes the connection at once.
@@ -23,6 +23,19 @@ pub struct RemoteStream {
     end: watch::Receiver<Option<End>>,
     aborted: CancellationToken,
     stanza_bytes_max: Option<usize>,
+    /// `None` without XEP-0198.
+    pub acks: Option<watch::Receiver<PeerAcks>>,
+    /// Cancelled when the node that forwards the connection stops.
+    pub leaving: CancellationToken,
+}
+
+/// What a server has sent of XEP-0198.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct PeerAcks {
+    /// The count of its last `<a/>`.
+    pub handled: u32,
+    /// How many `<r/>` it has sent.
+    pub requests: u64,
 }
 
 /// Shared with the reading task, so that an abort closes the connection while the `RemoteStream` still exists.
@@ -44,10 +57,19 @@ impl RemoteStream {
         let writer = Arc::new(Mutex::new(Writer { half: Some(half), blocked: None }));
         let ((ended, end), aborted) = (watch::channel(None), gate.aborted.child_token());
         let stanza_bytes_max = connection.machine.stanza_bytes_max();
-        let stream = RemoteStream { writer: writer.clone(), end, aborted: aborted.clone(), stanza_bytes_max };
+        let acks = watch::Sender::default();
+        let stream = RemoteStream {
+            writer: writer.clone(),
+            end,
+            aborted: aborted.clone(),
+            stanza_bytes_max,
+            acks: connection.machine.counted().map(|_| acks.subscribe()),
+            leaving: CancellationToken::new(),
+        };
+
         let reading = async move {
             let until_closed = async {
-                let end = tokio::select! { end = read(&mut connection, &gate, &aborted) => end, end = revoked => end };
+                let end = tokio::select! { end = read(&mut connection, &gate, &acks, &aborted) => end, end = revoked => end };
                 ended.send_replace(Some(end.clone()));
                 connection.drain(&end).await;
             };
@@ -67,18 +89,20 @@ impl RemoteStream {
     }
 
     /// Returns when the reader has stopped, and says why.
-    pub fn ended(&self) -> impl Future<Output = String> + Send + use<> {
+    pub fn ended(&self) -> impl Future<Output = End> + Send + use<> {
         let mut end = self.end.clone();
         async move {
             let end = end.wait_for(Option::is_some).await.ok().and_then(|end| end.clone());
-            end.unwrap_or_else(aborted).to_string()
+            end.unwrap_or_else(aborted)
         }
     }
 
     /// Writes `error` or else the reader's stream error, and the closing tag. The remote's stanzas reach the receiver until it
-    /// closes too. Takes at most 300 ms.
+    /// closes too, or times out.
     pub async fn close(mut self, error: Option<StreamError>) {
         let error = error.or_else(|| self.end.borrow().as_ref()?.error().cloned());
+        let is_orderly = error.is_none() && self.end.borrow().is_none();
+
         let closing = async {
             self.write_all(peer::closing(error.as_ref()).as_bytes()).await?;
             self.flush().await?;
@@ -88,7 +112,7 @@ impl RemoteStream {
             io::Result::Ok(())
         };
         // The remote may be gone already.
-        let _ = timeout(CLOSE_MAX, closing).await;
+        let _ = timeout(if is_orderly { LAST_READ_MAX } else { CLOSE_MAX }, closing).await;
     }
 
     fn poll<T>(
@@ -106,11 +130,18 @@ impl RemoteStream {
     }
 }
 
-async fn read<R: Role>(connection: &mut RemoteConnection<R>, gate: &Gate, stop: &CancellationToken) -> End {
+async fn read<R: Role>(
+    connection: &mut RemoteConnection<R>,
+    gate: &Gate,
+    acks: &watch::Sender<PeerAcks>,
+    stop: &CancellationToken,
+) -> End {
     loop {
         match connection.next().await {
             Ok(_) if stop.is_cancelled() => return aborted(),
-            Ok(event) => gate.pass(event),
+            Ok(Event::Acknowledged(count)) => acks.send_modify(|acks| acks.handled = count),
+            Ok(Event::AckRequested) => acks.send_modify(|acks| acks.requests += 1),
+            Ok(event) => gate.pass(event, None),
             Err(end) => return end,
         }
     }

@@ -1,6 +1,5 @@
 //! All connections with remotes, for as long as this node is the gateway.
 
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
 use conclave_node::locks::Locked;
@@ -11,10 +10,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::debug;
 
-use super::connection::{CLOSE_MAX, Io, Permits, RemoteConnection};
+use super::connection::{Accepted, LAST_READ_MAX, Permits, RemoteConnection, SETTLE_MAX};
 use super::quotas::Quotas;
 use super::{
-    ConnectError, Listener, Receiver, RemoteKind, RemoteStream, Route, Transport, components, from_server, host, to_server,
+    AckGuard, ConnectError, Listener, Receiver, RemoteKind, RemoteStream, Route, Transport, components, from_server, host,
+    to_server,
 };
 
 pub struct Streams {
@@ -39,10 +39,10 @@ impl Gate {
         self.receiver.locked().clone()
     }
 
-    pub fn pass(&self, event: Event) {
+    pub fn pass(&self, event: Event, guard: AckGuard) {
         match (event, self.receiver()) {
-            (Event::Stanza(stanza), Some(receiver)) => receiver.stanza(stanza),
-            (Event::Refused { from, to, reply }, Some(receiver)) => receiver.refused(&from, &to, reply),
+            (Event::Stanza(stanza), Some(receiver)) => receiver.stanza(stanza, guard),
+            (Event::Refused { from, to, reply }, Some(receiver)) => receiver.refused(&from, &to, reply, guard),
             (Event::Dropped(why), _) => debug!("dropped an element of a peer: {why}"),
             _ => {}
         }
@@ -75,20 +75,19 @@ impl Streams {
         self.gate.aborted.cancel();
     }
 
-    /// Asks other servers to close their streams, reads those until they do or 300 ms have passed, and then aborts.
+    /// Asks other servers to close their streams, reads those until they do or time out, and then aborts.
     pub async fn close(&self) {
         self.closing.cancel();
         self.from_servers.close();
-        let _ = timeout(CLOSE_MAX, self.from_servers.wait()).await;
+        let _ = timeout(SETTLE_MAX + LAST_READ_MAX, self.from_servers.wait()).await;
         self.abort();
     }
 
-    /// Serves a connection that this node or another has accepted.
-    pub(super) fn accept(self: Arc<Self>, listener: Listener, address: SocketAddr, io: Io, permits: Permits) {
+    pub(super) fn accept(self: Arc<Self>, listener: Listener, accepted: Accepted) {
         if listener == Listener::Component {
-            tasks::spawn(self.closing.clone().run_until_cancelled_owned(components::admit(self, address, io, permits)));
+            tasks::spawn(self.closing.clone().run_until_cancelled_owned(components::admit(self, accepted)));
         } else {
-            let serving = from_server::serve(self.clone(), listener, address, io, permits);
+            let serving = from_server::serve(self.clone(), listener, accepted);
             self.from_servers.spawn(self.gate.aborted.clone().run_until_cancelled_owned(serving));
         }
     }

@@ -7,10 +7,11 @@ mod servers;
 mod settings;
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use conclave_config::{SettingFlags, Settings};
+use conclave_node::locks::Locked;
 use tempfile::TempDir;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
@@ -24,21 +25,27 @@ const LISTS_COMPONENTS: &str = "domain = 'a.example'\nc2s = ['127.0.0.1:0']\npla
                                 component_listen = ['127.0.0.1:0']\ncomponents_file = 'secret'\n";
 
 struct Recorder {
+    guards: Arc<Mutex<Vec<AckGuard>>>,
     lines: mpsc::UnboundedSender<String>,
     components: mpsc::UnboundedSender<RemoteStream>,
     replaced: CancellationToken,
 }
 
 impl Receiver for Recorder {
-    fn stanza(&self, stanza: Stanza) {
+    fn stanza(&self, stanza: Stanza, guard: AckGuard) {
+        self.guards.locked().push(guard);
         let _ = self.lines.send(stanza.head().id.as_deref().unwrap().to_owned());
+    }
+
+    fn mirrored(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
     }
 
     fn may_be_replaced(&self) -> bool {
         self.replaced.is_cancelled()
     }
 
-    fn refused(&self, from: &Jid, _: &Jid, _: Encoded) {
+    fn refused(&self, from: &Jid, _: &Jid, _: Encoded, _: AckGuard) {
         let _ = self.lines.send(format!("refused {from}"));
     }
 
@@ -51,6 +58,8 @@ struct Site {
     dir: TempDir,
     tls: Option<watch::Sender<Tls>>,
     streams: Arc<Streams>,
+    /// No stanza is handled until the test drops its guard.
+    guards: Arc<Mutex<Vec<AckGuard>>>,
     /// The id of each stanza that has come.
     lines: mpsc::UnboundedReceiver<String>,
     components: mpsc::UnboundedReceiver<RemoteStream>,
@@ -66,8 +75,14 @@ impl Site {
         tokio::spawn(transport.clone().follow_files());
         let (lines, components) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
         let replaced = CancellationToken::new();
-        let streams = transport.open(Arc::new(Recorder { lines: lines.0, components: components.0, replaced: replaced.clone() }));
-        Site { dir, tls, streams, lines: lines.1, components: components.1, replaced }
+        let guards = Arc::<Mutex<_>>::default();
+        let streams = transport.open(Arc::new(Recorder {
+            guards: guards.clone(),
+            lines: lines.0,
+            components: components.0,
+            replaced: replaced.clone(),
+        }));
+        Site { dir, tls, streams, guards, lines: lines.1, components: components.1, replaced }
     }
 
     async fn listen(&self, kind: Listener) -> SocketAddr {
@@ -75,7 +90,7 @@ impl Site {
         let address = listener.local_addr().unwrap();
         tokio::spawn(async move {
             while let Ok((tcp, remote)) = listener.accept().await {
-                streams.clone().accept(kind, remote, Box::new(connection::tuned(tcp)), Box::new(()));
+                streams.clone().accept(kind, connection::Accepted::here(remote, connection::tuned(tcp), Box::new(())));
             }
         });
         address

@@ -18,6 +18,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tracing::{debug, warn};
 
+use super::connection::Accepted;
 use super::policy::Policy;
 use super::setup::Federation;
 use super::{Listener, Receiver, RemoteKind, Setup, Streams, files, listening};
@@ -52,8 +53,9 @@ impl Transport {
         let service = meta.borrow_and_update().service().clone();
         let transport = Transport::new(node.settings.clone(), setup, &service, node.accounts.secret("dialback"));
         let taker = transport.clone();
-        forwarding.open(move |Forwarded { listener, address, io, call }| {
-            taker.streams().map(|streams| streams.accept(listener, address, Box::new(io), Box::new(call))).is_some()
+        forwarding.open(move |Forwarded { listener, address, io, call, leaving }| {
+            let accepted = Accepted { address, io: Box::new(io), permits: Box::new(call), leaving };
+            taker.streams().map(|streams| streams.accept(listener, accepted)).is_some()
         });
         listening::start(node, &transport, forwarding, listeners);
         tasks::spawn(node.ended.clone().run_until_cancelled_owned(transport.clone().follow_settings(meta, service)));

@@ -15,6 +15,7 @@ pub struct Wire {
     pub(crate) limits: PeerLimits,
     pub(crate) is_proven: bool,
     pub(crate) peer_bytes_max: Option<usize>,
+    pub(crate) counted: Option<u64>,
     namespace: &'static str,
     has_sent_header: bool,
 }
@@ -22,7 +23,17 @@ pub struct Wire {
 impl Wire {
     pub(crate) fn new(namespace: &'static str, limits: PeerLimits) -> Wire {
         let (parser, events) = (PeerParser::new(limits.unproven), VecDeque::new());
-        Wire { parser, events, end: None, limits, is_proven: false, peer_bytes_max: None, namespace, has_sent_header: false }
+        Wire {
+            parser,
+            events,
+            end: None,
+            limits,
+            is_proven: false,
+            peer_bytes_max: None,
+            counted: None,
+            namespace,
+            has_sent_header: false,
+        }
     }
 
     pub(crate) fn emit(&mut self, event: Event) {

@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use subtle::ConstantTimeEq;
 
-use super::{Claim, dialback, dialback_key};
+use super::{Claim, dialback, dialback_key, management};
 use crate::peer::{self, End, Event, Machine, PeerLimits, Role, Verdict, Wire, hex};
 use crate::stream::{features, header::check_version};
 use crate::{BareJid, Condition, Element, StanzaError, StreamCondition, StreamHeader, keyed_hash, ns};
@@ -66,9 +66,12 @@ impl FromServer {
         }
         let external = Element::new("mechanisms", ns::SASL).with_child(Element::new("mechanism", ns::SASL).with_text("EXTERNAL"));
         let dialback = Element::new("dialback", ns::DIALBACK_FEATURE).with_child(Element::new("errors", ns::DIALBACK_FEATURE));
-        // No features follow a dialback, so these must already have the limit for stanzas.
+        // No features follow a dialback, so these must already have the limit for stanzas, and stream management.
         let limits = features::limits(wire.limits.proven.stanza_bytes_max, None);
-        features::written(self.offered.is_some().then_some(external).into_iter().chain([dialback, limits]))
+        match self.offered {
+            Some(_) => features::written([external, dialback, limits]),
+            None => features::written([dialback, limits, Element::new("sm", ns::SM)]),
+        }
     }
 
     fn external(&mut self, auth: &Element, wire: &mut Wire) {
@@ -166,6 +169,8 @@ impl Role for FromServer {
             }
             (_, ns::DIALBACK, "result") => self.result(claim(element, &self.id)?, wire),
             (_, ns::DIALBACK, "verify") => self.verify(&claim(element, element.attribute("id").unwrap_or_default())?, wire),
+            (_, ns::SM, "enable") => management::enable(wire),
+            (_, ns::SM, _) => management::handle(element, wire)?,
             _ => return wire.unexpected("SASL EXTERNAL or dialback"),
         }
         Ok(())

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use super::{dialback, dialback_key};
+use super::{dialback, dialback_key, management};
 use crate::peer::{self, End, Event, Machine, PeerLimits, Role, Verdict, Wire};
 use crate::stream::header::check_version;
 use crate::{BareJid, Element, StreamCondition, StreamHeader, ns};
@@ -33,6 +33,7 @@ enum Awaited {
     SaslOutcome,
     FeaturesAfterSasl,
     DialbackAnswer,
+    Enabled,
     Nothing,
 }
 
@@ -42,6 +43,8 @@ pub struct ToServer {
     remote: BareJid,
     errand: Errand,
     awaited: Awaited,
+    /// Whether the last features had XEP-0198.
+    offers_acks: bool,
     id: String,
     /// Why the peer refused EXTERNAL.
     sasl_failure: Option<String>,
@@ -50,7 +53,15 @@ pub struct ToServer {
 impl ToServer {
     /// Begins a stream from our domain `local`. With `is_direct_tls` (XEP-0368), the first event is [`Event::StartTls`].
     pub fn begin(local: BareJid, remote: BareJid, errand: Errand, is_direct_tls: bool, limits: PeerLimits) -> Machine<ToServer> {
-        let role = ToServer { local, remote, errand, awaited: Awaited::PlainFeatures, id: String::new(), sasl_failure: None };
+        let role = ToServer {
+            local,
+            remote,
+            errand,
+            awaited: Awaited::PlainFeatures,
+            offers_acks: false,
+            id: String::new(),
+            sasl_failure: None,
+        };
         let mut wire = Wire::new(ns::SERVER, limits);
         if is_direct_tls {
             wire.start_tls()
@@ -92,6 +103,17 @@ impl ToServer {
         Awaited::DialbackAnswer
     }
 
+    /// Enables XEP-0198 before the first stanza, if the peer has it.
+    fn authenticated(&self, wire: &mut Wire) -> Awaited {
+        if self.offers_acks && !matches!(self.errand, Errand::Verify { .. }) {
+            wire.send(Element::new("enable", ns::SM));
+            return Awaited::Enabled;
+        }
+
+        wire.prove(&self.local);
+        Awaited::Nothing
+    }
+
     fn is_answer(&self, element: &Element) -> bool {
         let has = |name, domain| peer::domain(element.attribute(name)).as_ref() == Some(domain);
         let is_of_errand = match &self.errand {
@@ -103,8 +125,7 @@ impl ToServer {
 
     fn take_answer(&self, answer: &Element, wire: &mut Wire) -> Result<Awaited, End> {
         if answer.attribute("type") == Some("valid") {
-            wire.prove(&self.local);
-            return Ok(Awaited::Nothing);
+            return Ok(self.authenticated(wire));
         }
         let external = self.sasl_failure.as_ref().map(|why| format!("EXTERNAL with {why}, and ")).unwrap_or_default();
         let why = answer.child("error", ns::CLIENT).map_or_else(|| "\"invalid\"".to_owned(), peer::reason);
@@ -128,6 +149,10 @@ impl Role for ToServer {
     }
 
     fn element(&mut self, element: &Element, wire: &mut Wire) -> Result<(), End> {
+        if element.is("features", ns::STREAM) {
+            self.offers_acks = element.child("sm", ns::SM).is_some();
+        }
+
         self.awaited = match (self.awaited, element.namespace(), element.name()) {
             (Awaited::PlainFeatures, ns::STREAM, "features") => ToServer::ask_for_tls(element, wire)?,
             (Awaited::Proceed, ns::TLS, "proceed") => {
@@ -146,9 +171,14 @@ impl Role for ToServer {
             }
             (Awaited::FeaturesAfterSasl, ns::STREAM, "features") => {
                 wire.peer_bytes_max = bytes_max(element);
+                self.authenticated(wire)
+            }
+            (Awaited::Enabled, ns::SM, outcome @ ("enabled" | "failed")) => {
+                wire.counted = (outcome == "enabled").then_some(0);
                 wire.prove(&self.local);
                 Awaited::Nothing
             }
+            (Awaited::Nothing, ns::SM, _) => return management::handle(element, wire),
             (Awaited::DialbackAnswer, ns::DIALBACK, _) if self.is_answer(element) => self.take_answer(element, wire)?,
             (Awaited::DialbackAnswer, ns::DIALBACK, _) => {
                 wire.emit(Event::Dropped("it does not answer our dialback"));

@@ -113,12 +113,12 @@ pub fn count_too_high(has: u32, sent: u64) -> StreamError {
     StreamError { specific: Some(Box::new(specific)), ..error(StreamCondition::UndefinedCondition, text) }
 }
 
-fn count(element: &Element) -> Result<u32, StreamError> {
+pub(crate) fn count(element: &Element) -> Result<u32, StreamError> {
     let count = element.attribute("h").and_then(|h| h.parse().ok());
     count
         .ok_or_else(|| error(StreamCondition::BadFormat, format!("h of <{}/> is not an unsigned 32-bit integer", element.name())))
 }
 
-fn failed(condition: Condition) -> Element {
+pub(crate) fn failed(condition: Condition) -> Element {
     Element::new("failed", ns::SM).with_child(Element::new(condition.as_str(), ns::STANZA_ERRORS))
 }

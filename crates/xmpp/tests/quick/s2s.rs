@@ -95,6 +95,54 @@ fn a_stranger_may_claim_a_domain_and_ask_about_our_keys() {
     );
 }
 
+fn managing(tag: &str) -> String {
+    format!("<{tag} xmlns='{}'/>", ns::SM)
+}
+
+#[test]
+fn a_proven_server_enables_acknowledgements_once_and_every_stanza_counts() {
+    let enable = managing("enable");
+    let proven = || after(secured(), &[from("far"), sasl("auth", "="), from("far")].concat());
+    check(secured, &[(&(from("other") + &enable), "…\n…<sm xmlns=…\n<failed…unexpected-request…")]);
+    check(
+        proven,
+        &[
+            (&managing("r"), "Dropped…"),
+            (&managing("resume previd='1' h='0'"), "<failed…feature-not-implemented…"),
+            (&enable.repeat(2), "<enabled…\n<failed…unexpected-request…"),
+            (&(managing("enable resume='true'") + &managing("r")), "<enabled xmlns='urn:xmpp:sm:3'/>\nAckRequested"),
+        ],
+    );
+
+    for (element, count) in [
+        ("<message from='far' to='us'/>".to_owned(), 1),
+        ("<message from='@' to='us'/>".to_owned(), 1),
+        (format!("<message from='far' to='us'>{TOO_DEEP}</message>"), 1),
+        (format!("<other xmlns='urn:x'>{TOO_DEEP}</other>"), 0),
+        (managing("r"), 0),
+    ] {
+        assert_eq!(after(proven(), &format!("{element}{enable}{element}")).counted(), Some(count), "{element}");
+    }
+}
+
+#[test]
+fn we_enable_acknowledgements_before_the_first_stanza() {
+    let offer = format!("<stream:features>{}</stream:features>", managing("sm"));
+    let by_external = [EXTERNAL, &sasl("success", ""), &from("far"), &offer].concat();
+    let by_dialback = offer + "<db:result from='far' to='us' type='valid'/>";
+
+    for proof in [by_external, by_dialback] {
+        check(
+            || after(outgoing(Errand::Prove(SECRET)), &proof),
+            &[
+                (&["enabled", "a h='7'", "r"].map(managing).concat(), "Proven(us)\nAcknowledged(7)\nAckRequested"),
+                (&["enabled", "a h='-1'"].map(managing).concat(), "Proven(us)\nEnd …bad-format…"),
+                (&["failed", "a h='7'"].map(managing).concat(), "Proven(us)\nDropped…"),
+            ],
+        );
+    }
+}
+
 #[test]
 fn a_server_speaks_for_its_proven_domains_and_a_failed_dialback_ends_nothing() {
     let proven = || {

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use conclave_cluster::edge::Undelivered;
+use conclave_cluster::edge::{Bounce, Undelivered};
 use conclave_cluster::gateway::confirmations::{AfterBreak, Confirmations};
 use conclave_cluster::gateway::lease::Renewal;
+use conclave_cluster::gateway::writing::give_up_oldest;
 use conclave_node::locks::Locked;
 use conclave_node::telemetry::dependencies::Dependency;
 use conclave_node::ticks;
@@ -16,7 +17,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::writer::{StreamEnd, Writer};
-use super::{Link, LinkKey, Outlet};
+use super::{Link, LinkKey, Outlet, Replies};
 use crate::gateway::Gateway;
 use crate::peers::{RemoteKind, RemoteStream};
 
@@ -25,10 +26,6 @@ const RETRY_SECONDS: [u64; 5] = [0, 1, 2, 4, 8];
 
 /// After a stream that has lasted this long, the next attempt counts as the first.
 const STABLE_MS: u64 = 1000;
-
-/// The time from a batch to its ping, and so the talk that a crash repeats. Other servers are far away, and limit our bytes.
-const PING_DELAY_MS: u64 = 50;
-const SERVER_PING_DELAY_MS: u64 = 1000;
 
 /// How often a link checks its timeout while stanzas wait.
 pub(super) const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -39,11 +36,12 @@ pub(super) struct LinkTask {
     pub confirmations: Confirmations<Arc<Outlet>>,
     /// Since when stanzas have waited without any confirmation.
     pub waits_since: Option<u64>,
+    /// Whether the last stream has ended for a wrong count. Pings then confirm on the next one.
+    pub has_miscounted: bool,
 }
 
 pub(super) async fn run(gateway: Arc<Gateway>, link: Arc<Link>) {
-    let confirmations = Confirmations::new(if link.kind == RemoteKind::Server { SERVER_PING_DELAY_MS } else { PING_DELAY_MS });
-    let mut task = LinkTask { gateway, link, confirmations, waits_since: None };
+    let mut task = LinkTask { gateway, link, confirmations: Confirmations::default(), waits_since: None, has_miscounted: false };
 
     let mut failures = 0;
     loop {
@@ -105,8 +103,9 @@ impl LinkTask {
             state.oldest_unconfirmed = None;
         });
 
-        match self.confirmations.broke(!matches!(end, StreamEnd::Broken(_))) {
-            AfterBreak::End(outlets) => outlets.iter().for_each(|outlet| outlet.end()),
+        self.has_miscounted = matches!(end, StreamEnd::Miscounted(_));
+        match self.confirmations.broke(end.cause(), ticks::now()) {
+            AfterBreak::GiveUp(outlet) => self.give_back_oldest(&outlet).await,
             AfterBreak::Rewind(outlets) => {
                 for outlet in outlets.into_iter().rev() {
                     if !outlet.is_ready.swap(true, Ordering::SeqCst) {
@@ -122,6 +121,15 @@ impl LinkTask {
         }
     }
 
+    async fn give_back_oldest(&self, outlet: &Outlet) {
+        let Some(oldest) = outlet.handle.outbound().with(give_up_oldest) else { return outlet.end() };
+        outlet.handle.touch();
+
+        if let Some(bounce) = Bounce::of_unread(&outlet.handle.session, &oldest) {
+            self.gateway.hub.bounce(bounce).await;
+        }
+    }
+
     fn note_failure(&self, cause: String) {
         if self.link.kind == RemoteKind::Host {
             self.gateway.hub.metrics.dependency_failures.note(Dependency::Host);
@@ -132,7 +140,7 @@ impl LinkTask {
             warn!(name: "stream_failed", kind = ?self.link.kind, peer = %self.link.route.remote, %cause, "cannot open a stream to a peer");
         }
 
-        state.replies = Vec::new();
+        state.replies = Replies::default();
         if self.link.kind == RemoteKind::Server && !state.was_reached {
             for outlet in state.ready.drain(..) {
                 outlet.why_ended.get_or_init(|| Undelivered::NoServer);
@@ -168,7 +176,7 @@ impl Link {
     fn is_needed(&self) -> bool {
         let mut state = self.state.locked();
         state.ready.retain(|outlet| !outlet.handle.is_ended());
-        self.kind == RemoteKind::Host || !state.ready.is_empty() || !state.replies.is_empty()
+        self.kind == RemoteKind::Host || !state.ready.is_empty() || !state.replies.bytes.is_empty()
     }
 }
 

@@ -1,19 +1,25 @@
-//! Writes the batches of a link's sessions and the pings that confirm them, for as long as one stream lasts.
+//! Writes the batches of a link's sessions and has the remote confirm them, for as long as one stream lasts.
+
+mod confirming;
 
 use std::pin::pin;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use conclave_cluster::edge::{Bounce, Undelivered};
-use conclave_cluster::gateway::writing::{STANZA_BYTES_MAX, write_batch};
+use conclave_cluster::gateway::confirmations::BreakCause;
+use conclave_cluster::gateway::writing::{next_bytes, write_batch};
 use conclave_node::locks::Locked;
 use conclave_node::ticks;
-use conclave_xmpp::{Element, StanzaName, StanzaWriter, StreamCondition, StreamError, ns};
+use conclave_xmpp::peer::End;
+use conclave_xmpp::{StreamCondition, StreamError};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{sleep_until, timeout};
 
 use super::task::{CHECK_EVERY, LinkTask};
-use crate::peers::{RemoteKind, RemoteStream};
+use crate::peers::{AckGuard, RemoteKind, RemoteStream, SETTLE_MAX};
+use confirming::ConfirmedBy;
 
 /// The writer takes no batch while the socket has not taken this much.
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -21,10 +27,15 @@ const BUFFER_BYTES: usize = 64 * 1024;
 /// A stream to another server closes after this time without a stanza.
 const IDLE_MS: u64 = 3_600_000;
 
+/// After a failed write, the reader gets this long to find the remote's stream error.
+const STREAM_ERROR_WAIT: Duration = Duration::from_millis(100);
+
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StreamEnd {
     #[error("{0}")]
-    Broken(String),
+    Broken(End),
+    #[error("the peer's count of stanzas is wrong")]
+    Miscounted(StreamError),
     #[error("the peer confirms nothing")]
     Overdue,
     #[error("a newer connection replaces it")]
@@ -33,52 +44,80 @@ pub(super) enum StreamEnd {
     Idle,
     #[error("this node is giving up the gateway")]
     Resigned,
+    #[error("the node that forwards it is stopping")]
+    ForwarderLeaves,
     #[error("this node may no longer be the gateway")]
     NoLease,
+}
+
+impl StreamEnd {
+    pub fn cause(&self) -> BreakCause {
+        match self {
+            StreamEnd::Broken(End::Theirs(StreamCondition::PolicyViolation, _)) => BreakCause::PolicyViolation,
+            StreamEnd::Broken(_) => BreakCause::Other,
+            _ => BreakCause::Own,
+        }
+    }
+
+    fn error(&self) -> Option<StreamError> {
+        let condition = match self {
+            StreamEnd::Miscounted(error) => return Some(error.clone()),
+            StreamEnd::Overdue => StreamCondition::ConnectionTimeout,
+            StreamEnd::Replaced => StreamCondition::Conflict,
+            _ => return None,
+        };
+        Some(StreamError::new(condition).text(self.to_string()))
+    }
 }
 
 pub(super) struct Writer<'a> {
     task: &'a mut LinkTask,
     stream: RemoteStream,
     buffer: BytesMut,
+    /// Those of the stanzas whose errors are in the buffer.
+    guards: Vec<AckGuard>,
     is_flushed: bool,
-    /// Some components answer no IQ. Until one has answered a ping, a write confirms.
-    answers_pings: bool,
-    is_closing: bool,
+    confirmed_by: ConfirmedBy,
+    /// How many of the remote's `<r/>` have their answer.
+    requests_answered: u64,
+    /// Set when an orderly close begins. At this time, the stream closes even with unconfirmed stanzas.
+    closes_at: Option<u64>,
     written_at: u64,
 }
 
 impl Writer<'_> {
     pub fn new(task: &mut LinkTask, stream: RemoteStream) -> Writer<'_> {
+        let confirmed_by = ConfirmedBy::of(task, &stream);
         task.link.state.locked().answers.clear();
-        let answers_pings = task.link.kind != RemoteKind::Component;
+        task.confirmations.begin_stream(confirmed_by.delay_ms(task.link.kind), stream.stanza_bytes_max());
+
         Writer {
             task,
             stream,
             buffer: BytesMut::new(),
+            guards: Vec::new(),
             is_flushed: true,
-            answers_pings,
-            is_closing: false,
+            confirmed_by,
+            requests_answered: 0,
+            closes_at: None,
             written_at: ticks::now(),
         }
     }
 
     pub async fn run(mut self) -> StreamEnd {
-        if !self.answers_pings {
-            self.ping();
+        if self.confirmed_by == ConfirmedBy::Writes {
+            self.ask();
         }
 
         let end = self.write().await;
-        self.take_answers();
+        let _ = self.take_confirmations();
+        if let StreamEnd::ForwarderLeaves = end {
+            self.task.link.assume_reachable();
+        }
 
-        let condition = match end {
-            StreamEnd::Overdue => Some(StreamCondition::ConnectionTimeout),
-            StreamEnd::Replaced => Some(StreamCondition::Conflict),
-            _ => None,
-        };
         // The closing tag must not begin in the middle of a stanza.
         if self.buffer.is_empty() {
-            self.stream.close(condition.map(|condition| StreamError::new(condition).text(end.to_string()))).await;
+            self.stream.close(end.error()).await;
         }
         end
     }
@@ -87,9 +126,13 @@ impl Writer<'_> {
         let gateway = self.task.gateway.clone();
         let link = self.task.link.clone();
         let mut ended = pin!(self.stream.ended());
+        let mut acks = self.stream.acks.clone();
+        let leaving = self.stream.leaving.clone();
 
         loop {
-            self.take_answers();
+            if let Err(error) = self.take_confirmations() {
+                return StreamEnd::Miscounted(error);
+            }
             if let Some(end) = self.check_end() {
                 return end;
             }
@@ -104,9 +147,7 @@ impl Writer<'_> {
             self.fill().await;
             link.state.locked().oldest_unconfirmed = self.task.confirmations.oldest();
 
-            let ping_at = self.task.confirmations.ping_at().filter(|_| self.answers_pings);
-            let wake_at =
-                ping_at.unwrap_or_else(|| ticks::now() + if self.is_flushed { IDLE_MS } else { CHECK_EVERY.as_millis() as u64 });
+            let wake_at = self.wake_at();
             let flush = async {
                 self.stream.write_all_buf(&mut self.buffer).await?;
                 self.stream.flush().await
@@ -116,29 +157,43 @@ impl Writer<'_> {
                 why = &mut ended => return if gateway.has_lease() { StreamEnd::Broken(why) } else { StreamEnd::NoLease },
                 flushed = flush, if !self.is_flushed => match flushed {
                     Ok(()) => self.note_flushed(),
-                    Err(cause) => return StreamEnd::Broken(cause.to_string()),
-                },
-                () = gateway.closing.cancelled(), if !self.is_closing => {
-                    self.is_closing = true;
-                    if self.task.confirmations.oldest().is_some() {
-                        self.ping();
+                    Err(cause) => {
+                        let end = timeout(STREAM_ERROR_WAIT, &mut ended).await;
+                        return StreamEnd::Broken(end.unwrap_or_else(|_| End::Broken(cause.to_string())));
                     }
-                }
+                },
+                () = gateway.closing.cancelled(), if self.closes_at.is_none() => self.begin_closing(),
+                () = leaving.cancelled(), if self.closes_at.is_none() => self.begin_closing(),
+                Some(()) = async { acks.as_mut()?.changed().await.ok() } => {}
                 () = link.changed.notified() => {}
                 () = sleep_until(ticks::at(wake_at)) => {}
             }
         }
     }
 
+    fn wake_at(&self) -> u64 {
+        let pause = if self.is_flushed { IDLE_MS } else { CHECK_EVERY.as_millis() as u64 };
+        [self.ask_at(), self.closes_at].into_iter().flatten().fold(ticks::now() + pause, u64::min)
+    }
+
+    fn begin_closing(&mut self) {
+        self.closes_at = Some(ticks::now() + SETTLE_MAX.as_millis() as u64);
+        if self.task.confirmations.oldest().is_some() {
+            self.ask();
+        }
+    }
+
     fn check_end(&mut self) -> Option<StreamEnd> {
         let is_settled = self.is_flushed && self.task.confirmations.oldest().is_none();
+        let must_close = self.closes_at.is_some_and(|at| is_settled || ticks::now() >= at);
         let is_replaced = self.task.link.state.locked().offered.is_some();
         let is_idle = self.task.link.kind == RemoteKind::Server && ticks::now() >= self.written_at + IDLE_MS;
 
         let ends = [
             (is_replaced, StreamEnd::Replaced),
             (self.task.check_overdue(), StreamEnd::Overdue),
-            (is_settled && self.is_closing, StreamEnd::Resigned),
+            (must_close && self.stream.leaving.is_cancelled(), StreamEnd::ForwarderLeaves),
+            (must_close, StreamEnd::Resigned),
             (is_settled && is_idle, StreamEnd::Idle),
         ];
         ends.into_iter().find_map(|(applies, end)| applies.then_some(end))
@@ -147,46 +202,52 @@ impl Writer<'_> {
     async fn fill(&mut self) {
         if self.buffer.len() < BUFFER_BYTES {
             let replies = std::mem::take(&mut self.task.link.state.locked().replies);
-            self.append(&replies);
+            self.append(&replies.bytes);
+            self.task.confirmations.wrote_others(replies.guards.len());
+            self.guards.extend(replies.guards);
+            self.answer_requests();
         }
 
-        let max = self.stream.stanza_bytes_max().unwrap_or(usize::MAX).min(STANZA_BYTES_MAX);
         let now = ticks::now();
         let mut batch = Vec::new();
-        while self.buffer.len() < BUFFER_BYTES && self.task.confirmations.has_capacity() && !self.is_closing {
+        while self.buffer.len() < BUFFER_BYTES && self.closes_at.is_none() {
             let Some(outlet) = self.task.link.state.locked().ready.pop_front() else { break };
             // Status 333 follows an ended session, and nothing of that session may follow it.
             if outlet.handle.is_ended() {
                 continue;
             }
 
-            batch.clear();
             let outbound = outlet.handle.outbound();
-            let (unwritten, count) = outbound.with(|backlog| {
-                let unwritten = write_batch(backlog, &outlet.address, max, &mut batch);
-                (unwritten, backlog.progress().0)
-            });
+            let first_bytes = outbound.with(|backlog| next_bytes(backlog, &outlet.address));
+            let Some(limits) = self.task.confirmations.admit(first_bytes, now) else {
+                self.task.link.state.locked().ready.push_front(outlet);
+                break;
+            };
+
+            batch.clear();
+            let taken = outbound.with(|backlog| write_batch(backlog, &outlet.address, limits, &mut batch));
             outbound.written();
             outlet.is_ready.store(false, Ordering::SeqCst);
             outlet.taken.notify_one();
 
             self.append(&batch);
-            if unwritten.has_gap {
+            if taken.has_gap {
+                self.task.confirmations.wrote_others(taken.written.stanzas);
                 outlet.end();
                 continue;
             }
-            for stanza in unwritten.bounced {
+            for stanza in taken.bounced {
                 let bounce =
                     Bounce { session: outlet.handle.session.clone(), stanza: stanza.to_vec(), why: Undelivered::TooLong };
                 self.task.gateway.hub.bounce(bounce).await;
             }
 
             self.is_flushed = false;
-            self.task.confirmations.wrote(outlet, count, batch.len(), now);
+            self.task.confirmations.wrote(outlet, taken.written, now);
         }
 
-        if self.answers_pings && self.task.confirmations.ping_at().is_some_and(|at| at <= now) {
-            self.ping();
+        if self.ask_at().is_some_and(|at| at <= now) {
+            self.ask();
         }
     }
 
@@ -198,45 +259,14 @@ impl Writer<'_> {
         }
     }
 
-    fn ping(&mut self) {
-        let link = &self.task.link;
-        let number = self.task.confirmations.ping(ticks::now());
-        let ping = StanzaWriter::new(StanzaName::Iq)
-            .attribute("from", link.route.local.as_str())
-            .attribute("id", &format!("{}{number}", link.ping_prefix))
-            .attribute("type", "get")
-            .element(&Element::new("ping", ns::PING));
-        self.append(&ping.finish().for_receiver(link.route.remote.as_str()));
-    }
-
     fn note_flushed(&mut self) {
         // Most of the streams to other servers are idle, and need no buffer.
         self.buffer = BytesMut::new();
+        self.guards = Vec::new();
         self.is_flushed = true;
 
-        if !self.answers_pings {
-            let number = self.task.confirmations.ping(ticks::now());
-            self.confirm(number);
-        }
-    }
-
-    fn take_answers(&mut self) {
-        let answers = std::mem::take(&mut self.task.link.state.locked().answers);
-        for number in answers {
-            if self.task.confirmations.is_out_of_turn(number) {
-                self.task.link.state.locked().answered_elsewhere_at = Some(ticks::now());
-            }
-            self.answers_pings = true;
-            self.confirm(number);
-        }
-    }
-
-    fn confirm(&mut self, ping: u64) {
-        for (outlet, count) in self.task.confirmations.answered(ping) {
-            self.task.waits_since = None;
-            // This fails if the session has ended, or has begun to write the batch again.
-            let _ = outlet.handle.outbound().with(|backlog| backlog.acknowledge(count as u32));
-            outlet.handle.touch();
+        if self.confirmed_by == ConfirmedBy::Writes {
+            self.confirm_all();
         }
     }
 }

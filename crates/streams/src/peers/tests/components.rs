@@ -36,14 +36,16 @@ async fn a_long_stanza_costs_an_error_and_a_forged_one_the_stream() {
     host.hears("next").await;
     soon(to_bot.ended()).await;
     to_bot.close(None).await;
-    assert!(soon(to_host.ended()).await.contains("the peer ended the stream with invalid-from") && host.lines.is_empty());
+    assert!(
+        soon(to_host.ended()).await.to_string().contains("the peer ended the stream with invalid-from") && host.lines.is_empty()
+    );
 }
 
 #[tokio::test]
 async fn a_closing_stream_is_read_until_the_remote_closes_too() {
     let [(mut host, to_bot), (_bot, mut to_host)] = connected().await;
     tokio::spawn(to_bot.close(Some(StreamError::new(StreamCondition::Conflict))));
-    assert!(soon(to_host.ended()).await.contains("conflict"));
+    assert!(soon(to_host.ended()).await.to_string().contains("conflict"));
     send(&mut to_host, BOT, "a.example", "last").await;
     host.hears("last").await;
 }
@@ -67,7 +69,7 @@ async fn a_blocked_writer_holds_up_no_reading_and_an_abort_frees_it() {
 async fn an_abort_closes_a_connection_whose_stream_is_still_held() {
     let [(_host, to_bot), (bot, _to_host)] = connected().await;
     bot.streams.abort();
-    assert_eq!(soon(to_bot.ended()).await, "the peer closed the connection");
+    assert_eq!(soon(to_bot.ended()).await.to_string(), "the peer closed the connection");
     bot.fails("a.example", "no longer the gateway").await;
 }
 
@@ -75,7 +77,7 @@ async fn an_abort_closes_a_connection_whose_stream_is_still_held() {
 async fn a_new_secret_ends_the_old_stream_and_needs_no_restart() {
     let [(host, to_bot), (bot, _to_host)] = connected().await;
     std::fs::write(host.dir.path().join("secret"), format!("{BOT} new")).unwrap();
-    assert!(soon(to_bot.ended()).await.contains("no longer allow"));
+    assert!(soon(to_bot.ended()).await.to_string().contains("no longer allow"));
     std::fs::write(bot.dir.path().join("secret"), "new").unwrap();
     bot.connect("a.example").await.unwrap();
 }

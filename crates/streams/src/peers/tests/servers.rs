@@ -97,6 +97,37 @@ async fn a_denied_domain_gets_no_stream_in_either_direction() {
 }
 
 #[tokio::test]
+async fn only_handled_stanzas_are_acknowledged_and_a_close_acknowledges_the_rest() {
+    let world = World::new();
+    let a = world.unlisted(A, Issued::Valid, "");
+    let mut b = world.listed(B, Issued::Valid, "").await;
+    let mut stream = a.connect(B).await.unwrap();
+    let mut acks = stream.acks.clone().unwrap();
+
+    for id in ["handled", "open", "early"] {
+        send(&mut stream, A, B, id).await;
+        b.hears(id).await;
+    }
+    let open = std::mem::take(&mut *b.guards.locked()).remove(1);
+    stream.write_all(conclave_xmpp::management::REQUEST).await.unwrap();
+    stream.flush().await.unwrap();
+    soon(acks.changed()).await.unwrap();
+    assert_eq!(acks.borrow().handled, 1);
+
+    drop(open);
+    soon(acks.wait_for(|acks| acks.handled == 3)).await.unwrap();
+
+    send(&mut stream, A, B, "last").await;
+    b.hears("last").await;
+    b.guards.locked().clear();
+    tokio::join!(b.streams.close(), async {
+        soon(stream.ended()).await;
+        stream.close(None).await;
+    });
+    assert_eq!(acks.borrow().handled, 4);
+}
+
+#[tokio::test]
 async fn streams_are_limited_in_each_direction() {
     let world = World::new();
     let (a, b) = (world.listed(A, Issued::Valid, "").await, world.listed(B, Issued::Valid, "limits.s2s_streams_max = 1").await);
@@ -127,7 +158,7 @@ async fn the_streams_of_a_domain_share_one_pace_and_a_close_takes_what_is_under_
     }
     assert!(start.elapsed() >= Duration::from_millis(500));
     tokio::join!(b.streams.close(), async {
-        assert_eq!(soon(streams[0].ended()).await, "the peer closed the stream");
+        assert_eq!(soon(streams[0].ended()).await.to_string(), "the peer closed the stream");
         send(&mut streams[0], A, B, "last").await;
     });
     b.hears("last").await;
