@@ -64,6 +64,6 @@ class Server:
         path = settings("ejabberd.yml", dialback=dialback, mam="mod_mam: {}" if self.has_room_archives else "")
         variables = [f"EJABBERD_CONFIG_PATH={path}", "EJABBERD_LOG_PATH=data/ejabberd.log", f"HOME={Path.cwd()}"]
         variables.append(f"ERL_LIBS=/usr/lib/{platform.machine()}-linux-gnu")
-        # `ejabberdctl` would change the user. Schedulers that spin would take the CPU from the nodes.
+        # `ejabberdctl` would change the user. Schedulers that spin, or wait for each other, would take the CPU from the nodes.
         flags = ["+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none", "-noinput", "-mnesia", "dir", '"data/spool"']
-        return ["env", *variables, "erl", *flags, "-s", "ejabberd"]
+        return ["env", *variables, "erl", "+S", "1", *flags, "-s", "ejabberd"]

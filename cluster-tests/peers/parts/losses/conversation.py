@@ -18,6 +18,9 @@ from .people import Person
 # Messages to the peer wait in the cluster during a fault, so fewer show a loss. That saves CPU.
 OUTGOING_SHARE = 0.375
 
+# A route that has recovered from a long fault carries only one message in so many, for the same reason.
+SLOWDOWN = 10
+
 # On each route.
 BURST_MESSAGES = 20
 
@@ -39,12 +42,14 @@ class Flow:
     inbox: Inbox
     returned: set[str]
     per_second: float = 0
+    is_slow: bool = False
     sent: list[str] = field(default_factory=list)
 
     async def speak(self, name: str, delay_seconds: float) -> None:
         await asyncio.sleep(delay_seconds)
-        async for _ in ticks(self.per_second):
-            self.send_next(name)
+        async for number in ticks(self.per_second):
+            if not self.is_slow or number % SLOWDOWN == 0:
+                self.send_next(name)
 
     def send_next(self, name: str) -> None:
         self.sent.append(f"{name}-{self.route.name}-{len(self.sent)}")
@@ -104,6 +109,16 @@ class Conversation:
         async with asyncio.timeout(RECOVERY_SECONDS_MAX):
             while not watched.has_delivered_since(first):
                 await asyncio.sleep(WATCH_SECONDS)
+
+    async def outlast(self, seconds: float) -> None:
+        """Talks through a fault that has just begun."""
+
+        async def slow_down(flow: Flow) -> None:
+            flow.is_slow = await holds_within(seconds, partial(flow.has_delivered_since, len(flow.sent)))
+
+        await asyncio.gather(asyncio.sleep(seconds), *map(slow_down, self.flows))
+        for flow in self.flows:
+            flow.is_slow = False
 
     async def delivers(self) -> None:
         """Waits until a new message has arrived on each route."""

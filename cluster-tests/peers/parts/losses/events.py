@@ -1,6 +1,5 @@
 """What happens during the talk, and what may become of the messages."""
 
-import asyncio
 import signal
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
@@ -52,7 +51,7 @@ async def stop(how: signal.Signals, scene: Scene) -> None:
 
 async def freeze(seconds: float, scene: Scene) -> None:
     async with faults.freeze(scene.site, scene.victim):
-        await asyncio.sleep(seconds)
+        await scene.talk.outlast(seconds)
 
     # The talk goes on while the node comes back, because it might disturb the others.
     await scene.site.cluster.healthy()

@@ -4,14 +4,14 @@ import asyncio
 import time
 from functools import partial
 
-from ...cluster import FEW_SHARDS, Settings
+from ...cluster import Settings
 from ...lab import Lab, holds_within, keep_data_in_memory, until
 from ...servers import Server
 from ...sites import Setup, Site
 from ...stream import name
 from .conversation import seat
 from .people import Person
-from .rounds import RETRY_SECONDS_MAX, ROUNDS
+from .rounds import ONE_SHARD, RETRY_SECONDS_MAX, ROUNDS
 
 GONE_SECONDS_MAX = 60
 USERS = 8
@@ -66,7 +66,7 @@ async def crash(site: Site, number: int, watched: str, unwatched: str) -> None:
 
 async def run(setup: Setup, lab: Lab) -> None:
     keep_data_in_memory()
-    site = await setup.start(lab, FEW_SHARDS | FEW_SESSIONS, Server(setup.server, retry_seconds_max=RETRY_SECONDS_MAX))
+    site = await setup.start(lab, ONE_SHARD | FEW_SESSIONS, Server(setup.server, retry_seconds_max=RETRY_SECONDS_MAX))
     watched, unwatched = await site.cluster.create_room("watched"), await site.cluster.create_room("unwatched")
     await fill(site, 0, [watched, unwatched])
 

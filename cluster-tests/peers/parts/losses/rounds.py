@@ -5,7 +5,7 @@ import signal
 from functools import partial
 
 from ... import certificates, network, servers
-from ...cluster import FEW_SHARDS, Cluster, Settings
+from ...cluster import Cluster, Settings
 from ...lab import Lab, keep_data_in_memory, until
 from ...network import NODES, STARTTLS
 from ...servers import OWN_ROOMS, Server
@@ -22,6 +22,9 @@ RETRY_SECONDS_MAX = 2
 
 # The peer chooses among two nodes, so each try finds a forwarder at least half of the time.
 TRIES_MAX = 15
+
+# Each shard costs CPU even when it is idle, and many of these cases run side by side.
+ONE_SHARD: Settings = {"shards": 1}
 
 SECOND_CLUSTER: Settings = {"domain": servers.DOMAIN, "service_domain": OWN_ROOMS, "certificate": "peer.pem", "key": "peer.key"}
 
@@ -55,7 +58,7 @@ async def with_peer(event: Event, setup: Setup, lab: Lab) -> None:
     keep_data_in_memory()
     server = Server(setup.server, retry_seconds_max=RETRY_SECONDS_MAX, has_room_archives=True)
     server.stanza_bytes_max = event.peer_stanza_bytes_max or server.stanza_bytes_max
-    site = await setup.start(lab, FEW_SHARDS, server)
+    site = await setup.start(lab, ONE_SHARD, server)
     cluster = site.cluster
     if site.is_federated:
         for account in "ann", "bob":
@@ -76,8 +79,8 @@ async def with_peer(event: Event, setup: Setup, lab: Lab) -> None:
 
 
 async def form_two_clusters(lab: Lab) -> list[Cluster]:
-    ours = Cluster(lab.conclave, WAYS["s2s"] | FEW_SHARDS)
-    theirs = Cluster(lab.conclave, WAYS["s2s"] | FEW_SHARDS | SECOND_CLUSTER, machines_before=len(NODES))
+    ours = Cluster(lab.conclave, WAYS["s2s"] | ONE_SHARD)
+    theirs = Cluster(lab.conclave, WAYS["s2s"] | ONE_SHARD | SECOND_CLUSTER, machines_before=len(NODES))
     for node in NODES:
         network.add_machine(theirs.machine(node))
 
