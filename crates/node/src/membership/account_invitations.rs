@@ -106,12 +106,15 @@ impl AccountStore {
     /// Uses a token that has passed `check_invitation`, and creates the account.
     pub async fn redeem(&self, token: &str, name: &str, password: &str) -> Result<Redeemed, AccountError> {
         let (account, digest, now) = (self.account(name)?, ApiToken::digest_of(token), now());
-        let _turn = self.turn().await?;
+        let turn = self.turn().await?;
         // The leader checks this again. A refusal here saves the derivation of the keys.
         let invitation = self.meta().invitation_for(&digest, &account, now).map_err(AccountError::Refused)?.clone();
         let new = Some((account.clone(), self.derive(password).await?));
         self.ask(MetaRequest::UseInvitation(InvitationUse { digest, now, account: new })).await?;
         info!(name: "account_added", %account, inviter = inviter_of(&invitation), "account added by invitation");
+        drop(turn);
+
+        self.cluster.wait_for_peers().await;
         Ok(Redeemed { account, contact: invitation.inviter.filter(|_| invitation.subscribes) })
     }
 

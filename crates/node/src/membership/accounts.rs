@@ -1,5 +1,6 @@
 //! The domain's accounts. Reads use this node's replica of meta; changes are requests to the leader of meta. A change is
-//! acknowledged when it is on the disks of a majority and applied on this node.
+//! acknowledged when it is on the disks of a majority and applied on this node. A change that can allow a login also waits for
+//! every other sound node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +26,7 @@ const FORGET_MAX: Duration = Duration::from_secs(5);
 pub struct AccountStore {
     pub(super) domain: BareJid,
     iterations: u32,
-    cluster: Cluster,
+    pub(super) cluster: Cluster,
     meta: watch::Receiver<Arc<Meta>>,
     /// Requests about invitations take turns, because clients cause them before a login, and meta decides one request at a time.
     pub(super) invitation_turn: Semaphore,
@@ -217,7 +218,14 @@ impl AccountStore {
     async fn change(&self, request: AccountRequest) -> Result<(), AccountError> {
         // An older leader could not decode the request.
         self.meta().check_level_of_account(&request).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
-        self.ask(MetaRequest::Account(request)).await
+        let is_deletion = matches!(request, AccountRequest::Delete(_));
+        self.ask(MetaRequest::Account(request)).await?;
+
+        // A user who deletes the account must get the result before the session ends. A late node ends its sessions by itself.
+        if !is_deletion {
+            self.cluster.wait_for_peers().await;
+        }
+        Ok(())
     }
 
     pub(super) async fn ask(&self, request: MetaRequest) -> Result<(), AccountError> {

@@ -91,7 +91,13 @@ impl wire::meta_server::Meta for Service {
         Ok(Response::new(wire::MembersReply { leads, nodes }))
     }
 
-    async fn nodes(&self, _: Request<wire::NodesRequest>) -> Result<Response<wire::NodesReply>, Status> {
+    async fn nodes(&self, request: Request<wire::NodesRequest>) -> Result<Response<wire::NodesReply>, Status> {
+        // The caller's timeout cancels this wait.
+        let mut applied = self.inner()?.applied.clone();
+        if applied.wait_for(|applied| *applied >= request.get_ref().applied).await.is_err() {
+            return Err(Status::unavailable("the node is shutting down"));
+        }
+
         let meta = self.inner()?.meta();
         let nodes = meta.nodes().iter().map(|(node, entry)| wire::NodeAt { node: *node, peer: entry.peer.clone() });
         Ok(Response::new(wire::NodesReply { nodes: nodes.collect(), last_node: meta.last_node() }))

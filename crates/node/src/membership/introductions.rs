@@ -53,7 +53,7 @@ async fn ask_all(inner: &Inner) {
     for peer in inner.raft.peers().into_iter().filter(is_asked) {
         let Some(mut client) = calls::client(&inner.raft, peer.node) else { continue };
         // Skip a peer that does not answer. Other peers may list the same nodes, and the next call asks this peer again.
-        if let Ok(Ok(reply)) = timeout(ANSWER_MAX, client.nodes(wire::NodesRequest {})).await {
+        if let Ok(Ok(reply)) = timeout(ANSWER_MAX, client.nodes(wire::NodesRequest::default())).await {
             answers.push(read(reply.into_inner()));
         }
     }

@@ -6,6 +6,7 @@
 //! join, succession                  nodes form or join a cluster, find moved nodes, and replace lost ones
 //! meta_task                         applies meta's log and publishes the result
 //! requests, decisions               how a request gets to the leader of meta, and how the leader handles it
+//! propagation                       waits until the other nodes have applied a change
 //! registration, liveness            this node's incarnation; failure detection
 //! invitations, introductions        when an invitation expires; how a node that was away learns of new nodes
 //! replicas, leader_duties, balance  which groups run here; what the leader of a group does
@@ -31,6 +32,7 @@ mod liveness;
 mod meta_task;
 pub mod outside_logins;
 mod peers;
+mod propagation;
 mod registration;
 mod replicas;
 mod requests;
@@ -45,7 +47,7 @@ mod token;
 pub mod watches;
 
 use crate::tasks;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
@@ -129,6 +131,8 @@ struct Inner {
     places: watch::Receiver<Arc<Meta>>,
     /// How many entries of the meta group's log have been applied to the field `meta`.
     applied: watch::Receiver<u64>,
+    /// The peers that are late in applying a change of meta. Further changes do not wait for them.
+    lagging: Mutex<BTreeSet<u32>>,
     me: watch::Sender<Incarnation>,
     failure: watch::Sender<Option<String>>,
     /// Meta's leader holds this lock while it decides a request. If the value is the current `Leadership`, `meta` includes all

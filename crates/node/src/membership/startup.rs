@@ -122,6 +122,7 @@ async fn open(
         meta: published.meta.subscribe(),
         places: watches::places(published.meta.subscribe()),
         applied: published.applied.subscribe(),
+        lagging: Mutex::default(),
         me: watch::Sender::new(Incarnation::default()),
         failure: watch::Sender::new(None),
         settled: tokio::sync::Mutex::new(None),

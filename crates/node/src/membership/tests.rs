@@ -1,6 +1,7 @@
 //! Whole clusters in one process, on loopback.
 
 mod loopback_cluster;
+mod propagation;
 mod removals;
 
 use std::collections::BTreeSet;
