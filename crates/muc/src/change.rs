@@ -281,7 +281,7 @@ pub struct Retraction {
 }
 
 /// The fields of a retracted message that are kept in the placeholder that replaces it.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Retracted {
     /// The stanza id that the room gave the retracted message.
     pub stanza_id: CompactString,
@@ -293,6 +293,8 @@ pub struct Retracted {
     pub id: Option<CompactString>,
     /// The absent members that the message has mentioned. They get a copy of the retraction. Since feature level 15.
     pub mentioned: Vec<BareJid>,
+    /// A digest of the sender with each id by which a correction could name the message. Since feature level 16.
+    pub id_digests: Vec<u64>,
 }
 
 /// A change of a room's configuration (§10.2), with its consequences for the occupants.

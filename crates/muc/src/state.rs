@@ -51,6 +51,8 @@ pub struct RoomState {
     /// The ids of the latest messages that operators sent in the room's name, oldest first. A request that repeats one of these
     /// ids is a retry.
     pub announced: QueueSync<CompactString>,
+    /// The digests of the ids of the latest retracted messages, oldest first.
+    pub retracted: QueueSync<u64>,
     /// When the room was last used, accurate to an hour; `None` if no use is recorded. Recording begins at feature level 3.
     pub used: Option<Timestamp>,
     /// The id of the room's archive: the log index of the first archived message. `None` if nothing was archived yet.
@@ -104,6 +106,7 @@ impl Room {
             subject: existing.subject.clone(),
             history: existing.history.clone(),
             announced: existing.announced.clone(),
+            retracted: existing.retracted.clone(),
             used: existing.used,
             archive: existing.archive,
             imported: existing.imported.clone(),
@@ -142,6 +145,7 @@ impl From<RoomState> for Room {
             subject: state.subject,
             history: state.history,
             announced: state.announced,
+            retracted: state.retracted,
             used: state.used,
             archive: state.archive,
             imported: state.imported,
@@ -191,6 +195,8 @@ pub(crate) struct Existing {
     pub prepared_key: OnceLock<Arc<HashKey>>,
     /// The ids of the latest messages that operators sent in the room's name. A request that repeats one of these ids is a retry.
     pub announced: QueueSync<CompactString>,
+    /// The digests of the ids of the latest retracted messages, oldest first.
+    pub retracted: QueueSync<u64>,
     /// When the room was last used, accurate to an hour; `None` if no use is recorded. Recording begins at feature level 3.
     pub used: Option<Timestamp>,
     /// The id of the room's archive: the log index of the first archived message. `None` if nothing was archived yet.

@@ -102,6 +102,7 @@ impl Difference {
                 && before.created == after.created
                 && before.creator == after.creator
                 && before.announced == after.announced
+                && before.retracted == after.retracted
                 && before.invite_tokens == after.invite_tokens
                 && before.speakers == after.speakers
                 && before.muted == after.muted

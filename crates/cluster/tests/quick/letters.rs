@@ -7,7 +7,7 @@ use conclave_cluster::wire::delivery::ToEdge;
 use conclave_xmpp::{Element, ns};
 
 use crate::bench;
-use crate::bench::{Bench, HERE, configure, join, open, request, say, to_room};
+use crate::bench::{Bench, HERE, admin, configure, iq, item, join, open, request, say, to_room};
 
 fn invite(to: &str) -> Element {
     through_the_room("invite", to)
@@ -87,5 +87,26 @@ fn invitations_are_paced_like_messages() {
         assert_eq!(letters(&sent), 3, "{sent:?}");
         let sent = invited("jan@h");
         assert!(sent.len() == 1 && sent[0].contains("resource-constraint"), "{sent:?}");
+    }
+}
+
+#[test]
+fn a_block_of_the_moderator_stops_only_the_retraction_of_its_own_mention() {
+    for (author, is_blockable) in [("bob", false), ("ann", true)] {
+        let mut bench = room("0");
+        let member = admin([item("gus@h", "member").with("nick", "Gus")]);
+        bench.ask_together([("ann", configure("muc#roomconfig_forwardmentions", "1")), ("ann", member), ("bob", join("Bob"))]);
+        let mention = Element::new("reference", ns::REFERENCE).with("type", "mention").with("uri", "xmpp:gus@h");
+        bench.ask_together([(author, say("hi").with_child(mention))]);
+
+        let moderate = Element::new("moderate", ns::MODERATE)
+            .with("id", &bench.kept()[0].message.stanza_id)
+            .with_child(Element::new("retract", ns::RETRACT))
+            .with_child(Element::new("reason", ns::MODERATE).with_text("rude words"));
+        let sent = bench.ask_together([("ann", iq("set", "m", moderate))]);
+
+        let letter = sent.iter().find(|sent| sent.starts_with("letter: ")).unwrap();
+        assert!(letter.contains("moderated") && !letter.contains("rude words"), "{letter}");
+        assert_eq!(letter.contains(ns::INVITER), is_blockable, "{letter}");
     }
 }

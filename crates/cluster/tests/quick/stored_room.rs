@@ -378,3 +378,17 @@ fn records_of_others_are_passed_over_and_damage_is_said() {
         assert!(error.contains(said), "{error}");
     }
 }
+
+#[test]
+fn the_ids_of_a_retracted_message_are_stored() {
+    let mut kept = Kept::new(ROOM);
+    for stanza in [
+        format!("<presence to='{ROOM}/Ann'>{JOIN}</presence>"),
+        field("enablearchiving", "0"),
+        format!("<message to='{ROOM}' type='groupchat' id='1'><body>oops</body></message>"),
+        format!("<message to='{ROOM}' type='groupchat'><retract xmlns='urn:xmpp:message-retract:1' id='1'/></message>"),
+    ] {
+        kept.ask(crate::bench::session("ann"), Attachment(1), RequestBody::Stanza(parse(&stanza).into()));
+    }
+    assert_eq!(kept.reread().state().unwrap().retracted.len(), 2);
+}

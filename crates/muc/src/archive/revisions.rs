@@ -128,7 +128,7 @@ impl Revision {
         let has = |name, namespace| message.content.start_tag(name, namespace).is_some();
         let id_of = |name, namespace| message.content.start_tag(name, namespace)?.attribute("id").map(Into::into);
         Revision {
-            message: Retracted { stanza_id, nick, occupant_id, id, mentioned: Vec::new() },
+            message: Retracted { stanza_id, nick, occupant_id, id, ..Retracted::default() },
             origin_id: id_of("origin-id", ns::STANZA_ID),
             corrects: id_of("replace", ns::CORRECT),
             is_wiped: message.content.is_empty() || has("retracted", ns::RETRACT),

@@ -13,6 +13,7 @@ use crate::change::{Change, Retraction, Said};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{GroupchatMessage, View, What};
 use crate::features::access::{self, Viewer};
+use crate::features::retraction;
 use crate::letter::{LETTERS_MAX, Letter};
 use crate::room::{Existing, Room};
 
@@ -41,7 +42,21 @@ impl Room {
         let (Change::Message(Said { revisions, .. }) | Change::Retract(Retraction { revisions, .. })) = change else {
             return Vec::new();
         };
-        self.copies(message, revisions.iter().flat_map(|revision| &revision.mentioned).cloned().collect())
+        let members = revisions.iter().flat_map(|revision| &revision.mentioned).cloned().collect();
+        let (Change::Retract(moderation), Some(existing)) = (change, self.existing.as_deref()) else {
+            return self.copies(message, members);
+        };
+
+        // The copy also reaches members who block the moderator, so it must not carry the moderator's words.
+        let content = retraction::announcement(self, existing, &Retraction { reason: None, ..moderation.clone() });
+        self.copies(&Arc::new(GroupchatMessage { content, ..GroupchatMessage::clone(message) }), members)
+    }
+
+    /// Whether a moderator retracts the message of somebody else. A member who blocks the moderator has still got that message.
+    pub fn is_moderation_of_another(&self, change: &Change) -> bool {
+        let (Change::Retract(moderation), Some(existing)) = (change, self.existing.as_deref()) else { return false };
+        let moderator = existing.occupants.get(&moderation.by).map(|occupant| &occupant.id);
+        moderation.revisions.iter().all(|revision| revision.occupant_id.as_ref() != moderator)
     }
 
     fn copies(&self, message: &Arc<GroupchatMessage>, members: Vec<BareJid>) -> Vec<Letter> {

@@ -9,7 +9,7 @@ use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Said};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::slow_mode::SlowedSender;
-use crate::features::{history, retraction, slow_mode, subject};
+use crate::features::{correction, history, retraction, slow_mode, subject};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::render::{cleaned_message, is_senders_stamp, occupant_id};
@@ -35,11 +35,14 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest,
         return may_speak.map(|()| Outcome::Send(vec![unlogged(room, occupant, &said)]));
     }
     let turn = may_speak.and_then(|()| slow_mode::check(existing, occupant, stanza, context));
+    let corrected = correction::target(stanza)?;
     match retraction::named(room, existing, occupant, stanza)? {
         Some(lookup) => return retraction::decide_own(existing, lookup, said, turn, request, context),
         None => said.slowed = turn?,
     }
-    if let Some(lookup) = retraction::check_correction(room, stanza, request, context)? {
+    if let Some(id) = corrected
+        && let Some(lookup) = correction::check(room, id, request, context)?
+    {
         return Ok(Outcome::LookUp(Box::new(lookup)));
     }
     Ok(Outcome::Log(Change::Message(said)))

@@ -35,7 +35,7 @@
 //! | XEP-0313 | the archive | `archive` |
 //! | XEP-0313 §6.1.2 | who may read messages without joining | `access` |
 //! | XEP-0313 §3.2 | how long the archive keeps messages | `retention` |
-//! | XEP-0424, 0425 | retracting messages | `retraction` |
+//! | XEP-0424, 0425 | retracting messages | `retraction`, `correction` |
 //! | none | timed bans and mutes | `timed` |
 //! | none | the moderation log | `audit` |
 //! | none | accounts that were deleted | `deleted_account` |
@@ -72,6 +72,7 @@ pub(crate) mod by_service;
 pub(crate) mod capacity;
 pub(crate) mod commands;
 pub(crate) mod configure;
+mod correction;
 pub(crate) mod create;
 pub(crate) mod decline;
 mod deleted_account;

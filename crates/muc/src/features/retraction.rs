@@ -13,7 +13,7 @@ use crate::archive::{Lookup, Revision, Tombstone, place_of};
 use crate::change::{Change, Entry, Retracted, Retraction, Said};
 use crate::clock::ClockTime;
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
-use crate::features::{admin, history, mention, message};
+use crate::features::{admin, correction, history, mention, message};
 use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
@@ -76,7 +76,7 @@ pub(crate) fn named(
     Ok(retracted.or(given).map(|id| Lookup { given_by, ..lookup(room, existing, id) }))
 }
 
-fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
+pub(super) fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
     Lookup { room: room.jid().clone(), archive: existing.archive.unwrap_or_default(), id: id.into(), given_by: None }
 }
 
@@ -84,7 +84,7 @@ fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
 /// named by `lookup` is first. Returns `None` if the archive must be searched first.
 ///
 /// An uncommitted revision may still get a different stanza id. Wiping the id listed here then erases nothing.
-fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequest) -> Option<Vec<Revision>> {
+pub(super) fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequest) -> Option<Vec<Revision>> {
     let archived = request.revisions.clone().or_else(|| existing.archive.is_none().then(Vec::new))?;
     let recent = existing.history.iter().chain(existing.subject.as_ref().map(|subject| &subject.message));
     Some(lookup.among(recent.map(|message| Revision::of(message)).chain(archived).collect()))
@@ -95,42 +95,16 @@ const MENTIONED_MAX: usize = 50;
 
 fn to_wipe(room: &BareJid, existing: &Existing, revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
     let mut told = BTreeSet::new();
-    let with_mentioned = |revision: Revision| {
+    let to_log = |revision: Revision| {
+        let id_digests = correction::id_digests(existing, &revision, context);
         let content = revision.mentioning.filter(|_| context.service.has(Feature::LastingRetractions));
         let mut mentioned = content.map(|content| mention::receivers(room, existing, &content)).unwrap_or_default();
         mentioned.retain(|member| told.len() < MENTIONED_MAX && told.insert(member.clone()));
-        Retracted { mentioned, ..revision.message }
+        Retracted { mentioned, id_digests, ..revision.message }
     };
 
     let can_log = context.service.has(Feature::WipedCorrections);
-    revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(with_mentioned).collect()
-}
-
-/// Refuses the correction (XEP-0308) of a retracted message, because clients would show the message again. Returns a lookup if the
-/// archive must be searched first.
-pub(crate) fn check_correction(
-    room: &Room,
-    stanza: &MessageStanza,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Option<Lookup>, Refusal> {
-    let replace = stanza.payloads.iter().find(|payload| payload.is("replace", ns::CORRECT));
-    let id = replace.and_then(|replace| replace.attribute("id"));
-    let Some(id) = id.filter(|_| context.service.has(Feature::LastingRetractions)) else { return Ok(None) };
-
-    // Most corrections follow at once, and the history has no retracted messages.
-    let (existing, occupant) = room.must_be_occupant(&request.session)?;
-    let mut own = existing.history.iter().filter(|message| message.occupant_id.as_ref() == Some(&occupant.id));
-    if own.any(|message| message.id.as_deref() == Some(id)) {
-        return Ok(None);
-    }
-
-    let lookup = Lookup { given_by: Some(occupant.id.clone()), ..lookup(room, existing, id) };
-    let Some(revisions) = revisions(existing, &lookup, request) else { return Ok(Some(lookup)) };
-    if revisions.first().is_some_and(|corrected| corrected.is_wiped) {
-        return Err(Refusal::not_allowed("this message was retracted, so it cannot be corrected"));
-    }
-    Ok(None)
+    revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(to_log).collect()
 }
 
 /// The size limit for a retraction's content while a disk is full. A larger retraction keeps only the elements that identify the
@@ -173,7 +147,7 @@ pub(crate) fn decide_own(
     Ok(Outcome::Log(Change::Message(said)))
 }
 
-/// Whether a retraction also corrects a message that it does not wipe. That would bypass [`check_correction`]. A correction of the
+/// Whether a retraction also corrects a message that it does not wipe. That would bypass [`correction::check`]. A correction of the
 /// wiped message itself is a fallback for clients that know no retractions.
 fn corrects_another(content: &Fragment, revisions: &[Revision]) -> bool {
     let Some(replace) = content.start_tag("replace", ns::CORRECT) else { return false };
@@ -209,6 +183,7 @@ pub(crate) fn forget(existing: &mut Existing, id: &str, revisions: &[Retracted])
         |message: &GroupchatMessage| message.stanza_id == id || revisions.iter().any(|gone| gone.stanza_id == message.stanza_id);
     history::forget(existing, is_gone);
     existing.subject.take_if(|subject| is_gone(&subject.message));
+    correction::note_retracted(existing, revisions);
 }
 
 /// Decides a moderator's retraction request, in either version of XEP-0425.
@@ -263,7 +238,7 @@ fn moderated(room: &Room, existing: &Existing, retraction: &Retraction, [new, ol
 }
 
 /// The moderation notice for the occupants, in both versions of XEP-0425.
-fn announcement(room: &Room, existing: &Existing, retraction: &Retraction) -> Fragment {
+pub(super) fn announcement(room: &Room, existing: &Existing, retraction: &Retraction) -> Fragment {
     let retract = [Element::new("retract", ns::RETRACT).with("id", &retraction.id), Element::new("retract", ns::RETRACT_OLD)];
     let [new, old] = moderated(room, existing, retraction, retract);
     Fragment::of([&new, &Element::new("apply-to", ns::FASTEN).with("id", &retraction.id).with_child(old)])
@@ -346,9 +321,9 @@ pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
 fn as_remembered(existing: &Existing, id: &str) -> Retracted {
     if let Some(message) = shown(existing, id) {
         let GroupchatMessage { stanza_id, nick, occupant_id, id, .. } = GroupchatMessage::clone(message);
-        return Retracted { stanza_id, nick, occupant_id, id, mentioned: Vec::new() };
+        return Retracted { stanza_id, nick, occupant_id, id, ..Retracted::default() };
     }
     let sender = existing.occupants.values().find(|occupant| existing.is_sent_by(id, &occupant.id));
     let (nick, occupant_id) = sender.map(|sender| (sender.nick.clone(), sender.id.clone())).unzip();
-    Retracted { stanza_id: id.into(), nick, occupant_id, id: None, mentioned: Vec::new() }
+    Retracted { stanza_id: id.into(), nick, occupant_id, ..Retracted::default() }
 }

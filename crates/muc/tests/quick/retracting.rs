@@ -288,3 +288,40 @@ fn a_retraction_corrects_only_the_message_that_it_wipes() {
         assert_eq!(sent.lines().any(|line| line.starts_with("bob <") && line.contains("again")), passes, "{sent}");
     }
 }
+
+#[test]
+fn no_id_corrects_a_retracted_message_with_or_without_an_archive() {
+    for archives in ["1", "0"] {
+        for (who, take_back) in [("owner", moderate as fn(&str, &str) -> String), ("ann", retract)] {
+            let mut stage = Stage::opened();
+            stage.play(&(configure(&[("muc#roomconfig_enablearchiving", archives)]) + &join("ann", "Ann")));
+            let original = say("ann", "1", "<body>oops</body><origin-id xmlns='urn:xmpp:sid:0' id='mine'/>");
+            stage.play(&original);
+            let stanza_id = stage.room.state().unwrap().history.peek().unwrap().stanza_id.clone();
+            stage.play(&take_back(who, &stanza_id));
+
+            let passes = |stage: &mut Stage, who, id: &str| !stage.play(&correct(who, "2", "again", id)).contains("<not-allowed");
+            for id in ["1", "mine", &stanza_id] {
+                assert!(!passes(&mut stage, "ann", id), "{archives} {who} {id}");
+            }
+            assert!(passes(&mut stage, "owner", "mine"), "another sender");
+
+            stage.play(&original);
+            assert!(passes(&mut stage, "ann", "mine"), "the id is in use again");
+        }
+    }
+}
+
+#[test]
+fn a_second_replace_corrects_no_retracted_message() {
+    let replace = |attribute| format!("<replace xmlns='urn:xmpp:message-correct:0' {attribute}/>");
+    let retraction = "<retract xmlns='urn:xmpp:message-retract:1' id='3'/>";
+
+    for first in [replace("id='3'"), replace(""), replace("id='3'") + retraction] {
+        let (mut stage, [oops, _]) = talked();
+        stage.play(&(moderate("owner", &oops) + &say("ann", "3", "<body>other</body>")));
+
+        let sent = stage.play(&say("ann", "4", &format!("<body>again</body>{first}{}", replace("id='1'"))));
+        assert!(sent.contains("<bad-request") && !sent.contains("bob <"), "{sent}");
+    }
+}

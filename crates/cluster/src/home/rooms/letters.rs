@@ -59,9 +59,10 @@ pub(super) fn to_mentioned(home: &HomeContext, commit: &Commit) -> Vec<HomeOutpu
     }
 
     // The member's home checks its blocklist for the author, whom the room may hide. It then removes the element.
+    let author = origin.as_ref().filter(|_| !room.is_moderation_of_another(change));
     for Letter { message, .. } in &mut letters {
         let is_local = message.head.to.as_ref().is_some_and(|to| !home.shared.directory.domains.is_remote(to));
-        if let Some(author) = origin.as_ref().filter(|_| is_local && home.has(Feature::AccountData)) {
+        if let Some(author) = author.filter(|_| is_local && home.has(Feature::AccountData)) {
             message.payloads.push(Element::new("inviter", ns::INVITER).with("jid", author.session.jid.as_str()));
         }
     }

@@ -346,6 +346,7 @@ fn encode_revisions(revisions: &[change::Retracted], level: u32) -> Vec<proto::R
             .filter(|_| Feature::LastingRetractions.exists_at(level))
             .map(BareJid::to_string)
             .collect(),
+        id_digests: message.id_digests.iter().copied().filter(|_| Feature::ThoroughRetractions.exists_at(level)).collect(),
     };
     revisions.iter().filter(|_| Feature::WipedCorrections.exists_at(level)).map(encode).collect()
 }
@@ -356,6 +357,7 @@ fn decode_revision(message: proto::Retracted) -> change::Retracted {
         nick: message.nick.as_deref().map(Nick::from_stored),
         occupant_id: message.occupant_id.map(Into::into),
         id: message.id.map(Into::into),
+        id_digests: message.id_digests,
         mentioned: message.mentioned.iter().map(|member| BareJid::from_stored(member)).collect(),
     }
 }

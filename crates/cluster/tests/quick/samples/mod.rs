@@ -63,6 +63,7 @@ fn revisions() -> Vec<Retracted> {
         occupant_id: None,
         id: None,
         mentioned: Vec::new(),
+        id_digests: Vec::new(),
     };
     vec![
         Retracted {
@@ -70,6 +71,7 @@ fn revisions() -> Vec<Retracted> {
             occupant_id: Some("a1".into()),
             id: Some("1".into()),
             mentioned: vec![bare("gus@h")],
+            id_digests: vec![7, u64::MAX],
             ..of_the_room.clone()
         },
         of_the_room,
