@@ -74,6 +74,12 @@ pub fn is_of_room(message: &Message) -> bool {
     is_history(message) || of_room.is_some_and(|x| x.child("invite", ns::MUC_USER).or(x.child("decline", ns::MUC_USER)).is_none())
 }
 
+/// Like [`is_of_room`], for a received message. A room's notice to the bare JID, such as status 101, is a direct message.
+pub fn is_for_occupant(message: &Message) -> bool {
+    let is_to_session = message.head.to.as_ref().is_some_and(|to| to.resource().is_some());
+    is_of_room(message) && (is_to_session || is_history(message))
+}
+
 /// Whether a message is one of a series in which a client would not notice a gap.
 fn is_history(message: &Message) -> bool {
     message.kind == MessageKind::Groupchat
@@ -86,10 +92,26 @@ pub fn has_status(stanza: &Stanza, code: &str) -> bool {
     statuses.any(|status| status.attribute("code") == Some(code))
 }
 
+/// Replaces the seat `old` by the one that the presence names. A room can change a nick unasked, and must not become a stranger.
+fn follow_nick(seats: &mut Vec<Jid>, old: &Jid, presence: &Stanza) {
+    let Some(place) = seats.iter().position(|seat| seat == old) else { return };
+    seats.remove(place);
+
+    let room = old.to_bare();
+    if !seats.iter().any(|seat| seat.to_bare() == room) {
+        let nick = presence.payloads().iter().find_map(|x| x.child("item", ns::MUC_USER)?.attribute("nick"));
+        let new = nick.and_then(|nick| room.with_resource(nick).ok()).map(Jid::from);
+        let bytes: usize = seats.iter().chain(&new).map(|seat| seat.as_str().len()).sum();
+        let fits = presence::DIRECTED_REMOTE.check_len(bytes).is_ok();
+        seats.push(new.filter(|_| fits).unwrap_or_else(|| old.clone()));
+    }
+}
+
 impl Decision {
     /// Decides a stanza from a remote address to an account of this shard, or a letter or bounce to a remote address. After an
     /// error, the caller must drop the decision.
-    pub fn remote(&mut self, RemoteStanza { from, to, stanza }: &RemoteStanza) -> Result<(), StanzaError> {
+    pub fn remote(&mut self, remote: &RemoteStanza) -> Result<(), StanzaError> {
+        let RemoteStanza { from, to, stanza } = remote;
         let (account, encoded) = (to.to_bare(), relayed_abroad(from, stanza, &*self.at.directory));
         check_size(&encoded)?;
         if self.at.directory.is_remote(to) {
@@ -115,8 +137,26 @@ impl Decision {
                 self.inbound(from, &account, stanza, &subscription::encoded(&from.to_bare(), sent))
             }
             Stanza::Presence(_) if to.resource().is_some() => self.deliver_to_session(from, to, stanza, &encoded),
-            Stanza::Message(message) if is_of_room(message) => self.deliver_to_session(from, to, stanza, &encoded),
+            Stanza::Message(message) if is_for_occupant(message) => self.deliver_of_room(remote, message, &encoded),
             _ => self.inbound(from, to, stanza, &encoded),
+        }
+    }
+
+    /// A room that no session has joined is a stranger. Its answer must not depend on whether the resource is bound.
+    fn deliver_of_room(&mut self, remote: &RemoteStanza, message: &Message, encoded: &Encoded) -> Result<(), StanzaError> {
+        let RemoteStanza { from, to, stanza } = remote;
+        if to.resource().is_none() || !can_bounce(stanza) || !self.is_stranger(&to.to_bare(), from) {
+            return self.deliver_to_session(from, to, stanza, encoded);
+        }
+
+        match message.kind {
+            // The error makes the room remove an occupant that is gone.
+            MessageKind::Groupchat => undeliverable(stanza),
+            // A session can query an archive without joining. If it is gone, the archive still has the results.
+            _ if is_history(message) => self.deliver_to_session(from, to, stanza, encoded).or(Ok(())),
+            // A private message is for an occupant too.
+            _ if from.resource().is_some() => undeliverable(stanza),
+            _ => self.inbound(from, to, stanza, encoded),
         }
     }
 
@@ -135,7 +175,7 @@ impl Decision {
         }
         // The session has changed its nick (XEP-0045 §7.6).
         if has_status(stanza, "303") && has_status(stanza, "110") {
-            self.change_session(&bound.session, |state| state.directed.retain(|seat| seat != from));
+            self.change_session(&bound.session, |state| follow_nick(&mut state.directed, from, stanza));
         }
         let is_private = matches!(stanza, Stanza::Message(message) if !is_history(message));
         let delivery = if has_joined && !is_private { Delivery::Session } else { Delivery::Refusable(to.clone()) };

@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 
 use conclave_xmpp::element::escaped_len;
-use conclave_xmpp::{
-    BareJid, Condition, Element, Encoded, ErrorKind, Feature, Jid, Limit, PresenceKind, Stanza, StanzaError, ns,
-};
+use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, Feature, Jid, Limit, PresenceKind, Stanza, StanzaError, ns};
 
 use super::subscription::Subscription;
 use super::{AccountFeature, bad_request, check_name, jid_of, messages, presence, subscription};
@@ -61,16 +59,6 @@ impl BoundSessions {
     /// Whether `account` blocks `from`, or the person for whom `from` relays the stanza.
     pub(crate) fn blocks_stanza(&self, account: &BareJid, from: &Jid, stanza: &Stanza) -> bool {
         self.stored_data(account).is_some_and(|data| data.blocked.blocks(account, &sender_of(from, stanza)))
-    }
-
-    /// Like `blocks_stanza`, for a message that was stored earlier.
-    pub(crate) fn blocks_stored(&self, account: &BareJid, message: &Encoded) -> bool {
-        if self.stored_data(account).is_none_or(|data| data.blocked.entries().is_empty()) {
-            return false;
-        }
-
-        let Ok(stanza) = Stanza::from_text(&message.for_receiver(account.as_str())) else { return false };
-        stanza.head().from.as_ref().is_some_and(|from| self.blocks_stanza(account, from, &stanza))
     }
 }
 

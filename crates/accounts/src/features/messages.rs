@@ -79,13 +79,17 @@ pub(crate) fn file_received(
     let has =
         |which: &dyn Fn(&BoundSession) -> bool| decision.state.of(&account).any(|bound| which(bound) && !bound.is_orphaned());
     let is_for_session = has(&|bound| bound.session.jid == *to);
-    let is_for_account = !is_for_session && goes_to_account(message, from, to);
+    // An error for an unbound resource would tell a stranger who is offline. RFC 6120 §10.5.4 treats it as the bare JID.
+    let hides_resource = bounces_if_unbound(message, to) && decision.is_stranger(&account, from);
+    let is_redirected = hides_resource && message.kind == MessageKind::Normal;
+    let is_for_account = !is_for_session && (is_redirected || goes_to_account(message, from, to));
     let is_receiver = |bound: &BoundSession| bound.session.jid == *to || (is_for_account && bound.takes_messages());
     if !is_for_session && !is_for_account {
-        return undeliverable_message(message);
+        return if hides_resource { drop_in_silence(decision) } else { undeliverable_message(message) };
     }
 
-    let is_tracked = decision.has(Feature::PendingMessages) && must_arrive(message);
+    // The node of an ended session would bounce a message that is not pending.
+    let is_tracked = decision.has(Feature::PendingMessages) && (must_arrive(message) || hides_resource);
     let may_wait = if is_tracked { archive::may_wait(message) } else { archive::is_storable(message) };
     if !may_wait && !has(&is_receiver) {
         return refuse_absent(decision, &account, from, message);
@@ -116,20 +120,40 @@ pub(crate) fn file_received(
         tracking: None,
     };
     if is_tracked {
-        filed.tracking = Some(decision.tracking(&filed, message, is_fetched)?);
+        // A quota empties only while the user is online, so a stranger must not learn that it is full.
+        if !is_archived && decision.exceeds_quota(&filed, message, is_fetched) {
+            if !decision.is_stranger(&filed.account, from) {
+                return Err(StanzaError::wait("the recipient's queue is full; try again later"));
+            }
+            if !may_wait {
+                return drop_in_silence(decision);
+            }
+            filed.salt = Some(decision.random() as u32);
+        }
+        filed.tracking = Some(decision.tracking(&filed, message, is_fetched));
     }
 
     decision.push(AccountStep::Message(Box::new(filed)));
     Ok(())
 }
 
+/// Whether a contact's message is for one resource alone, and goes back without it (RFC 6121 §8.5.3.2.1).
+fn bounces_if_unbound(message: &Message, to: &Jid) -> bool {
+    to.resource().is_some() && matches!(message.kind, MessageKind::Normal | MessageKind::Groupchat) && !is_transient(message)
+}
+
 /// Handles a message that no session gets, and that cannot wait. An error would tell a stranger who is offline (RFC 6121 §11).
 fn refuse_absent(decision: &mut Decision, account: &BareJid, from: &Jid, message: &Message) -> Result<(), StanzaError> {
     if must_arrive(message) && !archive::may_wait(message) && decision.is_stranger(account, from) {
-        decision.dropped += 1;
-        return Ok(());
+        return drop_in_silence(decision);
     }
     undeliverable_message(message)
+}
+
+/// The one exception of I34: a stranger's message that may not be stored.
+fn drop_in_silence(decision: &mut Decision) -> Result<(), StanzaError> {
+    decision.dropped += 1;
+    Ok(())
 }
 
 fn check_disk(decision: &Decision, message: &Message) -> Result<(), StanzaError> {

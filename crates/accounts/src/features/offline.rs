@@ -112,7 +112,7 @@ impl Decision {
         if to.is_empty() {
             return;
         }
-        if let Some(record) = record.filter(|record| !self.state.blocks_stored(account, &record.stanza)) {
+        if let Some(record) = record {
             let stanza = with_stanza_id(record).with_child(&delay(account.domain(), ties.stamp(record.time)));
             self.send(&to, Delivery::Archived { to: record.to.clone(), is_copy: to.len() > 1 }, &stanza);
         }

@@ -18,7 +18,7 @@ const PRESENCE: Limit = Limit::xml_bytes("a presence", 8 * 1024);
 const DIRECTED: Limit = Limit::items("a session", 100, "receivers of directed presence");
 
 /// A seat in a remote room is a directed presence too. This is enough for a thousand rooms with addresses of the usual length.
-const DIRECTED_REMOTE: Limit = Limit::bytes("the addresses of a session's remote rooms together", 64 * 1024);
+pub(crate) const DIRECTED_REMOTE: Limit = Limit::bytes("the addresses of a session's remote rooms together", 64 * 1024);
 
 /// A presence without payload. As in all presences of this file, `from` comes first, so that it can be held back for an inactive
 /// client.

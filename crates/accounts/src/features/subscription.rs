@@ -10,8 +10,13 @@ use crate::{AccountData, Content, DataChange, Decision, Delivery};
 
 /// The limits on the unanswered requests to one account. Anybody can send one, and each login gets them all. A longer request
 /// loses its payload.
-const REQUESTS_MAX: usize = 200;
+const REQUESTS_MAX: usize = 400;
 const REQUEST_BYTES_MAX: usize = 1024;
+/// Any domain can fill this many places. The rest is for domains below their share, so that one bridge keeps nobody out.
+const COMMON_REQUESTS: usize = 200;
+/// The share of the account's own domain. No remote request takes these last places, because a peer can have many domains.
+const LOCAL_SHARE: usize = 100;
+const REMOTE_SHARE: usize = 10;
 
 /// The subscription state that a roster item shows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -133,7 +138,7 @@ pub(crate) fn inbound(
     let (after, is_delivered) = after_receiving(kind, before);
     if after.1
         && !before.1
-        && let Err(error) = admit_request(decision, account)
+        && let Err(error) = admit_request(decision, account, contact)
     {
         return refuse(decision, account, contact, &error);
     }
@@ -159,25 +164,37 @@ pub(crate) fn inbound(
 }
 
 /// A blocked sender's request gives way to a new one, because the user can neither see nor answer it.
-fn admit_request(decision: &mut Decision, account: &BareJid) -> Result<(), StanzaError> {
+fn admit_request(decision: &mut Decision, account: &BareJid, contact: &BareJid) -> Result<(), StanzaError> {
     let data = decision.data(account);
-    let requests = data.requests.entries();
-    if requests.len() >= REQUESTS_MAX
-        && let Some((blocked, _)) = requests.iter().find(|(sender, _)| data.blocks(account, sender))
-    {
-        decision.change(account, DataChange::Request(blocked.clone(), None));
+    let mut blocked = data.requests.entries().iter().map(|(sender, _)| sender).filter(|sender| data.blocks(account, sender));
+    while !has_place_for(&decision.data(account), account, contact) {
+        let sender = blocked.next().ok_or_else(too_many_requests)?;
+        decision.change(account, DataChange::Request(sender.clone(), None));
     }
 
     check_request(decision, &decision.data(account))
 }
 
+fn has_place_for(data: &AccountData, account: &BareJid, contact: &BareJid) -> bool {
+    let requests = data.requests.entries();
+    let of_domain = requests.iter().filter(|(sender, _)| sender.domain() == contact.domain()).count();
+    let is_within_share = match contact.domain() == account.domain() {
+        true => of_domain < LOCAL_SHARE && requests.len() < REQUESTS_MAX,
+        false => of_domain < REMOTE_SHARE && requests.len() < REQUESTS_MAX - LOCAL_SHARE,
+    };
+    requests.len() < COMMON_REQUESTS || is_within_share
+}
+
+/// The limits that also hold for an import. The shares do not, because they depend on the order of the requests.
 pub(super) fn check_request(decision: &Decision, data: &AccountData) -> Result<(), StanzaError> {
     if data.requests.entries().len() >= REQUESTS_MAX {
-        return Err(StanzaError::wait(format!(
-            "the contact has {REQUESTS_MAX} unanswered subscription requests; try again later"
-        )));
+        return Err(too_many_requests());
     }
     decision.check_disk()
+}
+
+fn too_many_requests() -> StanzaError {
+    StanzaError::wait("the contact has too many unanswered subscription requests; try again later")
 }
 
 /// Refuses a request. `unsubscribed` ends its pending state in the sender's roster.

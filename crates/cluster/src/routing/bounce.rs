@@ -81,6 +81,12 @@ pub fn way_back(context: &BounceContext, session: Session, text: &[u8], why: Und
     if remote_receiver.is_some() || stanza.head().from.as_ref().is_some_and(|from| domains.is_remote(from)) {
         return remote::way_back(context, &stanza, remote_receiver.is_some(), why);
     }
+    // A headline to an offline user gets no error (RFC 6121 §8.5.2.2.1), so this one would tell a stranger who was online.
+    let is_headline = matches!(&stanza, Stanza::Message(message) if message.kind == MessageKind::Headline);
+    if is_headline && why == Undelivered::Gone {
+        return None;
+    }
+
     let (sender, error) = bounced(stanza, why)?;
     if matches!(error, Stanza::Iq(_)) && sender.domain() == context.service_domain.domain() {
         // Only the room's home knows which session has sent an occupant's IQ.

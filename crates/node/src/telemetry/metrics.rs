@@ -243,7 +243,7 @@ impl Metrics {
             ("commits", "Entries that this node proposed and that were committed", &self.commits),
             ("login_failures", "Logins with a wrong password or an unknown account", &self.login_failures),
             ("remote_removals", "Seats that remote occupants lost with their session (status 333)", &self.remote_removals),
-            ("messages_dropped", "Messages of strangers with the hint no-store that no client took", &self.messages_dropped),
+            ("messages_dropped", "Messages of strangers that may not be stored, and that no client took", &self.messages_dropped),
         ] {
             registry.register(name, help, counter.clone());
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::RemoteStanza;
 use conclave_accounts::byte_rate::{self, Excess};
 use conclave_accounts::features::push::PushId;
-use conclave_accounts::remote::is_of_room;
+use conclave_accounts::remote::is_for_occupant;
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
 use conclave_cluster::gateway::{needs_seat, session_for};
 use conclave_node::locks::Locked;
@@ -87,7 +87,7 @@ impl Gateway {
         let size = byte_rate::size(&remote.stanza);
 
         let mut payers = Vec::new();
-        if self.is_for_rooms(&remote) || matches!(&remote.stanza, Stanza::Message(message) if !is_of_room(message)) {
+        if self.is_for_rooms(&remote) || matches!(&remote.stanza, Stanza::Message(message) if !is_for_occupant(message)) {
             payers.push((Payer::Address(account.clone().into()), service.budgets_of(&account).bytes_per_minute));
         }
         if let Some(payer) = self.payer(&account) {

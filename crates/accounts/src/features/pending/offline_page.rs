@@ -148,6 +148,8 @@ impl OfflinePage {
 
 impl Decision {
     /// Sends an offline message to the fetching sessions, which become its holders. Returns whether it sent anything.
+    ///
+    /// The blocklist has judged the message at its arrival. A later block does not stop it, because it is acknowledged (I34).
     pub fn resend(&mut self, account: &BareJid, message: &OfflineMessage, ties: &mut TieBreaker) -> bool {
         let receivers = self.state.fetching(account);
         // A message that the state store has failed to read waits for a retry.
@@ -157,9 +159,7 @@ impl Decision {
 
         let indexes = message.indexes.clone();
         let mut holders = Vec::new();
-        if let Some(Received { to, time, body: Body::Stanza(stanza) }) = &message.content
-            && !self.state.blocks_stored(account, stanza)
-        {
+        if let Some(Received { to, time, body: Body::Stanza(stanza) }) = &message.content {
             let stanza = stanza.with_child(&delay(account.domain(), ties.stamp(*time)));
             self.send(&receivers, Delivery::pending(to), &stanza);
             holders.extend(receivers.iter().map(|session| session.id));

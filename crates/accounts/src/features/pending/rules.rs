@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Jid, Message, Session, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Jid, Message, Session, Stanza};
 
 use super::{Fallback, PendingChange, Quota, Taken, Tracking, Unarchived};
 use crate::features::messages::FiledMessage;
@@ -26,23 +26,17 @@ impl Decision {
     }
 
     /// Decides how a received message is pending. `is_fetched` says that it must follow the offline messages of a receiver.
-    pub(crate) fn tracking(
-        &mut self,
-        filed: &FiledMessage,
-        message: &Message,
-        is_fetched: bool,
-    ) -> Result<Tracking, StanzaError> {
+    pub(crate) fn tracking(&mut self, filed: &FiledMessage, message: &Message, is_fetched: bool) -> Tracking {
         let sent_to = filed.receivers.iter().chain(&filed.carbons);
         let holders = sent_to.filter(|_| !is_fetched).map(|session| session.id).collect();
         if filed.salt.is_some() {
-            return Ok(Tracking { holders, unarchived: None });
+            return Tracking { holders, unarchived: None };
         }
 
-        let quota = Quota { is_talk: message.is_talk(), is_of_stranger: self.is_stranger(&filed.account, &filed.from) };
+        let quota = self.quota(filed, message);
         let bytes = filed.stanza.rest.len() as u32;
         let unarchived = Unarchived { quota, bytes, fallback: self.fallback(filed, message, quota) };
-        self.check_quota(&filed.account, &unarchived, is_fetched || !filed.waits)?;
-        Ok(Tracking { holders, unarchived: Some(Arc::new(unarchived)) })
+        Tracking { holders, unarchived: Some(Arc::new(unarchived)) }
     }
 
     fn fallback(&mut self, filed: &FiledMessage, message: &Message, quota: Quota) -> Fallback {
@@ -57,15 +51,20 @@ impl Decision {
         }
     }
 
-    fn check_quota(&self, account: &BareJid, new: &Unarchived, is_online: bool) -> Result<(), StanzaError> {
-        let present = self.state.pending(account).iter().filter_map(|(_, pending)| pending.tracking.unarchived.as_deref());
-        let sizes = present.filter(|other| other.quota == new.quota).chain([new]).map(|message| message.bytes as usize);
+    fn quota(&self, filed: &FiledMessage, message: &Message) -> Quota {
+        Quota { is_talk: message.is_talk(), is_of_stranger: self.is_stranger(&filed.account, &filed.from) }
+    }
 
+    /// Whether the account has no room for this message outside the archive.
+    pub(crate) fn exceeds_quota(&self, filed: &FiledMessage, message: &Message, is_fetched: bool) -> bool {
+        let quota = self.quota(filed, message);
+        let present = self.state.pending(&filed.account).iter().filter_map(|(_, pending)| pending.tracking.unarchived.as_deref());
+        let sizes = present.filter(|other| other.quota == quota).map(|other| other.bytes as usize);
+        let sizes = sizes.chain([filed.stanza.rest.len()]);
+
+        let is_online = is_fetched || !filed.waits;
         let factor = if is_online { ONLINE_FACTOR } else { 1 };
-        if sizes.clone().count() > factor * MESSAGES_MAX || sizes.sum::<usize>() > factor * BYTES_MAX {
-            return Err(StanzaError::wait("the recipient's queue is full; try again later"));
-        }
-        Ok(())
+        sizes.clone().count() > factor * MESSAGES_MAX || sizes.sum::<usize>() > factor * BYTES_MAX
     }
 
     /// Ends the pending messages that a client has taken. A repeated report adds no step.

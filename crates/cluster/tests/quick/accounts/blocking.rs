@@ -1,7 +1,7 @@
 //! What a block ends, and what an unblock brings back (XEP-0191).
 
 use conclave_accounts::{AccountStep, DataChange};
-use conclave_xmpp::{BareJid, StanzaName, StanzaWriter, ns};
+use conclave_xmpp::{StanzaName, StanzaWriter, ns};
 
 use super::stanzas::*;
 use super::world::{World, account};
@@ -42,16 +42,21 @@ fn an_unblock_brings_the_missed_items() {
 }
 
 #[test]
-fn a_block_hides_earlier_offline_messages_and_requests_and_an_unblock_shows_the_requests() {
+fn a_block_spares_earlier_offline_messages_and_hides_earlier_requests_until_the_unblock() {
     let mut world = World::with(&["bob/1", "cat/1"]);
-    world.send_all("bob/1", [chat("ann", "blocked"), presence("ann", "subscribe")]);
+    world.send_all(
+        "bob/1",
+        [chat("ann", "earlier"), hinted("ann", "unarchived", "no-permanent-store"), presence("ann", "subscribe")],
+    );
     world.ask("cat/1", &chat("ann", "welcome"));
 
     world.bind("ann/1", Some(Default::default()));
     world.ask("ann/1", &blocking("block", "bob"));
+    has(&world.ask("bob/1", &chat("ann", "later")), "<service-unavailable");
+
     let got = world.ask("ann/1", "<presence/>");
-    assert_eq!(bodies(&got), ["welcome"]);
-    lacks(&got, "bob");
+    assert_eq!(bodies(&got), ["earlier", "unarchived", "welcome"]);
+    lacks(&got, "type='subscribe'");
 
     has(&world.ask("ann/1", &blocking("unblock", "bob")), "type='subscribe'");
 }
@@ -60,11 +65,11 @@ fn a_block_hides_earlier_offline_messages_and_requests_and_an_unblock_shows_the_
 fn blocked_requests_give_way_to_a_new_one() {
     let mut world = World::with(&["ann/1", "bob/1"]);
     let request = |number| {
-        let sender = BareJid::from_stored(&format!("{number}@spam"));
+        let sender = account(&format!("spam{number}"));
         AccountStep::Data(account("ann"), DataChange::Request(sender, Some(StanzaWriter::new(StanzaName::Presence).finish())))
     };
     world.preload(0, (0..200).map(request));
-    world.ask("ann/1", &blocking("block", "spam").replace("@o", ""));
+    world.ask("ann/1", &blocking("block", "spam7"));
 
     world.ask("bob/1", &presence("ann", "subscribe"));
     has(&world.read("ann/1"), "type='subscribe'");

@@ -1,16 +1,15 @@
 //! A message is taken by a client, waits for one, or goes back (I34).
 
 use conclave_accounts::BindOptions;
+use conclave_cluster::edge::Undelivered;
 use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_cluster::routing::bounce::{BounceContext, way_back};
+use conclave_xmpp::BareJid;
 
 use super::stanzas::*;
 use super::world::{Lane, World, after_each_step};
 
 const NEVER: &str = "<prefs xmlns='urn:xmpp:mam:2' default='never'/>";
-
-fn hinted(to: &str, body: &str, hint: &str) -> String {
-    chat(to, body).replace("</body>", &format!("</body><{hint} xmlns='urn:xmpp:hints'/>"))
-}
 
 /// Ann is Bob's contact, and Cat is a stranger. Bob is offline.
 fn contacts() -> World {
@@ -193,10 +192,11 @@ fn neither_markers_nor_strangers_use_up_the_room_for_a_contacts_unarchived_text(
     let mut world = contacts();
     let text = hinted("bob", &"x".repeat(400 * 1024), "no-permanent-store");
     let marker = text.replace("<body>", "<displayed xmlns='urn:xmpp:chat-markers:0'>").replace("</body>", "</displayed>");
-    for (sender, message) in [("ann/1", &marker), ("cat/1", &text), ("ann/1", &text)] {
-        assert_eq!([(); 3].map(|()| world.ask(sender, message).contains(WAIT)), [false, false, true]);
+    for (sender, message, is_refused) in [("ann/1", &marker, true), ("cat/1", &text, false), ("ann/1", &text, true)] {
+        assert_eq!([(); 3].map(|()| world.ask(sender, message).contains(WAIT)), [false, false, is_refused]);
     }
-    assert_eq!(visit(&mut world).len(), 4);
+    assert_eq!(world.archive("bob").len(), 1, "only the stranger's excess");
+    assert_eq!(visit(&mut world).len(), 5);
 }
 
 #[test]
@@ -214,4 +214,53 @@ fn the_offline_and_untaken_messages_of_level_14_arrive_after_the_upgrade() {
     world.ask("ann/1", &chat("bob", "3"));
     assert_eq!(visit(&mut world), ["1", "2", "3"]);
     assert_eq!(visit(&mut world), [""; 0]);
+}
+
+#[test]
+fn a_stranger_gets_no_error_for_a_resource_that_is_or_becomes_unbound() {
+    // The type, the hint, and whether the message waits. Otherwise it is dropped.
+    for (kind, hint, waits) in [("normal", "store", true), ("normal", "no-store", false), ("groupchat", "store", false)] {
+        for is_bound in [false, true] {
+            let mut world = contacts();
+            let message = hinted("bob", "hello", hint).replace("@o' type='chat'", &format!("@o/1' type='{kind}'"));
+            has(&world.ask("ann/1", &message), "<service-unavailable");
+
+            if is_bound {
+                log_in_and_park(&mut world, "bob/1");
+            }
+            world.send("cat/1", &message);
+            if is_bound {
+                has(&world.read("bob/1"), "hello");
+                world.log_out("bob/1");
+            }
+            world.release();
+
+            assert_eq!(world.read("cat/1"), "", "{message}");
+            assert_eq!(world.homes[1].replica.take_refused().dropped, u64::from(!waits), "{message}");
+            assert_eq!(visit(&mut world).len(), usize::from(waits), "{message}");
+        }
+    }
+}
+
+#[test]
+fn a_stranger_gets_no_error_when_a_parked_session_has_no_room() {
+    let mut world = contacts();
+    log_in_and_park(&mut world, "bob/1");
+
+    let message = hinted("bob", &"x".repeat(440 * 1024), "no-store");
+    (0..19).for_each(|_| assert_eq!(world.ask("cat/1", &message), ""));
+    assert_eq!(world.homes[1].replica.take_refused().dropped, 1);
+}
+
+#[test]
+fn the_end_of_a_session_bounces_no_headline() {
+    let [domain, service_domain] = &["o", "rooms"].map(BareJid::from_stored);
+    let world = World::with(&["bob/1"]);
+    let session = &world.client("bob/1").session;
+    let context = BounceContext { node: &session.jid, domain, service_domain, service: &world.context.service };
+
+    for (kind, bounces) in [("headline", false), ("normal", true)] {
+        let message = format!("<message from='cat@o/1' to='bob@o/1' type='{kind}'><body>hello</body></message>");
+        assert_eq!(way_back(&context, session.clone(), message.as_bytes(), Undelivered::Gone).is_some(), bounces, "{kind}");
+    }
 }

@@ -103,6 +103,8 @@ impl View {
             // The client's own home sends these in the name of a blocked account.
             Some("error") => true,
             Some("unavailable") if stanza.children().next().is_none() => true,
+            // An offline message may be older than the block.
+            Some("chat") if stanza.child("delay", ns::DELAY).is_some() => true,
             _ => !is_blocked,
         }
     }

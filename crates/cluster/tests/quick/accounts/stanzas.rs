@@ -12,6 +12,10 @@ pub fn chat(to: &str, body: &str) -> String {
     format!("<message to='{to}@o' type='chat' id='{body:.8}'><body>{body}</body></message>")
 }
 
+pub fn hinted(to: &str, body: &str, hint: &str) -> String {
+    chat(to, body).replace("</body>", &format!("</body><{hint} xmlns='urn:xmpp:hints'/>"))
+}
+
 pub fn chat_state(to: &str, hint: &str) -> String {
     format!("<message to='{to}@o' type='chat'><gone xmlns='{}'/>{hint}</message>", ns::CHAT_STATES)
 }

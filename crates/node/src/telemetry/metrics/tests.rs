@@ -58,7 +58,7 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_login_failures counter
         # HELP conclave_remote_removals Seats that remote occupants lost with their session (status 333).
         # TYPE conclave_remote_removals counter
-        # HELP conclave_messages_dropped Messages of strangers with the hint no-store that no client took.
+        # HELP conclave_messages_dropped Messages of strangers that may not be stored, and that no client took.
         # TYPE conclave_messages_dropped counter
         # HELP conclave_frame_sent_bytes Bytes of the frames sent to other nodes.
         # TYPE conclave_frame_sent_bytes counter

@@ -140,7 +140,7 @@ impl World {
         self.put(who, &session.jid.to_bare(), RequestKind::Session(request(session)));
     }
 
-    fn put(&mut self, who: &str, at: &BareJid, kind: RequestKind) -> u64 {
+    pub fn put(&mut self, who: &str, at: &BareJid, kind: RequestKind) -> u64 {
         let client = self.client(who);
         self.request((shard_of(at), client.node), client.session.clone(), client.generation, kind)
     }
