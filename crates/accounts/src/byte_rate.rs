@@ -7,7 +7,7 @@
 use conclave_xmpp::{Child, Element, Encoded, IqKind, PresenceKind, Stanza, StanzaError};
 
 /// A stanza of up to this many bytes counts as short: a few paragraphs, a presence, a query.
-const SHORT_BYTES_MAX: u64 = 2048;
+pub const SHORT_BYTES_MAX: u64 = 2048;
 
 /// Extra bytes counted for each element, attribute and text node, in addition to its XML. A parsed empty element takes 24 times
 /// as much memory as its XML.

@@ -14,6 +14,11 @@ pub(crate) fn check_size(stanza: &Encoded) -> Result<(), StanzaError> {
     STANZA.check_len(stanza.rest.len()).map_err(|long| long.to_error(Condition::PolicyViolation))
 }
 
+/// What goes on in the place of a reply that fails [`check_size`].
+pub(crate) fn substitute_if_long(stanza: &Stanza, encoded: &Encoded) -> Option<Stanza> {
+    stanza.substitute(&check_size(encoded).err()?.text?)
+}
+
 impl Decision {
     /// Decides a stanza of `session` that is not a query. After an error, the caller must drop the decision.
     pub fn outbound(&mut self, session: &Session, stanza: &Stanza) -> Result<(), StanzaError> {
@@ -66,6 +71,9 @@ impl Decision {
         let is_remote = self.at.directory.is_remote(to);
         let encoded =
             if is_remote { relayed_abroad(&session.jid, stanza, &*self.at.directory) } else { relayed(&session.jid, stanza) };
+        if let Some(substitute) = substitute_if_long(stanza, &encoded) {
+            return self.forward(session, to, &substitute, is_owed);
+        }
         check_size(&encoded)?;
         if to.to_bare() == session.jid.to_bare() {
             return self.inbound(&session.jid, to, stanza, &encoded);

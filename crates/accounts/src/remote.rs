@@ -6,7 +6,7 @@ use conclave_xmpp::{BareJid, Encoded, Iq, Jid, Message, MessageKind, Presence, P
 
 use crate::features::{pep, presence, subscription};
 use crate::inbound::undeliverable;
-use crate::outbound::check_size;
+use crate::outbound::{check_size, substitute_if_long};
 use crate::sessions::relayed_abroad;
 use crate::{AccountIq, Content, Decision, Delivery, Envelope};
 
@@ -113,6 +113,9 @@ impl Decision {
     pub fn remote(&mut self, remote: &RemoteStanza) -> Result<(), StanzaError> {
         let RemoteStanza { from, to, stanza } = remote;
         let (account, encoded) = (to.to_bare(), relayed_abroad(from, stanza, &*self.at.directory));
+        if let Some(substitute) = substitute_if_long(stanza, &encoded) {
+            return self.remote(&RemoteStanza::new(from.clone(), to.clone(), substitute));
+        }
         check_size(&encoded)?;
         if self.at.directory.is_remote(to) {
             self.check_outbox(to)?;

@@ -370,7 +370,7 @@ impl Connection {
                 }
                 requests.routed = Arc::downgrade(unhandled.get_or_init(|| begun));
             }
-            handle.await_answer(&stanza);
+            handle.await_answer(&stanza, &requests.hub().service_domain);
             router::route(requests, stanza, terms).await;
         });
         let ended = loop {

@@ -1,5 +1,6 @@
 //! Stanzas (RFC 6120 §8), with typed attributes and uninterpreted payload elements.
 
+mod substitute;
 mod validation;
 
 use compact_str::CompactString;

@@ -1,5 +1,7 @@
 //! Local accounts and a component that plays a bot, a contact and a remote room.
 
+mod answers;
+
 use std::net::SocketAddr;
 
 use conclave_server::admin::client::AdminClient;

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use conclave_accounts::RemoteStanza;
+use conclave_accounts::{RemoteStanza, byte_rate};
 use conclave_cluster::gateway::limits::{ByteRates, Payer, registered_domain};
 use conclave_cluster::gateway::takeover::Inherited;
 use conclave_cluster::gateway::{address_of, local_domain_of};
@@ -196,6 +196,18 @@ impl Gateway {
     }
 }
 
+impl Inbound {
+    /// Replaces a long reply with an error.
+    fn shorten(&mut self) {
+        if self.size as u64 > byte_rate::SHORT_BYTES_MAX
+            && let Some(substitute) = self.remote.stanza.substitute("too many stanzas of its sender are waiting")
+        {
+            self.size = byte_rate::size(&substitute) as usize;
+            self.remote.stanza = substitute;
+        }
+    }
+}
+
 impl State {
     fn has_work(&self) -> bool {
         !self.inbox.is_empty() || self.binding.is_some() || self.is_removed
@@ -209,7 +221,7 @@ impl Address {
     }
 
     /// Puts a stanza into the inbox. Gives it back if the inbox is full.
-    pub fn post(&self, inbound: Inbound) -> Result<(), Box<RemoteStanza>> {
+    pub fn post(&self, mut inbound: Inbound) -> Result<(), Box<RemoteStanza>> {
         let stanza = &inbound.remote.stanza;
         let is_leave = matches!(stanza, Stanza::Presence(presence) if presence.kind == PresenceKind::Unavailable);
         // Nobody repeats a leave or an error, and without it a ghost would keep its seat.
@@ -219,7 +231,11 @@ impl Address {
 
         let mut state = self.state.locked();
         let waiting = Amount { stanzas: state.inbox.len() + 1, bytes: state.inbox_bytes };
-        if !waiting.is_within(max) {
+        let is_answer = matches!(stanza, Stanza::Iq(iq) if !iq.is_request());
+        if is_answer && !waiting.is_within(max) && waiting.is_within(max.plus(usual_max)) {
+            // Somebody waits for an answer, so short ones have a further reserve.
+            inbound.shorten();
+        } else if !waiting.is_within(max) {
             let must_end = is_owed && !self.is_domain && !matches!(stanza, Stanza::Iq(_));
             if must_end && let Some(handle) = &state.handle {
                 handle.end(EndCause::MissedStanzas);

@@ -26,19 +26,19 @@ pub(super) fn read(role: &impl Role, mut element: Element, skipped: Option<Strin
     let (Some(from), Some(to)) = (from, element.attribute("to").and_then(recipient)) else {
         return Ok(Event::Dropped("its `from` or `to` is missing or invalid"));
     };
-    let refuse = |condition, text: &str| Err(StanzaFault::of(&element, StanzaError::new(condition).text(text)));
     let (to, read) = match (role.judge(from.domain(), to.domain())?, skipped) {
         (Verdict::Drop(why), _) => return Ok(Event::Dropped(why)),
         (Verdict::NoRoute(ours), _) => {
-            (ours.into(), refuse(Condition::NotAllowed, "this server does not relay to other domains"))
+            let error = StanzaError::new(Condition::NotAllowed).text("this server does not relay to other domains");
+            (ours.into(), Err(StanzaFault::of(&element, error)))
         }
-        (Verdict::Take, Some(why)) => (to, refuse(Condition::PolicyViolation, &why)),
+        (Verdict::Take, Some(why)) => (to, Stanza::refuse(&element, StanzaError::new(Condition::PolicyViolation).text(why))),
         (Verdict::Take, None) => (to, Stanza::from_client(element, bytes_max)),
     };
     Ok(match read {
         Ok(stanza) => Event::Stanza(stanza),
         Err(StanzaFault::Faulty(Some(reply))) => Event::Refused { from, to, reply },
-        Err(_) => Event::Dropped("it is refused, and errors and results get no answer"),
+        Err(_) => Event::Dropped("it is a reply whose `to` or `id` fits no request"),
     })
 }
 

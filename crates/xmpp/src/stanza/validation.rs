@@ -58,13 +58,25 @@ impl Stanza {
     /// the serialized size. Stanzas from other nodes are not limited in this way, because nodes of older versions forward longer
     /// ones.
     pub(crate) fn from_client(element: Element, stanza_bytes_max: usize) -> Result<Stanza, StanzaFault> {
+        let name = stanza_name(&element).ok_or(StanzaFault::Unsupported)?;
         let written = Limit::xml_bytes("a stanza with its escapes and namespaces", stanza_bytes_max.saturating_mul(GROWTH_MAX));
-        let error = match (TO.check(element.attribute("to").unwrap_or_default()), written.check_len(element.to_string().len())) {
-            (Ok(()), Ok(())) => return Stanza::from_element(element),
-            (Err(long), _) => long.to_error(Condition::JidMalformed),
-            (_, Err(long)) => long.to_error(Condition::PolicyViolation),
+        let read = match (TO.check(element.attribute("to").unwrap_or_default()), written.check_len(element.to_string().len())) {
+            (Ok(()), Ok(())) => Stanza::read(name, &element),
+            (Err(long), _) => Err(long.to_error(Condition::JidMalformed)),
+            (_, Err(long)) => Err(long.to_error(Condition::PolicyViolation)),
         };
-        Err(StanzaFault::of(&element, error))
+
+        match read {
+            Ok(stanza) => Ok(stanza.with_payloads(element.into_children().collect())),
+            Err(error) => Stanza::refuse(&element, error),
+        }
+    }
+
+    /// Refuses `element` with `error`. A reply goes on to its receiver as its [`Stanza::substitute`].
+    pub(crate) fn refuse(element: &Element, error: StanzaError) -> Result<Stanza, StanzaFault> {
+        let substitute = Stanza::substitute_for(element, error.text.as_deref().unwrap_or_default());
+        let has_short_to = TO.check(element.attribute("to").unwrap_or_default()).is_ok();
+        substitute.filter(|_| has_short_to).ok_or_else(|| StanzaFault::of(element, error))
     }
 
     fn read(name: StanzaName, element: &Element) -> Result<Stanza, StanzaError> {

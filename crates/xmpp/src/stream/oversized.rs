@@ -5,7 +5,7 @@ use super::{Action, Done, Stream, error};
 use crate::element::Element;
 use crate::ns;
 use crate::parser::Skipped;
-use crate::stanza::StanzaFault;
+use crate::stanza::{Stanza, StanzaFault};
 use crate::stanza_error::{Condition, StanzaError};
 use crate::stream_error::StreamCondition;
 
@@ -23,8 +23,7 @@ impl Stream {
     /// Answers a skipped stanza. Any other element ends the stream, because no error reply exists for it.
     pub(super) fn refuse_oversized(&self, Skipped { start, why, bytes }: Skipped, out: &mut Vec<Action>) -> Done {
         let refusal = StanzaError::new(Condition::PolicyViolation).text(&why).detail(Element::new("stanza-too-big", ns::ERRORS));
-        let fault = start.map(|start| StanzaFault::of(&start, refusal));
-        let (Some(session), Some(StanzaFault::Faulty(reply))) = (&self.session, fault) else {
+        let (Some(session), Some(mut start)) = (&self.session, start.filter(Stanza::is_named)) else {
             return Err(error(StreamCondition::PolicyViolation, why).stanza_too_big());
         };
 
@@ -32,7 +31,13 @@ impl Stream {
         debug_assert!(stanzas <= SKIPPED_FACTOR_MAX, "{bytes} bytes were skipped");
 
         out.push(Action::Skipped { stanzas: stanzas as u32 });
-        out.extend(self.refuse(reply, session));
+
+        start.remove("from");
+        match Stanza::refuse(&start, refusal) {
+            Ok(substitute) => out.push(self.routed(substitute, session)),
+            Err(StanzaFault::Faulty(reply)) => out.extend(self.refuse(reply, session)),
+            Err(StanzaFault::Unsupported) => debug_assert!(false, "the element has the name of a stanza"),
+        }
         Ok(())
     }
 }

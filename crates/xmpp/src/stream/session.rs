@@ -22,10 +22,7 @@ impl Stream {
         element.remove("from");
         match Stanza::from_client(element, self.settings.authenticated.stanza_bytes_max) {
             Ok(Stanza::Iq(iq)) if asks_to_bind(&iq, &session.to_bare()) => out.extend(self.refuse(second_bind(iq), session)),
-            Ok(mut stanza) => {
-                self.complete(head_of(&mut stanza), session);
-                out.push(Action::Stanza(stanza));
-            }
+            Ok(stanza) => out.push(self.routed(stanza, session)),
             Err(StanzaFault::Faulty(reply)) => out.extend(self.refuse(reply, session)),
             Err(StanzaFault::Unsupported) => {
                 let text = "a stanza must be a message, a presence or an IQ";
@@ -44,11 +41,13 @@ impl Stream {
     }
 
     /// Sets `from` to the session's JID, and defaults `xml:lang` to the stream's (RFC 6120 §8.1.2.1, §8.1.5).
-    fn complete(&self, head: &mut Head, session: &FullJid) {
+    pub(super) fn routed(&self, mut stanza: Stanza, session: &FullJid) -> Action {
+        let head = head_of(&mut stanza);
         head.from = Some(Jid::from(session.clone()));
         if head.lang.is_none() {
             head.lang = self.lang.clone();
         }
+        Action::Stanza(stanza)
     }
 }
 

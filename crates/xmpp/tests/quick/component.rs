@@ -56,7 +56,9 @@ fn the_host_speaks_for_all_but_the_rooms_and_no_stanza_ends_its_stream() {
                 &format!("<iq from='us' to='r@rooms' type='get' id='7'>{TOO_DEEP}</iq>"),
                 "Refused r@rooms …id='7'…policy-violation…",
             ),
-            (&format!("<iq from='us' to='r@rooms' type='error' id='7'>{TOO_DEEP}</iq>"), "Dropped…"),
+            (&format!("<iq from='us' to='r@rooms' type='error' id='7'>{TOO_DEEP}</iq>"), "Stanza us r@rooms"),
+            (&format!("<iq from='us' to='r@rooms' type='error'>{TOO_DEEP}</iq>"), "Dropped…"),
+            (&format!("<iq from='us' to='ann@us' type='error' id='7'>{TOO_DEEP}</iq>"), "Dropped…"),
             (&format!("<message from='rooms' to='r@rooms'>{TOO_DEEP}</message>"), "Dropped…"),
         ],
     );

@@ -3,7 +3,7 @@
 
 use conclave_cluster::edge::crowded;
 use conclave_xmpp::backlog::{Amount, Outgoing};
-use conclave_xmpp::{Iq, IqKind, Jid, Stanza, StanzaName};
+use conclave_xmpp::{BareJid, Iq, IqKind, Jid, Stanza, StanzaName, upload};
 
 use super::SessionHandle;
 use super::open_iqs::Answer;
@@ -19,15 +19,18 @@ pub(crate) enum Taken {
 }
 
 impl SessionHandle {
-    /// Records the client's IQ request to another session of this service, so that `takes` can recognise the reply. Ignores all
-    /// other stanzas.
-    pub fn await_answer(&self, stanza: &Stanza) {
-        if let Stanza::Iq(iq) = stanza
-            && iq.is_request()
-            && iq.head.to.as_ref().is_some_and(|to| {
-                (to.resource().is_some() || self.is_set_to_another(iq, to)) && to.domain() == self.session.jid.domain()
-            })
-        {
+    /// Records the client's IQ request to another session or to a remote address, so that `takes` can recognise the reply.
+    /// Ignores all other stanzas. `rooms` is the service domain.
+    pub fn await_answer(&self, stanza: &Stanza, rooms: &BareJid) {
+        let Stanza::Iq(iq) = stanza else { return };
+        let Some(to) = iq.head.to.as_ref().filter(|_| iq.is_request()) else { return };
+
+        let is_for_another = if to.domain() == self.session.jid.domain() {
+            to.resource().is_some() || self.is_set_to_another(iq, to)
+        } else {
+            to.domain() != rooms.as_str() && !upload::is_service_of(&self.session.jid, to)
+        };
+        if is_for_another {
             self.awaited().note(iq);
         }
     }
@@ -88,13 +91,17 @@ mod tests {
 
     use super::*;
 
+    fn rooms() -> BareJid {
+        BareJid::from_stored("c")
+    }
+
     /// A session that has sent two IQs to Bob, and has `bytes` unread in its queue of 100,000 bytes.
     fn with_unread(bytes: usize) -> Arc<SessionHandle> {
         let session = Session { jid: FullJid::parse("ann@h/1").unwrap(), id: 1 };
         let handle = Arc::new(SessionHandle::new(session, 0, Amount { stanzas: 100, bytes: 100_000 }));
         for id in [1, 2] {
             let request = format!("<iq to='bob@h/1' id='{id}' type='get'><q xmlns='q'/></iq>");
-            handle.await_answer(&Stanza::from_text(request.as_bytes()).unwrap());
+            handle.await_answer(&Stanza::from_text(request.as_bytes()).unwrap(), &rooms());
         }
         handle.push(None, Outgoing::Whole(vec![b' '; bytes].into()));
         handle
@@ -114,12 +121,25 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_crowded_session_gets_the_answers_of_remote_addresses() {
+        let handle = with_unread(80_000);
+        for remote in ["far", "puck@far", "den@rooms.far/Puck"] {
+            let request = format!("<iq to='{remote}' id='1' type='get'><q xmlns='q'/></iq>");
+            handle.await_answer(&Stanza::from_text(request.as_bytes()).unwrap(), &rooms());
+
+            let answer = format!("<iq to='ann@h/1' from='{remote}' id='1' type='result'/>");
+            assert_eq!(handle.takes(answer.as_bytes()), Taken::AsItIs, "{remote}");
+            assert_eq!(handle.takes(answer.as_bytes()), Taken::Nothing, "{remote}");
+        }
+    }
+
+    #[tokio::test]
     async fn an_iq_that_has_timed_out_gets_no_second_answer_unless_the_client_asks_again() {
         let handle = with_unread(1);
         let request =
             |id: u8| Stanza::from_text(format!("<iq to='bob@h/1' id='{id}' type='get'><q xmlns='q'/></iq>").as_bytes()).unwrap();
         [1, 2].into_iter().for_each(|id| handle.give_up_answer(&request(id)));
-        handle.await_answer(&request(2));
+        handle.await_answer(&request(2), &rooms());
         let takes = |id: u8| handle.takes(format!("<iq to='ann@h/1' from='bob@h/1' id='{id}' type='result'/>").as_bytes());
         assert_eq!([takes(1), takes(2)], [Taken::Already, Taken::AsItIs]);
     }

@@ -8,7 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use conclave_xmpp::{Iq, Jid};
 
-/// The maximum number of unanswered IQs tracked per session. A further IQ evicts the oldest. IQs to occupant JIDs do not count,
+/// The maximum number of unanswered IQs tracked per session. A further IQ evicts the oldest. IQs to our rooms do not count,
 /// so querying all occupants of a large room does not reach the limit.
 const AWAITED_MAX: usize = 256;
 
