@@ -26,7 +26,7 @@ pub type LogPosition = (u64, u64);
 /// What a shard knows of one file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FileRecord {
-    /// The uploader.
+    /// The uploader: an account, or the domain of a component.
     pub owner: BareJid,
     /// The entry that made the slot.
     pub slot: LogPosition,

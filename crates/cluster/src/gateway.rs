@@ -43,7 +43,7 @@ pub fn domain_session(remote: &Jid, local: &Jid) -> FullJid {
 pub fn session_for(RemoteStanza { from, to, stanza }: &RemoteStanza, domains: &OwnDomains) -> Result<FullJid, StanzaError> {
     let refusal = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).text(text));
     match from.to_full() {
-        _ if to.domain() != domains.rooms.as_str() => Ok(domain_session(from, to)),
+        _ if to.domain() != domains.rooms.as_str() => Ok(domain_session(from, &domains.accounts)),
         Some(full) if is_own(&full) || full != address_of(&full, domains) => {
             refusal("your resource is reserved here; bind another one")
         }

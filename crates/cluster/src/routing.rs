@@ -4,6 +4,7 @@ mod accounts;
 pub mod bounce;
 mod domain;
 mod guests;
+mod remote;
 #[cfg(test)]
 mod tests;
 mod uploads;
@@ -11,7 +12,7 @@ mod uploads;
 use std::sync::Arc;
 
 use conclave_accounts::features::registration::Registration;
-use conclave_accounts::{AccountIq, RemoteStanza, features, own, vcard};
+use conclave_accounts::{AccountIq, own, vcard};
 use conclave_muc::Service;
 use conclave_muc::discovery::commands::{self, CommandCaller, CommandPlan};
 use conclave_muc::discovery::{self, ServiceReply};
@@ -21,6 +22,7 @@ use conclave_xmpp::{
 };
 
 pub use domain::caps;
+pub use remote::{RemoteDestination, route_component, route_remote};
 
 /// What routing needs to know about the server. The functions are lazy, because each costs a lock or a system
 /// call. Routing a stanza to a room calls none of them.
@@ -130,18 +132,6 @@ pub fn route(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Dest
         }
     }
     Destination::User(to.clone(), stanza)
-}
-
-/// Routes a peer's stanza to the domain of the accounts. `Ok` means that the account's home decides it. `Err` has the reply.
-pub fn route_remote(remote: &RemoteStanza, context: &RoutingContext) -> Result<(), Option<Encoded>> {
-    let stanza = &remote.stanza;
-    let checked = match stanza {
-        _ if remote.to.local().is_none() => return Err(domain::answer(stanza, context)),
-        Stanza::Iq(_) if remote.to.resource().is_none() => features::check(&remote.account_iq().ok_or(None)?),
-        Stanza::Iq(iq) if accounts::is_push(iq) => Err(accounts::forged_push()),
-        _ => Ok(()),
-    };
-    checked.map_err(|error| stanza.error_reply(&error))
 }
 
 /// The local account that an address names; `None` if it names a session, a room, or a server.

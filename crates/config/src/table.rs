@@ -450,7 +450,8 @@ settings! {
     /// Maximum number of sessions of one remote domain. The host's domain and components are exempt.
     remote_sessions_per_domain_max: usize = 1_000, number(1..=1_000_000, "sessions"), Node, Remote;
     /// A remote domain may use this many times `rooms_per_account_max` and `account_bytes_per_minute`, and all remote domains
-    /// together five times that. The host's domain and components are exempt.
+    /// together five times that. The host's domain and components are exempt. A component may keep this many times
+    /// `account_files_max` and `account_files_bytes_max`.
     remote_domain_factor: u64 = 20, number(1..=1_000_000, "times"), Service, Remote;
     /// Maximum number of bytes queued for one remote domain. Above half of it, the domain's joins and archive queries get a `wait`
     /// error. Above all of it, the sessions with the longest queues end.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::RemoteStanza;
 use conclave_accounts::features::push::PushId;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::routing::{self, Destination, RoutingContext};
+use conclave_cluster::routing::{self, Destination, RemoteDestination, RoutingContext};
 use conclave_muc::discovery;
 use conclave_muc::discovery::commands::{self, CommandPlan};
 use conclave_node::locks::Locked;
@@ -20,6 +20,7 @@ use conclave_xmpp::{BareJid, Encoded, Stanza, StanzaError};
 
 use crate::calls;
 use crate::connection::Terms;
+use crate::peers::RemoteKind;
 
 /// Routes the session's next stanza. Waits while the session has too many unanswered requests.
 pub async fn route(requests: &mut Requests, stanza: Stanza, terms: &Terms) {
@@ -67,16 +68,23 @@ pub(crate) async fn deliver(requests: &mut Requests, stanza: Stanza, rooms_max: 
     }
 }
 
-/// Routes a peer's stanza to the domain of the accounts. `requests` are those of its domain session.
-pub(crate) async fn route_remote(requests: &Requests, remote: Box<RemoteStanza>) {
+/// Routes a peer's stanza that is not for the rooms. `requests` are those of its domain session.
+pub(crate) async fn route_remote(requests: &Requests, remote: Box<RemoteStanza>, kind: Option<RemoteKind>) {
     let handle = requests.handle();
     if let Some(push) = PushId::answered_by(&remote).filter(|push| requests.hub().shards().contains(&push.shard)) {
         return drop(requests.ask(push.shard, RequestKind::Remote(remote)).await);
     }
-    match in_context(requests, true, |context| routing::route_remote(&remote, context)) {
-        Ok(()) => drop(requests.ask(requests.hub().shard_of(&remote.to.to_bare()), RequestKind::Remote(remote)).await),
-        Err(Some(reply)) => handle.push(None, Outgoing::Copy(reply.for_receiver(remote.from.as_str()).into())),
-        Err(None) => {}
+
+    let route = if kind == Some(RemoteKind::Component) { routing::route_component } else { routing::route_remote };
+    let reply = match in_context(requests, true, |context| route(&remote, context)) {
+        RemoteDestination::Home(owner) => {
+            return drop(requests.ask(requests.hub().shard_of(&owner), RequestKind::Remote(remote)).await);
+        }
+        RemoteDestination::ExternalServices(iq) => Box::pin(calls::answer(requests.hub(), &handle.session.jid, iq)).await,
+        RemoteDestination::Reply(reply) => reply,
+    };
+    if let Some(reply) = reply {
+        handle.push(None, Outgoing::Copy(reply.for_receiver(remote.from.as_str()).into()));
     }
 }
 

@@ -7,7 +7,7 @@ use sha1::{Digest, Sha1};
 use subtle::ConstantTimeEq;
 
 use crate::peer::{self, End, Machine, PeerLimits, Role, Verdict, Wire, hex};
-use crate::{BareJid, Element, StreamCondition, StreamHeader, ns};
+use crate::{BareJid, Element, StreamCondition, StreamHeader, ns, upload};
 
 /// The secret of each component, by its domain.
 pub type Secrets = Arc<BTreeMap<BareJid, String>>;
@@ -106,7 +106,10 @@ impl Role for FromComponent {
         if self.domain.as_ref().is_none_or(|domain| domain.as_str() != from) {
             return Err(End::ours(StreamCondition::InvalidFrom, format!("from: {from} is not the domain of this component")));
         }
-        Ok(if self.ours.iter().any(|ours| ours.as_str() == to) { Verdict::Take } else { Verdict::NoRoute(self.ours[0].clone()) })
+
+        let is_for_uploads = to.strip_prefix(upload::PREFIX) == Some(self.ours[0].as_str());
+        let is_ours = is_for_uploads || self.ours.iter().any(|ours| ours.as_str() == to);
+        Ok(if is_ours { Verdict::Take } else { Verdict::NoRoute(self.ours[0].clone()) })
     }
 
     /// XEP-0114 requires both addresses, but bots that were written against lenient servers omit them.

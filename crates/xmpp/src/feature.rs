@@ -188,7 +188,7 @@ features! {
     WiderAddresses = 16,
     /// The remote rooms of a session, for the notice of a gap.
     RemoteRooms = 16,
-    /// Components that use all services.
+    /// Upload slots for components.
     ComponentServices = 16,
 }
 

@@ -26,6 +26,15 @@ pub struct UploadTerms {
 }
 
 impl UploadTerms {
+    /// These terms, with `factor` times the quotas.
+    pub fn scaled(&self, factor: u64) -> UploadTerms {
+        UploadTerms {
+            account_bytes_max: self.account_bytes_max.saturating_mul(factor),
+            account_files_max: self.account_files_max.saturating_mul(factor),
+            ..self.clone()
+        }
+    }
+
     /// The service's disco#info (§3).
     pub fn info(&self) -> Element {
         let identity = Element::new("identity", ns::DISCO_INFO).with("category", "store").with("type", "file");

@@ -3,7 +3,7 @@
 use std::num::IntErrorKind;
 
 use conclave_xmpp::upload::{NAMESPACE, UploadTerms};
-use conclave_xmpp::{Condition, Element, Iq, Limit, Session, StanzaError};
+use conclave_xmpp::{BareJid, Condition, Element, Encoded, Iq, Limit, Session, StanzaError};
 
 use super::records::Usage;
 use super::{FileId, FileRecord, FileStage};
@@ -19,10 +19,27 @@ const MEDIA_TYPE: Limit = Limit::bytes("the content-type of a file", 255);
 impl Decision {
     /// Decides a request for a slot. `room` is how many more bytes of files the home's disk can take.
     pub fn give_slot(&mut self, session: &Session, iq: &Iq, terms: &UploadTerms, room: u64) -> Result<(), StanzaError> {
+        let owner = session.jid.to_bare();
+        let shard = self.at.directory.shard_of(&owner);
+        let result = self.make_slot(owner, shard, iq, terms, room)?;
+
+        self.push(AccountStep::Send(vec![session.clone()], Delivery::Reply, result));
+        Ok(())
+    }
+
+    /// Makes a slot for `owner` in this `shard`. Returns the result, which must not go out before the decision is committed.
+    pub fn make_slot(
+        &mut self,
+        owner: BareJid,
+        shard: u16,
+        iq: &Iq,
+        terms: &UploadTerms,
+        room: u64,
+    ) -> Result<Encoded, StanzaError> {
         let url = terms.url.as_ref().ok_or_else(|| StanzaError::wait("uploads are turned off at the moment"))?;
         let request = iq.payload().ok_or_else(|| bad_request("the IQ must have a <request/>"))?;
         let record = FileRecord {
-            owner: session.jid.to_bare(),
+            owner,
             slot: (self.at.serial.epoch, self.at.serial.entry),
             name: name(request)?.into(),
             size: size(request, terms.file_bytes_max)?,
@@ -36,11 +53,10 @@ impl Decision {
             return Err(StanzaError::wait("the server has no space for this file; try again when its operator has freed some"));
         }
         let random = u128::from(self.random()) << 64 | u128::from(self.random());
-        let id = FileId::new(&terms.key, random.to_be_bytes(), self.at.directory.shard_of(&record.owner));
+        let id = FileId::new(&terms.key, random.to_be_bytes(), shard);
         let slot = slot(&format!("{url}/{id}/{}", record.escaped_name()), &id.authorization(&terms.key));
         self.push(AccountStep::File(id, Some(record)));
-        self.push(AccountStep::Send(vec![session.clone()], Delivery::Reply, iq.result(Some(&slot))));
-        Ok(())
+        Ok(iq.result(Some(&slot)))
     }
 }
 

@@ -3,7 +3,7 @@
 use conclave_muc::Context;
 use conclave_xmpp::Feature;
 
-use super::accounts::files::slot_request;
+use super::accounts::files::{component_slot_request, slot_request};
 use super::accounts::queries::Query;
 use super::answers::Asking;
 use super::context::HomeContext;
@@ -102,7 +102,10 @@ impl Parts {
                 None => self.accounts.ask_accounts(home, stanza, asking, context),
             },
             RequestKind::File(id, action) => self.accounts.ask_file(home, *id, *action, asking),
-            RequestKind::Remote(remote) => self.accounts.ask_remote(home, remote, asking, context),
+            RequestKind::Remote(remote) => match component_slot_request(remote, &context.service) {
+                Some(iq) => self.accounts.ask_component_slot(home, iq, asking, context),
+                None => self.accounts.ask_remote(home, remote, asking, context),
+            },
             RequestKind::RemoteSessions(after) => home.tell(
                 asking,
                 Verdict::RemoteSessions(Box::new(home.shard.remote_page(&context.service.domains, after.as_ref()))),

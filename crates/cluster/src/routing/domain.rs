@@ -9,16 +9,18 @@ use super::{Destination, RoutingContext};
 /// Names the software in its caps (XEP-0115 §4).
 const CAPS_NODE: &str = "urn:conclave:server";
 
-/// Routes a client's stanza. Only the site's own accounts may use its TURN servers.
+/// Routes a client's stanza.
 pub(super) fn route(stanza: Stanza, context: &RoutingContext) -> Destination {
-    let asks_for_servers =
-        |iq: &Iq| iq.kind == IqKind::Get && iq.payload().is_some_and(|query| query.namespace() == ns::EXTERNAL_SERVICES);
     match stanza {
-        Stanza::Iq(iq) if asks_for_servers(&iq) && context.has_account_features && !(context.service)().turn_urls.is_empty() => {
-            Destination::ExternalServices(iq)
-        }
+        Stanza::Iq(iq) if gives_external_services(&iq, context) => Destination::ExternalServices(iq),
         stanza => Destination::Reply(answer(&stanza, context)),
     }
+}
+
+/// Whether `iq` asks for TURN servers, and the site has some. Only its own accounts and components may use them.
+pub(super) fn gives_external_services(iq: &Iq, context: &RoutingContext) -> bool {
+    let asks = iq.kind == IqKind::Get && iq.payload().is_some_and(|query| query.namespace() == ns::EXTERNAL_SERVICES);
+    asks && context.has_account_features && !(context.service)().turn_urls.is_empty()
 }
 
 /// The answer to a stanza that is addressed to the server itself. The server answers IQ requests. A message gets an error, and

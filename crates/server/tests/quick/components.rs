@@ -1,6 +1,7 @@
 //! Local accounts and a component that plays a bot, a contact and a remote room.
 
 mod answers;
+mod services;
 
 use std::net::SocketAddr;
 

@@ -63,7 +63,7 @@ impl Gateway {
     /// Returns false for any other stanza.
     fn intercept_ping(self: &Arc<Self>, RemoteStanza { from, to, stanza }: &RemoteStanza) -> bool {
         let Stanza::Iq(iq) = stanza else { return false };
-        if [from, to].iter().any(|jid| jid.as_str() != jid.domain()) {
+        if [from, to].iter().any(|jid| jid.as_str() != jid.domain()) || self.domains.is_foreign(to) {
             return false;
         }
 

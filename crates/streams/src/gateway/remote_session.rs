@@ -220,7 +220,8 @@ impl RemoteSession {
             if is_query && !session.handle().outbound().has_room_for_queries() {
                 return self.refuse(&remote.from, &remote.stanza, "your server reads too slowly; try again later", guard);
             }
-            return router::route_remote(&session.requests, remote).await;
+            let kind = self.gateway.transport.kind_of(remote.from.domain());
+            return router::route_remote(&session.requests, remote, kind).await;
         }
 
         let RemoteStanza { from, stanza, .. } = *remote;

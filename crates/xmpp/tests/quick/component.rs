@@ -89,6 +89,8 @@ fn a_component_speaks_for_its_own_domain_and_only_to_ours() {
         || after(from_bot(), &proof("of bot")),
         &[
             ("<message from='a@bot/b' to='r@rooms'/>", "Stanza a@bot/b r@rooms"),
+            ("<message from='bot' to='upload.us'/>", "Stanza bot upload.us"),
+            ("<message from='bot' to='upload.far'/>", "Refused us …not-allowed…"),
             ("<presence/>", "Stanza bot us"),
             ("<message from='bridge' to='us'/>", "End …invalid-from…"),
             ("<message from='ann@us' to='rooms'/>", "End …invalid-from…"),

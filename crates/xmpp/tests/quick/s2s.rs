@@ -161,6 +161,7 @@ fn a_server_speaks_for_its_proven_domains_and_a_failed_dialback_ends_nothing() {
             ("<message from='restarted' to='us'/>", "End …invalid-from…"),
             ("<message from='sub.far' to='us'/>", "End …invalid-from…"),
             ("<message from='rooms' to='r@rooms'/>", "End …invalid-from…"),
+            ("<message from='far' to='upload.us'/>", "End …host-unknown…"),
             ("<message from='far' to='other'/>", "End …host-unknown…"),
         ],
     );

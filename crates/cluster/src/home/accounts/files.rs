@@ -1,5 +1,6 @@
 //! Logs the changes of the records of files. The rules are in `conclave_accounts::files`.
 
+use conclave_accounts::RemoteStanza;
 use conclave_accounts::files::{FileAction, FileId};
 use conclave_muc::{Context, Service};
 use conclave_xmpp::{BareJid, Iq, Jid, Stanza, upload};
@@ -8,6 +9,7 @@ use super::Accounts;
 use crate::delivery::answer::Verdict;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
+use crate::home::proposals::too_large;
 
 /// How many files one entry ends. With the longest JIDs, they still fit.
 const ENDS_PER_ENTRY: usize = 100;
@@ -21,12 +23,38 @@ pub(in crate::home) fn slot_request<'a>(sender: &Jid, stanza: &'a Stanza, servic
     (is_ours && upload::is_service_of(sender, iq.head.to.as_ref()?)).then_some(iq)
 }
 
+/// The IQ in `remote`, if it is for the upload service. The gateway passes on only those of components.
+pub(in crate::home) fn component_slot_request<'a>(remote: &'a RemoteStanza, service: &Service) -> Option<&'a Iq> {
+    let Stanza::Iq(iq) = &remote.stanza else { return None };
+    (iq.is_request() && upload::is_service_of(&service.domains.accounts, &remote.to)).then_some(iq)
+}
+
 impl Accounts {
     pub fn ask_slot(&mut self, home: &mut HomeContext, iq: &Iq, asking: Asking<'_>, context: &Context) {
         home.advance_time(context.now);
         let mut decision = self.decision(home, context.disk_full);
         let decided = decision.give_slot(&asking.request.session, iq, &context.service.uploads, self.file_room);
         self.conclude(home, decided.map(|()| decision), &Stanza::Iq(iq.clone()), asking);
+    }
+
+    /// The component's domain owns the file, because a component makes addresses for free.
+    ///
+    /// A domain session need not be bound, so no entry can carry its result. The result waits for the commit instead. The entry
+    /// has no origin, so a retry at the next home gets another slot, and the first one expires.
+    pub fn ask_component_slot(&mut self, home: &mut HomeContext, iq: &Iq, asking: Asking<'_>, context: &Context) {
+        let owner = asking.request.session.jid.to_bare();
+        debug_assert!(owner.local().is_none(), "{owner} has no domain session");
+
+        home.advance_time(context.now);
+        let terms = context.service.uploads.scaled(context.service.remote_domain_factor);
+        let mut decision = self.decision(home, context.disk_full);
+        let made = decision.make_slot(owner, home.shared.directory.shard, iq, &terms, self.file_room);
+        let logged = made.and_then(|result| self.log_decision(home, decision, None).then_some(result).ok_or_else(too_large));
+
+        match logged {
+            Ok(result) => home.answer_user(Some(result), asking),
+            Err(error) => self.conclude(home, Err(error), &Stanza::Iq(iq.clone()), asking),
+        }
     }
 
     /// The answer waits for the entries in flight and for a barrier, so the record in it is committed.
