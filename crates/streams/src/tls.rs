@@ -18,6 +18,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{self, InconsistentKeys, ProtocolVersion, ServerConfig, ServerConnection};
 use tokio_rustls::{Accept, TlsAcceptor};
+use x509_parser::parse_x509_certificate;
 
 use pem_files::PemContents;
 
@@ -109,6 +110,12 @@ impl Tls {
     /// Whether the certificate is for this domain, by its subject alternative names.
     pub fn is_for(&self, domain: &str) -> bool {
         lifetime::is_for(&self.leaf, domain)
+    }
+
+    /// Whether the certificate lists its purposes, and `clientAuth` is not among them (RFC 5280 §4.2.1.12).
+    pub(crate) fn is_for_servers_only(&self) -> bool {
+        let Ok((_, parsed)) = parse_x509_certificate(&self.leaf) else { return false };
+        matches!(parsed.extended_key_usage(), Ok(Some(purposes)) if !purposes.value.client_auth)
     }
 
     /// When the certificate expires; `None` if that cannot be read.

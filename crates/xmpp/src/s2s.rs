@@ -12,7 +12,7 @@ use crate::peer::hex;
 use crate::{BareJid, Element, ns};
 
 pub use incoming::{DomainCheck, FromServer};
-pub use outgoing::{Errand, ToServer};
+pub use outgoing::{Errand, Fallback, ToServer};
 
 /// A dialback key with which a peer claims a domain.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -40,6 +40,7 @@ mod peer_listeners;
 mod permissions;
 mod preparing;
 mod proxy_protocol;
+mod refused_certificate;
 mod resuming;
 mod scenarios;
 mod serve;

@@ -173,8 +173,8 @@ pub(super) fn broken(cause: io::Error) -> End {
 }
 
 /// Runs a step of an outgoing stream with a timeout.
-pub(super) async fn within<T>(max: Duration, step: impl Future<Output = Result<T, End>>) -> Result<T, End> {
-    timeout(max, step).await.unwrap_or_else(|_| Err(End::Broken(format!("no answer within {} s", max.as_secs()))))
+pub(super) async fn within<T, E: From<End>>(max: Duration, step: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+    timeout(max, step).await.unwrap_or_else(|_| Err(End::Broken(format!("no answer within {} s", max.as_secs())).into()))
 }
 
 pub(super) fn tuned(tcp: TcpStream) -> TcpStream {

@@ -38,6 +38,7 @@ impl Setup {
                 .warnings
                 .push(format!("`certificate` is not valid for {rooms}; add that name, or other servers will reject the rooms"));
         }
+        setup.warnings.extend(trust.purpose_warning().map(str::to_owned));
         setup.federation = Some(Federation { trust, names: Names::new(&settings.s2s_name_servers)? });
         Ok(setup)
     }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use conclave_node::locks::Locked;
 use conclave_xmpp::peer::End;
-use conclave_xmpp::s2s::DomainCheck;
+use conclave_xmpp::s2s::{DomainCheck, Fallback};
 use tokio::sync::watch;
 use tokio_rustls::rustls::client::danger::HandshakeSignatureValid;
 use tokio_rustls::rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -22,6 +22,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use super::connection::Io;
 use super::names::literal;
 use super::policy::a_labels;
+use super::to_server::Failure;
 use crate::tls::Tls;
 
 /// The ALPN protocol name for direct TLS (XEP-0368 §3).
@@ -52,17 +53,28 @@ impl Trust {
         Arc::make_mut(&mut self.roots.locked()).roots.splice(self.of_system.., added);
     }
 
+    /// What the operator must know if our certificate is not for TLS clients.
+    pub fn purpose_warning(&self) -> Option<&'static str> {
+        self.own.borrow().is_for_servers_only().then_some(
+            "`certificate` is for server use only (it lacks clientAuth), so other servers that demand client use must offer \
+             dialback; ejabberd needs mod_s2s_dialback for that",
+        )
+    }
+
     /// The handshake of an outgoing stream. It fails unless the remote's certificate is valid for `domain`.
-    pub async fn connect(&self, io: Io, domain: &str, is_direct_tls: bool) -> Result<Io, End> {
+    pub async fn connect(&self, io: Io, domain: &str, is_direct_tls: bool, fallback: Option<Fallback>) -> Result<Io, Failure> {
         let name = server_name(domain).ok_or_else(|| End::Broken(format!("no certificate can be valid for {domain}")))?;
-        let mut config = ClientConfig::builder_with_provider(self.provider.clone())
+        let builder = ClientConfig::builder_with_provider(self.provider.clone())
             .with_safe_default_protocol_versions()
             .map_err(|cause| failed(io::Error::other(cause)))?
-            .with_root_certificates(self.roots())
-            .with_client_cert_resolver(self.own.borrow().identity.clone());
+            .with_root_certificates(self.roots());
+        let mut config = match fallback {
+            Some(Fallback::WithoutCertificate) => builder.with_no_client_auth(),
+            Some(Fallback::WithoutExternal) | None => builder.with_client_cert_resolver(self.own.borrow().identity.clone()),
+        };
         config.resumption = Resumption::disabled();
         config.alpn_protocols.extend(is_direct_tls.then(|| ALPN.to_vec()));
-        Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, io).await.map_err(failed)?))
+        Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, io).await.map_err(failed_as_client)?))
     }
 
     /// The handshake of an incoming stream. Also returns the check whether the remote's certificate is valid for a domain.
@@ -107,6 +119,13 @@ fn failed(cause: io::Error) -> End {
         _ => "",
     };
     End::Broken(format!("TLS failed: {cause}{advice}"))
+}
+
+/// A peer refuses our certificate with one of many alerts, or just disconnects. All other errors are our own verdicts.
+fn failed_as_client(cause: io::Error) -> Failure {
+    let of_tls = cause.get_ref().and_then(|inner| inner.downcast_ref::<Error>());
+    let may_be_refusal = matches!(of_tls, None | Some(Error::AlertReceived(_)));
+    Failure { end: failed(cause), fallback: may_be_refusal.then_some(Fallback::WithoutCertificate) }
 }
 
 /// Takes any chain or none, and checks only that the remote has the key. A remote with a useless chain can still use dialback.

@@ -1,5 +1,7 @@
 //! A stream that we open to another server. The caller checks that server's certificate.
 
+mod fallback;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
@@ -7,6 +9,8 @@ use super::{dialback, dialback_key, management};
 use crate::peer::{self, End, Event, Machine, PeerLimits, Role, Verdict, Wire};
 use crate::stream::header::check_version;
 use crate::{BareJid, Element, StreamCondition, StreamHeader, ns};
+
+pub use fallback::Fallback;
 
 /// Every server must take stanzas of this size (RFC 6120 §13.12), whatever it announces.
 const STANZA_BYTES_MIN: usize = 10_000;
@@ -42,6 +46,7 @@ pub struct ToServer {
     local: BareJid,
     remote: BareJid,
     errand: Errand,
+    tries_external: bool,
     awaited: Awaited,
     /// Whether the last features had XEP-0198.
     offers_acks: bool,
@@ -53,10 +58,12 @@ pub struct ToServer {
 impl ToServer {
     /// Begins a stream from our domain `local`. With `is_direct_tls` (XEP-0368), the first event is [`Event::StartTls`].
     pub fn begin(local: BareJid, remote: BareJid, errand: Errand, is_direct_tls: bool, limits: PeerLimits) -> Machine<ToServer> {
+        let tries_external = matches!(errand, Errand::Prove(_));
         let role = ToServer {
             local,
             remote,
             errand,
+            tries_external,
             awaited: Awaited::PlainFeatures,
             offers_acks: false,
             id: String::new(),
@@ -86,7 +93,7 @@ impl ToServer {
     fn begin_errand(&self, features: &Element, wire: &mut Wire) -> Awaited {
         wire.peer_bytes_max = bytes_max(features);
         let mut mechanisms = features.child("mechanisms", ns::SASL).into_iter().flat_map(Element::children);
-        if matches!(self.errand, Errand::Verify { .. }) || !mechanisms.any(|name| name.text().trim() == "EXTERNAL") {
+        if !self.tries_external || !mechanisms.any(|name| name.text().trim() == "EXTERNAL") {
             return self.send_key(wire);
         }
         wire.send(Element::new("auth", ns::SASL).with("mechanism", "EXTERNAL").with_text(&STANDARD.encode(self.local.as_str())));

@@ -1,7 +1,7 @@
 //! Streams between servers. Our domains are `us` and `rooms`, and the peer has a certificate for `far`.
 
 use conclave_xmpp::Condition;
-use conclave_xmpp::s2s::{Claim, Errand, FromServer, ToServer, dialback_key};
+use conclave_xmpp::s2s::{Claim, Errand, Fallback, FromServer, ToServer, dialback_key};
 
 use super::*;
 
@@ -183,6 +183,28 @@ fn we_prove_our_domain_by_external_or_else_by_dialback() {
             ),
         ],
     );
+}
+
+#[test]
+fn only_an_end_that_our_certificate_may_have_caused_has_a_fallback() {
+    let failed = EXTERNAL.to_owned() + &sasl("failure", "<not-authorized/>");
+    let error = |condition: &str| format!("<stream:error><{condition}/></stream:error>");
+
+    for (input, expected) in [
+        (error("not-authorized"), Some(Fallback::WithoutCertificate)),
+        (error("host-unknown"), None),
+        (format!("{EXTERNAL}</stream:stream>"), Some(Fallback::WithoutExternal)),
+        (format!("{failed}{}", error("unsupported-stanza-type")), Some(Fallback::WithoutExternal)),
+        (format!("{failed}<db:result from='far' to='us' type='invalid'/>"), None),
+        ("<stream:features/></stream:stream>".to_owned(), None),
+        ("<unexpected/>".to_owned(), None),
+    ] {
+        let mut machine = outgoing(Errand::Prove(SECRET));
+        say(&mut machine, &input);
+
+        let end = machine.poll().unwrap_err();
+        assert_eq!(machine.fallback(&end), expected, "{input}");
+    }
 }
 
 #[test]
