@@ -14,6 +14,7 @@ from pathlib import Path
 from . import network
 from .cases import CASES, SELECTION
 from .lab import ROOT, Lab
+from .parts.bridge import pictures
 
 # When the first process of a PID namespace exits, the kernel ends all others. So no server outlives its case.
 UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
@@ -72,6 +73,8 @@ def main(arguments: argparse.Namespace) -> None:
         run_inside(arguments)
         return
     names = list(dict.fromkeys(name for pattern in arguments.cases for name in matching(pattern)))
+    if "slidge" in names:
+        pictures.install()
     with ThreadPoolExecutor(arguments.jobs) as pool:
         verdicts = list(pool.map(lambda name: passes(name, arguments.results), names))
     failed = [name for name, passed in zip(names, verdicts, strict=True) if not passed]

@@ -17,6 +17,7 @@ from .parts import (
     size,
     traffic,
 )
+from .parts.bridge import pictures
 from .parts.losses import cases as losses
 from .parts.losses import judge_test as losses_judge_test
 from .parts.moving import move
@@ -29,6 +30,7 @@ CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
     "dev": dev.run,
     "components": components.run,
     "haproxy": proxied.run,
+    "slidge": pictures.run,
     **{f"sample/{setup}": partial(interrupted.sample, setup) for setup in SETUPS},
     **{f"spec/{setup}": partial(scenarios.run, setup) for setup in SETUPS},
     **{f"excepted/{setup}": partial(excepted.run, setup) for setup in SETUPS},
