@@ -10,6 +10,7 @@
 mod detector;
 mod faults;
 mod gray;
+mod losses;
 mod play;
 mod process;
 mod remote;

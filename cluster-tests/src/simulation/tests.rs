@@ -36,6 +36,7 @@ trials! {
     a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen
     a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap
     two_gateways_never_write_at_once
+    a_successor_reports_the_gap_and_removes_the_ghosts
     a_gateway_that_is_wrongly_declared_dead_stops_within_its_lease
     a_gray_node_is_the_gateway_only_if_no_better_one_takes_over
     an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_replica

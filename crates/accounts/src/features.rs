@@ -20,6 +20,7 @@ pub(crate) mod presence;
 pub mod private_xml;
 pub mod push;
 pub mod registration;
+pub mod remote_rooms;
 pub mod roster;
 pub mod subscription;
 pub mod vcard;

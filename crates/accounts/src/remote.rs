@@ -4,7 +4,7 @@ use std::slice::from_ref;
 
 use conclave_xmpp::{BareJid, Encoded, Iq, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaError, ns};
 
-use crate::features::{pep, presence, subscription};
+use crate::features::{pep, presence, remote_rooms, subscription};
 use crate::inbound::undeliverable;
 use crate::outbound::{check_size, substitute_if_long};
 use crate::sessions::relayed_abroad;
@@ -122,6 +122,10 @@ impl Decision {
             self.post(from, [to.clone()], &Content::Stanza(encoded));
             return Ok(());
         }
+        if !remote_rooms::note_received(self, from, to, stanza) {
+            return Ok(());
+        }
+
         match stanza {
             Stanza::Presence(sent) if sent.kind == PresenceKind::Probe => {
                 if !self.state.blocks(&account, from) && self.check_outbox(from).is_ok() {

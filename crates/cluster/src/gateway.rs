@@ -5,6 +5,8 @@
 
 pub mod confirmations;
 pub mod election;
+pub mod gaps;
+pub mod ghosts;
 pub mod lease;
 pub mod leftovers;
 pub mod limits;

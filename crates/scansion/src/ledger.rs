@@ -48,12 +48,15 @@ impl Arrivals {
         all[last.map_or(0, |last| last + 1)..].iter().map(|arrival| &arrival.stanza).collect()
     }
 
-    /// Adds a stanza. Fails if there are too many, and the error is the limit.
+    /// Adds a stanza, unless it is a probe for ghosts. Fails if there are too many, and the error is the limit.
     pub(crate) fn enter(&mut self, client: usize, stanza: Element, fate: Fate) -> Result<(), usize> {
         if self.0.len() >= ARRIVALS_MAX {
             return Err(ARRIVALS_MAX);
         }
-        self.0.push(Arrival { client, stanza, fate });
+
+        if matches!(fate, Fate::Expected(_)) || !is_ghost_probe(&stanza) {
+            self.0.push(Arrival { client, stanza, fate });
+        }
         Ok(())
     }
 
@@ -89,4 +92,11 @@ impl Arrivals {
     fn numbers(&self, client: usize, wanted: impl Fn(Fate) -> bool) -> Vec<usize> {
         (0..self.0.len()).filter(|number| self.0[*number].client == client && wanted(self.0[*number].fate)).collect()
     }
+}
+
+/// Conclave sends this to the clients of another server at times that no script can know.
+fn is_ghost_probe(stanza: &Element) -> bool {
+    stanza.attribute("type") == Some("groupchat")
+        && stanza.attribute("id").is_some_and(|id| id.starts_with("ghost-probe-"))
+        && stanza.children().all(|child| child.name() == "no-store")
 }

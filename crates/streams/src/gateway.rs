@@ -8,6 +8,7 @@
 
 mod addresses;
 mod election;
+mod gaps;
 mod link;
 mod reader;
 mod relay;
@@ -19,6 +20,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use conclave_cluster::gateway::gaps::Gaps;
 use conclave_cluster::gateway::lease::{Lease, Renewal, StreamsChange};
 use conclave_cluster::gateway::step_down::StepDowns;
 use conclave_cluster::gateway::takeover::Round;
@@ -89,6 +91,7 @@ struct Gateway {
     streams: watch::Sender<Option<Arc<Streams>>>,
     addresses: Mutex<Addresses>,
     links: Mutex<HashMap<LinkKey, Arc<Link>>>,
+    gaps: Mutex<Gaps>,
     moves: Moves,
     leftovers: Arc<SharedLeftovers>,
     /// Cancelled when the links must close their streams.
@@ -117,6 +120,7 @@ impl Gateway {
             streams: watch::Sender::new(None),
             addresses: Mutex::default(),
             links: Mutex::default(),
+            gaps: Mutex::default(),
             moves: Moves::default(),
             leftovers: leftovers.clone(),
             closing: CancellationToken::new(),
@@ -171,10 +175,11 @@ impl Gateway {
     /// Returns when the setting `accounts` changes.
     async fn work(self: &Arc<Self>) {
         // The streams open after the listing, so that status 333 cannot follow a client's new join.
-        tokio::join!(self.renew_lease(), self.inherit_sessions(Round::First));
+        tokio::join!(self.renew_lease(), self.inherit_sessions(Round::First), self.report_inherited_gap());
 
         tokio::select! {
             _ = async { tokio::join!(self.follow_lease(), self.finish_takeover(), self.relay()) } => {}
+            _ = async { tokio::join!(self.search_ghosts(), self.retry_gap_reports()) } => {}
             () = self.upkeep() => {}
         }
     }
@@ -242,6 +247,7 @@ impl Gateway {
         self.leftovers.put(&self.hub, own);
         let _ = timeout(LAST_WORDS_MAX, self.session_tasks.wait()).await;
         self.lease.locked().revoke();
+        let _ = timeout(LAST_WORDS_MAX, self.mark_orderly_end()).await;
 
         self.hub.offer_gateway(&self.own, successors).await && timeout(MOVING_MAX, self.own.ended()).await.is_ok()
     }

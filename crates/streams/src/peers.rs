@@ -11,6 +11,7 @@
 mod acknowledgements;
 mod components;
 mod connection;
+mod ends;
 pub(crate) mod files;
 mod from_server;
 mod guard;
@@ -32,11 +33,13 @@ mod trust;
 use std::sync::Arc;
 
 use conclave_node::sessions::session::ack_counter::Unhandled;
+use conclave_xmpp::peer::End;
 use conclave_xmpp::{BareJid, Encoded, Jid, Stanza};
 use futures_util::future::BoxFuture;
 
 pub use conclave_node::listeners::forwarding::Listener;
 pub use connection::{LAST_READ_MAX, SETTLE_MAX};
+pub use ends::Direction;
 pub use policy::a_labels;
 pub use remote_stream::{PeerAcks, RemoteStream};
 pub use setup::Setup;
@@ -73,6 +76,9 @@ pub trait Receiver: Send + Sync {
 
     /// A component has authenticated. Its stanzas follow.
     fn component(&self, domain: BareJid, stream: RemoteStream);
+
+    /// An authenticated stream has ended, and no stanza of it follows.
+    fn ended(&self, remote: &BareJid, direction: Direction, end: &End);
 
     /// Whether another node may be the gateway by now, as after a freeze. New connections then wait for that node.
     fn may_be_replaced(&self) -> bool;

@@ -136,7 +136,7 @@ impl Play {
 
     fn drain(&mut self, node: u32) {
         let process = self.processes.get_mut(&node).expect("the victim runs");
-        if process.drain(self.world.now()) {
+        if process.drain(&mut self.world, &mut self.remote) {
             let successor = self.pick_present(self.world.living());
             self.processes.get_mut(&successor).expect("the other nodes run").hear_offer(node);
         }

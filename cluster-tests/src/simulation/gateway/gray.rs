@@ -31,8 +31,8 @@ impl Play {
 
     /// Lets a gray gateway step down, after each step.
     pub(super) fn follow_scores(&mut self) {
-        let now = self.world.now();
-        let offer = self.processes.iter_mut().find_map(|(node, process)| Some((*node, process.step_down_if_due(now)?)));
+        let Play { processes, world, remote, .. } = self;
+        let offer = processes.iter_mut().find_map(|(node, process)| Some((*node, process.step_down_if_due(world, remote)?)));
 
         if let Some((gray, successor)) = offer
             && let Some(process) = self.processes.get_mut(&successor)

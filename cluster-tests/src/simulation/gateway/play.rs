@@ -29,7 +29,7 @@ pub struct Play {
     pub(super) detector: Detector,
     /// At most one node is out, because the shard needs a majority.
     pub(super) outage: Option<Outage>,
-    remote: Remote,
+    pub(super) remote: Remote,
 }
 
 impl Play {
@@ -77,6 +77,15 @@ impl Play {
     /// Waits until a node writes that is not out.
     pub fn await_successor(&mut self) {
         self.run_until("a successor", |play| play.writer().is_some_and(|node| !play.is_out(node)));
+    }
+
+    /// Seats remote users, of whom some are ghosts.
+    pub fn seat_remote_users(&mut self) {
+        self.remote.losses.seat_users(1 + self.world.up_to(100));
+    }
+
+    pub fn await_end_of_ghosts(&mut self) {
+        self.run_until("the end of the ghosts", |play| !play.remote.losses.has_ghosts());
     }
 
     /// Ends all faults. Waits until one node writes, and all nodes are registered and forward to it.

@@ -3,6 +3,8 @@
 use conclave_cluster::delivery::answer::{BoundAt, Verdict};
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::gateway::election::{ElectionDriver, ElectionOutput, Fitness};
+use conclave_cluster::gateway::gaps::{Gaps, Preparation};
+use conclave_cluster::gateway::ghosts::{GhostSearch, TICK_MS};
 use conclave_cluster::gateway::lease::{Lease, LeaseTiming, Renewal, StreamsChange};
 use conclave_cluster::gateway::step_down::StepDowns;
 use conclave_cluster::journal::fetch::NotResumed;
@@ -30,7 +32,7 @@ pub struct Process {
 
 enum Role {
     Candidate(Candidate),
-    Gateway(Gateway),
+    Gateway(Box<Gateway>),
     HandingOver { until: u64 },
     Detaching,
     Exited,
@@ -51,6 +53,11 @@ struct Gateway {
     /// `None` during a renewal.
     renew_at: Option<u64>,
     has_streams: bool,
+    gaps: Gaps,
+    /// The step whose answer it awaits.
+    preparing: Option<Preparation>,
+    ghosts: GhostSearch,
+    probe_at: u64,
 }
 
 impl Process {
@@ -85,11 +92,13 @@ impl Process {
             }
             Role::Gateway(gateway) => {
                 for answer in answers {
-                    gateway.hear(answer, &self.requests, self.timing, world.now());
+                    gateway.hear(answer, &self.requests, remote, self.timing, world.now());
                 }
 
                 // A real link has a task of its own, which may run before the gateway notices the end of its session.
-                gateway.write(remote, self.timing, world.now());
+                if gateway.prepare(&mut self.requests, world) {
+                    gateway.write(remote, self.timing, world.now());
+                }
 
                 if self.requests.has_session_ended() {
                     self.requests.drop_session(world);
@@ -108,7 +117,10 @@ impl Process {
     }
 
     /// Begins to stop in order. Returns whether it has the gateway's session to offer.
-    pub fn drain(&mut self, now: u64) -> bool {
+    pub fn drain(&mut self, world: &mut World, remote: &mut Remote) -> bool {
+        self.close_streams(world, remote);
+
+        let now = world.now();
         let is_gateway = matches!(self.role, Role::Gateway(_));
         self.requests.ignore_answers();
         self.role = Role::HandingOver { until: if is_gateway { now + HAND_OVER_MS } else { now } };
@@ -116,10 +128,12 @@ impl Process {
     }
 
     /// Returns the node to which it offers the session, if it is a gray gateway that steps down now.
-    pub fn step_down_if_due(&mut self, now: u64) -> Option<u32> {
+    pub fn step_down_if_due(&mut self, world: &mut World, remote: &mut Remote) -> Option<u32> {
+        let now = world.now();
         let Role::Gateway(_) = self.role else { return None };
         let successors = self.step_downs.begin_if_due(self.better.clone(), now)?;
 
+        self.close_streams(world, remote);
         self.requests.ignore_answers();
         self.role = Role::Candidate(Candidate::new(self.node, now));
         successors.first().copied()
@@ -137,6 +151,16 @@ impl Process {
 
     pub fn has_exited(&self) -> bool {
         matches!(self.role, Role::Exited)
+    }
+
+    /// It does not await the mark, which can therefore reach the home after the successor's requests.
+    fn close_streams(&mut self, world: &mut World, remote: &mut Remote) {
+        let Role::Gateway(gateway) = &self.role else { return };
+        remote.losses.note_closed(gateway.writer);
+
+        if let Some(mark) = gateway.gaps.mark(&self.requests.session()) {
+            self.requests.ask_as_gateway(mark, None, world);
+        }
     }
 
     fn execute_election(&mut self, world: &mut World) {
@@ -159,7 +183,7 @@ impl Process {
                 ElectionOutput::Won => {
                     let lease = Lease::new(self.node, self.requests.session());
                     let writer = Writer { node: self.node, won_at: world.now() };
-                    self.role = Role::Gateway(Gateway { lease, writer, renew_at: Some(world.now()), has_streams: false });
+                    self.role = Role::Gateway(Box::new(Gateway::new(lease, writer)));
                 }
             }
         }
@@ -225,7 +249,42 @@ impl Candidate {
 }
 
 impl Gateway {
-    fn hear(&mut self, answer: Answered, requests: &Requests, timing: LeaseTiming, now: u64) {
+    fn new(lease: Lease, writer: Writer) -> Gateway {
+        let mut ghosts = GhostSearch::default();
+        ghosts.suspect_all();
+
+        let renew_at = Some(writer.won_at);
+        Gateway { lease, writer, renew_at, has_streams: false, gaps: Gaps::default(), preparing: None, ghosts, probe_at: 0 }
+    }
+
+    /// Returns whether the streams may open.
+    fn prepare(&mut self, requests: &mut Requests, world: &mut World) -> bool {
+        let Some(step) = self.gaps.preparation(&requests.session()) else { return true };
+
+        match &step {
+            _ if self.preparing.is_some() => return false,
+            Preparation::Locate => requests.locate_holder(Purpose::Prepare, world),
+            Preparation::Clear(request) => requests.ask_as_gateway(RequestKind::clone(request), Some(Purpose::Prepare), world),
+            Preparation::Report(_) if !self.lease.holds(world.now()) => return false,
+            Preparation::Report(reports) => requests.ask_as_node(reports[0].request(), Purpose::Prepare, world),
+        }
+        self.preparing = Some(step);
+        false
+    }
+
+    fn finish_step(&mut self, verdict: Option<Verdict>, remote: &mut Remote) {
+        match (self.preparing.take(), verdict) {
+            (Some(Preparation::Locate), Some(Verdict::Sessions(holders))) => self.gaps.located(holders.first(), 0..1),
+            (Some(Preparation::Clear(_)), Some(Verdict::Done)) => self.gaps.cleared(),
+            (Some(Preparation::Report(reports)), Some(verdict @ Verdict::Notified(_))) => {
+                self.gaps.answered(&reports[0], Some(&verdict));
+                remote.losses.note_reported();
+            }
+            _ => {}
+        }
+    }
+
+    fn hear(&mut self, answer: Answered, requests: &Requests, remote: &mut Remote, timing: LeaseTiming, now: u64) {
         match (answer.purpose, answer.verdict) {
             (Purpose::Renew { asked_at }, verdict) => {
                 self.renew_at = Some(asked_at + timing.renew_every_ms());
@@ -235,6 +294,7 @@ impl Gateway {
                     requests.end_session(End::Lost);
                 }
             }
+            (Purpose::Prepare, verdict) => self.finish_step(verdict, remote),
             (Purpose::Rebind, Some(Verdict::Replaced | Verdict::Missed)) => requests.end_session(End::Lost),
             (Purpose::Rebind, Some(Verdict::Moved)) => requests.end_session(End::Moved),
             (Purpose::Rebind, _) => {}
@@ -249,6 +309,11 @@ impl Gateway {
 
         if self.has_streams && self.lease.holds(now) {
             remote.receive(self.writer, now);
+
+            if now >= self.probe_at {
+                self.probe_at = now + TICK_MS;
+                remote.losses.answer_probes(&mut self.ghosts, now);
+            }
         }
     }
 

@@ -1,5 +1,7 @@
 //! A remote, which checks that only one gateway writes to it.
 
+use super::losses::Losses;
+
 /// One period in which a node is the gateway.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Writer {
@@ -16,6 +18,7 @@ pub enum Overlap {
 }
 
 pub struct Remote {
+    pub losses: Losses,
     overlap_ms: u64,
     /// The oldest first.
     first_writes: Vec<Write>,
@@ -35,7 +38,7 @@ impl Remote {
             // The check does not ask the lease for its length, or a lease that is too long would pass.
             Overlap::OneLease => node_silent_ms * 3 / 5,
         };
-        Remote { overlap_ms, first_writes: Vec::new(), last_write: None }
+        Remote { losses: Losses::default(), overlap_ms, first_writes: Vec::new(), last_write: None }
     }
 
     pub fn receive(&mut self, writer: Writer, now: u64) {
@@ -43,6 +46,9 @@ impl Remote {
         self.last_write = Some(write);
 
         let Some(place) = self.first_writes.iter().position(|first| first.writer == writer) else {
+            if self.overlap_ms == 0 {
+                self.losses.note_opened(writer);
+            }
             return self.first_writes.push(write);
         };
         if let Some(successor) = self.first_writes.get(place + 1) {

@@ -23,6 +23,7 @@ pub enum Purpose {
     Move,
     Bind,
     Rebind,
+    Prepare,
     Renew { asked_at: u64 },
     Exit,
 }
@@ -184,7 +185,7 @@ impl Requests {
         self.own = Some(own);
     }
 
-    fn ask_as_gateway(&mut self, kind: RequestKind, purpose: Option<Purpose>, world: &mut World) {
+    pub fn ask_as_gateway(&mut self, kind: RequestKind, purpose: Option<Purpose>, world: &mut World) {
         let number = numbers::of_node(self.own().moves) + self.sent;
         self.sent += 1;
         if let Some(purpose) = purpose {

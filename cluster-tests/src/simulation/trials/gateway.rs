@@ -18,6 +18,20 @@ pub fn two_gateways_never_write_at_once(seed: u64) {
     play.settle();
 }
 
+/// The second outage interrupts the search for ghosts. If the first was a drain, its mark must not cover the second.
+pub fn a_successor_reports_the_gap_and_removes_the_ghosts(seed: u64) {
+    let mut play = Play::start(seed, Overlap::Never);
+    play.settle();
+    play.seat_remote_users();
+
+    for _ in 0..2 {
+        play.begin_outage();
+        play.await_successor();
+        play.settle();
+    }
+    play.await_end_of_ghosts();
+}
+
 /// Faults overlap and end at any time, so meta also declares gateways dead that renew their lease.
 pub fn a_gateway_that_is_wrongly_declared_dead_stops_within_its_lease(seed: u64) {
     let mut play = Play::start(seed, Overlap::OneLease);

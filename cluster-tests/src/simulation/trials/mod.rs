@@ -58,6 +58,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(absence::a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen, 100),
     trial!(absence::a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap, 100),
     trial!(gateway::two_gateways_never_write_at_once, 40),
+    trial!(gateway::a_successor_reports_the_gap_and_removes_the_ghosts, 20),
     trial!(gateway::a_gateway_that_is_wrongly_declared_dead_stops_within_its_lease, 40),
     trial!(gateway::a_gray_node_is_the_gateway_only_if_no_better_one_takes_over, 20),
     trial!(reach::an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_replica, 100),

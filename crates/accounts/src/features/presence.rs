@@ -9,7 +9,7 @@ use conclave_xmpp::{
 };
 
 use super::last_activity::LastActivity;
-use super::{avatar, caps, subscription};
+use super::{avatar, caps, remote_rooms, subscription};
 use crate::{AccountStep, BoundSession, Content, DataChange, Decision, Delivery, SessionState, own};
 
 /// Every replica keeps the last presence of each session in memory, and every contact gets a copy.
@@ -111,6 +111,10 @@ pub(crate) fn note_directed(decision: &mut Decision, session: &Session, to: &Jid
         .get(session)
         .and_then(|bound| bound.state.clone())
         .ok_or_else(|| StanzaError::wait("your session has ended"))?;
+
+    let now = decision.at.clock;
+    decision.change_session(session, |state| remote_rooms::note_sent(state, to, sent, now));
+
     match (sent.kind, state.directed.contains(to)) {
         (PresenceKind::Available, false) => {
             let (remote, local): (Vec<&Jid>, _) =

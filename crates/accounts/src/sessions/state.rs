@@ -6,6 +6,7 @@ use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{Encoded, Jid, Timestamp};
 
 use super::{BoundSession, SessionChange};
+use crate::features::remote_rooms::{self, SeatAbroad};
 use crate::features::{presence, push};
 use crate::planted::{self, Bug};
 use crate::{AccountStep, Decision};
@@ -17,6 +18,8 @@ pub struct SessionState {
     pub presence: Option<(Encoded, Timestamp)>,
     /// The receivers of directed presence (RFC 6121 §4.6). They must learn when the session becomes unavailable.
     pub directed: Vec<Jid>,
+    /// The seats in remote rooms, one for each room. Since feature level 16.
+    pub seats: Vec<SeatAbroad>,
     /// The id of the last query for the client's features, which derives from its caps (XEP-0115). The answer removes its prefix.
     pub caps: Arc<str>,
     /// The PEP nodes whose events the client wants, one name a line.
@@ -49,7 +52,7 @@ impl SessionState {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.wanted.len() + self.directed.iter().map(|jid| jid.as_str().len()).sum::<usize>()
+        self.wanted.len() + self.directed.iter().map(|jid| jid.as_str().len()).sum::<usize>() + remote_rooms::bytes(&self.seats)
     }
 }
 

@@ -8,6 +8,7 @@ use conclave_muc::{Letter, Listing, RoomPage};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, Timestamp};
 
+use crate::gateway::gaps;
 use crate::gateway::takeover::RemotePage;
 
 /// A stanza that a session has missed while it moved.
@@ -99,6 +100,8 @@ pub enum Verdict {
     Exported(ExportPage),
     /// A page of the shard's remote sessions.
     RemoteSessions(Box<RemotePage>),
+    /// The home has given this many notices of a gap. More may be due, unless it has given none.
+    Notified(u32),
 }
 
 /// A room as administrators see it.
@@ -146,11 +149,19 @@ pub struct BoundAt {
     pub moves: Option<u32>,
     /// Whether that node has stopped or was declared dead.
     pub is_detached: bool,
+    /// Whether this is the gateway's session, with the [mark](gaps) of an orderly end.
+    pub is_marked: bool,
 }
 
 impl From<&BoundSession> for BoundAt {
     fn from(bound: &BoundSession) -> BoundAt {
         let moves = bound.resumption.map(|resumption| resumption.moves);
-        BoundAt { session: bound.session.clone(), node: bound.attachment.node(), moves, is_detached: bound.is_detached() }
+        BoundAt {
+            session: bound.session.clone(),
+            node: bound.attachment.node(),
+            moves,
+            is_detached: bound.is_detached(),
+            is_marked: gaps::is_marked(bound),
+        }
     }
 }

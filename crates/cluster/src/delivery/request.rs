@@ -89,6 +89,8 @@ pub enum RequestKind {
     Remote(Box<RemoteStanza>),
     /// Lists the remote sessions and their seats, after this JID.
     RemoteSessions(Option<FullJid>),
+    /// Stanzas of this remote domain, or of all, may be lost. Since feature level 16.
+    Gap(Option<BareJid>),
     /// Concerns the push registrations of accounts. Since feature level 12.
     Push(PushRequest),
     /// Replaces the data of an account with that of its file. Since feature level 13.
@@ -160,6 +162,7 @@ impl RequestKind {
             | RequestKind::Export(..)
             | RequestKind::Import(_)
             | RequestKind::RemoteSessions(_)
+            | RequestKind::Gap(_)
             | RequestKind::EndSessions(_) => None,
         }
     }

@@ -5,6 +5,7 @@ mod deleted_accounts;
 mod direct_stanzas;
 mod fast_tokens;
 pub(super) mod files;
+mod gaps;
 mod imports;
 mod inbox;
 mod item_expiry;

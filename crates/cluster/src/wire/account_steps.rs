@@ -3,6 +3,7 @@
 pub(super) mod fast_tokens;
 mod pending;
 mod records;
+mod seats;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -182,6 +183,7 @@ pub(super) fn encode_state(state: &SessionState) -> proto::State {
         presence: state.presence.as_ref().map(|(stanza, _)| stanza.rest.clone()),
         presence_ms: state.presence.as_ref().map_or(0, |(_, time)| time.0),
         directed: texts(&state.directed),
+        seats: state.seats.iter().map(seats::encode).collect(),
         caps: state.caps.to_string(),
         wanted: state.wanted.to_string(),
         has_carbons: state.has_carbons,
@@ -196,6 +198,7 @@ pub(super) fn decode_state(state: proto::State) -> Arc<SessionState> {
     Arc::new(SessionState {
         presence: state.presence.map(|rest| (Encoded { name: StanzaName::Presence, rest }, Timestamp(state.presence_ms))),
         directed: jids(&state.directed),
+        seats: state.seats.iter().map(seats::decode).collect(),
         caps: state.caps.into(),
         wanted: state.wanted.into(),
         has_carbons: state.has_carbons,

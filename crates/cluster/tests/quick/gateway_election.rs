@@ -12,7 +12,7 @@ const TIMING: LeaseTiming = LeaseTiming { node_silent_ms: 5000 };
 
 fn running_at(node: u32) -> BoundAt {
     let session = Session { jid: FullJid::parse("rooms.example/gateway").unwrap(), id: 7 };
-    BoundAt { session, node, moves: Some(0), is_detached: false }
+    BoundAt { session, node, moves: Some(0), is_detached: false, is_marked: false }
 }
 
 fn detached_at(node: u32) -> BoundAt {

@@ -18,6 +18,7 @@ mod files;
 mod full_disk;
 mod gateway;
 mod gateway_election;
+mod gateway_ghosts;
 mod gone;
 mod growth;
 mod letters;

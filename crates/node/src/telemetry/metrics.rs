@@ -61,6 +61,8 @@ pub struct Metrics {
     pub login_failures: Counter,
     pub peer_streams: Gauge,
     pub remote_sessions: Gauge,
+    pub remote_gap_notices: Counter,
+    pub remote_ghosts: Counter,
     pub remote_removals: Counter,
     pub messages_dropped: Counter,
     pub unconfirmed_age_seconds: Gauge,
@@ -242,6 +244,12 @@ impl Metrics {
             ("deliveries", "Stanzas queued for the sessions of this node", &self.deliveries),
             ("commits", "Entries that this node proposed and that were committed", &self.commits),
             ("login_failures", "Logins with a wrong password or an unknown account", &self.login_failures),
+            (
+                "remote_gap_notices",
+                "Seats in remote rooms that local sessions lost because of a possible gap (status 333)",
+                &self.remote_gap_notices,
+            ),
+            ("remote_ghosts", "Remote sessions that ended because their server no longer had them", &self.remote_ghosts),
             ("remote_removals", "Seats that remote occupants lost with their session (status 333)", &self.remote_removals),
             ("messages_dropped", "Messages of strangers that may not be stored, and that no client took", &self.messages_dropped),
         ] {

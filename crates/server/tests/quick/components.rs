@@ -14,7 +14,7 @@ use crate::common::{DevServer, RawClient};
 
 const DESK: &str = "user@localhost/desk";
 
-fn start(settings: &[(&str, &str)]) -> (DevServer, SocketAddr) {
+pub fn start(settings: &[(&str, &str)]) -> (DevServer, SocketAddr) {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("components");
     std::fs::write(&file, format!("bridge.localhost {SECRET}\n")).unwrap();
@@ -35,7 +35,7 @@ fn connect(address: SocketAddr) -> RawClient {
 }
 
 /// A bridge that the gateway writes to, and that answers no ping.
-fn bridge_at(address: SocketAddr) -> RawClient {
+pub fn bridge_at(address: SocketAddr) -> RawClient {
     let mut bridge = connect(address);
     bridge.until("urn:xmpp:ping");
     bridge

@@ -24,6 +24,8 @@ mod fast;
 mod federation;
 mod fetching;
 mod files;
+mod gaps;
+mod ghosts;
 mod guessing;
 mod guests;
 mod host;

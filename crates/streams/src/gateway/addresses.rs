@@ -15,6 +15,7 @@ use conclave_node::sessions::session::handle::{EndCause, SessionHandle};
 use conclave_node::ticks;
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, FullJid, Jid, PresenceKind, Stanza, StanzaError};
+use futures_util::FutureExt;
 use tokio::sync::{Notify, oneshot};
 
 use super::Gateway;
@@ -62,12 +63,16 @@ pub(super) struct Address {
 struct State {
     inbox: VecDeque<Inbound>,
     inbox_bytes: usize,
+    /// How many stanzas have entered the inbox, and after which of them some may be lost.
+    posted: u64,
+    gaps: VecDeque<u64>,
     /// Set while the relay waits for the session to be bound.
     binding: Option<oneshot::Sender<()>>,
     handle: Option<Arc<SessionHandle>>,
     /// Whether the task waits for work.
     is_waiting: bool,
     is_removed: bool,
+    has_task_ended: bool,
     used_at: u64,
 }
 
@@ -84,6 +89,7 @@ pub(super) enum Work {
     Route(Inbound),
     /// Bind the session, and then drop this.
     Bind(oneshot::Sender<()>),
+    ReportGap,
     End,
 }
 
@@ -156,7 +162,9 @@ impl Addresses {
         self.by_jid.insert(jid, address.clone());
 
         let takeover = inherited.map(|inherited| Takeover { inherited, open: gateway.moves.open.token() });
-        gateway.session_tasks.spawn(remote_session::run(gateway.clone(), address.clone(), takeover));
+        let task = remote_session::run(gateway.clone(), address.clone(), takeover);
+        let ending = address.clone();
+        gateway.session_tasks.spawn(task.map(move |()| ending.state.locked().has_task_ended = true));
         address
     }
 
@@ -210,7 +218,7 @@ impl Inbound {
 
 impl State {
     fn has_work(&self) -> bool {
-        !self.inbox.is_empty() || self.binding.is_some() || self.is_removed
+        !self.inbox.is_empty() || !self.gaps.is_empty() || self.binding.is_some() || self.is_removed
     }
 }
 
@@ -245,9 +253,26 @@ impl Address {
 
         state.inbox_bytes += inbound.size;
         state.inbox.push_back(inbound);
+        state.posted += 1;
         state.used_at = ticks::now();
         self.changed.notify_one();
         Ok(())
+    }
+
+    /// Notes that stanzas may be lost after those in the inbox.
+    pub fn post_gap(&self) {
+        let mut state = self.state.locked();
+        let place = state.posted;
+        if state.gaps.back() != Some(&place) {
+            state.gaps.push_back(place);
+        }
+        self.changed.notify_one();
+    }
+
+    /// Whether the task has ended, and has left no stanza and no gap.
+    pub fn is_drained(&self) -> bool {
+        let state = self.state.locked();
+        state.has_task_ended && state.inbox.is_empty() && state.gaps.is_empty()
     }
 
     /// Waits until `take_work` has something. Only the address's task may call this. Cancel-safe.
@@ -266,6 +291,12 @@ impl Address {
         }
         if let Some(done) = state.binding.take() {
             return Some(Work::Bind(done));
+        }
+
+        let taken = state.posted - state.inbox.len() as u64;
+        if state.gaps.front() == Some(&taken) {
+            state.gaps.pop_front();
+            return Some(Work::ReportGap);
         }
 
         let inbound = state.inbox.pop_front()?;

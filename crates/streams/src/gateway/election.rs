@@ -111,7 +111,7 @@ async fn do_all_shards_answer(hub: &Hub) -> bool {
 }
 
 /// The binding of the gateway's session. `Err` if its home does not answer.
-async fn locate_holder(hub: &Hub) -> Result<Option<BoundAt>, Vec<u16>> {
+pub(super) async fn locate_holder(hub: &Hub) -> Result<Option<BoundAt>, Vec<u16>> {
     Ok(hub.bound_sessions(&holder_query(&hub.service_domain)).await?.pop())
 }
 

@@ -1,6 +1,7 @@
 //! A link is the way to one remote. It outlives its streams. Sessions and readers leave their work here, and the link's task
 //! writes.
 
+mod ghosts;
 mod task;
 mod writer;
 
@@ -50,6 +51,7 @@ pub(super) struct Link {
     ping_prefix: String,
     state: Mutex<State>,
     changed: Notify,
+    ghosts: ghosts::Ghosts,
 }
 
 #[derive(Default)]
@@ -116,7 +118,8 @@ impl Gateway {
         let mut links = self.links.locked();
         let link = links.entry(LinkKey::new(&route, kind)).or_insert_with(|| {
             let ping_prefix = seed::fresh()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
-            let link = Arc::new(Link { route, kind, ping_prefix, state: Mutex::default(), changed: Notify::new() });
+            let ghosts = ghosts::Ghosts::default();
+            let link = Arc::new(Link { route, kind, ping_prefix, state: Mutex::default(), changed: Notify::new(), ghosts });
             self.link_tasks.spawn(task::run(self.clone(), link.clone()));
             link
         });

@@ -6,17 +6,19 @@ use conclave_accounts::RemoteStanza;
 use conclave_accounts::byte_rate::{self, Excess};
 use conclave_accounts::features::push::PushId;
 use conclave_accounts::remote::is_for_occupant;
+use conclave_cluster::gateway::gaps::may_lose_stanzas;
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
 use conclave_cluster::gateway::{needs_seat, session_for};
 use conclave_node::locks::Locked;
 use conclave_node::telemetry::metrics::Refused;
 use conclave_node::ticks;
+use conclave_xmpp::peer::End;
 use conclave_xmpp::{BareJid, Encoded, Jid, Stanza, StanzaError, ns};
 use futures_util::future::BoxFuture;
 
 use super::addresses::{Address, Inbound};
 use super::{Gateway, until};
-use crate::peers::{AckGuard, Receiver, RemoteStream};
+use crate::peers::{AckGuard, Direction, Receiver, RemoteStream};
 
 /// The highest value of `account_bytes_per_minute`. A domain gets no more, so that its arithmetic cannot overflow.
 const BYTES_PER_MINUTE_MAX: u64 = 1 << 40;
@@ -29,12 +31,24 @@ impl Receiver for Reader {
         if PushId::answered_by(&remote).is_none() && self.0.intercept_ping(&remote) {
             return;
         }
+        if self.0.is_for_rooms(&remote) && self.0.intercept_probe(&remote) {
+            return;
+        }
 
         let from = remote.from.clone();
         let to = remote.to.clone();
         self.0.hub.metrics.stanzas_in.inc();
         if let Err(Some(reply)) = self.0.charge_rates(remote, guard.clone()).and_then(|inbound| self.0.post(inbound)) {
             self.refused(&from, &to, reply, guard);
+        }
+    }
+
+    fn ended(&self, remote: &BareJid, direction: Direction, end: &End) {
+        if !self.0.closing.is_cancelled() {
+            self.0.link(&self.0.domains.rooms, remote).suspect_ghosts(end);
+        }
+        if direction == Direction::Incoming && may_lose_stanzas(end) {
+            self.0.note_gap(remote);
         }
     }
 

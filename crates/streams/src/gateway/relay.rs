@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use conclave_accounts::RemoteStanza;
+use conclave_accounts::features::remote_rooms::is_leave_after_gap;
 use conclave_accounts::remote::can_bounce;
 use conclave_cluster::edge::{Bounce, PATIENCE_MS, Undelivered};
 use conclave_cluster::gateway::domain_session;
@@ -90,6 +91,10 @@ impl Gateway {
         let address = addresses.admit(self, jid).map_err(|_| Undelivered::Crowded)?;
         if is_new {
             links.push(Arc::downgrade(&address.link));
+        }
+        if kind == RemoteKind::Component && is_leave_after_gap(&stanza) {
+            // The client's new join must wait for the component to reconnect.
+            address.link.assume_reachable();
         }
 
         // A push may use the reserve of the queue, so that one user cannot crowd out the pushes of all.

@@ -72,6 +72,10 @@ pub(super) async fn run(gateway: Arc<Gateway>, address: Arc<Address>, takeover: 
             session.requests.all_answered().await;
         }
 
+        let _turn = match session.handle().why_ended() {
+            Some(EndCause::MissedStanzas) => Box::pin(gateway.turn_to_end(address)).await,
+            _ => None,
+        };
         if session.handle().is_ended() {
             // The successor of this node may have ended the session. This node must then not take the address back.
             while !gateway.resigned.is_cancelled() && gateway.renew_lease().await != Renewal::Confirmed {
@@ -181,6 +185,7 @@ impl RemoteSession {
             }
 
             match self.address.take_work() {
+                Some(Work::ReportGap) => Box::pin(self.gateway.report_gap(&self.address.jid.to_bare())).await,
                 Some(Work::End) => return true,
                 Some(Work::Bind(_tried)) => _ = self.bind(session).await,
                 Some(Work::Route(inbound)) => {

@@ -10,6 +10,7 @@ use conclave_xmpp::peer::End;
 use tokio::time::timeout;
 
 use super::connection::{Accepted, RemoteConnection};
+use super::ends::{Direction, EndReport};
 use super::{Listener, RemoteStream, Streams};
 
 pub(super) async fn admit(streams: Arc<Streams>, Accepted { address, io, permits, leaving }: Accepted) {
@@ -33,6 +34,7 @@ pub(super) async fn admit(streams: Arc<Streams>, Accepted { address, io, permits
     let (mut stream, reading) = RemoteStream::split(connection, streams.gate.clone(), revoked, permits);
     stream.leaving = leaving;
     if let Some(receiver) = streams.gate.receiver() {
+        stream.report_end(EndReport::new(&streams.gate, &domain, Direction::Incoming));
         receiver.component(domain, stream);
         tasks::spawn(reading);
     }

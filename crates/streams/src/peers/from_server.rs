@@ -16,6 +16,7 @@ use tracing::debug;
 
 use super::acknowledgements::Acknowledgements;
 use super::connection::{Accepted, LAST_READ_MAX, RemoteConnection, SETTLE_MAX};
+use super::ends::{Direction, EndReport};
 use super::quotas::Pace;
 use super::trust::Trust;
 use super::{Listener, RemoteKind, Streams, to_server};
@@ -34,6 +35,7 @@ struct Incoming<'a> {
     /// Counts the stream for its address, and after the proof for its domain.
     _share: OwnedSemaphorePermit,
     proven: Vec<(BareJid, Arc<Pace>)>,
+    end_reports: Vec<EndReport>,
     dialbacks: JoinSet<(Claim, Result<(), Condition>)>,
 }
 
@@ -60,6 +62,7 @@ pub(super) async fn serve(streams: Arc<Streams>, listener: Listener, accepted: A
         deadline,
         _share: share,
         proven: Vec::new(),
+        end_reports: Vec::new(),
         dialbacks: JoinSet::new(),
     };
 
@@ -78,6 +81,7 @@ pub(super) async fn serve(streams: Arc<Streams>, listener: Listener, accepted: A
         transport.note_refusal(listener, address, &end);
     }
     debug!(%address, "a stream from another server has ended: {end}");
+    incoming.end_reports.drain(..).for_each(|report| report.send(&end));
     incoming.connection.close(&end).await;
 }
 
@@ -156,6 +160,7 @@ impl Incoming<'_> {
                 debug!(address = %self.address, "{domain} has authenticated its stream");
                 let too_many = || End::ours(StreamCondition::ResourceConstraint, "your domain has too many streams here");
                 self._share = self.streams.quotas.proven(&domain).ok_or_else(too_many)?;
+                self.end_reports.push(EndReport::new(&self.streams.gate, &domain, Direction::Incoming));
                 self.proven.push((domain.clone(), self.streams.quotas.pace(domain)));
             }
             event => self.pass(event),

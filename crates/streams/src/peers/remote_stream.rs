@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
 use conclave_node::locks::Locked;
+use conclave_node::tasks;
 use conclave_xmpp::StreamError;
 use conclave_xmpp::peer::{self, End, Event, Role};
 use tokio::io::{AsyncWrite, AsyncWriteExt, WriteHalf};
@@ -14,6 +15,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::connection::{CLOSE_MAX, Io, LAST_READ_MAX, Permits, RemoteConnection};
+use super::ends::EndReport;
 use super::streams::Gate;
 
 /// The writing half of a stream. TLS buffers, so flush after writing. Dropping it closes the connection at once.
@@ -81,6 +83,14 @@ impl RemoteStream {
             drop(permits);
         };
         (stream, reading)
+    }
+
+    pub(super) fn report_end(&self, report: EndReport) {
+        let mut end = self.end.clone();
+        tasks::spawn(async move {
+            let end = end.wait_for(Option::is_some).await.ok().and_then(|end| end.clone());
+            report.send(&end.unwrap_or_else(aborted));
+        });
     }
 
     /// The size of the longest stanza that the remote takes, if it has said so (XEP-0478).

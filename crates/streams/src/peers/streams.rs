@@ -11,6 +11,7 @@ use tokio_util::task::TaskTracker;
 use tracing::debug;
 
 use super::connection::{Accepted, LAST_READ_MAX, Permits, RemoteConnection, SETTLE_MAX};
+use super::ends::{Direction, EndReport};
 use super::quotas::Quotas;
 use super::{
     AckGuard, ConnectError, Listener, Receiver, RemoteKind, RemoteStream, Route, Transport, components, from_server, host,
@@ -32,6 +33,8 @@ pub struct Streams {
 pub(super) struct Gate {
     receiver: Mutex<Option<Arc<dyn Receiver>>>,
     pub aborted: CancellationToken,
+    /// Has a token for each stream whose end the receiver has not heard of.
+    pub end_reports: TaskTracker,
 }
 
 impl Gate {
@@ -51,7 +54,11 @@ impl Gate {
 
 impl Streams {
     pub(super) fn new(transport: Arc<Transport>, receiver: Arc<dyn Receiver>) -> Streams {
-        let gate = Arc::new(Gate { receiver: Mutex::new(Some(receiver)), aborted: CancellationToken::new() });
+        let gate = Arc::new(Gate {
+            receiver: Mutex::new(Some(receiver)),
+            aborted: CancellationToken::new(),
+            end_reports: TaskTracker::new(),
+        });
         let quotas = Quotas::new(transport.settings.limits.s2s_streams_max);
         Streams {
             transport,
@@ -81,6 +88,9 @@ impl Streams {
         self.from_servers.close();
         let _ = timeout(SETTLE_MAX + LAST_READ_MAX, self.from_servers.wait()).await;
         self.abort();
+
+        self.gate.end_reports.close();
+        self.gate.end_reports.wait().await;
     }
 
     pub(super) fn accept(self: Arc<Self>, listener: Listener, accepted: Accepted) {
@@ -119,6 +129,7 @@ impl Streams {
         let remote = route.remote.clone();
         let revoked = self.transport.revoked(move |policy| policy.kind_of(remote.as_str()) == Some(kind));
         let (stream, reading) = RemoteStream::split(connection, self.gate.clone(), revoked, permits);
+        stream.report_end(EndReport::new(&self.gate, &route.remote, Direction::Outgoing));
         tasks::spawn(reading);
         stream
     }

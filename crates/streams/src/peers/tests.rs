@@ -49,6 +49,8 @@ impl Receiver for Recorder {
         let _ = self.lines.send(format!("refused {from}"));
     }
 
+    fn ended(&self, _: &BareJid, _: super::Direction, _: &conclave_xmpp::peer::End) {}
+
     fn component(&self, _: BareJid, stream: RemoteStream) {
         let _ = self.components.send(stream);
     }

@@ -37,6 +37,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::File(record) => Some(To::File(file_records::encode_answer(record.as_deref()))),
         Verdict::Exported(page) => Some(To::Exported(accounts::encode_export(page))),
         Verdict::RemoteSessions(page) => Some(To::RemoteSessions(encode_remote(page))),
+        Verdict::Notified(count) => Some(To::Notified(*count)),
         Verdict::Missed => Some(To::Missed(proto::Nothing {})),
         Verdict::Moved => Some(To::Moved(proto::Nothing {})),
         Verdict::RoomPage(page) => Some(To::RoomPage(listings::encode_page(page))),
@@ -94,6 +95,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::RemoteSessions(page)) => {
             decode_remote(page).map(Box::new).map_or(Verdict::Unreadable, Verdict::RemoteSessions)
         }
+        Some(From::Notified(count)) => Verdict::Notified(count),
         Some(From::Missed(_)) => Verdict::Missed,
         Some(From::Moved(_)) => Verdict::Moved,
         Some(From::RoomPage(page)) => Verdict::RoomPage(listings::decode_page(page)),
@@ -127,11 +129,12 @@ fn encode_bound(bound: &BoundAt) -> proto::BoundSession {
         node: bound.node,
         moves: bound.moves,
         is_detached: bound.is_detached,
+        is_marked: bound.is_marked,
     }
 }
 
-fn decode_bound(proto::BoundSession { session, node, moves, is_detached }: proto::BoundSession) -> Option<BoundAt> {
-    Some(BoundAt { session: read_session(session).ok()?, node, moves, is_detached })
+fn decode_bound(proto::BoundSession { session, node, moves, is_detached, is_marked }: proto::BoundSession) -> Option<BoundAt> {
+    Some(BoundAt { session: read_session(session).ok()?, node, moves, is_detached, is_marked })
 }
 
 fn encode_remote(RemotePage { bound, seats, next }: &RemotePage) -> proto::RemotePage {

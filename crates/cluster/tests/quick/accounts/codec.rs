@@ -8,6 +8,7 @@ use conclave_accounts::features::messages::FiledMessage;
 use conclave_accounts::features::pending::{Fallback, Pending, PendingChange, Quota, Tracking, Unarchived};
 use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Payload};
 use conclave_accounts::features::push::PushRegistration;
+use conclave_accounts::features::remote_rooms::{SeatAbroad, SeatStage};
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::{AccountStep, Content, DataChange, Delivery, Envelope, Serial, SessionChange, SessionState};
@@ -129,11 +130,17 @@ fn pending_change(d: &mut Dice) -> PendingChange {
     }
 }
 
+fn seat(d: &mut Dice) -> SeatAbroad {
+    let stage = d.pick([SeatStage::Joined, SeatStage::Left, SeatStage::Notified, SeatStage::Rejoining]);
+    SeatAbroad { occupant: d.jid(), stage, since: d.number(), changes: d.pick([0, 1, u32::MAX]) }
+}
+
 fn state(d: &mut Dice) -> SessionState {
     let presence = d.some(|d| (d.stanza(StanzaName::Presence), Timestamp(d.number())));
     let (directed, caps, wanted) = (d.list(Dice::jid), d.text(), d.text());
     let [has_carbons, has_roster, has_blocklist, is_fetching, is_orphaned] = [(); 5].map(|()| d.flag());
-    SessionState { presence, directed, caps, wanted, has_carbons, has_roster, has_blocklist, is_fetching, is_orphaned }
+    let seats = d.list(seat);
+    SessionState { presence, directed, seats, caps, wanted, has_carbons, has_roster, has_blocklist, is_fetching, is_orphaned }
 }
 
 fn envelope(d: &mut Dice, stanza: Encoded) -> Envelope {

@@ -16,6 +16,7 @@ mod privacy;
 mod promises;
 mod push;
 mod random;
+mod remote_rooms;
 mod remote_strangers;
 mod sessions;
 mod stanzas;

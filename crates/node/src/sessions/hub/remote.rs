@@ -5,6 +5,7 @@ use std::sync::Arc;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
+use conclave_cluster::gateway::gaps::Report;
 use conclave_cluster::gateway::takeover::RemotePage;
 use conclave_cluster::routing::bounce;
 use conclave_xmpp::{Jid, Stanza};
@@ -12,6 +13,7 @@ use futures_util::future::join_all;
 
 use super::Hub;
 use crate::sessions::resumption::migration;
+use crate::sessions::session::ack_counter::Turn;
 use crate::sessions::session::handle::SessionHandle;
 
 impl Hub {
@@ -34,6 +36,16 @@ impl Hub {
             None
         };
         Some(join_all(self.shards().map(of_shard)).await.into_iter().collect::<Option<Vec<_>>>()?.concat())
+    }
+
+    /// `None` if the home does not answer.
+    pub async fn report_gap(&self, report: &Report) -> Option<Verdict> {
+        self.ask_own(report.shard, report.request()).await.ok()?
+    }
+
+    /// Asks the home of the gateway's session, which ignores a node that has lost it. `None` if the home does not answer.
+    pub async fn ask_as_gateway(&self, own: &SessionHandle, request: RequestKind) -> Option<Verdict> {
+        self.ask(own, self.shard_of(&own.session.jid.to_bare()), request, Turn::default()).await.ok()?
     }
 
     /// Asks one of `targets` to take the gateway's session. Returns false if none answers.

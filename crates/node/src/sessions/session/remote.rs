@@ -8,7 +8,7 @@ use conclave_cluster::gateway;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_muc::removed_untold;
 use conclave_xmpp::backlog::{Amount, Backlog};
-use conclave_xmpp::{Encoded, FullJid, Session};
+use conclave_xmpp::{BareJid, Encoded, FullJid, Session};
 use tokio_util::sync::CancellationToken;
 
 use super::handle::{EndCause, SessionHandle};
@@ -68,6 +68,11 @@ impl SessionHandle {
 
     pub fn has_seats(&self) -> bool {
         !self.rooms().nicks().is_empty()
+    }
+
+    /// One of the rooms in which the session has a seat.
+    pub fn any_room(&self) -> Option<BareJid> {
+        self.rooms().nicks().keys().next().cloned()
     }
 
     /// The presence with status 333 for each of the session's seats.

@@ -56,6 +56,10 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_commits counter
         # HELP conclave_login_failures Logins with a wrong password or an unknown account.
         # TYPE conclave_login_failures counter
+        # HELP conclave_remote_gap_notices Seats in remote rooms that local sessions lost because of a possible gap (status 333).
+        # TYPE conclave_remote_gap_notices counter
+        # HELP conclave_remote_ghosts Remote sessions that ended because their server no longer had them.
+        # TYPE conclave_remote_ghosts counter
         # HELP conclave_remote_removals Seats that remote occupants lost with their session (status 333).
         # TYPE conclave_remote_removals counter
         # HELP conclave_messages_dropped Messages of strangers that may not be stored, and that no client took.

@@ -1,0 +1,138 @@
+//! When stanzas of remotes may be lost. The gateway reports each such gap to all homes, which notify the sessions in remote rooms.
+//!
+//! A gateway that dies can report nothing. So a gateway that has closed its streams and reported all gaps *marks* its session in
+//! the log. The next gateway reports a gap for all domains unless it finds the mark, and clears the mark before it opens a stream.
+//! The mark is a presence priority, for which the gateway's session has no other use.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use conclave_accounts::{BoundSession, SessionRequest};
+use conclave_xmpp::peer::End;
+use conclave_xmpp::{BareJid, Session};
+
+use crate::delivery::answer::{BoundAt, Verdict};
+use crate::delivery::request::RequestKind;
+
+const MARK: Option<i8> = Some(0);
+
+/// The reports that may wait for shards without a home. A further one stands for all domains.
+const REPORTS_MAX: usize = 65_536;
+
+/// Whether the remote may have written more to this stream than the gateway has read.
+pub fn may_lose_stanzas(end: &End) -> bool {
+    !matches!(end, End::Closed | End::Theirs(..))
+}
+
+/// The gaps that the homes have yet to hear of, in one period in which a node is the gateway.
+#[derive(Debug, Default)]
+pub struct Gaps {
+    stage: Stage,
+    /// The number of the last gap, by domain and shard.
+    unreported: BTreeMap<(Option<BareJid>, u16), u64>,
+    last_number: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+enum Stage {
+    #[default]
+    ReadingMark,
+    ClearingMark,
+    Cleared,
+}
+
+/// What a new gateway must do next, before it opens its streams.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Preparation {
+    /// Send the [`holder_query`](super::election::holder_query), and call `located`.
+    Locate,
+    /// Send this from the gateway's session. Call `cleared` if it is done.
+    Clear(Box<RequestKind>),
+    /// Send these, and call `answered`.
+    Report(Vec<Report>),
+}
+
+/// A gap for one shard.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Report {
+    /// The shard whose home must get the request.
+    pub shard: u16,
+    domain: Option<BareJid>,
+    number: u64,
+}
+
+impl Report {
+    /// The request for the home.
+    pub fn request(&self) -> RequestKind {
+        RequestKind::Gap(self.domain.clone())
+    }
+}
+
+impl Gaps {
+    /// `None` if the streams may open. `own` is the gateway's session.
+    pub fn preparation(&self, own: &Session) -> Option<Preparation> {
+        match self.stage {
+            Stage::ReadingMark => Some(Preparation::Locate),
+            // A mark that the query did not show may be in flight.
+            Stage::ClearingMark => Some(Preparation::Clear(Box::new(set_priority(own, None)))),
+            Stage::Cleared if self.unreported.is_empty() => None,
+            Stage::Cleared => Some(Preparation::Report(self.reports().collect())),
+        }
+    }
+
+    /// Takes the binding of the gateway's session.
+    pub fn located(&mut self, holder: Option<&BoundAt>, shards: Range<u16>) {
+        debug_assert_eq!(self.stage, Stage::ReadingMark);
+        self.stage = Stage::ClearingMark;
+
+        if holder.is_none_or(|at| !at.is_marked) {
+            self.note(None, shards);
+        }
+    }
+
+    /// Notes that the log has no mark.
+    pub fn cleared(&mut self) {
+        debug_assert_eq!(self.stage, Stage::ClearingMark);
+        self.stage = Stage::Cleared;
+    }
+
+    /// Notes a gap in the stanzas of `domain`, or of all domains. Returns its reports.
+    pub fn note(&mut self, domain: Option<&BareJid>, shards: Range<u16>) -> Vec<Report> {
+        let domain = domain.filter(|_| self.unreported.len() < REPORTS_MAX);
+        self.last_number += 1;
+
+        let reports: Vec<_> = shards.map(|shard| Report { shard, domain: domain.cloned(), number: self.last_number }).collect();
+        self.unreported.extend(reports.iter().map(|report| ((report.domain.clone(), report.shard), report.number)));
+        reports
+    }
+
+    /// The reports that no home has completed.
+    pub fn reports(&self) -> impl Iterator<Item = Report> {
+        self.unreported.iter().map(|((domain, shard), number)| Report { shard: *shard, domain: domain.clone(), number: *number })
+    }
+
+    /// Takes the home's answer, and returns how many notices it has given. A report is complete when the home finds no seat.
+    pub fn answered(&mut self, report: &Report, verdict: Option<&Verdict>) -> u32 {
+        let Some(&Verdict::Notified(count)) = verdict else { return 0 };
+
+        let key = (report.domain.clone(), report.shard);
+        if count == 0 && self.unreported.get(&key) == Some(&report.number) {
+            self.unreported.remove(&key);
+        }
+        count
+    }
+
+    /// The request by which a gateway with closed streams marks its session; `None` if the next gateway must report a gap.
+    pub fn mark(&self, own: &Session) -> Option<RequestKind> {
+        self.preparation(own).is_none().then(|| set_priority(own, MARK))
+    }
+}
+
+pub(crate) fn is_marked(bound: &BoundSession) -> bool {
+    super::is_own(&bound.session.jid) && bound.priority == MARK
+}
+
+fn set_priority(own: &Session, priority: Option<i8>) -> RequestKind {
+    debug_assert!(super::is_own(&own.jid), "{} is not the gateway's session", own.jid);
+    RequestKind::Session(SessionRequest::Presence { session: own.clone(), priority })
+}

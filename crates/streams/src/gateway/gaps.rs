@@ -1,0 +1,138 @@
+//! Reports to the homes that stanzas of a remote may be lost. [`conclave_cluster::gateway::gaps`] has the rules.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::gateway::domain_session;
+use conclave_cluster::gateway::gaps::{Preparation, Report};
+use conclave_node::locks::Locked;
+use conclave_node::ticks;
+use conclave_xmpp::{BareJid, Feature};
+use futures_util::future::join_all;
+use tokio::time::sleep;
+
+use super::Gateway;
+use super::election::locate_holder;
+
+/// The pause after a step of the preparation has failed.
+const AGAIN_AFTER: Duration = Duration::from_millis(50);
+
+/// The gateway repeats this many unanswered reports at once, and this often.
+const RETRIES_MAX: usize = 256;
+const RETRY_EVERY: Duration = Duration::from_secs(1);
+
+impl Gateway {
+    /// Reports what the former gateway may have lost. No stream may open before that, because a notice must precede later talk.
+    pub(super) async fn report_inherited_gap(&self) {
+        let next = || self.gaps.locked().preparation(&self.own.session).filter(|_| self.domains.has_accounts);
+
+        while let Some(step) = next() {
+            match step.clone() {
+                Preparation::Locate => {
+                    if let Ok(holder) = locate_holder(&self.hub).await {
+                        self.gaps.locked().located(holder.as_ref(), self.shards_with_seats());
+                    }
+                }
+                Preparation::Clear(request) => {
+                    if self.ask_own_home(*request).await {
+                        self.gaps.locked().cleared();
+                    }
+                }
+                Preparation::Report(reports) if self.has_lease() => self.send_reports(reports).await,
+                Preparation::Report(_) => {}
+            }
+
+            if next() == Some(step) {
+                sleep(AGAIN_AFTER).await;
+            }
+        }
+    }
+
+    /// Puts a gap into the inbox of the domain session, so that it keeps its place among the stanzas of `remote`.
+    pub(super) fn note_gap(self: &Arc<Self>, remote: &BareJid) {
+        let shards = self.shards_with_seats();
+        if shards.is_empty() {
+            return;
+        }
+
+        let jid = domain_session(remote, &self.domains.accounts);
+        let mut addresses = self.addresses.locked();
+        if !self.resigned.is_cancelled()
+            && let Ok(address) = addresses.admit(self, jid)
+        {
+            return address.post_gap();
+        }
+
+        self.gaps.locked().note(Some(remote), shards);
+    }
+
+    /// Returns when each home has given its notices, or has timed out.
+    pub(super) async fn report_gap(&self, remote: &BareJid) {
+        let reports = self.gaps.locked().note(Some(remote), self.shards_with_seats());
+        self.send_reports(reports).await;
+    }
+
+    /// Never returns.
+    pub(super) async fn retry_gap_reports(&self) {
+        let mut ticks = ticks::every(RETRY_EVERY);
+        loop {
+            ticks.tick().await;
+            if self.has_lease() {
+                let reports = self.gaps.locked().reports().take(RETRIES_MAX).collect();
+                self.send_reports(reports).await;
+            }
+        }
+    }
+
+    /// Reports the last gaps of a gateway that hands over, and spares the sessions the notices of its successor.
+    pub(super) async fn mark_orderly_end(&self) {
+        let shards = self.shards_with_seats();
+        if shards.is_empty() || self.node.shutdown.is_cancelled() {
+            return;
+        }
+
+        let all = self.addresses.locked().all();
+        for address in all.iter().filter(|address| !address.is_drained()) {
+            if address.jid == domain_session(&address.jid, &self.domains.accounts) {
+                self.gaps.locked().note(Some(&address.jid.to_bare()), shards.clone());
+            }
+        }
+
+        let reports = self.gaps.locked().reports().collect();
+        self.send_reports(reports).await;
+
+        let mark = self.gaps.locked().mark(&self.own.session);
+        if let Some(request) = mark {
+            self.ask_own_home(request).await;
+        }
+    }
+
+    /// The shards whose sessions can have seats in remote rooms.
+    fn shards_with_seats(&self) -> Range<u16> {
+        let has_seats = self.domains.has_accounts && self.hub.service().has(Feature::RemoteRooms);
+        if has_seats { self.hub.shards() } else { Range::default() }
+    }
+
+    async fn send_reports(&self, reports: Vec<Report>) {
+        join_all(reports.iter().map(|report| self.send_report(report))).await;
+    }
+
+    async fn send_report(&self, report: &Report) {
+        loop {
+            let verdict = self.hub.report_gap(report).await;
+            let notices = self.gaps.locked().answered(report, verdict.as_ref());
+            if notices == 0 {
+                return;
+            }
+            self.hub.metrics.remote_gap_notices.inc_by(notices.into());
+        }
+    }
+
+    /// Returns whether the request is done.
+    async fn ask_own_home(&self, request: RequestKind) -> bool {
+        self.hub.ask_as_gateway(&self.own, request).await == Some(Verdict::Done)
+    }
+}
