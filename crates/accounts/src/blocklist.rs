@@ -16,9 +16,18 @@ impl Blocklist {
         let matches = |jid: &Jid| {
             let bare = jid.to_bare();
             let domain = BareJid::from_stored(jid.domain());
-            bare != *account && [jid, &bare, &domain].into_iter().any(|pattern| self.get(pattern).is_some())
+            [jid, &bare, &domain].into_iter().any(|pattern| self.get(pattern).is_some())
         };
-        !self.entries().is_empty() && sender.into_iter().any(matches)
+        let is_own = |jid: &Jid| jid.local() == account.local() && jid.domain() == account.domain();
+        let is_blocked = |jid: &Jid| !is_own(jid) && (matches(jid) || jid.other_spellings().iter().any(matches));
+        !self.entries().is_empty() && sender.into_iter().any(is_blocked)
+    }
+
+    /// The spellings in which the list has `jid`, or else `jid` itself.
+    pub(crate) fn as_listed(&self, jid: Jid) -> Vec<Jid> {
+        let spellings = jid.other_spellings().into_iter().chain([jid.clone()]);
+        let listed: Vec<Jid> = spellings.filter(|spelling| self.get(spelling).is_some()).collect();
+        if listed.is_empty() { vec![jid] } else { listed }
     }
 
     /// Whether `stanza`, which the user `from` sends to a room, is a private message to a blocked occupant (§3.3).
@@ -40,7 +49,7 @@ impl FromIterator<Jid> for Blocklist {
 /// The sender addresses of a stanza: `from`, and the author of an invitation, a decline or a mention that a room relays.
 pub(crate) fn sender_of(from: &Jid, stanza: &Stanza) -> Vec<Jid> {
     let Stanza::Message(message) = stanza else { return vec![from.clone()] };
-    let authors = message.payloads.iter().flat_map(authors_in).filter_map(|author| Jid::parse(author).ok());
+    let authors = message.payloads.iter().flat_map(authors_in).filter_map(|author| Jid::parse_lenient(author).ok());
     authors.chain([from.clone()]).collect()
 }
 

@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{Condition, Encoded, Jid, Limit, PresenceKind, Session, Stanza, StanzaError, ns};
 
-use crate::features::{avatar, blocking, caps, messages, presence, subscription};
+use crate::features::{avatar, blocking, caps, messages, presence, spellings, subscription};
 use crate::remote::is_of_room;
 use crate::sessions::{relayed, relayed_abroad};
 use crate::{AccountIq, AccountStep, Content, Decision, Delivery};
@@ -36,7 +36,10 @@ impl Decision {
                 }
             },
             Stanza::Presence(sent) if sent.head.to.is_none() => presence::broadcast(self, session, sent),
-            Stanza::Presence(sent) if subscription::is_one(sent) => subscription::outbound(self, &account, &to.to_bare(), sent),
+            Stanza::Presence(sent) if subscription::is_one(sent) => {
+                let contact = spellings::recipient(self, &account, to.to_bare());
+                subscription::outbound(self, &account, &contact, sent)
+            }
             Stanza::Presence(sent) if sent.kind == PresenceKind::Probe => {
                 // A probe of a full JID is ignored. Its answer must not show other resources (RFC 6121 §4.3.2).
                 presence::probe(self, session, |contact| *contact == to);

@@ -4,7 +4,7 @@ use std::slice::from_ref;
 
 use conclave_xmpp::{BareJid, Encoded, Iq, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaError, ns};
 
-use crate::features::{pep, presence, remote_rooms, subscription};
+use crate::features::{pep, presence, remote_rooms, spellings, subscription};
 use crate::inbound::undeliverable;
 use crate::outbound::{check_size, substitute_if_long};
 use crate::sessions::relayed_abroad;
@@ -122,6 +122,8 @@ impl Decision {
             self.post(from, [to.clone()], &Content::Stanza(encoded));
             return Ok(());
         }
+
+        spellings::follow_sender(self, &account, from, stanza);
         if !remote_rooms::note_received(self, from, to, stanza) {
             return Ok(());
         }
@@ -171,7 +173,7 @@ impl Decision {
     /// the session by flooding it.
     fn deliver_to_session(&mut self, from: &Jid, to: &Jid, stanza: &Stanza, encoded: &Encoded) -> Result<(), StanzaError> {
         let Some(bound) = to.to_full().and_then(|to| self.state.holder(&to)).cloned() else { return undeliverable(stanza) };
-        let is_seat = |seat: &Jid| seat.resource().is_some() && (seat.local(), seat.domain()) == (from.local(), from.domain());
+        let is_seat = |seat: &Jid| remote_rooms::is_occupant_of(seat, from);
         let has_joined = bound.is(|state| state.directed.iter().any(is_seat));
         if self.state.blocks(&to.to_bare(), from) {
             // An error would make the room remove the user, who blocks only one occupant.

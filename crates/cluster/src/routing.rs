@@ -1,6 +1,7 @@
 //! Decides which room, account or service gets a stanza (RFC 6120 §10). The caller carries the decision out.
 
 mod accounts;
+pub mod addresses;
 pub mod bounce;
 mod domain;
 mod guests;
@@ -80,7 +81,12 @@ pub enum Destination {
 }
 
 /// Routes one stanza. `sender` is the authenticated session of a local client or of a remote user.
-pub fn route(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Destination {
+pub fn route(sender: &FullJid, mut stanza: Stanza, context: &RoutingContext) -> Destination {
+    addresses::respell(&mut stanza, context);
+    if let Err(error) = addresses::check_recipient(&stanza, context.service) {
+        return Destination::Reply(stanza.error_reply(&error));
+    }
+
     if let Some(reply) = guests::intercept(sender, &stanza, context) {
         return reply;
     }

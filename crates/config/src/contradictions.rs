@@ -15,7 +15,11 @@ impl Settings {
         let defaults = terms.room_defaults.words().join(" ");
         found.extend(check_in_cluster("room_defaults", &defaults, &service, FEATURE_LEVEL).err());
         let has_gateway = self.has_gateway(terms.accounts);
-        for admin in terms.admins.iter().filter(|admin| !has_gateway && admin.domain() != self.domain.domain()) {
+        for admin in terms
+            .admins
+            .iter()
+            .filter(|admin| !has_gateway && !conclave_xmpp::jid::is_same_domain(admin.domain(), self.domain.domain()))
+        {
             found.push(format!("`admins` has {admin}, who cannot log in: the accounts are at {}", self.domain));
         }
         if terms.room_creation == RoomCreation::Admins && terms.admins.is_empty() {

@@ -1,6 +1,6 @@
 //! Which addresses belong to this cluster, and which to other servers.
 
-use conclave_xmpp::{BareJid, Feature, Jid};
+use conclave_xmpp::{BareJid, Feature, Jid, JidError};
 
 use crate::request::Service;
 
@@ -36,6 +36,12 @@ impl OwnDomains {
 }
 
 impl Service {
+    /// Parses an address that a request names. One at our domains gets our spelling.
+    pub(crate) fn address(&self, text: &str) -> Result<Jid, JidError> {
+        let jid = Jid::parse_at(text, self.feature_level)?;
+        Ok(jid.spelt_like([self.domains.accounts.as_str(), self.domains.rooms.as_str()]))
+    }
+
     /// Whether stanzas can go to remote addresses.
     pub fn has_gateway(&self) -> bool {
         self.domains.has_gateway && self.has(Feature::Gateway)

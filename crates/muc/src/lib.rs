@@ -47,6 +47,7 @@ pub mod room;
 pub mod room_pace;
 pub mod seats;
 pub mod service_request;
+mod spellings;
 mod stanza_id;
 mod stanza_list;
 pub mod state;

@@ -232,8 +232,8 @@ pub(crate) fn cleaned(payloads: &[Element]) -> Fragment {
 pub(crate) fn cleaned_message(stanza: &MessageStanza) -> Fragment {
     let service = stanza.head.to.as_ref().map(Jid::domain);
     let forged = |payload: &Element| {
-        let by = payload.attribute("by").and_then(|by| Jid::parse(by.trim()).ok());
-        is_stanza_id(payload) && by.is_none_or(|by| Some(by.domain()) == service)
+        let by = payload.attribute("by").and_then(|by| Jid::parse_lenient(by.trim()).ok());
+        is_stanza_id(payload) && by.is_none_or(|by| Some(by.spelt_like(service).domain()) == service)
     };
     let passes = |payload: &&Element| is_senders_stamp(stanza, payload) || !(is_server_only(payload) || forged(payload));
     Fragment::of(stanza.payloads.iter().filter(passes))
@@ -246,7 +246,7 @@ pub(crate) fn is_senders_stamp(stanza: &MessageStanza, payload: &Element) -> boo
     let is_the_rooms = |from: Jid| room.as_ref().is_some_and(|room| from.to_bare() == *room || from.as_str() == room.domain());
     payload.is("delay", ns::DELAY)
         && payload.attribute("stamp").and_then(Timestamp::parse).is_some()
-        && payload.attribute("from").is_some_and(|from| Jid::parse(from.trim()).is_ok_and(|from| !is_the_rooms(from)))
+        && payload.attribute("from").is_some_and(|from| Jid::parse_lenient(from.trim()).is_ok_and(|from| !is_the_rooms(from)))
         && !subject::is_subject(stanza)
 }
 

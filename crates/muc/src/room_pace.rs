@@ -103,7 +103,8 @@ impl Room {
     /// is a member only through its domain does pay.
     pub fn costs(&self, outcome: &Outcome, stanza: &Stanza, sender: &BareJid, service: &Service) -> [Option<Cost>; 2] {
         let Some(existing) = self.existing.as_deref() else { return [None, None] };
-        let needed = if existing.affiliates.contains_key(sender) { Affiliation::Member } else { Affiliation::Admin };
+        let needed =
+            if existing.affiliates.contains_key(&existing.as_listed(sender)) { Affiliation::Member } else { Affiliation::Admin };
         let is_affiliate = existing.authority(sender, service) >= needed;
         let letters = letters(existing, outcome, stanza, is_affiliate).filter(|cost| cost.units > 0);
         [if is_affiliate { None } else { own_cost(self, outcome, stanza) }, letters]

@@ -25,6 +25,7 @@ use crate::occupants::{IrregularNicks, Occupants};
 use crate::request::Context;
 use crate::role::Role;
 use crate::room::{Generations, Room};
+use crate::spellings;
 
 /// The complete state of an existing room. It shares unchanged parts with later versions of the room. It omits derived data, such
 /// as the nick of each session.
@@ -232,6 +233,11 @@ impl Existing {
         self.affiliate_of(jid).map_or(Affiliation::None, |affiliate| affiliate.affiliation)
     }
 
+    /// Like [`Existing::affiliation`], but ignores the records in other spellings, as every version does when it stores a message.
+    pub(crate) fn literal_affiliation(&self, jid: &BareJid) -> Affiliation {
+        literal_affiliate_in(&self.affiliates, &self.config, jid).map_or(Affiliation::None, |affiliate| affiliate.affiliation)
+    }
+
     /// The record that determines an account's affiliation: its own, or else that of its domain.
     pub(crate) fn affiliate_of(&self, jid: &BareJid) -> Option<&Arc<Affiliate>> {
         affiliate_in(&self.affiliates, &self.config, jid)
@@ -355,7 +361,23 @@ pub(crate) fn affiliate_in<'a>(
     config: &RoomConfig,
     jid: &BareJid,
 ) -> Option<&'a Arc<Affiliate>> {
-    // The membership of a domain is meant for its accounts, not for its guests.
-    let applies = |domain: &&Arc<Affiliate>| domain.affiliation == Affiliation::Outcast || config.guest_role(jid).is_none();
-    affiliates.get(jid).or_else(|| affiliates.get(jid.domain()).filter(applies))
+    if !jid.is_internationalised() {
+        return literal_affiliate_in(affiliates, config, jid);
+    }
+
+    let of_domain = || spellings::record(affiliates, &BareJid::from_stored(jid.domain()));
+    spellings::record(affiliates, jid).or_else(|| of_domain().filter(|domain| applies(domain, config, jid)))
+}
+
+fn literal_affiliate_in<'a>(
+    affiliates: &'a RedBlackTreeMapSync<BareJid, Arc<Affiliate>>,
+    config: &RoomConfig,
+    jid: &BareJid,
+) -> Option<&'a Arc<Affiliate>> {
+    affiliates.get(jid).or_else(|| affiliates.get(jid.domain()).filter(|domain| applies(domain, config, jid)))
+}
+
+/// The membership of a domain is meant for its accounts, not for its guests.
+fn applies(domain: &Affiliate, config: &RoomConfig, jid: &BareJid) -> bool {
+    domain.affiliation == Affiliation::Outcast || config.guest_role(jid).is_none()
 }

@@ -31,7 +31,7 @@ impl Room {
         let existing = self.existing.as_deref()?;
         let present = existing.occupants.of_account(account);
         let nicks: Vec<Nick> = present.map(|occupant| occupant.nick.clone()).collect();
-        let is_known = !nicks.is_empty() || existing.affiliates.contains_key(account);
+        let is_known = !nicks.is_empty() || existing.affiliates.contains_key(&existing.as_listed(account));
         is_known.then(|| AccountInRoom { affiliation: existing.affiliation(account), nicks })
     }
 

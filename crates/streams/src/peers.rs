@@ -40,7 +40,6 @@ use futures_util::future::BoxFuture;
 pub use conclave_node::listeners::forwarding::Listener;
 pub use connection::{LAST_READ_MAX, SETTLE_MAX};
 pub use ends::Direction;
-pub use policy::a_labels;
 pub use remote_stream::{PeerAcks, RemoteStream};
 pub use setup::Setup;
 pub use streams::Streams;

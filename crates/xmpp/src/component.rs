@@ -49,6 +49,10 @@ impl Role for ToHost {
         Ok(())
     }
 
+    fn domains(&self) -> Vec<&str> {
+        vec![self.domain.as_str()]
+    }
+
     /// Never ends the stream, because all users of the host share it.
     fn judge(&self, from: &str, to: &str) -> Result<Verdict, End> {
         Ok(match self.domain.as_str() {
@@ -80,6 +84,7 @@ impl Role for FromComponent {
     fn header(&mut self, header: &StreamHeader, wire: &mut Wire) -> Result<(), End> {
         let domain = peer::domain(header.to.as_deref())
             .ok_or_else(|| End::ours(StreamCondition::HostUnknown, "to: must be the domain of the component"))?;
+        let domain = domain.spelt_like(self.secrets.keys().map(|listed| listed.as_str())).to_bare();
         if !self.secrets.contains_key(&domain) || self.ours.contains(&domain) {
             return Err(End::ours(StreamCondition::HostUnknown, format!("{domain} is not in the server's `components_file`")));
         }
@@ -110,6 +115,10 @@ impl Role for FromComponent {
         let is_for_uploads = to.strip_prefix(upload::PREFIX) == Some(self.ours[0].as_str());
         let is_ours = is_for_uploads || self.ours.iter().any(|ours| ours.as_str() == to);
         Ok(if is_ours { Verdict::Take } else { Verdict::NoRoute(self.ours[0].clone()) })
+    }
+
+    fn domains(&self) -> Vec<&str> {
+        self.ours.iter().chain(&self.domain).map(|domain| domain.as_str()).collect()
     }
 
     /// XEP-0114 requires both addresses, but bots that were written against lenient servers omit them.

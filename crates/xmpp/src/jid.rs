@@ -3,12 +3,16 @@
 //! The `jid` crate does the preparation (stringprep, Unicode 3.2). The result is kept as a shared string, because rooms clone
 //! JIDs far more often than they parse them.
 
+mod lenient;
+mod spelling;
+
 use std::borrow::Borrow;
 use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
 use crate::nick::Nick;
+pub use spelling::{a_labels, is_same_domain};
 
 /// Why a string is not a valid JID.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -151,7 +155,10 @@ impl std::borrow::Borrow<str> for BareJid {
 impl BareJid {
     /// Parses and normalises a JID. Fails if it has a resource.
     pub fn parse(text: &str) -> Result<BareJid, JidError> {
-        let jid = Jid::parse(text)?;
+        BareJid::checked(Jid::parse(text)?, text)
+    }
+
+    fn checked(jid: Jid, text: &str) -> Result<BareJid, JidError> {
         match jid.resource() {
             None => Ok(BareJid(jid)),
             Some(_) => Err(JidError::new(text, "it must not have a resource")),

@@ -44,6 +44,7 @@ pub mod stream;
 pub mod stream_error;
 pub mod talk;
 pub mod timestamp;
+mod unassigned;
 pub mod upload;
 pub mod urgency;
 pub mod web_socket;

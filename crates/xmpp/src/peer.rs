@@ -3,6 +3,7 @@
 //! A [`Machine`] turns a peer's bytes into [`Event`]s. Its [`Role`], from [`crate::component`] or [`crate::s2s`], negotiates the
 //! stream, and says for whom the peer may speak. The machine writes no stanzas.
 
+mod spelling;
 mod stanzas;
 mod wire;
 
@@ -107,6 +108,11 @@ pub trait Role {
 
     /// Whether the authenticated peer may send a stanza from the domain `from` to the domain `to`.
     fn judge(&self, from: &str, to: &str) -> Result<Verdict, End>;
+
+    /// Our domains and those that the peer has proven. The addresses of a stanza take their spelling before they are judged.
+    fn domains(&self) -> Vec<&str> {
+        Vec::new()
+    }
 
     /// The `from` and the `to` of stanzas that lack them. With `None`, such stanzas are dropped.
     fn default_addresses(&self) -> Option<[&BareJid; 2]> {

@@ -192,7 +192,7 @@ impl Account {
 
     /// Accepts only an empty authorization identity or the account itself (RFC 6120 §6.3.8). Impersonation is not supported.
     fn check_authzid(&self, authzid: &str) -> Result<(), Failure> {
-        if authzid.is_empty() || BareJid::parse(authzid).is_ok_and(|jid| jid == self.0) {
+        if authzid.is_empty() || BareJid::parse(authzid).is_ok_and(|jid| jid.is_same(&self.0)) {
             return Ok(());
         }
         Err(Failure::new(FailureCondition::InvalidAuthzid, "the authorization identity is not the bare JID of the user"))

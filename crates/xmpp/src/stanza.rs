@@ -366,17 +366,17 @@ mod tests {
 
     #[test]
     fn a_refused_join_repeats_the_x_and_names_the_room() {
-        let join = Element::new("presence", ns::CLIENT).with("to", "r@c/\u{1f600}").with_child(Element::new("x", ns::MUC));
+        let join = Element::new("presence", ns::CLIENT).with("to", "r@c/\u{e000}").with_child(Element::new("x", ns::MUC));
         let reply = reply_to(join);
         assert!(
-            reply.starts_with("<presence to='TO' from='r@c/\u{1f600}' type='error'><x xmlns='http://jabber.org/protocol/muc'/>")
+            reply.starts_with("<presence to='TO' from='r@c/\u{e000}' type='error'><x xmlns='http://jabber.org/protocol/muc'/>")
         );
         assert!(reply.contains("<error type='modify' by='r@c'><jid-malformed "), "{reply}");
     }
 
     #[test]
     fn an_error_comes_from_the_prepared_address() {
-        for (to, from) in [("R@C/\u{1f600}", "r@c/\u{1f600}"), ("R@C/Nick", "r@c/Nick"), ("R@@C/Nick", "R@@C/Nick")] {
+        for (to, from) in [("R@C/\u{e000}", "r@c/\u{e000}"), ("R@C/Nick", "r@c/Nick"), ("R@@C/Nick", "R@@C/Nick")] {
             let reply = reply_to(Element::new("presence", ns::CLIENT).with("type", "away").with("to", to));
             assert!(reply.starts_with(&format!("<presence to='TO' from='{from}' type='error'>")), "{reply}");
         }

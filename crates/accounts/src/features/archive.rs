@@ -69,7 +69,7 @@ pub(super) fn may_wait(message: &Message) -> bool {
 
 /// A bare `pattern` matches all its resources.
 fn covers(pattern: &Jid, jid: &Jid) -> bool {
-    pattern == jid || jid.to_bare() == *pattern
+    jid.is_same(pattern) || jid.to_bare().is_same(pattern)
 }
 
 impl AccountData {
@@ -80,7 +80,7 @@ impl AccountData {
         let by_default = match preferences.default {
             Archiving::Always => true,
             Archiving::Never => false,
-            Archiving::Roster => self.contacts.get(&peer.to_bare()).is_some(),
+            Archiving::Roster => self.contact(&peer.to_bare()).is_some(),
         };
         !is_in(&preferences.never) && (by_default || is_in(&preferences.always))
     }
@@ -101,7 +101,7 @@ fn set(decision: &mut Decision, request: &AccountIq, prefs: &Element) -> Result<
     let list = |name| {
         let jids = || prefs.child(name, ns::MAM).into_iter().flat_map(Element::children);
         EXCEPTIONS.check_len(jids().count())?;
-        jids().map(|jid| parse_jid(jid.text().trim())).collect::<Result<Vec<Jid>, StanzaError>>()
+        jids().map(|jid| parse_jid(decision, jid.text().trim())).collect::<Result<Vec<Jid>, StanzaError>>()
     };
     let default = prefs
         .attribute("default")

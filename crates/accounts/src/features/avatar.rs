@@ -22,7 +22,7 @@ pub(crate) struct Avatar<'a> {
 impl AccountData {
     /// The avatar, if the sender of `request` may read both its nodes. Without a request, the reader is a stranger.
     pub(crate) fn avatar_for(&self, request: Option<&AccountIq>) -> Option<Avatar<'_>> {
-        let contact = request.and_then(|request| self.contacts.get(&request.sender.to_bare()));
+        let contact = request.and_then(|request| self.contact(&request.sender.to_bare()));
         self.avatar(|config| request.is_some_and(AccountIq::is_from_owner) || config.admits(contact))
     }
 
@@ -146,7 +146,7 @@ fn with_new_hash(bound: &BoundSession, hash: Option<&str>) -> Option<(Encoded, E
 /// A directed presence, with the avatar's hash if its receiver may read the avatar (XEP-0398 §4).
 pub(crate) fn directed(data: &AccountData, to: &Jid, sent: &Presence) -> Presence {
     let mut shown = sent.clone();
-    data.avatar(|config| config.admits(data.contacts.get(&to.to_bare()))).inspect(|avatar| add_hash(&mut shown, avatar.hash));
+    data.avatar(|config| config.admits(data.contact(&to.to_bare()))).inspect(|avatar| add_hash(&mut shown, avatar.hash));
     if data.hash_for_rooms().is_some_and(|hash| hash.is_empty()) {
         add_hash(&mut shown, "");
     }

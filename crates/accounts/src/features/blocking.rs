@@ -75,9 +75,12 @@ fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
 fn set(decision: &mut Decision, request: &AccountIq, payload: &Element) -> Result<Option<Element>, StanzaError> {
     let account = &request.account;
     ENTRIES.check_len(payload.children().count())?;
-    let jids =
-        payload.children().filter(|item| item.is("item", ns::BLOCKING)).map(jid_of).collect::<Result<BTreeSet<Jid>, _>>()?;
     let (before, mut after) = (decision.data(account), decision.data(account));
+    let mut jids = BTreeSet::new();
+    for item in payload.children().filter(|item| item.is("item", ns::BLOCKING)) {
+        jids.extend(before.blocked.as_listed(jid_of(decision, item)?.spelt_like([account.domain()])));
+    }
+
     match payload.name() {
         "block" if jids.is_empty() => return Err(bad_request("<block/> must have at least one item")),
         "block" => {

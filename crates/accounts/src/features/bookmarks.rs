@@ -55,7 +55,7 @@ pub(super) fn setting(data: &AccountData, room: &BareJid) -> Notify {
 /// The rooms of which the account's phones do not announce all talk.
 pub(super) fn settings(data: &AccountData) -> BTreeMap<BareJid, Notify> {
     let restricted = data.items.under(ns::BOOKMARKS).iter().filter_map(|((_, id), item)| Some((id, restriction(item)?)));
-    restricted.filter_map(|(id, setting)| Some((BareJid::parse(id).ok()?, setting))).collect()
+    restricted.filter_map(|(id, setting)| Some((BareJid::parse_lenient(id).ok()?, setting))).collect()
 }
 
 /// The setting of a bookmark, unless it is the default. Most bookmarks need no parsing for that.
@@ -123,7 +123,7 @@ pub(super) fn replace_all(decision: &mut Decision, account: &BareJid, list: &Ele
     // A bookmark keeps the id that a new client gave it, even if that id is not a normalised JID.
     let id_of = |room: &Element| match room.attribute("jid").filter(|id| data.item(ns::BOOKMARKS, id).is_some()) {
         Some(id) => Ok(id.to_owned()),
-        None => jid_of(room).map(|jid| jid.to_bare().to_string()),
+        None => jid_of(decision, room).map(|jid| jid.to_bare().to_string()),
     };
     let rooms = rooms.into_iter().map(|room| Ok((id_of(room)?, room))).collect::<Result<BTreeMap<String, _>, StanzaError>>()?;
     for ((_, id), _) in data.items.under(ns::BOOKMARKS).iter().filter(|((_, id), _)| !rooms.contains_key(&**id)) {

@@ -6,6 +6,9 @@
 pub mod login;
 mod plan;
 mod storage;
+mod unread;
+mod vcard;
+mod vcard4;
 
 use std::collections::BTreeMap;
 

@@ -177,7 +177,7 @@ pub(super) fn readable(data: &AccountData, request: &AccountIq, node: &str) -> R
     let hidden = (config::is_private(node) && !request.is_from_owner()).then(|| NodeConfig::of(node));
     let config = hidden.or(data.nodes.get(node).cloned()).ok_or_else(|| no_node(node))?;
     match config.access {
-        _ if request.is_from_owner() || config.admits(data.contacts.get(&request.sender.to_bare())) => Ok(config),
+        _ if request.is_from_owner() || config.admits(data.contact(&request.sender.to_bare())) => Ok(config),
         Access::Roster => Err(error(Condition::NotAuthorized, "not-in-roster-group", "only some contacts may read this node")),
         Access::Whitelist => Err(error(Condition::NotAllowed, "closed-node", "only the account itself may read this node")),
         _ => Err(error(Condition::NotAuthorized, "presence-subscription-required", "only contacts may read this node")),

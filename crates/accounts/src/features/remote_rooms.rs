@@ -7,6 +7,7 @@
 
 use std::slice::from_ref;
 
+use conclave_xmpp::jid::is_same_domain;
 use conclave_xmpp::{
     BareJid, Element, Encoded, Feature, Jid, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaName, StanzaWriter, ns,
 };
@@ -70,7 +71,7 @@ impl Decision {
     /// Gives notices for the seats at `domain`, or at all domains, until the steps weigh `weight_max`. Returns their number.
     pub fn notify_of_gap(&mut self, domain: Option<&BareJid>, weight_max: usize) -> u32 {
         let is_due = |seat: &&SeatAbroad| {
-            seat.stage == SeatStage::Joined && domain.is_none_or(|domain| domain.as_str() == seat.occupant.domain())
+            seat.stage == SeatStage::Joined && domain.is_none_or(|domain| is_same_domain(domain.as_str(), seat.occupant.domain()))
         };
 
         let mut count = 0;
@@ -229,10 +230,10 @@ fn unavailable(from: &Jid) -> StanzaWriter {
     StanzaWriter::new(StanzaName::Presence).attribute("from", from.as_str()).attribute("type", "unavailable")
 }
 
-fn is_occupant_of(address: &Jid, room: &Jid) -> bool {
+pub(crate) fn is_occupant_of(address: &Jid, room: &Jid) -> bool {
     address.resource().is_some() && is_same_room(address, room)
 }
 
 fn is_same_room(one: &Jid, other: &Jid) -> bool {
-    one.local() == other.local() && one.domain() == other.domain()
+    one.local() == other.local() && is_same_domain(one.domain(), other.domain())
 }

@@ -6,7 +6,7 @@ use conclave_xmpp::element::escaped_len;
 use conclave_xmpp::{BareJid, Condition, Element, Limit, StanzaError, ns};
 
 use super::subscription::{self, Subscription};
-use super::{AccountFeature, bad_request, check_name, jid_of, pep};
+use super::{AccountFeature, bad_request, check_name, jid_of, pep, spellings};
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, DataChange, Decision, QueryOutcome};
 
@@ -100,11 +100,11 @@ fn set(decision: &mut Decision, request: &AccountIq, query: &Element) -> Result<
     let (Some(item), None) = (items.next(), items.next()) else {
         return Err(bad_request("a roster set must have exactly one item"));
     };
-    let (account, jid) = (&request.account, jid_of(item)?);
+    let (account, jid) = (&request.account, jid_of(decision, item)?);
     if jid.resource().is_some() {
         return Err(bad_request(format!("a contact must be a bare JID, but {jid} has a resource")));
     }
-    let (jid, data) = (jid.to_bare(), decision.data(account));
+    let (jid, data) = (spellings::as_listed(decision, account, &jid.to_bare()), decision.data(account));
     if item.attribute("subscription") == Some("remove") {
         data.contacts
             .get(&jid)

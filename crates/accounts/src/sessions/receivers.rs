@@ -125,7 +125,7 @@ fn without_servers_words(stanza: &Stanza, is_local: impl Fn(&Jid) -> bool, keeps
     if let Stanza::Message(message) = &mut stanza {
         message.payloads.retain(|payload| {
             let (name, namespace) = (payload.name(), payload.namespace());
-            let local = |attribute| payload.attribute(attribute).and_then(|jid| Jid::parse(jid).ok()).filter(&is_local);
+            let local = |attribute| payload.attribute(attribute).and_then(|jid| Jid::parse_lenient(jid).ok()).filter(&is_local);
             let is_local_id = payload.is("stanza-id", ns::STANZA_ID) && local("by").is_some() && !planted::is(Bug::ForgedIdKept);
             !(is_local_id
                 || (payload.is("delay", ns::DELAY) && local("from").is_some_and(|from| from.local().is_none()))

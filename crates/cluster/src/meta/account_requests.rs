@@ -67,7 +67,10 @@ impl Meta {
     }
 
     pub(super) fn is_admin(&self, jid: &BareJid) -> bool {
-        self.service.get(ADMINS).is_some_and(|admins| admins.split_whitespace().any(|admin| admin == jid.as_str()))
+        let names_it = |admin: &str| {
+            admin == jid.as_str() || (self.has(Feature::WiderAddresses) && BareJid::from_stored(admin).is_same(jid))
+        };
+        self.service.get(ADMINS).is_some_and(|admins| admins.split_whitespace().any(names_it))
     }
 }
 

@@ -65,7 +65,7 @@ impl Meta {
     /// Removes the account from the administrators. Otherwise the next account of that name would be an administrator.
     fn without_admin(&self, account: &BareJid) -> Option<MetaChange> {
         let admins = self.service.get(ADMINS)?;
-        let left: Vec<&str> = admins.split_whitespace().filter(|admin| *admin != account.as_str()).collect();
+        let left: Vec<&str> = admins.split_whitespace().filter(|admin| !BareJid::from_stored(admin).is_same(account)).collect();
         let changed = left.len() < admins.split_whitespace().count();
         changed.then(|| MetaChange::Service([(ADMINS.to_owned(), left.join(" "))].into()))
     }

@@ -445,8 +445,12 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::IdleRooms(days) => RequestKind::Search(Search::IdleFor(days)),
         From::RoomsCreatedBy(account) => RequestKind::Search(Search::CreatedBy(BareJid::from_stored(&account))),
         From::Sessions(which) => {
-            let of =
-                which.of.as_deref().map(Jid::parse).transpose().map_err(|_| Undecodable::lacks("the JID of the sessions"))?;
+            let of = which
+                .of
+                .as_deref()
+                .map(Jid::parse_lenient)
+                .transpose()
+                .map_err(|_| Undecodable::lacks("the JID of the sessions"))?;
             let after = which.behind.as_deref().map(full_jid).transpose()?;
             RequestKind::Sessions(WhichSessions { of, after, max: which.max })
         }

@@ -11,7 +11,21 @@ use toml::{Table, Value};
 const ALLOWED: &[(&str, &[&str])] = &[
     (
         "conclave-xmpp",
-        &["base64", "bytes", "compact_str", "hmac", "jid", "jiff", "pbkdf2", "quick-xml", "sha1", "sha2", "stringprep", "subtle"],
+        &[
+            "base64",
+            "bytes",
+            "compact_str",
+            "hmac",
+            "idna",
+            "jid",
+            "jiff",
+            "pbkdf2",
+            "quick-xml",
+            "sha1",
+            "sha2",
+            "stringprep",
+            "subtle",
+        ],
     ),
     ("conclave-muc", &["compact_str", "conclave-xmpp", "rpds", "unicode-normalization"]),
     ("conclave-accounts", &["conclave-xmpp", "rpds", "sha2"]),

@@ -8,7 +8,7 @@ use conclave_accounts::features::import::{AccountPlan, login};
 use conclave_fuzz::DECOY;
 use conclave_muc::Context;
 use conclave_muc::moving::{ImportPlan, ImportedMessage};
-use conclave_server::cli::moving::account_file::{self, Entry};
+use conclave_server::cli::moving::account_file::{self, AccountFile, Entry};
 use conclave_server::cli::moving::account_table;
 use conclave_server::cli::moving::room_file::RoomReader;
 use conclave_xmpp::{BareJid, Timestamp, stanza_text};
@@ -29,7 +29,8 @@ libfuzzer_sys::fuzz_target!(|input: &[u8]| {
 });
 
 fn read_accounts(path: &Path) {
-    for entry in account_file::entries(path) {
+    let file = AccountFile { path: path.to_owned(), root: path.parent().unwrap().to_owned(), host: None };
+    for entry in account_file::entries(&file) {
         let Ok(Entry::User(user)) = entry else { continue };
         let Ok(jid) = BareJid::parse(&user.name) else { continue };
         let user = stanza_text::element(user.xml.as_bytes()).expect("the node cannot read what the command sends");

@@ -120,7 +120,9 @@ impl CommandCaller<'_> {
     }
 
     fn room(&self, text: &str) -> Result<BareJid, Refusal> {
-        let room = Some(address(text)?).filter(|room| room.local().is_some() && room.domain() == self.domain.domain());
+        let room = address(text)?.spelt_like([self.domain.as_str()]).to_bare();
+        let room = Some(room)
+            .filter(|room| room.local().is_some() && room.check_strict().is_ok() && room.domain() == self.domain.domain());
         room.ok_or_else(|| Refusal::bad_request(format!("\"{text}\" is not a room address on {}", self.domain)))
     }
 }
@@ -194,5 +196,5 @@ fn optional(form: &DataForm, var: &str) -> Result<Option<String>, Refusal> {
 }
 
 fn address(text: &str) -> Result<BareJid, Refusal> {
-    BareJid::parse(text).map_err(|error| Refusal::bad_request(format!("\"{text}\" is not a bare JID: {error}")))
+    BareJid::parse_lenient(text).map_err(|error| Refusal::bad_request(format!("\"{text}\" is not a bare JID: {error}")))
 }

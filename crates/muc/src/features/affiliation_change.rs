@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Condition, Element, Jid, Nick, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Nick, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Actor, Change, Item, Moderation};
@@ -20,7 +20,7 @@ use crate::status::StatusCode;
 pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affiliation: Affiliation) -> Result<Item, Refusal> {
     // Check the sender's rights first. Otherwise the errors below would tell an unauthorized sender which nicks are in the room.
     asker.authority.may_change(Affiliation::None, Affiliation::None)?;
-    let jid = target(existing, item)?;
+    let jid = existing.as_listed(&target(existing, item, asker.service)?);
     if affiliation == Affiliation::Outcast {
         check_ban(asker, &jid)?;
     }
@@ -52,7 +52,7 @@ pub(crate) fn is_no_news(existing: &Existing, item: &Item) -> bool {
 }
 
 fn check_ban(asker: &Asker, jid: &BareJid) -> Result<(), Refusal> {
-    if *jid == asker.jid {
+    if jid.is_same(&asker.jid) {
         return Err(Refusal::conflict("§9.1: you cannot ban yourself"));
     }
     if asker.service.is_run_by(jid) {
@@ -82,7 +82,7 @@ pub(crate) fn with_consequences(
         let role = if service.is_run_by(&occupant.jid) { role.max(occupant.role) } else { role };
         (occupant.nick.clone(), role)
     };
-    let roles = existing.occupants_of(&jid).into_iter().map(role).collect();
+    let roles = existing.governed_by(&jid).into_iter().map(role).collect();
     Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until: None }
 }
 
@@ -106,10 +106,10 @@ fn role_after(existing: &Existing, occupant: &Occupant, old: Affiliation, new: A
 }
 
 /// The account or domain that an item names by its JID, or by the nick of an occupant.
-fn target(existing: &Existing, item: &Element) -> Result<BareJid, Refusal> {
+fn target(existing: &Existing, item: &Element, service: &Service) -> Result<BareJid, Refusal> {
     if let Some(jid) = item.attribute("jid") {
         // §10.3: a full JID is reduced to its bare JID.
-        return Jid::parse(jid).map(|jid| jid.to_bare()).map_err(|e| Refusal::new(Condition::JidMalformed, e.to_string()));
+        return service.address(jid).map(|jid| jid.to_bare()).map_err(|e| Refusal::new(Condition::JidMalformed, e.to_string()));
     }
     let nick = admin::nick(item)?.ok_or_else(|| Refusal::bad_request("an item must have a jid or a nick"))?;
     let occupant = existing.occupants.get(&nick).ok_or_else(|| Refusal::item_not_found("no occupant has that nickname"))?;

@@ -111,7 +111,7 @@ impl Room {
         let sender = message.nick.as_ref().and_then(|nick| existing.occupants.get(nick)).map(|occupant| Sender {
             jid: occupant.jid.clone(),
             session,
-            affiliation: existing.affiliation(&occupant.jid),
+            affiliation: existing.literal_affiliation(&occupant.jid),
             role: occupant.role,
             shown: existing.config.non_anonymous,
         });

@@ -31,7 +31,7 @@ pub(crate) fn decide(
         _ => {}
     }
     let to = decline.attribute("to").ok_or_else(|| Refusal::bad_request("§7.8.2: a decline must name the inviter in `to`"))?;
-    let to = Jid::parse(to).map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
+    let to = context.service.address(to).map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
     let reason = decline.child("reason", ns::MUC_USER).map(Element::text);
     admin::REASON.check(reason.as_deref().unwrap_or_default())?;
     let inviters = inviters(room, existing, &decliner, &to, context);

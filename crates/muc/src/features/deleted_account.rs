@@ -19,11 +19,12 @@ impl Room {
         }
         let seated = existing.occupants.of_account(account);
         let roles: Vec<_> = seated.map(|occupant| (occupant.nick.clone(), Role::None)).collect();
-        if roles.is_empty() && !existing.affiliates.contains_key(account) {
+        let listed = existing.as_listed(account);
+        if roles.is_empty() && !existing.affiliates.contains_key(&listed) {
             return hats::forgetting(existing, account)
                 .or_else(|| inviters::forgetting(existing, account))
                 .or_else(|| invite_token::forgetting(existing, account));
         }
-        Some(affiliation_change::revocation(account, "the account was deleted", roles))
+        Some(affiliation_change::revocation(&listed, "the account was deleted", roles))
     }
 }

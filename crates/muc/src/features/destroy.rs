@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, Element, Jid, Limit, ns};
+use conclave_xmpp::{Condition, Element, Limit, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Destruction};
@@ -20,7 +20,7 @@ const TEXT: Limit = Limit::chars("a reason or a password", 1000);
 pub(crate) fn decide(existing: &Existing, element: &Element, context: &Context) -> Result<Outcome, Refusal> {
     let text = |name| element.child(name, ns::MUC_OWNER).map(Element::text).filter(|text| !text.is_empty());
     // Clients send an empty `jid` if the user names no alternate room, and some clients append a nick.
-    let alternate = element.attribute("jid").filter(|jid| !jid.is_empty()).map(Jid::parse).transpose();
+    let alternate = element.attribute("jid").filter(|jid| !jid.is_empty()).map(|jid| context.service.address(jid)).transpose();
     let alternate = alternate.map_err(|e| Refusal::new(Condition::JidMalformed, e.to_string()))?.map(|jid| jid.to_bare());
     let (password, reason) = (text("password"), text("reason"));
     password.iter().chain(&reason).try_for_each(|text| TEXT.check(text))?;

@@ -171,7 +171,7 @@ fn known<'a>(call: &Call<'a>, form: &DataForm) -> Result<(&'a String, &'a Hat), 
 
 /// The account that a submitted form names. A full JID is reduced to its bare JID, because admins see full JIDs in presences.
 fn jid(form: &DataForm) -> Result<BareJid, Refusal> {
-    let jid = Jid::parse(needed(form, JID)?.value()?.trim()).map(|jid| jid.to_bare());
+    let jid = Jid::parse_lenient(needed(form, JID)?.value()?.trim()).map(|jid| jid.to_bare());
     let jid = jid.map_err(|cause| Refusal::new(Condition::JidMalformed, format!("{JID}: {cause}")))?;
     if jid.local().is_none() {
         return Err(Refusal::new(Condition::JidMalformed, format!("{JID}: a hat cannot be assigned to a domain; name a user")));

@@ -16,7 +16,7 @@ use crate::room::{Existing, Outcome};
 /// then repeat the request to get the invitation.
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let RoomIq { room, existing, payload: asked, request, context, .. } = *iq;
-    let jid = BareJid::parse(asked.attribute("jid").unwrap_or_default());
+    let jid = BareJid::parse_at(asked.attribute("jid").unwrap_or_default(), context.service.feature_level);
     let jid = jid.map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
     admin::REASON.check(asked.attribute("reason").unwrap_or_default())?;
     match membership(existing, &jid, &context.service)? {

@@ -81,7 +81,7 @@ fn check_inviter(existing: &Existing, inviter: &Occupant, context: &Context) -> 
 
 fn read<'a>(invite: &'a Element, request: &RoomRequest, context: &Context) -> Result<Invitation<'a>, Refusal> {
     let to = invite.attribute("to").ok_or_else(|| Refusal::bad_request("§7.8.2: an invitation must name the invitee in `to`"))?;
-    let to = Jid::parse(to).map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
+    let to = context.service.address(to).map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
     let service = &context.service;
     let is_reachable = match service.domains.is_remote(&to) {
         true => service.has_gateway(),

@@ -109,7 +109,7 @@ pub(crate) fn is_mention(payload: &Element) -> bool {
 /// member is absent, has opted in and may read the room.
 fn mentioned(room: &BareJid, existing: &Existing, reference: &Element) -> Option<BareJid> {
     let uri = reference.attribute("uri").filter(|_| is_mention(reference))?.strip_prefix("xmpp:")?;
-    let jid = Jid::parse(&decoded(uri.split('?').next()?)?).ok()?;
+    let jid = Jid::parse_lenient(&decoded(uri.split('?').next()?)?).ok()?;
     let account = match jid.to_bare() == *room {
         true => existing.reserved.get(&Nick::of(&jid)?.ok()?)?.clone(),
         false => jid.to_bare(),

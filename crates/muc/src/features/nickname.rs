@@ -66,17 +66,22 @@ fn check_not_dots(nick: &Nick) -> Result<(), Refusal> {
 }
 
 pub(crate) fn own_reserved<'a>(existing: &'a Existing, jid: &BareJid) -> Option<&'a Nick> {
-    existing.affiliates.get(jid)?.nick.as_ref()
+    crate::spellings::record(&existing.affiliates, jid)?.nick.as_ref()
 }
 
 /// Whether this nick, or a lookalike, is reserved for another account.
 pub(crate) fn is_reserved_for_others(existing: &Existing, jid: &BareJid, nick: &Nick) -> bool {
-    existing.irregular_reserved.lookalikes(nick).iter().filter_map(|nick| existing.reserved.get(nick)).any(|owner| owner != jid)
+    existing
+        .irregular_reserved
+        .lookalikes(nick)
+        .iter()
+        .filter_map(|nick| existing.reserved.get(nick))
+        .any(|owner| !owner.is_same(jid))
 }
 
 /// Finds an occupant who uses `nick` or a lookalike. Occupants of the account `jid` are ignored.
 pub(crate) fn other_bearer<'a>(existing: &'a Existing, jid: &BareJid, nick: &Nick) -> Option<&'a Arc<Occupant>> {
-    existing.occupants.reading_like(nick).find(|occupant| occupant.jid != *jid)
+    existing.occupants.reading_like(nick).find(|occupant| !occupant.jid.is_same(jid))
 }
 
 pub(crate) fn check_not_reserved(existing: &Existing, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
@@ -87,7 +92,8 @@ pub(crate) fn check_not_reserved(existing: &Existing, jid: &BareJid, nick: &Nick
 }
 
 pub(crate) fn check_free(existing: &Existing, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
-    if other_bearer(existing, jid, nick).is_some() {
+    // The sessions of one occupant have one bare JID, so two spellings cannot share a nick.
+    if existing.occupants.reading_like(nick).any(|occupant| occupant.jid != *jid) {
         return Err(Refusal::conflict("§7.2.8: this nickname is in use by another occupant").at_the_door());
     }
 

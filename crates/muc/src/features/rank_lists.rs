@@ -33,7 +33,7 @@ pub(crate) fn decide(iq: &RoomIq, form: &DataForm) -> Result<Option<Moderation>,
     if !iq.context.service.has(Feature::RankLists) {
         return Ok(None);
     }
-    let items = items(iq.existing, submitted(form, OWNERS_VAR)?, submitted(form, ADMINS_VAR)?);
+    let items = items(iq.existing, submitted(iq.existing, form, OWNERS_VAR)?, submitted(iq.existing, form, ADMINS_VAR)?);
     if items.is_empty() {
         return Ok(None);
     }
@@ -48,10 +48,10 @@ fn bearers(existing: &Existing, affiliation: Affiliation) -> BTreeSet<BareJid> {
 }
 
 /// The list that the owner submitted; `None` if the form omits it. §10.3: a full JID is reduced to its bare JID.
-fn submitted(form: &DataForm, var: &str) -> Result<Option<BTreeSet<BareJid>>, FormError> {
+fn submitted(existing: &Existing, form: &DataForm, var: &str) -> Result<Option<BTreeSet<BareJid>>, FormError> {
     let Some(field) = form.get(var)? else { return Ok(None) };
-    let read = |value: &str| match Jid::parse(value) {
-        Ok(jid) => Ok(jid.to_bare()),
+    let read = |value: &str| match Jid::parse_lenient(value) {
+        Ok(jid) => Ok(existing.as_listed(&jid.to_bare())),
         Err(error) => Err(FormError::new(var, format!("must contain JIDs, but \"{value}\" is invalid: {error}"))),
     };
     // Clients send an empty line for an empty list.

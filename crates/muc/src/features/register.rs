@@ -26,7 +26,7 @@ pub(crate) const ENFORCE: ConfigField = ConfigField {
 
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let RoomIq { existing, payload: query, request, context, .. } = *iq;
-    let jid = request.session.jid.to_bare();
+    let jid = existing.as_listed(&request.session.jid.to_bare());
     match existing.affiliation(&jid) {
         Affiliation::Outcast => return Err(Refusal::forbidden("§7.10: you are banned from this room")),
         Affiliation::None => return Err(Refusal::registration_required("§7.10: only affiliated users may register here")),

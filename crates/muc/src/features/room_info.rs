@@ -26,8 +26,10 @@ pub(crate) const CONTACTS: ConfigField = ConfigField {
         let contacts = config.contacts.iter().map(BareJid::to_string);
         Field::multi(FieldKind::JidMulti, CONTACTS_VAR, contacts).label("Owners to list as public contacts")
     },
-    set: |config, field, _| {
-        let jid = |text: &String| BareJid::parse(text).map_err(|cause| FormError::new(CONTACTS_VAR, cause.to_string()));
+    set: |config, field, service| {
+        let jid = |text: &String| {
+            BareJid::parse_at(text, service.feature_level).map_err(|cause| FormError::new(CONTACTS_VAR, cause.to_string()))
+        };
         let contacts: Vec<BareJid> = field.values.iter().filter(|text| !text.is_empty()).map(jid).collect::<Result<_, _>>()?;
         if contacts.len() > CONTACTS_MAX {
             return Err(FormError::forbidden(CONTACTS_VAR, format!("must have at most {CONTACTS_MAX} addresses")));

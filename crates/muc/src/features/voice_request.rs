@@ -122,7 +122,7 @@ fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<Vec<&'a Occu
     let nick = form.get(NICK_VAR)?.map(Field::value).transpose()?;
     let occupants = match form.get(JID_VAR)?.map(Field::value).transpose()?.filter(|jid| !jid.is_empty()) {
         Some(jid) => {
-            let jid = Jid::parse(jid).map_err(|cause| FormError::new(JID_VAR, format!("must be a JID: {cause}")))?;
+            let jid = Jid::parse_lenient(jid).map_err(|cause| FormError::new(JID_VAR, format!("must be a JID: {cause}")))?;
             of_account(existing, &jid, nick.and_then(|nick| Nick::parse(nick).ok()).as_ref())
         }
         None => {

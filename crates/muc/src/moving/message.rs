@@ -40,6 +40,17 @@ impl ImportedMessage {
         Ok(ImportedMessage { message: Arc::new(read(room, stanza, id, time)?), sender })
     }
 
+    /// What [`ImportedMessage::of_result`] leaves out of a result's sender.
+    pub fn losses(result: &Element) -> Vec<String> {
+        let stanza = result.child("forwarded", ns::FORWARD).and_then(|forwarded| forwarded.child("message", ns::CLIENT));
+        let Some(stanza) = stanza else { return Vec::new() };
+
+        let jid = stanza.child("x", ns::MUC_USER).and_then(|x| x.child("item", ns::MUC_USER)?.attribute("jid"));
+        let invalid = jid.filter(|jid| Jid::parse_lenient(jid).is_err());
+        let invalid = invalid.map(|jid| format!("the invalid address {jid:.200} of a message's sender"));
+        invalid.into_iter().chain(written_nick(stanza).and_then(loss_of_nick)).collect()
+    }
+
     /// Reads the message that tells a joining occupant the subject. It has no stanza id yet.
     pub(crate) fn subject(room: &BareJid, stanza: &Element, now: Timestamp) -> Result<GroupchatMessage, Refusal> {
         read(room, stanza, "", stamp(stanza).map_or(now, |time| time.min(now)))
@@ -60,7 +71,7 @@ fn read(room: &BareJid, stanza: &Element, stanza_id: &str, time: Timestamp) -> R
     CONTENT.check(content.as_str())?;
     Ok(GroupchatMessage {
         room: room.clone(),
-        nick: stanza.attribute("from").and_then(|from| from.split_once('/')).map(|(_, text)| nick(text)),
+        nick: written_nick(stanza).map(nick),
         occupant_id: occupant_id.map(Into::into),
         id: id.map(Into::into),
         stanza_id: stanza_id.into(),
@@ -85,13 +96,21 @@ pub(super) fn nick(text: &str) -> Nick {
     })
 }
 
+pub(super) fn written_nick(stanza: &Element) -> Option<&str> {
+    stanza.attribute("from")?.split_once('/').map(|(_, text)| text)
+}
+
+pub(super) fn loss_of_nick(text: &str) -> Option<String> {
+    Nick::parse(text).is_err().then(|| format!("characters of the nick \"{text:.200}\", which becomes \"{}\"", nick(text)))
+}
+
 fn stamp(parent: &Element) -> Option<Timestamp> {
     Timestamp::parse(parent.child("delay", ns::DELAY)?.attribute("stamp")?)
 }
 
 fn sender(x: &Element, shows_jids: bool) -> Option<Sender> {
     let item = x.child("item", ns::MUC_USER)?;
-    let jid = Jid::parse(item.attribute("jid")?).ok()?;
+    let jid = Jid::parse_lenient(item.attribute("jid")?).ok()?;
     Some(Sender {
         jid: jid.to_bare(),
         session: jid.to_full(),

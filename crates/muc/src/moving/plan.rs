@@ -44,6 +44,11 @@ impl ImportPlan {
         for (what, request) in vcard.into_iter().chain([("subject", ServiceRequest::ImportSubject(file.subject.clone()))]) {
             plan.losses.extend(trial.ask(&request).err().map(|why| format!("the {what}: {why}")));
         }
+
+        let reserved = file.items.iter().filter_map(|item| item.attribute("nick")).filter(|nick| !nick.is_empty());
+        let nicks = reserved.chain(file.subject.as_ref().and_then(message::written_nick));
+        plan.losses.extend(nicks.filter_map(message::loss_of_nick));
+
         if !plan.dangers.is_empty() {
             plan.config = closed(&plan.config);
         }

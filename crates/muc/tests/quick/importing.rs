@@ -153,3 +153,9 @@ fn only_the_service_imports_and_only_at_its_feature_level() {
     let said = stage.play("admin: <iq id='i' type='set' to='r@c'><import xmlns='urn:conclave:service:1' after=''/></iq>");
     assert!(said.contains("service-unavailable"), "{said}");
 }
+
+#[test]
+fn a_shortened_nick_is_reported() {
+    let remarks = import(&mut Stage::new(), "", "jid='🦊@far' affiliation='member' nick='Puck 🦊'>");
+    assert_eq!(remarks, ["characters of the nick \"Puck 🦊\", which becomes \"Puck\""]);
+}

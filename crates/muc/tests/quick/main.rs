@@ -33,6 +33,7 @@ mod returning;
 mod running;
 mod service_commands;
 mod slow_mode;
+mod spellings;
 mod stage;
 mod stanza_ids;
 mod talking;

@@ -190,6 +190,7 @@ impl AccountStore {
             false => BareJid::parse(&format!("{name}@{domain}")),
         };
         let account = account.map_err(|cause| AccountError::Name(cause.to_string()))?;
+        let account = account.spelt_like([domain]).to_bare();
         if account.domain() != domain {
             let text = format!("{account} is not an account of this server, whose domain is {domain}");
             return Err(AccountError::Name(text));

@@ -84,6 +84,10 @@ impl HomeTerms {
         }
         let uploads = upload_terms(&terms, inputs);
         let ServiceTerms { detach_grace_ms, admins, admins_in_rooms, contacts, web_chat, limits, .. } = terms;
+        let admins = match Feature::WiderAddresses.exists_at(feature_level) {
+            true => admins.iter().flat_map(|admin| admin.spellings()).collect(),
+            false => admins,
+        };
         let service = Service {
             domains: OwnDomains {
                 accounts: own.domain.clone(),

@@ -17,7 +17,9 @@ impl Domains {
     /// Parses a room's JID, which may have any domain. A name without `@` gets the domain of this server's rooms.
     pub fn any_room(&self, text: &str) -> Result<BareJid, AdminError> {
         let full = if text.contains('@') { text.to_owned() } else { format!("{text}@{}", self.rooms) };
-        BareJid::parse(&full).map_err(|cause| AdminError::invalid(format!("{text:?} is not a valid room address: {cause}")))
+        BareJid::parse(&full)
+            .map(|jid| self.respelt(&jid))
+            .map_err(|cause| AdminError::invalid(format!("{text:?} is not a valid room address: {cause}")))
     }
 
     /// Parses the address of a room of this service.
@@ -35,7 +37,14 @@ impl Domains {
     pub fn person(&self, text: &str) -> Result<BareJid, AdminError> {
         let is_account = !text.contains(['@', '.', ':']) && text != self.accounts.as_str() && text != self.rooms.as_str();
         let full = if is_account { format!("{text}@{}", self.accounts) } else { text.to_owned() };
-        BareJid::parse(&full).map_err(|cause| AdminError::invalid(format!("{text:?} is not a valid account or domain: {cause}")))
+        let parsed = if self.has_gateway { BareJid::parse_lenient(&full) } else { BareJid::parse(&full) };
+        parsed
+            .map(|jid| self.respelt(&jid))
+            .map_err(|cause| AdminError::invalid(format!("{text:?} is not a valid account or domain: {cause}")))
+    }
+
+    fn respelt(&self, jid: &BareJid) -> BareJid {
+        jid.spelt_like([self.accounts.as_str(), self.rooms.as_str()]).to_bare()
     }
 
     /// Parses the address of an account of this server, or of one that the gateway can reach.
@@ -55,9 +64,7 @@ impl Domains {
         let account = self.account(account)?;
         match resource {
             None => Ok(Jid::from(account)),
-            Some(resource) => account
-                .with_resource(resource)
-                .map(Jid::from)
+            Some(resource) => Jid::parse_lenient(&format!("{account}/{resource}"))
                 .map_err(|cause| AdminError::invalid(format!("{text:?} is not a valid session JID: {cause}"))),
         }
     }

@@ -2,11 +2,13 @@
 
 pub mod account_file;
 mod account_import;
+mod account_survey;
 pub mod account_table;
 pub mod export;
 mod fetch;
 mod folder;
 pub mod import;
+mod include;
 mod progress;
 pub(super) mod report;
 pub mod room_file;

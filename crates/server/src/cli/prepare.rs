@@ -9,8 +9,8 @@ use std::time::SystemTime;
 
 use clap::Args;
 use conclave_config::{CertificateFiles, Need};
-use conclave_streams::peers::a_labels;
 use conclave_streams::tls::Tls;
+use conclave_xmpp::jid::a_labels;
 use conclave_xmpp::{BareJid, upload};
 use rustix::fs::{FlockOperation, flock};
 use tokio_rustls::rustls::pki_types::ServerName;

@@ -195,3 +195,28 @@ fn bad_input_is_named_and_costs_no_other_account() {
     assert_eq!(site.user("list").success(), "good@localhost\nhashed@localhost\nlocal@localhost\nzoë@localhost\n");
     assert_eq!([site.plain("zoë", "a,b"), site.plain("local", "password")], ["zoë", "local"]);
 }
+
+#[test]
+fn includes_are_followed_and_each_field_is_converted_or_reported() {
+    let dir = tempfile::tempdir().unwrap();
+    let site = Site::start(dir.path(), SHA_1);
+    fs::create_dir_all(dir.path().join("accounts/users")).unwrap();
+    std::os::unix::fs::symlink("../../outside.xml", dir.path().join("accounts/users/link.xml")).unwrap();
+
+    let includes = ["host.xml", "users/zo%C3%AB.xml", "users/zoë.xml", "users/link.xml", "users/../../outside.xml"];
+    let roster = "<query xmlns='jabber:iq:roster'><item jid='🦊@example.net' subscription='all'><note/></item></query>";
+    put(dir.path(), "host.xml", host(&includes.map(|href| format!("<xi:include href='{href}'/>")).concat()));
+    put(dir.path(), "roster.xml", roster);
+    put(dir.path(), "users/zoë.xml", include_str!("moving_accounts/fields.xml"));
+    for name in ["../outside.xml", "users/forgotten.xml"] {
+        put(dir.path(), name, host("<user name='other' password='secret'/>"));
+    }
+
+    let mut said = run(&site, "import", dir.path());
+    assert!(run(&site, "import", dir.path()).contains("accounts: 1 unchanged"));
+    assert_eq!([site.plain("zoë", "sly-🦊"), site.plain("zoë", "sly-🌱")], ["zoë", REFUSED]);
+
+    let stored = exported(&site, "export", &dir.path().join("out"));
+    said.extend(stored.split_inclusive('\n').filter(|line| line.starts_with("<vCard") || line.contains("jabber:iq:roster")));
+    expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick/moving_accounts/fields.txt")].assert_eq(&said);
+}

@@ -125,6 +125,17 @@ impl Gateway {
         });
         link.clone()
     }
+
+    /// Passes an IQ reply between domains to their link. A server may answer in another spelling than it was asked in.
+    pub(super) fn note_answer(self: &Arc<Self>, local: &Jid, remote: &Jid, id: &str) {
+        self.link(local, remote).note_answer(remote, id);
+
+        for spelling in remote.other_spellings() {
+            let route = Route { local: local.to_bare(), remote: spelling.to_bare() };
+            let link = self.links.locked().get(&LinkKey::new(&route, RemoteKind::Server)).cloned();
+            link.inspect(|link| link.note_answer(&spelling, id));
+        }
+    }
 }
 
 impl Link {

@@ -9,6 +9,7 @@ use conclave_accounts::remote::is_for_occupant;
 use conclave_cluster::gateway::gaps::may_lose_stanzas;
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
 use conclave_cluster::gateway::{needs_seat, session_for};
+use conclave_cluster::routing::addresses::check_remote;
 use conclave_node::locks::Locked;
 use conclave_node::telemetry::metrics::Refused;
 use conclave_node::ticks;
@@ -28,6 +29,13 @@ pub(super) struct Reader(pub Arc<Gateway>);
 impl Receiver for Reader {
     fn stanza(&self, stanza: Stanza, guard: AckGuard) {
         let Some(remote) = RemoteStanza::of(stanza) else { return };
+        if let Err(error) = check_remote(&remote, &|| self.0.hub.service()) {
+            if let Some(reply) = remote.stanza.error_reply(&error) {
+                self.refused(&remote.from, &remote.to, reply, guard);
+            }
+            return;
+        }
+
         if PushId::answered_by(&remote).is_none() && self.0.intercept_ping(&remote) {
             return;
         }
@@ -84,7 +92,7 @@ impl Gateway {
         match iq.is_request() {
             true if !iq.payload().is_some_and(|payload| payload.is("ping", ns::PING)) => return false,
             true => self.link(to, from).reply(&iq.result(None).for_receiver(from.as_str())),
-            false => self.link(to, from).note_answer(from, iq.head.id.as_deref().unwrap_or_default()),
+            false => self.note_answer(to, from, iq.head.id.as_deref().unwrap_or_default()),
         }
         true
     }

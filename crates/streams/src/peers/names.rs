@@ -5,13 +5,13 @@ use std::net::{IpAddr, SocketAddr};
 use conclave_config::Network;
 use conclave_node::seed;
 use conclave_node::telemetry::dependencies::{Dependency, Failures};
+use conclave_xmpp::jid::a_labels;
 use conclave_xmpp::peer::End;
 use hickory_resolver::proto::rr::rdata::SRV;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 
 use super::connection::{ADDRESS_MAX, within};
 use super::guard;
-use super::policy::a_labels;
 use super::resolver::{Cache, Resolver};
 
 /// The port of a domain without SRV records (RFC 6120 §3.2.2).

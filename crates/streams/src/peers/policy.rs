@@ -1,11 +1,10 @@
 //! Which kind of remote serves a domain, by the current settings.
 
-use std::borrow::Cow;
-
 use conclave_cluster::meta::ServiceSettings;
 use conclave_config::{AccountsAt, ServiceTerms, Settings};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::component::Secrets;
+use conclave_xmpp::jid::a_labels;
 
 use super::RemoteKind;
 
@@ -45,9 +44,4 @@ impl Policy {
     pub fn components(&self) -> Secrets {
         if self.terms.accounts == AccountsAt::Host { Secrets::default() } else { self.secrets.clone() }
     }
-}
-
-/// A JID's domain as DNS and certificates spell it (RFC 5890).
-pub fn a_labels(domain: &str) -> Cow<'_, str> {
-    if domain.is_ascii() { domain.into() } else { idna::domain_to_ascii(domain).map_or(domain.into(), Cow::Owned) }
 }

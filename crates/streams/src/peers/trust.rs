@@ -5,6 +5,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use conclave_node::locks::Locked;
+use conclave_xmpp::jid::a_labels;
 use conclave_xmpp::peer::End;
 use conclave_xmpp::s2s::{DomainCheck, Fallback};
 use tokio::sync::watch;
@@ -21,7 +22,6 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::connection::Io;
 use super::names::literal;
-use super::policy::a_labels;
 use super::to_server::Failure;
 use crate::tls::Tls;
 

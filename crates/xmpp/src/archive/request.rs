@@ -175,8 +175,9 @@ fn selection(query: &Element, is_issued: impl Fn(&str) -> bool) -> Result<Select
             |text: String| parse(&text).ok_or_else(|| FormError::new(var, "must be a timestamp such as 2026-01-31T14:05:09Z"));
         text(var)?.map(read).transpose()
     };
-    let with =
-        text("with")?.map(|with| Jid::parse(&with).map_err(|cause| FormError::new("with", cause.to_string()))).transpose()?;
+    let with = text("with")?
+        .map(|with| Jid::parse_lenient(&with).map_err(|cause| FormError::new("with", cause.to_string())))
+        .transpose()?;
     let ids: Vec<String> = field("ids")?.map(|field| field.values.clone()).unwrap_or_default();
     if ids.len() > PAGE_MAX {
         return Err(FormError::forbidden("ids", format!("must have at most {PAGE_MAX} ids")).into());

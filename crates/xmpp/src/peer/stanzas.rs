@@ -21,8 +21,10 @@ pub(super) fn read(role: &impl Role, mut element: Element, skipped: Option<Strin
             element.set(name, address.as_str());
         }
     }
+    super::spelling::align(role, &mut element);
+
     // The peer may prepare JIDs by newer rules, so an invalid one is not its fault.
-    let from = element.attribute("from").and_then(|from| Jid::parse(from).ok());
+    let from = element.attribute("from").and_then(|from| Jid::parse_lenient(from).ok());
     let (Some(from), Some(to)) = (from, element.attribute("to").and_then(recipient)) else {
         return Ok(Event::Dropped("its `from` or `to` is missing or invalid"));
     };

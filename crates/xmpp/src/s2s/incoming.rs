@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use subtle::ConstantTimeEq;
 
 use super::{Claim, dialback, dialback_key, management};
+use crate::jid::is_same_domain;
 use crate::peer::{self, End, Event, Machine, PeerLimits, Role, Verdict, Wire, hex};
 use crate::stream::{features, header::check_version};
 use crate::{BareJid, Condition, Element, StanzaError, StreamCondition, StreamHeader, keyed_hash, ns};
@@ -50,7 +51,7 @@ impl FromServer {
     }
 
     fn is_ours(&self, domain: &str) -> bool {
-        self.ours.iter().any(|ours| ours.as_str() == domain)
+        self.ours.iter().any(|ours| is_same_domain(ours.as_str(), domain))
     }
 
     fn check_allowed(&self, domain: &str) -> Result<(), End> {
@@ -83,7 +84,7 @@ impl FromServer {
             "" | "=" => Some(domain.clone()),
             encoded => STANDARD.decode(encoded).ok().and_then(|name| peer::domain(str::from_utf8(&name).ok())),
         };
-        if wanted.as_ref() != Some(&domain) {
+        if !wanted.is_some_and(|wanted| wanted.is_same(&domain)) {
             return wire.send(failure("invalid-authzid"));
         }
         wire.send(Element::new("success", ns::SASL));
@@ -99,7 +100,7 @@ impl FromServer {
 
     /// The peer claims a domain (XEP-0220 §2.1.1).
     fn result(&self, claim: Claim, wire: &mut Wire) {
-        let condition = if !self.ours.contains(&claim.local) {
+        let condition = if !self.is_ours(claim.local.as_str()) {
             Condition::ItemNotFound
         } else if self.check_allowed(claim.remote.as_str()).is_err() {
             Condition::NotAllowed
@@ -114,8 +115,11 @@ impl FromServer {
     /// The peer asks whether a key is ours (XEP-0220 §2.2.2). It need not have proven itself, or two servers would wait for
     /// each other.
     fn verify(&self, Claim { local, remote, id, key }: &Claim, wire: &mut Wire) {
-        let is_equal = key.as_bytes().ct_eq(dialback_key(&self.secret, remote, local, id).as_bytes());
-        let kind = if self.ours.contains(local) && bool::from(is_equal) { "valid" } else { "invalid" };
+        let fits =
+            |remote: &BareJid, local: &BareJid| key.as_bytes().ct_eq(dialback_key(&self.secret, remote, local, id).as_bytes());
+        // The peer may have converted the domains for which we made the key.
+        let is_equal = remote.spellings().any(|remote| local.spellings().any(|local| fits(&remote, &local).into()));
+        let kind = if self.is_ours(local.as_str()) && is_equal { "valid" } else { "invalid" };
         wire.send(dialback("verify", local, remote).with("id", id).with("type", kind));
     }
 }
@@ -142,7 +146,7 @@ impl Machine<FromServer> {
 
 impl Role for FromServer {
     fn header(&mut self, header: &StreamHeader, wire: &mut Wire) -> Result<(), End> {
-        let local = peer::domain(header.to.as_deref()).filter(|to| self.ours.contains(to)).ok_or_else(host_unknown)?;
+        let local = peer::domain(header.to.as_deref()).filter(|to| self.is_ours(to.as_str())).ok_or_else(host_unknown)?;
         let remote = peer::domain(header.from.as_deref());
         self.id = hex(&keyed_hash(&self.seed, &self.id)[..16]);
         let mut attributes = vec![("id", self.id.as_str()), ("from", local.as_str())];
@@ -183,6 +187,10 @@ impl Role for FromServer {
         // The operator may have denied the domain since its proof.
         self.check_allowed(from)?;
         if self.is_ours(to) { Ok(Verdict::Take) } else { Err(host_unknown()) }
+    }
+
+    fn domains(&self) -> Vec<&str> {
+        self.ours.iter().map(|ours| ours.as_str()).chain(self.proven.iter().map(String::as_str)).collect()
     }
 }
 

@@ -122,7 +122,7 @@ impl ToServer {
     }
 
     fn is_answer(&self, element: &Element) -> bool {
-        let has = |name, domain| peer::domain(element.attribute(name)).as_ref() == Some(domain);
+        let has = |name, domain: &BareJid| peer::domain(element.attribute(name)).is_some_and(|named| named.is_same(domain));
         let is_of_errand = match &self.errand {
             Errand::Prove(_) => element.name() == "result",
             Errand::Verify { id, .. } => element.name() == "verify" && element.attribute("id") == Some(id),

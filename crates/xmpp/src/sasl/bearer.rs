@@ -37,7 +37,7 @@ fn parts(data: &[u8]) -> Option<(&str, &str)> {
 fn account(authzid: &str, domain: &str) -> Result<BareJid, Failure> {
     let authzid = authzid.replace("=2C", ",").replace("=3D", "=");
     let account = match authzid.contains('@') {
-        true => BareJid::parse(&authzid).ok().filter(|jid| jid.domain() == domain),
+        true => BareJid::parse(&authzid).ok().map(|jid| jid.spelt_like([domain]).to_bare()).filter(|jid| jid.domain() == domain),
         false => Account::named(&authzid, domain).ok().map(Account::into_jid),
     };
     account.ok_or(Failure::new(FailureCondition::InvalidAuthzid, "the authorization identity is not an account of this server"))

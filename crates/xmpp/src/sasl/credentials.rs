@@ -65,13 +65,19 @@ pub enum CredentialsError {
 impl Credentials {
     /// Derives the SCRAM keys for SHA-1 and SHA-256. The running time is proportional to `iterations`.
     pub fn derive(password: &str, salt: &[u8], iterations: u32) -> Result<Credentials, CredentialsError> {
+        saslprep(password).map_err(|e| CredentialsError::Unpreparable(e.to_string()))?;
+        Credentials::derive_lenient(password, salt, iterations)
+    }
+
+    /// Like [`Credentials::derive`], for a password that another server has accepted. It may have characters newer than Unicode 3.2.
+    pub fn derive_lenient(password: &str, salt: &[u8], iterations: u32) -> Result<Credentials, CredentialsError> {
         if salt.is_empty() {
             return Err(CredentialsError::EmptySalt);
         }
         if iterations < ITERATIONS_MIN {
             return Err(CredentialsError::TooFewIterations(iterations));
         }
-        let password = saslprep(password).map_err(|e| CredentialsError::Unpreparable(e.to_string()))?;
+        let password = prepared(password).map_err(|e| CredentialsError::Unpreparable(e.to_string()))?;
         if password.is_empty() {
             return Err(CredentialsError::EmptyPassword);
         }
@@ -82,7 +88,7 @@ impl Credentials {
     /// Whether the password is correct (RFC 4616 §4). The comparison takes constant time.
     pub fn verify_plain(&self, password: &str) -> bool {
         // Failing early leaks nothing: a password that SASLprep rejects is wrong for every account.
-        let Ok(password) = saslprep(password) else { return false };
+        let Ok(password) = prepared(password) else { return false };
         if password.is_empty() {
             return false;
         }
@@ -152,6 +158,11 @@ impl fmt::Debug for Decoy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Decoy").field("iterations", &self.iterations).finish_non_exhaustive()
     }
+}
+
+/// RFC 4616 §2: a presented password is a query string.
+fn prepared(password: &str) -> Result<String, stringprep::Error> {
+    crate::unassigned::prepare_query(password, |text| saslprep(text).map(String::from))
 }
 
 impl fmt::Display for CredentialsError {

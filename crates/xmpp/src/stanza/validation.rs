@@ -122,7 +122,7 @@ fn stanza_name(element: &Element) -> Option<StanzaName> {
 
 fn read_jid(element: &Element, attribute: &str) -> Result<Option<Jid>, StanzaError> {
     let malformed = |e: crate::JidError| StanzaError::new(Condition::JidMalformed).text(format!("{attribute}: {e}"));
-    element.attribute(attribute).map(Jid::parse).transpose().map_err(malformed)
+    element.attribute(attribute).map(Jid::parse_lenient).transpose().map_err(malformed)
 }
 
 fn bounded(name: &'static str, value: Option<&str>, max: usize) -> Result<Option<CompactString>, StanzaError> {
@@ -190,7 +190,7 @@ fn faulty_reply(name: StanzaName, element: &Element, error: StanzaError) -> Opti
         .into_iter()
         .flat_map(|to| [to, to.split('/').next().unwrap_or(to)])
         .find(|to| TO.check(to).is_ok());
-    let bare = to.and_then(|to| Jid::parse(to.split('/').next().unwrap_or(to)).ok());
+    let bare = to.and_then(|to| Jid::parse_lenient(to.split('/').next().unwrap_or(to)).ok());
     let error = match &bare {
         Some(bare) => error.by(bare.as_str()),
         None => error,
@@ -202,7 +202,7 @@ fn faulty_reply(name: StanzaName, element: &Element, error: StanzaError) -> Opti
 
 /// Normalises as much as possible of an invalid stanza's `to`, and leaves the rest as the client wrote it.
 fn as_far_as_prepared<'a>(written: &'a str, bare: Option<&Jid>) -> Cow<'a, str> {
-    match (Jid::parse(written), bare, written.split_once('/')) {
+    match (Jid::parse_lenient(written), bare, written.split_once('/')) {
         (Ok(whole), ..) => whole.as_str().to_owned().into(),
         (Err(_), Some(bare), Some((_, resource))) => format!("{bare}/{resource}").into(),
         _ => written.into(),

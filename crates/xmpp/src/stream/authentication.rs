@@ -202,7 +202,7 @@ impl Stream {
         let may_get_token = !negotiation.is_guest && !negotiation.exchange.as_ref().is_some_and(Exchange::is_fast);
         // XEP-0388 §2.3: with SASL2, the stream header's `from` must match the account. Classic SASL (RFC 6120) restarts the
         // stream, so there the check applies to the next header.
-        if is_inline && !negotiation.is_guest && negotiation.from.as_ref().is_some_and(|from| *from != account) {
+        if is_inline && !negotiation.is_guest && negotiation.from.as_ref().is_some_and(|from| !from.is_same(&account)) {
             return self.failed(
                 Failure::new(FailureCondition::InvalidAuthzid, "the account does not match the from attribute of the stream"),
                 out,

@@ -36,7 +36,7 @@ pub(super) fn check(header: &StreamHeader, domain: &str, account: Option<&BareJi
     check_to(header.to.as_deref(), domain)?;
     let from = from(header.from.as_deref())?;
     if let (Some(from), Some(account)) = (&from, account)
-        && from != account
+        && !from.is_same(account)
     {
         return Err(error(StreamCondition::InvalidFrom, format!("from: does not match the authenticated account {account}")));
     }
@@ -99,7 +99,7 @@ pub(crate) fn check_version(version: Option<&str>) -> Result<(), StreamError> {
 fn check_to(to: Option<&str>, domain: &str) -> Result<(), StreamError> {
     let to = to.ok_or_else(|| error(StreamCondition::ImproperAddressing, format!("to: missing; this server serves {domain}")))?;
     let jid = Jid::parse(to).map_err(|e| error(StreamCondition::ImproperAddressing, format!("to: {e}")))?;
-    if jid.as_str() == domain {
+    if jid.spelt_like([domain]).as_str() == domain {
         return Ok(());
     }
     Err(error(StreamCondition::HostUnknown, format!("to: unknown host {jid}; this server serves {domain}")))

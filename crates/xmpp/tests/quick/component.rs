@@ -48,9 +48,10 @@ fn the_host_speaks_for_all_but_the_rooms_and_no_stanza_ends_its_stream() {
             ("<message from='r@ROOMS./a' to='r@rooms'/>", "Dropped…"),
             ("<message from='far' to='ann@us'/>", "Dropped…"),
             ("<message to='r@rooms'/>", "Dropped…"),
-            ("<message from='ann@us/😀' to='r@rooms'/>", "Dropped…"),
+            ("<message from='ann@us/😀' to='r@rooms'/>", "Stanza ann@us/😀 r@rooms"),
+            ("<message from='ann@us/\u{e000}' to='r@rooms'/>", "Dropped…"),
             ("<handshake/>", "Dropped…"),
-            ("<presence from='ann@us/a' to='r@rooms/😀'/>", "Refused rooms <presence to='ann@us/a'…jid-malformed…"),
+            ("<presence from='ann@us/a' to='r@rooms/\u{e000}'/>", "Refused rooms <presence to='ann@us/a'…jid-malformed…"),
             ("<iq from='us' to='rooms' type='get' id='1'/>", "Refused rooms …bad-request…"),
             (
                 &format!("<iq from='us' to='r@rooms' type='get' id='7'>{TOO_DEEP}</iq>"),

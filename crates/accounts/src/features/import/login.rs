@@ -75,7 +75,7 @@ fn credentials(jid: &BareJid, user: &Element, present: Option<&Account>, fresh: 
     }
     match present.filter(|present| present.credentials.verify_plain(password)) {
         Some(present) => Ok(present.credentials.clone()),
-        None => Ok(Credentials::derive(password, &fresh.credentials(jid).salt, fresh.iterations)
+        None => Ok(Credentials::derive_lenient(password, &fresh.credentials(jid).salt, fresh.iterations)
             .map_err(|why| why.to_string())?
             .into()),
     }

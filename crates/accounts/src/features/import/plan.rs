@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Element, Fragment, Head, Iq, IqKind, Jid, PresenceKind, Stanza, StanzaError, Timestamp, ns};
 
-use super::login;
+use super::{login, unread};
 use crate::features::export::{ExportPage, PRIVACY};
 use crate::features::roster::Contact;
 use crate::features::subscription::{self, Subscription};
-use crate::features::{bad_request, jid_of};
+use crate::features::{bad_request, jid_of, spellings};
 use crate::{AccountData, AccountDirectory, AccountIq, AccountStep, Circumstances, DataChange, Decision, Payloads, Serial};
 
 /// The children of `<user/>` that an import reads.
@@ -91,6 +91,7 @@ impl AccountPlan {
             }
         }
         plan.add_storage(user);
+        plan.losses.extend(unread::losses(user));
         plan
     }
 
@@ -142,16 +143,24 @@ impl AccountPlan {
     fn add_contact(&mut self, item: &Element) -> Result<(), StanzaError> {
         // Other servers store empty and repeated groups, which a roster set must not have.
         let mut seen = BTreeSet::from([String::new()]);
-        let groups = item.children().filter(|group| seen.insert(group.text())).cloned();
-        let (jid, state) = (jid_of(item)?, item.attribute("subscription"));
+        let groups = item.children().filter(|group| group.is("group", ns::ROSTER) && seen.insert(group.text())).cloned();
+        let (jid, state) = (jid_of(&self.decision, item)?, item.attribute("subscription"));
+        let listed = spellings::as_listed(&self.decision, &self.account, &jid.to_bare());
+        if jid.resource().is_none() && self.data().contacts.get(&listed).is_some() {
+            self.losses.insert(format!("all roster items of {listed} but the last"));
+        }
+        if let Some(state) = state.filter(|state| !matches!(*state, "none" | "to" | "from" | "both")) {
+            self.losses.insert(format!("the unknown subscription \"{state}\" of {listed}"));
+        }
+
         let plain = Element::new("item", ns::ROSTER).with("jid", jid.as_str()).with_some("name", item.attribute("name"));
         self.set(Element::new("query", ns::ROSTER).with_child(plain.with_children(groups)))?;
         let (to, from) = (matches!(state, Some("to" | "both")), matches!(state, Some("from" | "both")));
         let is_asked = !to && item.attribute("ask") == Some("subscribe");
         let is_approved = !from && matches!(item.attribute("approved"), Some("true" | "1"));
         let subscription = Subscription { to, from, is_asked, is_approved };
-        let contact = self.data().contacts.get(&jid.to_bare()).map(|contact| Contact { subscription, ..contact.clone() });
-        self.decision.change(&self.account, DataChange::Contact(jid.to_bare(), contact));
+        let contact = self.data().contacts.get(&listed).map(|contact| Contact { subscription, ..contact.clone() });
+        self.decision.change(&self.account, DataChange::Contact(listed, contact));
         Ok(())
     }
 
@@ -162,9 +171,17 @@ impl AccountPlan {
         let invalid = || bad_request("it must have the type subscribe and a valid sender");
         let Ok(Stanza::Presence(sent)) = Stanza::from_text(text.as_bytes()) else { return Err(invalid()) };
         let from = sent.head.from.as_ref().filter(|_| sent.kind == PresenceKind::Subscribe).ok_or_else(invalid)?.to_bare();
+        from.check_at(self.decision.at.feature_level).map_err(|cause| bad_request(cause.to_string()))?;
+
+        let from = spellings::as_listed(&self.decision, &self.account, &from);
         if !self.data().subscription(&from).from {
             subscription::check_request(&self.decision, &self.data())?;
-            self.decision.change(&self.account, DataChange::Request(from.clone(), Some(subscription::encoded(&from, &sent))));
+
+            let stored = subscription::encoded(&from, &sent);
+            if stored != Stanza::Presence(sent).relayed_from(from.as_str()) {
+                self.losses.insert(format!("the text of the subscription request of {from}: it is too long"));
+            }
+            self.decision.change(&self.account, DataChange::Request(from, Some(stored)));
         }
         Ok(())
     }

@@ -1,27 +1,23 @@
-//! The vCard, PEP and private XML of an imported account.
+//! The PEP nodes and the private XML of an imported account.
 
-use conclave_xmpp::{Element, Photo, StanzaError, ns, stanza_text};
+use conclave_xmpp::{Element, StanzaError, ns, stanza_text};
 
-use super::login;
 use super::plan::{AccountPlan, inside};
 use crate::features::pep::{self, Access, NodeConfig};
-use crate::features::{avatar, bad_request, bookmarks, jid_of};
-
-const VCARD4_NODE: &str = "urn:xmpp:vcard4";
-const VCARD4: &str = "urn:ietf:params:xml:ns:vcard-4.0";
+use crate::features::{bad_request, bookmarks, jid_of};
 
 fn node_of(element: &Element) -> &str {
     element.attribute("node").unwrap_or_default()
 }
 
 /// The content of the owner's elements `name` for a node: its form, affiliations or subscriptions.
-fn of_node<'a>(user: &'a Element, name: &'a str, node: &'a str) -> impl Iterator<Item = &'a Element> {
+pub(super) fn of_node<'a>(user: &'a Element, name: &'a str, node: &'a str) -> impl Iterator<Item = &'a Element> {
     inside(user, "pubsub", ns::PUBSUB_OWNER)
         .filter(move |one| one.name() == name && node_of(one) == node)
         .flat_map(Element::children)
 }
 
-fn items<'a>(user: &'a Element, node: &'a str) -> impl Iterator<Item = &'a Element> {
+pub(super) fn items<'a>(user: &'a Element, node: &'a str) -> impl Iterator<Item = &'a Element> {
     inside(user, "pubsub", ns::PUBSUB).filter(move |items| node_of(items) == node).flat_map(Element::children)
 }
 
@@ -29,36 +25,16 @@ fn pubsub(operation: Element) -> Element {
     Element::new("pubsub", ns::PUBSUB).with_child(operation)
 }
 
-/// Prosody stores only a vCard4. Anybody may read a vCard, so only a public one is converted. Conclave's own files lack nothing.
-fn converted_vcard(user: &Element, level: u32) -> Option<Element> {
-    let is_public =
-        NodeConfig::imported(VCARD4_NODE, of_node(user, "configure", VCARD4_NODE).next(), 1, level).0.access == Access::Open;
-    let item = items(user, VCARD4_NODE).last().filter(|_| is_public && user.child("login", login::NAMESPACE).is_none())?;
-    let part = |(old, new)| {
-        Some(
-            Element::new(new, ns::VCARD)
-                .with_text(&item.child("vcard", VCARD4)?.child(old, VCARD4)?.child("text", VCARD4)?.text()),
-        )
-    };
-    Some(Element::new("vCard", ns::VCARD).with_children([("fn", "FN"), ("nickname", "NICKNAME")].into_iter().filter_map(part)))
-}
-
 impl AccountPlan {
     pub(super) fn add_storage(&mut self, user: &Element) {
-        let vcard = user.child("vCard", ns::VCARD).cloned().or_else(|| converted_vcard(user, self.decision.at.feature_level));
-        let (photos, text): (Vec<_>, Vec<_>) =
-            vcard.into_iter().flat_map(Element::into_children).partition(|part| part.is("PHOTO", ns::VCARD));
-        self.take("the vCard", |plan| plan.set(Element::new("vCard", ns::VCARD).with_children(text)));
+        let photos = self.add_vcard(user);
         for node in inside(user, "pubsub", ns::PUBSUB_OWNER).chain(inside(user, "pubsub", ns::PUBSUB)).map(node_of) {
             if node != ns::BOOKMARKS_OLD && self.data().nodes.get(node).is_none() {
                 self.take(&format!("the PEP node {node}"), |plan| plan.add_node(user, node));
             }
         }
-        if let Some(photo) = photos.first().filter(|_| self.data().items.under(ns::AVATAR_METADATA).is_empty()) {
-            self.take("the photo of the vCard", |plan| {
-                let photo = Photo::read(photo).map_err(|cause| bad_request(cause.to_string()))?;
-                avatar::set(&mut plan.decision, &plan.account, photo.as_ref())
-            });
+        for photo in &photos {
+            self.take("the photo of the vCard", |plan| plan.add_photo(photo));
         }
         for element in inside(user, "query", ns::PRIVATE).chain(items(user, ns::BOOKMARKS_OLD).flat_map(Element::children)) {
             let element = if element.is("storage", ns::BOOKMARKS_OLD) { self.merged(user, element) } else { element.clone() };
@@ -73,8 +49,8 @@ impl AccountPlan {
         let (mut config, refused) =
             NodeConfig::imported(node, of_node(user, "configure", node).next(), items(user, node).count(), level);
         self.losses.extend(refused.iter().map(|option| format!("the value of {option} in the PEP node {node}")));
-        for other in of_node(user, "affiliations", node).filter(|one| !jid_of(one).is_ok_and(|jid| jid.to_bare() == self.account))
-        {
+        let is_owner = |one: &Element| jid_of(&self.decision, one).is_ok_and(|jid| jid.to_bare().is_same(&self.account));
+        for other in of_node(user, "affiliations", node).filter(|one| !is_owner(one)) {
             if other.attribute("affiliation") == Some("outcast") {
                 config.access = Access::Whitelist;
             }
@@ -97,11 +73,13 @@ impl AccountPlan {
         {
             self.losses.insert(format!("all but the last {} items of the PEP node {node}", config.max_items));
         }
-        for one in
-            of_node(user, "subscriptions", node).filter(|one| one.attribute("subscription").is_none_or(|is| is == "subscribed"))
-        {
+        for one in of_node(user, "subscriptions", node).filter(|one| one.attribute("subscription") != Some("none")) {
             self.take(&format!("a subscriber of the PEP node {node}"), |plan| {
-                let jid = jid_of(one)?.to_bare();
+                if let Some(state) = one.attribute("subscription").filter(|state| *state != "subscribed") {
+                    return Err(bad_request(format!("the subscription is {state}")));
+                }
+
+                let jid = jid_of(&plan.decision, one)?.to_bare();
                 plan.set_as(&jid, pubsub(Element::new("subscribe", ns::PUBSUB).with("node", node).with("jid", jid.as_str())))
             });
         }
@@ -116,7 +94,7 @@ impl AccountPlan {
         let mut list = stored.clone();
         for entry in old.children().filter(|entry| !stored.children().any(|known| known == *entry)) {
             let room = entry.attribute("jid").unwrap_or_default();
-            if !entry.is("conference", ns::BOOKMARKS_OLD) || (!is_outdated && jid_of(entry).is_ok()) {
+            if !entry.is("conference", ns::BOOKMARKS_OLD) || (!is_outdated && jid_of(&self.decision, entry).is_ok()) {
                 list.push(entry.clone());
             } else if data.item(ns::BOOKMARKS, room).is_none() {
                 let why = if is_outdated { "only the outdated list of XEP-0048 has it" } else { "the address is invalid" };

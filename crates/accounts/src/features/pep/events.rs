@@ -33,7 +33,7 @@ pub(crate) fn message(account: &BareJid, content: &str) -> Encoded {
 
 fn may_read(data: &AccountData, account: &BareJid, config: &NodeConfig, reader: &Jid) -> bool {
     let bare = reader.to_bare();
-    bare == *account || (config.admits(data.contacts.get(&bare)) && !data.blocks(account, reader))
+    bare == *account || (config.admits(data.contact(&bare)) && !data.blocks(account, reader))
 }
 
 /// Sends an event to the account itself, its contacts and the node's explicit subscribers, once to each.
@@ -50,7 +50,7 @@ pub(super) fn notify(decision: &mut Decision, account: &BareJid, node: &str, con
 
     let contacts =
         data.contacts_with(account, |subscription| subscription.from).take_while(|_| config.access != Access::Whitelist);
-    let admitted = contacts.filter(|jid| config.admits(data.contacts.get(*jid)));
+    let admitted = contacts.filter(|jid| config.admits(data.contact(jid)));
     let implicit = admitted.chain([account]).filter(|jid| !reached.contains(*jid));
 
     send(decision, (account, node), implicit.map(|jid| &**jid), false, &stanza);

@@ -55,17 +55,20 @@ impl NodeConfig {
         Ok(self)
     }
 
-    /// The configuration of an imported node with this many `items`, and the options whose values were refused. Empty and unknown
+    /// The configuration of an imported node with this many `items`, and the options whose values were refused. Empty
     /// options are skipped. A refused access model or list of groups closes the node.
     pub(crate) fn imported(node: &str, x: Option<&Element>, items: usize, level: u32) -> (NodeConfig, Vec<String>) {
         let mut config = NodeConfig::of(node);
         let mut refused = Vec::new();
         for field in x.into_iter().flat_map(Element::children).filter_map(imported_field) {
-            let is_invalid = config.set(node, &field, level).is_err();
+            let outcome = config.set(node, &field, level);
             // A field that would still change something needs a higher level.
             let mut wanted = config.clone();
-            wanted.set_further(node, &field);
-            if is_invalid || wanted != config {
+            let is_further = wanted.set_further(node, &field).is_some();
+
+            let is_taken = outcome.is_ok_and(|is_set| is_set || is_further || is_neutral(&field));
+            let is_cut = field.value().is_ok_and(|value| value.chars().count() > TEXT_CHARS_MAX);
+            if !is_taken || is_cut || wanted != config {
                 refused.push(field.var);
             }
         }
@@ -160,6 +163,19 @@ impl NodeConfig {
             self.groups = Arc::default();
         }
         if self.access == Access::Roster { fits } else { Ok(()) }
+    }
+}
+
+/// Whether a node that cannot take this option behaves like that anyway.
+fn is_neutral(field: &Field) -> bool {
+    match name_of(field) {
+        "deliver_notifications" | "deliver_payloads" | "notify_delete" | "notify_retract" | "persist_items" | "subscribe" => {
+            boolean(field) == Some(true)
+        }
+        "notify_config" | "notify_sub" | "purge_offline" => boolean(field) == Some(false),
+        "publish_model" => field.value() == Ok("publishers"),
+        "notification_type" => field.value() == Ok("headline"),
+        _ => field.var == "FORM_TYPE" || field.values.is_empty(),
     }
 }
 

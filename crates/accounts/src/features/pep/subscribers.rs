@@ -14,7 +14,7 @@ const JIDS_OF_USER_MAX: usize = 16;
 
 /// Each JID has its own subscription (§6.1.6). At a limit, it replaces that of the user's oldest full JID.
 pub(super) fn subscribe(decision: &mut Decision, request: &AccountIq, subscribe: &Element) -> Result<Element, StanzaError> {
-    let (account, node, jid) = (&request.account, node_of(subscribe)?, jid_of(subscribe)?);
+    let (account, node, jid) = (&request.account, node_of(subscribe)?, jid_of(decision, subscribe)?);
     if jid.to_bare() != request.sender.to_bare() {
         return Err(error(Condition::BadRequest, "invalid-jid", "you may subscribe only your own JID"));
     }
@@ -63,7 +63,7 @@ pub(crate) fn welcome(decision: &mut Decision, request: &AccountIq) {
 }
 
 pub(super) fn unsubscribe(decision: &mut Decision, request: &AccountIq, unsubscribe: &Element) -> Result<(), StanzaError> {
-    let (node, jid) = (node_of(unsubscribe)?, jid_of(unsubscribe)?);
+    let (node, jid) = (node_of(unsubscribe)?, jid_of(decision, unsubscribe)?);
     let subscriber = jid.to_bare();
     if subscriber != request.sender.to_bare() {
         return Err(StanzaError::new(Condition::Forbidden).text("you may unsubscribe only your own JID"));
@@ -87,7 +87,7 @@ pub(super) fn unsubscribe(decision: &mut Decision, request: &AccountIq, unsubscr
 pub(crate) fn cancel_unauthorized(decision: &mut Decision, account: &BareJid) {
     let data = decision.data(account);
     for (key @ (node, subscriber), _) in data.subscribers.entries() {
-        let is_admitted = data.nodes.get(node).is_some_and(|config| config.admits(data.contacts.get(subscriber)));
+        let is_admitted = data.nodes.get(node).is_some_and(|config| config.admits(data.contact(subscriber)));
         if !is_admitted && subscriber != account {
             decision.change(account, DataChange::Subscriber(key.clone(), None));
         }

@@ -145,7 +145,7 @@ impl WakeRule<'_> {
 fn carbon_sender(message: &Message) -> Option<BareJid> {
     let carbon = message.payloads.iter().find(|payload| payload.is("received", ns::CARBONS))?;
     let original = carbon.child("forwarded", ns::FORWARD)?.child("message", ns::CLIENT)?;
-    Some(Jid::parse(original.attribute("from")?).ok()?.to_bare())
+    Some(Jid::parse_lenient(original.attribute("from")?).ok()?.to_bare())
 }
 
 /// Only ASCII continues a word, because many scripts have no spaces.

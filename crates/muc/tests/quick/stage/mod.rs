@@ -306,6 +306,7 @@ fn full(who: &str) -> FullJid {
     }
     let jid = match who.split_once('/') {
         Some((account, resource)) => format!("{account}@h/{resource}"),
+        None if who.contains('@') => format!("{who}/1"),
         None => format!("{who}@h/1"),
     };
     FullJid::parse(&jid).unwrap()

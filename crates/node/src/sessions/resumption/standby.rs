@@ -194,7 +194,7 @@ impl keeper_server::Keeper for Standby {
     }
 
     async fn evict(&self, request: Request<wire::Eviction>) -> Result<Response<wire::Nothing>, Status> {
-        let account = BareJid::parse(&request.into_inner().account)
+        let account = BareJid::parse_lenient(&request.into_inner().account)
             .map_err(|_| Status::invalid_argument("the account is not a valid bare JID"))?;
         match self.parking() {
             Some(parking) if parking.evict_here(&account).await => Ok(Response::new(wire::Nothing {})),

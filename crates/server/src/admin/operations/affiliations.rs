@@ -34,7 +34,7 @@ pub struct RoomAffiliations {
 impl RoomAffiliations {
     pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         // Any text is a cursor, but the room takes only a JID. The extra row shows whether more follow.
-        let after = self.after.as_deref().and_then(|text| BareJid::parse(text).ok().filter(|jid| jid.as_str() == text));
+        let after = self.after.as_deref().and_then(|text| BareJid::parse_lenient(text).ok().filter(|jid| jid.as_str() == text));
         let max = if after.is_some() == self.after.is_some() { PAGE_ROWS_MAX + 1 } else { usize::MAX };
         let listed = rooms.read(&self.room, ServiceRequest::ListAffiliations { after, max }, Listed::read).await?;
         let (mut affiliations, is_cut) = page(listed.into_iter().map(affiliation), self.after.as_deref());

@@ -33,7 +33,7 @@ impl RoomOccupants {
         let listed = rooms.read(&self.room, ServiceRequest::ListOccupants, Listed::read).await?;
         let row = |Listed { jid, affiliation, nick, role, until, .. }| OccupantLine {
             nick: nick.unwrap_or_default(),
-            jid: Jid::parse(&jid).map_or(jid, |jid| jid.to_bare().to_string()),
+            jid: Jid::parse_lenient(&jid).map_or(jid, |jid| jid.to_bare().to_string()),
             role: role.unwrap_or_default(),
             affiliation,
             until: until.map(unix_seconds),

@@ -45,7 +45,7 @@ pub struct SessionList {
 
 impl SessionList {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        let after = self.after.as_deref().map(FullJid::parse).transpose();
+        let after = self.after.as_deref().map(FullJid::parse_lenient).transpose();
         let after = after.map_err(|cause| AdminError::invalid(format!("invalid session JID: {cause}")))?;
         // Fetch one extra session to find out whether another page follows.
         let sessions = in_time(bound(node, WhichSessions { of: None, after, max: LIST_MAX as u32 + 1 })).await?;
@@ -66,6 +66,7 @@ pub struct SessionEnd {
 impl SessionEnd {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let jid = node.domains().sessions(&self.jid)?;
+        jid.check_at(node.hub.service().feature_level).map_err(|cause| AdminError::invalid(cause.to_string()))?;
         match in_time(end(node, jid.clone())).await? {
             0 => Err(AdminError { reason: Reason::Absent, text: format!("{jid} is not online") }),
             sessions => Ok(AdminResponse::SessionsEnded { sessions }),

@@ -1,13 +1,14 @@
 //! Imports the files of accounts. Each is read three times: to see that it is complete, to check its accounts, and to send them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Mutex;
 
 use conclave_node::locks::Locked;
-use conclave_xmpp::{BareJid, Mechanism};
+use conclave_xmpp::{BareJid, JidError, Mechanism};
 
-use super::account_file::{Entry, USER_BYTES_MAX, User, entries};
+use super::account_file::{AccountFile, Entry, USER_BYTES_MAX, User, entries};
+use super::account_survey::{Survey, survey};
 use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, ask, in_parallel, progress};
 use crate::admin::call::CliError;
@@ -20,7 +21,7 @@ pub(super) struct CheckedAccounts<'a> {
     node: &'a WhichNode,
     report: &'a Report,
     replaced: BTreeSet<BareJid>,
-    files: Vec<&'a Path>,
+    files: Vec<AccountFile>,
     /// The new and the changed accounts.
     fates: Mutex<BTreeMap<String, Fate>>,
     /// The offered mechanisms, each with the number of accounts that lack its keys.
@@ -30,21 +31,15 @@ pub(super) struct CheckedAccounts<'a> {
 pub(super) fn check<'a>(
     node: &'a WhichNode,
     domain: &str,
-    (files, replaced): (&'a [PathBuf], Option<&[String]>),
+    (files, replaced): (&[PathBuf], Option<&[String]>),
     report: &'a Report,
 ) -> Result<CheckedAccounts<'a>, CliError> {
-    let (mut complete, mut copies) = (Vec::new(), BTreeMap::<Option<BareJid>, u64>::new());
-    for path in progress::bar("reading accounts", files.len() as u64).wrap_iter(files.iter()) {
-        match survey(path, files, report) {
-            Ok(names) => {
-                complete.push(&**path);
-                names.iter().for_each(|name| *copies.entry(BareJid::parse(name).ok()).or_default() += 1);
-            }
-            Err(why) => report.note(Remark::Refusal, path.display(), format!("{why}. No account of the file is imported")),
-        }
-    }
+    let Survey { files, names } = survey(files, report)?;
+    let mut copies = BTreeMap::<Option<BareJid>, u64>::new();
+    names.into_iter().for_each(|name| *copies.entry(account(&name, domain).ok()).or_default() += 1);
+
     let named = |name: &String| {
-        let jid = BareJid::parse(&if name.contains('@') { name.clone() } else { format!("{name}@{domain}") }).ok();
+        let jid = account(&if name.contains('@') { name.clone() } else { format!("{name}@{domain}") }, domain).ok();
         jid.filter(|jid| copies.contains_key(&Some(jid.clone()))).ok_or_else(|| {
             CliError::Refused(format!("--replace-accounts names {name:?}, but no complete file holds that account"))
         })
@@ -53,12 +48,11 @@ pub(super) fn check<'a>(
         Some([]) => copies.keys().flatten().cloned().collect(),
         names => names.into_iter().flatten().map(named).collect::<Result<_, _>>()?,
     };
-    let checked =
-        CheckedAccounts { node, report, replaced, files: complete, fates: Mutex::default(), mechanisms: Mutex::default() };
+    let checked = CheckedAccounts { node, report, replaced, files, fates: Mutex::default(), mechanisms: Mutex::default() };
     let bar = progress::bar("checking accounts", copies.values().sum());
     checked.for_each(|user| {
         bar.inc(1);
-        let jid = BareJid::parse(&user.name).map_err(|why| why.to_string())?;
+        let jid = account(&user.name, domain).map_err(|why| why.to_string())?;
         if jid.domain() != domain {
             return Err(format!("the accounts of this cluster are at {domain}, and domains cannot be renamed").into());
         }
@@ -70,22 +64,9 @@ pub(super) fn check<'a>(
     Ok(checked)
 }
 
-/// The names of a file's accounts. No include is followed: its target must be among `files`, which are all read.
-fn survey(path: &Path, files: &[PathBuf], report: &Report) -> Result<Vec<String>, String> {
-    let mut names = Vec::new();
-    for entry in entries(path) {
-        match entry? {
-            Entry::User(user) => names.push(user.name),
-            Entry::Unknown(element) => report.note(Remark::Loss, path.display(), element),
-            Entry::Include(href) if files.contains(&path.with_file_name(&href)) => {}
-            Entry::Include(href) => {
-                let is_outside = href.trim_start_matches("./").contains('/');
-                let why = if is_outside { "points out of the folder, and is not followed" } else { "names a missing file" };
-                report.note(Remark::Refusal, path.display(), format!("the include \"{href:.200}\" {why}"));
-            }
-        }
-    }
-    Ok(names)
+/// A file may have the other spelling of the cluster's `domain`.
+fn account(name: &str, domain: &str) -> Result<BareJid, JidError> {
+    Ok(BareJid::parse(name)?.spelt_like([domain]).to_bare())
 }
 
 impl CheckedAccounts<'_> {
@@ -137,7 +118,7 @@ impl CheckedAccounts<'_> {
         if user.xml.len() > USER_BYTES_MAX {
             return Err(format!("the account has more than {USER_BYTES_MAX} bytes without its messages").into());
         }
-        let replaces = BareJid::parse(&user.name).is_ok_and(|jid| self.replaced.contains(&jid));
+        let replaces = BareJid::parse(&user.name).is_ok_and(|jid| jid.spellings().any(|jid| self.replaced.contains(&jid)));
         let request = ImportAccount { name: user.name.clone(), user: user.xml.clone(), replaces, dry_run };
         match ask(self.node, &AdminRequest::ImportAccount(request))? {
             AdminResponse::AccountImport(before) => Ok(before),
@@ -147,7 +128,7 @@ impl CheckedAccounts<'_> {
 
     /// Runs `work` for each account of the complete files, and reports its refusal.
     fn for_each(&self, work: impl Fn(&User) -> Result<(), Failure> + Sync) -> Result<(), CliError> {
-        let all = self.files.iter().flat_map(|path| entries(path).map(move |entry| (path.display(), entry)));
+        let all = self.files.iter().flat_map(|file| entries(file).map(move |entry| (file.path.display(), entry)));
         in_parallel(all, |(path, entry)| match entry {
             Ok(Entry::User(user)) => self.report.settle(Kind::Accounts, format!("{} ({path})", user.name), work(&user)).map(drop),
             Ok(_) => Ok(()),

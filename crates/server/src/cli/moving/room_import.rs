@@ -63,7 +63,8 @@ pub(super) fn check<'a>(
     let (bar, by_jid) = (progress::bar("checking rooms", files.len() as u64), Mutex::new(BTreeMap::<_, Vec<_>>::new()));
     in_parallel(bar.wrap_iter(files.iter()), |path| {
         let opened = RoomReader::open(path).map_err(Failure::from);
-        let Some((head, reader)) = report.settle(Kind::Rooms, path.display(), opened)? else { return Ok(()) };
+        let Some((mut head, reader)) = report.settle(Kind::Rooms, path.display(), opened)? else { return Ok(()) };
+        head.jid = head.jid.spelt_like([terms.service_domain.as_str()]).to_bare();
         let name = format!("{} ({})", head.jid, path.display());
         let checked = report.settle(Kind::Rooms, name, check_room(node, terms, (path, &head, reader), report))?;
         by_jid.locked().entry(head.jid).or_default().extend(checked);
@@ -151,6 +152,7 @@ fn check_messages(
                 continue;
             }
         };
+        ImportedMessage::losses(&result).into_iter().for_each(|loss| report.note(Remark::Loss, room, loss));
         if message.time.0 + CLOCK_ERROR_MS_MAX < time {
             let text = "messages follow one whose time is over a day later, and get that time; correct it if it is wrong";
             report.note(Remark::Warning, format!("{room}: {}", Timestamp(time)), text);
@@ -227,7 +229,8 @@ impl CheckedRooms<'_> {
     }
 
     fn import_room(&self, room: &CheckedRoom, bar: &ProgressBar) -> Result<(), Failure> {
-        let (head, mut reader) = RoomReader::open(room.path)?;
+        let (mut head, mut reader) = RoomReader::open(room.path)?;
+        head.jid = head.jid.spelt_like([room.jid.domain()]).to_bare();
         let shows_jids = take_step(self.node, &head, ImportStep::Begin)?.shows_jids;
         let (mut after, mut left, mut at) = (room.last.clone(), room.messages.count, 0);
         while left > 0 {

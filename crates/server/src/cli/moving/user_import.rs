@@ -61,7 +61,7 @@ fn read(path: &Path) -> Result<String, String> {
 fn add(node: &WhichNode, domain: &str, name: &str, password: &str) -> Result<Fate, Failure> {
     let name = if name.contains('@') { name.to_owned() } else { format!("{name}@{domain}") };
     // The error does not repeat the name, because a row with swapped cells has the password there.
-    let jid = BareJid::parse(&name).ok().filter(|jid| jid.domain() == domain);
+    let jid = BareJid::parse(&name).ok().map(|jid| jid.spelt_like([domain]).to_bare()).filter(|jid| jid.domain() == domain);
     check_password(&jid.ok_or_else(|| format!("the name is no valid address at {domain}"))?, password)?;
     let account = || UserPassword { name: name.clone(), password: password.to_owned() };
     match ask(node, &AdminRequest::UserAdd(account())) {

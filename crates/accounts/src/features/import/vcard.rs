@@ -1,0 +1,60 @@
+//! The vCard of an imported account, and its photo.
+
+use conclave_xmpp::{Element, Photo, StanzaError, ns};
+
+use super::plan::AccountPlan;
+use super::storage::{items, of_node};
+use super::{login, vcard4};
+use crate::features::pep::{Access, NodeConfig};
+use crate::features::{avatar, bad_request};
+
+const VCARD4_NODE: &str = "urn:xmpp:vcard4";
+
+impl AccountPlan {
+    /// Stores the vCard without its photos, and returns those.
+    pub(super) fn add_vcard(&mut self, user: &Element) -> Vec<Element> {
+        let fields = match user.child("vCard", ns::VCARD).filter(|vcard| vcard.children().next().is_some()) {
+            Some(vcard) => vcard.children().cloned().collect(),
+            None => self.fields_of_vcard4(user),
+        };
+
+        let (photos, text): (Vec<_>, Vec<_>) = fields.into_iter().partition(|field| field.is("PHOTO", ns::VCARD));
+        self.take("the vCard", |plan| plan.set(Element::new("vCard", ns::VCARD).with_children(text)));
+        photos
+    }
+
+    /// An account has one avatar, and that of PEP comes first.
+    pub(super) fn add_photo(&mut self, photo: &Element) -> Result<(), StanzaError> {
+        let data = self.data();
+        if Photo::hash_of(photo).is_some_and(|hash| data.item(ns::AVATAR_DATA, &hash).is_some())
+            && !data.items.under(ns::AVATAR_METADATA).is_empty()
+        {
+            return Ok(());
+        }
+
+        let Some(photo) = Photo::read(photo).map_err(|cause| bad_request(cause.to_string()))? else { return Ok(()) };
+        if !data.items.under(ns::AVATAR_METADATA).is_empty() {
+            return Err(bad_request("the account has another avatar"));
+        }
+        avatar::set(&mut self.decision, &self.account, Some(&photo))
+    }
+
+    /// Prosody stores only a vCard4. Conclave's own files lack nothing.
+    fn fields_of_vcard4(&mut self, user: &Element) -> Vec<Element> {
+        let item = items(user, VCARD4_NODE).last().filter(|_| user.child("login", login::NAMESPACE).is_none());
+        let Some(vcard) = item.and_then(|item| item.child("vcard", vcard4::NAMESPACE)) else { return Vec::new() };
+
+        let form = of_node(user, "configure", VCARD4_NODE).next();
+        let (config, _) = NodeConfig::imported(VCARD4_NODE, form, 1, self.decision.at.feature_level);
+        let has_ban = of_node(user, "affiliations", VCARD4_NODE).any(|one| one.attribute("affiliation") == Some("outcast"));
+        if config.access != Access::Open || has_ban {
+            self.losses.insert("the vCard, which anybody could read here; the private vCard4 stays in PEP".to_owned());
+            return Vec::new();
+        }
+
+        let conversion = vcard4::convert(vcard);
+        let loss = |name| format!("the field {name} of the vCard; the vCard4 in PEP keeps it");
+        self.losses.extend(conversion.unconverted.iter().map(loss));
+        conversion.fields
+    }
+}

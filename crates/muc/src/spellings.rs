@@ -1,0 +1,37 @@
+//! An affiliation holds for both spellings of its domain, and keeps the one in which it was first given.
+//!
+//! Decisions and the stanzas of a room may depend on that. What a log entry stores may not, because older nodes compare texts.
+
+use std::sync::Arc;
+
+use conclave_xmpp::BareJid;
+use rpds::RedBlackTreeMapSync;
+
+use crate::affiliation::Affiliate;
+use crate::occupant::Occupant;
+use crate::state::Existing;
+
+type Affiliates = RedBlackTreeMapSync<BareJid, Arc<Affiliate>>;
+
+/// The record of this very account or domain. If an older version has stored both spellings, each holds for itself.
+pub(crate) fn record<'a>(affiliates: &'a Affiliates, jid: &BareJid) -> Option<&'a Arc<Affiliate>> {
+    jid.spellings().find_map(|spelling| affiliates.get(&spelling))
+}
+
+impl Existing {
+    /// `jid` as the affiliation lists spell it, if they have it.
+    pub(crate) fn as_listed(&self, jid: &BareJid) -> BareJid {
+        jid.spellings().find(|spelling| self.affiliates.contains_key(spelling)).unwrap_or_else(|| jid.clone())
+    }
+
+    /// Like [`Existing::occupants_of`], in any spelling.
+    pub(crate) fn governed_by(&self, listed: &BareJid) -> Vec<Arc<Occupant>> {
+        if !listed.is_internationalised() {
+            return self.occupants_of(listed);
+        }
+
+        let is_of_domain = |jid: &BareJid| listed.local().is_none() && BareJid::from_stored(jid.domain()).is_same(listed);
+        let is_governed = |jid: &BareJid| jid.is_same(listed) || (is_of_domain(jid) && record(&self.affiliates, jid).is_none());
+        self.occupants.values().filter(|occupant| is_governed(&occupant.jid)).cloned().collect()
+    }
+}

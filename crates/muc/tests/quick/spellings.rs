@@ -1,0 +1,49 @@
+//! Affiliations of addresses with an internationalised domain, or with an emoji.
+
+use conclave_muc::Affiliation;
+use conclave_xmpp::Feature;
+
+use crate::stage::{Stage, admin, join};
+
+const UNICODE: &str = "ann@münchen.example";
+const ASCII: &str = "ann@xn--mnchen-3ya.example";
+
+fn affiliate(jid: &str, affiliation: &str) -> String {
+    admin("owner", &format!("<item jid='{jid}' affiliation='{affiliation}'/>"))
+}
+
+#[test]
+fn a_ban_holds_and_ends_in_either_spelling() {
+    for (user, banned, pardoned) in
+        [(UNICODE, ASCII, UNICODE), (ASCII, UNICODE, ASCII), (UNICODE, "xn--mnchen-3ya.example", "münchen.example")]
+    {
+        let mut stage = Stage::opened();
+        stage.play(&join(user, "Ann"));
+        stage.play(&affiliate(banned, "outcast"));
+        assert_eq!(stage.room.occupant_count(), 1, "{banned}");
+        assert!(stage.play(&join(user, "Ann")).contains("forbidden"), "{banned}");
+
+        stage.play(&affiliate(pardoned, "none"));
+        assert!(stage.play(&join(user, "Ann")).contains("code='110'"), "{banned}");
+    }
+}
+
+#[test]
+fn a_member_has_its_nick_in_the_other_spelling_and_the_archive_folds_as_before() {
+    let mut stage = Stage::opened();
+    stage.play(&admin("owner", &format!("<item jid='{ASCII}' affiliation='member' nick='Ann'/>")));
+    assert!(stage.play(&join(UNICODE, "Ann")).contains("affiliation='member'"));
+
+    stage.play(&format!("{UNICODE}: <message to='r@c' type='groupchat'><body>Hello</body></message>"));
+    assert_eq!(stage.kept.last().unwrap().sender.as_ref().unwrap().affiliation, Affiliation::None);
+}
+
+#[test]
+fn an_address_with_an_emoji_is_stored_only_at_its_feature_level() {
+    let mut stage = Stage::opened();
+    stage.service.feature_level = Feature::WiderAddresses.level() - 1;
+    assert!(stage.play(&affiliate("🦊@far", "outcast")).contains("jid-malformed"));
+
+    stage.service.feature_level += 1;
+    assert!(stage.play(&affiliate("🦊@far", "outcast")).contains("type='result'"));
+}

@@ -1,0 +1,97 @@
+//! Finds the complete files of accounts: those directly in the folder, and those that they include.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::path::{Path, PathBuf};
+
+use super::account_file::{AccountFile, Entry, entries};
+use super::folder::files_in;
+use super::progress;
+use super::report::{Remark, Report};
+use crate::admin::call::CliError;
+
+#[derive(Default)]
+pub(super) struct Survey {
+    /// Each file once, however often it is included.
+    pub files: Vec<AccountFile>,
+    /// The JIDs of their accounts, as the files spell them.
+    pub names: Vec<String>,
+}
+
+#[derive(Default)]
+struct Contents {
+    names: Vec<String>,
+    includes: Vec<AccountFile>,
+    /// The files with parts of accounts.
+    parts: Vec<PathBuf>,
+}
+
+/// `listed` has the entries of the folder. The report names every file below it that is not imported.
+pub(super) fn survey(listed: &[PathBuf], report: &Report) -> Result<Survey, CliError> {
+    let mut waiting = VecDeque::new();
+    // The file of a user cannot be read by itself, so a failure counts only if no include mends it.
+    let mut failures = BTreeMap::new();
+    for path in listed {
+        if is_folder(path) {
+            let why = "no complete file includes this one; include it, or move it up";
+            failures.extend(files_below(path)?.into_iter().map(|path| (path, why.to_owned())));
+        } else {
+            waiting.push_back(AccountFile { path: path.clone(), root: path.with_file_name(""), host: None });
+        }
+    }
+
+    let bar = progress::bar("reading accounts", (waiting.len() + failures.len()) as u64);
+    let mut survey = Survey::default();
+    let mut complete = BTreeSet::new();
+    let mut parts = BTreeSet::new();
+    while let Some(file) = waiting.pop_front() {
+        if complete.contains(&file.path) {
+            continue;
+        }
+
+        match read(&file, report) {
+            Ok(contents) => {
+                bar.inc(1);
+                complete.insert(file.path.clone());
+                parts.extend(contents.parts);
+                waiting.extend(contents.includes);
+                survey.names.extend(contents.names);
+                survey.files.push(file);
+            }
+            Err(why) => drop(failures.insert(file.path, why)),
+        }
+    }
+
+    for (path, why) in failures.iter().filter(|(path, _)| !complete.contains(*path) && !parts.contains(*path)) {
+        report.note(Remark::Refusal, path.display(), format!("{why}. No account of the file is imported"));
+    }
+    Ok(survey)
+}
+
+fn read(file: &AccountFile, report: &Report) -> Result<Contents, String> {
+    let mut contents = Contents::default();
+    for entry in entries(file) {
+        match entry? {
+            Entry::User(user) => {
+                contents.names.push(user.name);
+                contents.parts.extend(user.included);
+            }
+            Entry::Include(Ok(target)) => contents.includes.push(target),
+            Entry::Include(Err(why)) => report.note(Remark::Refusal, file.path.display(), why),
+            Entry::Unknown(element) => report.note(Remark::Loss, file.path.display(), element),
+        }
+    }
+    Ok(contents)
+}
+
+fn files_below(folder: &Path) -> Result<Vec<PathBuf>, CliError> {
+    let mut files = Vec::new();
+    for path in files_in(folder)? {
+        if is_folder(&path) { files.extend(files_below(&path)?) } else { files.push(path) }
+    }
+    Ok(files)
+}
+
+/// A symbolic link does not count, because it could form a loop.
+fn is_folder(path: &Path) -> bool {
+    path.is_dir() && !path.is_symlink()
+}
