@@ -125,6 +125,8 @@ namespaces! {
     LAST = "jabber:iq:last";
     /// Between nodes only: the real JID of an inviter, for the invitee's blocklist.
     INVITER = "urn:conclave:inviter:1";
+    /// Between servers: the sender repeats unacknowledged stanzas on its next stream.
+    REPEATS = "urn:conclave:repeats:1";
     /// XEP-0092 software version.
     VERSION = "jabber:iq:version";
     /// XEP-0199 ping.

@@ -161,6 +161,11 @@ impl<R: Role> Machine<R> {
         self.wire.counted
     }
 
+    /// Whether the peer has promised to repeat the stanzas that we do not acknowledge.
+    pub fn peer_repeats(&self) -> bool {
+        self.wire.peer_repeats
+    }
+
     fn handle(&mut self, xml: Parsed) -> Result<(), End> {
         let Machine { role, wire } = self;
         let (element, skipped) = match xml {

@@ -101,8 +101,7 @@ async def with_cluster(lab: Lab) -> None:
     keep_data_in_memory()
     ours, theirs = await form_two_clusters(lab)
 
-    # Each side may tell its user of a gap, which looks like a removal.
-    report = Report(Target(may_remove=True))
+    report = Report(Target(may_return=False))
     for number in range(1, (lab.rounds or ROUNDS) + 1):
         name = f"round{number}"
         hit = ours if number % 2 else theirs

@@ -44,6 +44,8 @@ pub struct SeatAbroad {
 pub enum SeatStage {
     /// The room has confirmed the join.
     Joined,
+    /// The same, and its server repeats what a broken stream has lost. The seat needs no notices.
+    Gapless,
     /// The room has removed or refused the session.
     Left,
     /// The client has got the notice of a gap.
@@ -65,6 +67,15 @@ enum Sign {
 /// Whether this is the leave that goes with the notice of a gap. The client's new join is likely to follow.
 pub fn is_leave_after_gap(stanza: &Stanza) -> bool {
     matches!(stanza, Stanza::Presence(presence) if presence.head.id.as_deref() == Some(LEAVE_ID))
+}
+
+/// Takes a stanza of a server that repeats unacknowledged stanzas. If it confirms a join, it gets a mark for the account's home.
+pub fn mark_gapless(stanza: &mut Stanza) {
+    if sign_of(stanza) == Some(Sign::OwnPresence)
+        && let Stanza::Presence(presence) = stanza
+    {
+        presence.payloads.push(Element::new("repeats", ns::REPEATS));
+    }
 }
 
 impl Decision {
@@ -119,17 +130,18 @@ pub(crate) fn note_sent(state: &mut SessionState, to: &Jid, sent: &Presence, now
 
 /// Follows a remote stanza to a session. Returns whether the client may get it.
 pub(crate) fn note_received(decision: &mut Decision, from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
-    use SeatStage::{Joined, Left, Notified, Rejoining};
+    use SeatStage::{Gapless, Joined, Left, Notified, Rejoining};
 
     let Some(sign) = sign_of(stanza).filter(|_| decision.has(Feature::RemoteRooms)) else { return true };
     let Some(bound) = to.to_full().and_then(|to| decision.state.holder(&to)).cloned() else { return true };
     let Some(state) = bound.state.as_deref() else { return true };
     let session = &bound.session;
+    let seated = if stanza.payloads().iter().any(|payload| payload.is("repeats", ns::REPEATS)) { Gapless } else { Joined };
 
     let Some(seat) = state.seats.iter().find(|seat| is_same_room(&seat.occupant, from)) else {
         let asked = state.directed.iter().rfind(|to| is_occupant_of(to, from));
         match (sign, asked) {
-            (Sign::OwnPresence, Some(_)) => record(decision, session, from, Joined, 0),
+            (Sign::OwnPresence, Some(_)) => record(decision, session, from, seated, 0),
             // The room sends no status 110, or the session has joined below feature level 16.
             (Sign::Talk, Some(asked)) => record(decision, session, asked, Joined, 0),
             _ => {}
@@ -152,9 +164,9 @@ pub(crate) fn note_received(decision: &mut Decision, from: &Jid, to: &Jid, stanz
         // The room's answer to our leave would look like the end of the new join.
         (Notified, _) | (Rejoining, Sign::OwnLeave) => return false,
         (Rejoining, Sign::Refusal) => record(decision, session, &seat.occupant, Left, changes),
-        (Rejoining, _) if is_available && state.directed.contains(from) => record(decision, session, from, Joined, changes),
-        (Rejoining | Left, Sign::OwnPresence) => record(decision, session, from, Joined, changes),
-        (Joined, Sign::OwnPresence) if may_change && seat.occupant != *from => record(decision, session, from, Joined, changes),
+        (Rejoining, _) if is_available && state.directed.contains(from) => record(decision, session, from, seated, changes),
+        (Rejoining | Left, Sign::OwnPresence) => record(decision, session, from, seated, changes),
+        (Joined, Sign::OwnPresence) if may_change && seat.occupant != *from => record(decision, session, from, seated, changes),
         (Joined, Sign::OwnLeave) if may_change => record(decision, session, &seat.occupant, Left, changes),
         _ => {}
     }

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_accounts::features::remote_rooms;
 use conclave_node::seed;
 use conclave_xmpp::management::acknowledgement;
 use conclave_xmpp::peer::{End, Event};
@@ -143,7 +144,13 @@ impl Incoming<'_> {
         self.connection.send(&acknowledgement(count).to_string())
     }
 
-    fn pass(&mut self, event: Event) {
+    fn pass(&mut self, mut event: Event) {
+        if let Event::Stanza(stanza) = &mut event
+            && self.connection.machine.peer_repeats()
+        {
+            remote_rooms::mark_gapless(stanza);
+        }
+
         match event {
             Event::AckRequested => self.acks.request(),
             event => self.streams.gate.pass(event, self.acks.guard(self.connection.machine.counted())),

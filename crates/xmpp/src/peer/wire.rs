@@ -16,6 +16,7 @@ pub struct Wire {
     pub(crate) is_proven: bool,
     pub(crate) peer_bytes_max: Option<usize>,
     pub(crate) counted: Option<u64>,
+    pub(crate) peer_repeats: bool,
     namespace: &'static str,
     has_sent_header: bool,
 }
@@ -31,6 +32,7 @@ impl Wire {
             is_proven: false,
             peer_bytes_max: None,
             counted: None,
+            peer_repeats: false,
             namespace,
             has_sent_header: false,
         }

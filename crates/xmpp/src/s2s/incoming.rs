@@ -71,7 +71,7 @@ impl FromServer {
         let limits = features::limits(wire.limits.proven.stanza_bytes_max, None);
         match self.offered {
             Some(_) => features::written([external, dialback, limits]),
-            None => features::written([dialback, limits, Element::new("sm", ns::SM)]),
+            None => features::written([dialback, limits, management::offer()]),
         }
     }
 
@@ -173,7 +173,7 @@ impl Role for FromServer {
             }
             (_, ns::DIALBACK, "result") => self.result(claim(element, &self.id)?, wire),
             (_, ns::DIALBACK, "verify") => self.verify(&claim(element, element.attribute("id").unwrap_or_default())?, wire),
-            (_, ns::SM, "enable") => management::enable(wire),
+            (_, ns::SM, "enable") => management::enable(element, wire),
             (_, ns::SM, _) => management::handle(element, wire)?,
             _ => return wire.unexpected("SASL EXTERNAL or dialback"),
         }

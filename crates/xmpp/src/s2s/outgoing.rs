@@ -48,8 +48,8 @@ pub struct ToServer {
     errand: Errand,
     tries_external: bool,
     awaited: Awaited,
-    /// Whether the last features had XEP-0198.
-    offers_acks: bool,
+    /// The request for XEP-0198, if the last features had it.
+    enable: Option<Element>,
     id: String,
     /// Why the peer refused EXTERNAL.
     sasl_failure: Option<String>,
@@ -65,7 +65,7 @@ impl ToServer {
             errand,
             tries_external,
             awaited: Awaited::PlainFeatures,
-            offers_acks: false,
+            enable: None,
             id: String::new(),
             sasl_failure: None,
         };
@@ -112,8 +112,10 @@ impl ToServer {
 
     /// Enables XEP-0198 before the first stanza, if the peer has it.
     fn authenticated(&self, wire: &mut Wire) -> Awaited {
-        if self.offers_acks && !matches!(self.errand, Errand::Verify { .. }) {
-            wire.send(Element::new("enable", ns::SM));
+        if let Some(enable) = &self.enable
+            && !matches!(self.errand, Errand::Verify { .. })
+        {
+            wire.send(enable.clone());
             return Awaited::Enabled;
         }
 
@@ -157,7 +159,7 @@ impl Role for ToServer {
 
     fn element(&mut self, element: &Element, wire: &mut Wire) -> Result<(), End> {
         if element.is("features", ns::STREAM) {
-            self.offers_acks = element.child("sm", ns::SM).is_some();
+            self.enable = management::request(element);
         }
 
         self.awaited = match (self.awaited, element.namespace(), element.name()) {

@@ -8,6 +8,7 @@ use super::proto;
 pub(super) fn encode(seat: &SeatAbroad) -> proto::SeatAbroad {
     let stage = match seat.stage {
         SeatStage::Joined => proto::SeatStage::Joined,
+        SeatStage::Gapless => proto::SeatStage::Gapless,
         SeatStage::Left => proto::SeatStage::Left,
         SeatStage::Notified => proto::SeatStage::Notified,
         SeatStage::Rejoining => proto::SeatStage::Rejoining,
@@ -18,6 +19,7 @@ pub(super) fn encode(seat: &SeatAbroad) -> proto::SeatAbroad {
 pub(super) fn decode(seat: &proto::SeatAbroad) -> SeatAbroad {
     let stage = match seat.stage() {
         proto::SeatStage::Joined => SeatStage::Joined,
+        proto::SeatStage::Gapless => SeatStage::Gapless,
         proto::SeatStage::Left => SeatStage::Left,
         proto::SeatStage::Notified => SeatStage::Notified,
         proto::SeatStage::Rejoining => SeatStage::Rejoining,

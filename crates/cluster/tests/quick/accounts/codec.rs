@@ -131,7 +131,7 @@ fn pending_change(d: &mut Dice) -> PendingChange {
 }
 
 fn seat(d: &mut Dice) -> SeatAbroad {
-    let stage = d.pick([SeatStage::Joined, SeatStage::Left, SeatStage::Notified, SeatStage::Rejoining]);
+    let stage = d.pick([SeatStage::Joined, SeatStage::Gapless, SeatStage::Left, SeatStage::Notified, SeatStage::Rejoining]);
     SeatAbroad { occupant: d.jid(), stage, since: d.number(), changes: d.pick([0, 1, u32::MAX]) }
 }
 

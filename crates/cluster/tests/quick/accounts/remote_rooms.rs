@@ -91,6 +91,16 @@ fn only_the_confirmed_seats_at_the_domain_get_a_notice_and_only_one() {
 }
 
 #[test]
+fn a_seat_at_a_server_that_repeats_its_stanzas_gets_no_notice() {
+    let mut world = federating();
+    world.ask(ANN, &join(SEAT));
+    world.hear_room(&own_presence(SEAT, "").replace("</x>", &format!("</x><repeats xmlns='{}'/>", ns::REPEATS)));
+    has(&world.hear_room(TALK), "talk");
+
+    assert!(world.report_gap(None).is_empty());
+}
+
+#[test]
 fn nothing_of_the_former_seat_follows_the_notice() {
     let mut world = seated();
     world.report_gap(None);
