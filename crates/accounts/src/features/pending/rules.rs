@@ -20,8 +20,9 @@ impl Decision {
     /// Whether `sender` may not know if `account` is online (RFC 6121 §11).
     pub(crate) fn is_stranger(&self, account: &BareJid, sender: &Jid) -> bool {
         let contact = sender.to_bare();
-        let has_directed_presence =
-            || self.state.of(account).any(|bound| bound.is(|state| state.directed.iter().any(|to| to.to_bare() == contact)));
+        let has_directed_presence = || {
+            self.state.of(account).any(|bound| bound.is(|state| state.directed.iter().any(|to| to.to_bare().is_same(&contact))))
+        };
         contact != *account && !self.data(account).subscription(&contact).from && !has_directed_presence()
     }
 
