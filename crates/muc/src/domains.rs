@@ -39,7 +39,12 @@ impl Service {
     /// Parses an address that a request names. One at our domains gets our spelling.
     pub(crate) fn address(&self, text: &str) -> Result<Jid, JidError> {
         let jid = Jid::parse_at(text, self.feature_level)?;
-        Ok(jid.spelt_like([self.domains.accounts.as_str(), self.domains.rooms.as_str()]))
+        let jid = jid.spelt_like([self.domains.accounts.as_str(), self.domains.rooms.as_str()]);
+
+        if self.domains.has_accounts && jid.domain() == self.domains.accounts.as_str() {
+            jid.check_strict()?;
+        }
+        Ok(jid)
     }
 
     /// Whether stanzas can go to remote addresses.

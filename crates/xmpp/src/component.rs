@@ -66,6 +66,7 @@ impl Role for ToHost {
 /// A component has connected to us.
 pub struct FromComponent {
     ours: [BareJid; 2],
+    uploads: BareJid,
     secrets: Secrets,
     id: String,
     /// The domain in the component's header.
@@ -75,7 +76,8 @@ pub struct FromComponent {
 impl FromComponent {
     /// Awaits a component's header. `ours` has the domains of the accounts and of the rooms. `seed` must be random.
     pub fn begin(ours: [BareJid; 2], secrets: Secrets, seed: [u8; 32], limits: PeerLimits) -> Machine<FromComponent> {
-        let role = FromComponent { ours, secrets, id: hex(&seed[..16]), domain: None };
+        let uploads = BareJid::from_stored(&format!("{}{}", upload::PREFIX, ours[0]));
+        let role = FromComponent { ours, uploads, secrets, id: hex(&seed[..16]), domain: None };
         Machine { role, wire: Wire::new(ns::COMPONENT, limits) }
     }
 }
@@ -112,13 +114,12 @@ impl Role for FromComponent {
             return Err(End::ours(StreamCondition::InvalidFrom, format!("from: {from} is not the domain of this component")));
         }
 
-        let is_for_uploads = to.strip_prefix(upload::PREFIX) == Some(self.ours[0].as_str());
-        let is_ours = is_for_uploads || self.ours.iter().any(|ours| ours.as_str() == to);
+        let is_ours = self.ours.iter().chain([&self.uploads]).any(|ours| ours.as_str() == to);
         Ok(if is_ours { Verdict::Take } else { Verdict::NoRoute(self.ours[0].clone()) })
     }
 
     fn domains(&self) -> Vec<&str> {
-        self.ours.iter().chain(&self.domain).map(|domain| domain.as_str()).collect()
+        self.ours.iter().chain([&self.uploads]).chain(&self.domain).map(|domain| domain.as_str()).collect()
     }
 
     /// XEP-0114 requires both addresses, but bots that were written against lenient servers omit them.

@@ -115,7 +115,7 @@ pub(crate) fn note_directed(decision: &mut Decision, session: &Session, to: &Jid
     let now = decision.at.clock;
     decision.change_session(session, |state| remote_rooms::note_sent(state, to, sent, now));
 
-    match (sent.kind, state.directed.contains(to)) {
+    match (sent.kind, state.directed.iter().any(|other| other.is_same(to))) {
         (PresenceKind::Available, false) => {
             let (remote, local): (Vec<&Jid>, _) =
                 state.directed.iter().chain([to]).partition(|to| decision.at.directory.is_remote(to));
@@ -125,7 +125,7 @@ pub(crate) fn note_directed(decision: &mut Decision, session: &Session, to: &Jid
             Ok(false)
         }
         (PresenceKind::Unavailable, true) => {
-            decision.change_session(session, |state| state.directed.retain(|other| other != to));
+            decision.change_session(session, |state| state.directed.retain(|other| !other.is_same(to)));
             Ok(true)
         }
         _ => Ok(false),

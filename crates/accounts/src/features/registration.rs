@@ -49,7 +49,7 @@ impl Registration {
             (None, Some(name), Some(password)) if !password.is_empty() => {
                 // Some clients send the bare JID as the user name.
                 let named = if name.contains('@') { name } else { format!("{name}@{}", account.domain()) };
-                if BareJid::parse(&named).as_ref() != Ok(account) {
+                if !BareJid::parse(&named).is_ok_and(|jid| jid.is_same(account)) {
                     return Err(StanzaError::new(Condition::NotAllowed).text("you may change only your own password"));
                 }
                 Ok(Registration::Password(password))

@@ -166,18 +166,25 @@ pub(crate) fn inbound(
 /// A blocked sender's request gives way to a new one, because the user can neither see nor answer it.
 fn admit_request(decision: &mut Decision, account: &BareJid, contact: &BareJid) -> Result<(), StanzaError> {
     let data = decision.data(account);
-    let mut blocked = data.requests.entries().iter().map(|(sender, _)| sender).filter(|sender| data.blocks(account, sender));
-    while !has_place_for(&decision.data(account), account, contact) {
-        let sender = blocked.next().ok_or_else(too_many_requests)?;
-        decision.change(account, DataChange::Request(sender.clone(), None));
+    let senders = data.requests.entries().iter().map(|(sender, _)| sender);
+    let (blocked, mut kept): (Vec<_>, Vec<_>) = senders.partition(|sender| data.blocks(account, sender));
+    if !has_place_for(&kept, account, contact) {
+        return Err(too_many_requests());
+    }
+
+    for sender in blocked {
+        kept.push(sender);
+        if !has_place_for(&kept, account, contact) {
+            kept.pop();
+            decision.change(account, DataChange::Request(sender.clone(), None));
+        }
     }
 
     check_request(decision, &decision.data(account))
 }
 
-fn has_place_for(data: &AccountData, account: &BareJid, contact: &BareJid) -> bool {
-    let requests = data.requests.entries();
-    let of_domain = requests.iter().filter(|(sender, _)| sender.domain() == contact.domain()).count();
+fn has_place_for(requests: &[&BareJid], account: &BareJid, contact: &BareJid) -> bool {
+    let of_domain = requests.iter().filter(|sender| sender.domain() == contact.domain()).count();
     let is_within_share = match contact.domain() == account.domain() {
         true => of_domain < LOCAL_SHARE && requests.len() < REQUESTS_MAX,
         false => of_domain < REMOTE_SHARE && requests.len() < REQUESTS_MAX - LOCAL_SHARE,

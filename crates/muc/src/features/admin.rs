@@ -139,16 +139,24 @@ fn judge<'a>(
     let mut moderation = Moderation { actor: Some(actor), items: Vec::new(), is_noted: true };
     let mut repeated = Vec::new();
     let mut refused: Option<RefusedSet> = None;
+
+    let mut accept = |item: Item, applied: &mut Room| -> Result<(), Refusal> {
+        count_occupants(&item, &mut concerned)?;
+        apply(applied, &Moderation { items: vec![item.clone()], actor: moderation.actor.clone(), is_noted: false });
+        moderation.items.push(item);
+        Ok(())
+    };
+
     for (element, end) in items {
+        let Some(existing) = applied.existing.as_deref() else { break };
+        if let Some(removal) = affiliation_change::without_duplicate(existing, asker, element)? {
+            accept(removal, &mut applied)?;
+        }
+
         let Some(existing) = applied.existing.as_deref() else { break };
         match decide_item(existing, asker, element, *end) {
             Ok(item) if affiliation_change::is_no_news(existing, &item) => repeated.push(item),
-            Ok(item) => {
-                count_occupants(&item, &mut concerned)?;
-                let alone = Moderation { items: vec![item.clone()], actor: moderation.actor.clone(), is_noted: false };
-                apply(&mut applied, &alone);
-                moderation.items.push(item);
-            }
+            Ok(item) => accept(item, &mut applied)?,
             Err(why) => refused.get_or_insert_with(|| why.into()).items.push(element),
         }
     }

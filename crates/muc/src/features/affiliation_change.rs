@@ -35,6 +35,16 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affilia
     Ok(with_consequences(existing, asker.service, jid, affiliation, nick, reason))
 }
 
+/// An older version may have stored the target of `item` in two spellings. The second record must go, or it would outlast the change.
+pub(crate) fn without_duplicate(existing: &Existing, asker: &Asker, item: &Element) -> Result<Option<Item>, Refusal> {
+    let Some(Ok(jid)) = item.attribute("affiliation").map(|_| target(existing, item, asker.service)) else { return Ok(None) };
+    let mut listed = jid.spellings().filter(|spelling| existing.affiliates.contains_key(spelling));
+    let Some(duplicate) = listed.nth(1) else { return Ok(None) };
+
+    asker.authority.may_change(existing.affiliation(&duplicate), Affiliation::None)?;
+    Ok(Some(with_consequences(existing, asker.service, duplicate, Affiliation::None, None, None)))
+}
+
 /// Whether an item changes nothing and needs no announcement.
 ///
 /// Some clients set a user's affiliation to `none` before inviting the user. Announcing that would report the loss of a
@@ -214,7 +224,7 @@ pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor:
 /// §5.2.2: broadcasts a presence for an absent user after a change of its affiliation. Does nothing unless the room is configured
 /// to show absent users. `former` is the user's record before the change.
 pub(crate) fn show_absent(room: &BareJid, existing: &Existing, jid: &BareJid, former: Option<&Affiliate>) -> Vec<Effect> {
-    let is_present = || existing.occupants.of_account(jid).next().is_some();
+    let is_present = || !existing.governed_by(jid).is_empty();
     // A `jid` without a local part is a whole domain. A domain cannot join a room, so no presence is sent for it.
     if !existing.config.presence_broadcast.none || jid.local().is_none() || is_present() {
         return Vec::new();

@@ -12,7 +12,7 @@ use crate::effect::Effect;
 use crate::features::admin::Asker;
 use crate::features::hat_commands;
 use crate::refusal::Refusal;
-use crate::request::{RoomIq, RoomRequest};
+use crate::request::{RoomIq, RoomRequest, Service};
 use crate::room::{Existing, Outcome, Room};
 
 /// The maximum length of a command's `sessionid`. It needs a limit because the client may choose it and the log stores it.
@@ -49,6 +49,7 @@ const COMMANDS: &[Command] = &[
 /// One request to run a command.
 pub(crate) struct Call<'a> {
     pub existing: &'a Existing,
+    pub service: &'a Service,
     pub execution: Execution,
 }
 
@@ -93,7 +94,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     // §3.5.1: only `action='cancel'` cancels a command. A form of type `cancel` counts as submitted.
     let form = asked.child("x", ns::DATA).map(|x| DataForm::submitted(x, command.form_type)).transpose();
     let form = form.map_err(|error| bad_payload(error.into()))?;
-    let call = Call { existing, execution };
+    let call = Call { existing, service: &iq.context.service, execution };
     let step = (command.run)(&call, form.as_ref()).map_err(bad_payload)?;
     let element = |status| call.execution.to_element(status);
     let result = match step {

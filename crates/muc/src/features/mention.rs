@@ -112,12 +112,12 @@ fn mentioned(room: &BareJid, existing: &Existing, reference: &Element) -> Option
     let jid = Jid::parse_lenient(&decoded(uri.split('?').next()?)?).ok()?;
     let account = match jid.to_bare() == *room {
         true => existing.reserved.get(&Nick::of(&jid)?.ok()?)?.clone(),
-        false => jid.to_bare(),
+        false => existing.as_listed(&jid.to_bare()),
     };
     // XEP-0452 §2: a member opts in by registering a nick.
     let opts_in = |affiliate: &Affiliate| affiliate.affiliation >= Affiliation::Member && affiliate.nick.is_some();
     let wants_copies = existing.affiliates.get(&account).is_some_and(|affiliate| opts_in(affiliate));
-    let is_absent = || existing.occupants.of_account(&account).next().is_none();
+    let is_absent = || existing.governed_by(&account).is_empty();
     let may_see = access::check(existing, Viewer::Outside(existing.affiliation(&account))).is_ok();
     (wants_copies && may_see && account.local().is_some() && is_absent()).then_some(account)
 }

@@ -105,7 +105,7 @@ pub(crate) fn apply(room: &mut Room, jid: &BareJid, nick: &Nick, affiliation: Af
     let former = existing.affiliates.get(jid).cloned();
     let reason = former.as_ref().and_then(|affiliate| affiliate.reason.clone());
     existing.set_affiliate(jid, Affiliate { affiliation, nick: Some(nick.clone()), reason, until: None });
-    let occupants = existing.occupants_of(jid);
+    let occupants = existing.governed_by(jid);
     if occupants.is_empty() {
         return affiliation_change::show_absent(&address, existing, jid, former.as_deref());
     }

@@ -1,7 +1,7 @@
 //! Affiliations of addresses with an internationalised domain, or with an emoji.
 
-use conclave_muc::Affiliation;
-use conclave_xmpp::Feature;
+use conclave_muc::{Affiliate, Affiliation};
+use conclave_xmpp::{BareJid, Feature};
 
 use crate::stage::{Stage, admin, join};
 
@@ -46,4 +46,20 @@ fn an_address_with_an_emoji_is_stored_only_at_its_feature_level() {
 
     stage.service.feature_level += 1;
     assert!(stage.play(&affiliate("🦊@far", "outcast")).contains("type='result'"));
+}
+
+#[test]
+fn a_change_covers_both_records_of_an_older_version() {
+    for (named, affiliation, answer) in [(UNICODE, "none", "affiliation='none'"), (ASCII, "outcast", "forbidden")] {
+        let mut stage = Stage::opened();
+        let mut state = stage.room.state().unwrap();
+        for jid in [UNICODE, ASCII] {
+            let record = Affiliate { affiliation: Affiliation::Admin, nick: None, reason: None, until: None };
+            state.affiliates.insert_mut(BareJid::from_stored(jid), record.into());
+        }
+        stage.room = state.into();
+
+        stage.play(&affiliate(named, affiliation));
+        assert!(stage.play(&join(UNICODE, "Ann")).contains(answer), "{named}");
+    }
 }

@@ -21,7 +21,8 @@
       <org><text>Choir</text><text>Altos</text></org>
       <impp><uri>xmpp:zoe@example.net</uri></impp>
       <gender><sex>F</sex></gender>
-      <title><text/></title>
+      <title><text>Soloist</text></title>
+      <note><text/></note>
       <group name='home'><email><text>zoe@example.org</text></email></group>
     </vcard>
   </item></items></pubsub>

@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use conclave_xmpp::jid::a_labels;
 use conclave_xmpp::{Iq, Jid};
 
 /// The maximum number of unanswered IQs tracked per session. A further IQ evicts the oldest. IQs to our rooms do not count,
@@ -56,7 +57,10 @@ impl Awaited {
 }
 
 fn key(other: Option<&Jid>, iq: &Iq) -> u64 {
+    // The answer may have the other spelling of the domain.
+    let other = other.map(|jid| (jid.local(), a_labels(jid.domain()), jid.resource()));
+
     let mut hasher = DefaultHasher::new();
-    (other.map(Jid::as_str), iq.head.id.as_deref()).hash(&mut hasher);
+    (other, iq.head.id.as_deref()).hash(&mut hasher);
     hasher.finish()
 }
