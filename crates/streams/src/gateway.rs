@@ -223,12 +223,15 @@ impl Gateway {
             let _ = timeout(LAST_WORDS_MAX, until(is_empty)).await;
         }
 
+        // The incoming streams close later, because they bring the answers to the last pings.
         self.closing.cancel();
         self.link_tasks.close();
-        let _ = timeout(SETTLE_MAX + LAST_READ_MAX, self.link_tasks.wait()).await;
+        let _ = timeout(SETTLE_MAX, self.link_tasks.wait()).await;
 
         let streams = self.streams.borrow().clone();
         if let Some(streams) = streams {
+            streams.begin_closing();
+            let _ = timeout(LAST_READ_MAX, self.link_tasks.wait()).await;
             streams.close().await;
         }
     }

@@ -163,6 +163,8 @@ pub(crate) fn note_received(decision: &mut Decision, from: &Jid, to: &Jid, stanz
         }
         // The room's answer to our leave would look like the end of the new join.
         (Notified, _) | (Rejoining, Sign::OwnLeave) => return false,
+        // Prosody answers the leave of another device with the same nick by an own presence, which has ended `Rejoining`.
+        (_, Sign::OwnLeave) if is_leave_after_gap(stanza) => return false,
         (Rejoining, Sign::Refusal) => record(decision, session, &seat.occupant, Left, changes),
         (Rejoining, _) if is_available && state.directed.contains(from) => record(decision, session, from, seated, changes),
         (Rejoining | Left, Sign::OwnPresence) => record(decision, session, from, seated, changes),

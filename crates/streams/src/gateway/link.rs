@@ -152,7 +152,7 @@ impl Link {
         self.refuse(stanza, None);
     }
 
-    /// Like `reply`. The refused stanza is not acknowledged before the socket has its error.
+    /// Like `reply`. The refused stanza is acknowledged when the socket has its error, or the error is dropped.
     pub fn refuse(&self, error: &[u8], guard: AckGuard) {
         self.change(|State { replies, .. }| {
             if replies.bytes.len() + error.len() <= REPLY_BYTES_MAX {

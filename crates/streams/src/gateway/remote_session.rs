@@ -185,7 +185,11 @@ impl RemoteSession {
             }
 
             match self.address.take_work() {
-                Some(Work::ReportGap) => Box::pin(self.gateway.report_gap(&self.address.jid.to_bare())).await,
+                Some(Work::ReportGap) => {
+                    // The relay, which all domains share, must not wait for this task when the leaves arrive.
+                    let _ = self.bind(session).await;
+                    Box::pin(self.gateway.report_gap(&self.address.jid.to_bare())).await;
+                }
                 Some(Work::End) => return true,
                 Some(Work::Bind(_tried)) => _ = self.bind(session).await,
                 Some(Work::Route(inbound)) => {
@@ -265,8 +269,9 @@ impl RemoteSession {
         router::deliver(&mut session.requests, stanza, self.gateway.node.settings.limits.rooms_per_session_max, None).await;
         drop(guard);
 
+        // In a handover, the pause would hold back the acknowledgement of all later stanzas of the stream.
         if let Some(until) = meter.pause() {
-            self.gateway.resigned.run_until_cancelled(sleep_until(until)).await;
+            self.gateway.closing.run_until_cancelled(sleep_until(until)).await;
         }
     }
 }

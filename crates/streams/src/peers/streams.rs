@@ -82,9 +82,14 @@ impl Streams {
         self.gate.aborted.cancel();
     }
 
-    /// Asks other servers to close their streams, reads those until they do or time out, and then aborts.
-    pub async fn close(&self) {
+    /// Asks other servers to close their streams.
+    pub fn begin_closing(&self) {
         self.closing.cancel();
+    }
+
+    /// Reads the streams of other servers until they close or time out, and then aborts.
+    pub async fn close(&self) {
+        self.begin_closing();
         self.from_servers.close();
         let _ = timeout(SETTLE_MAX + LAST_READ_MAX, self.from_servers.wait()).await;
         self.abort();

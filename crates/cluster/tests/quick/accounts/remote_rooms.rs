@@ -119,6 +119,15 @@ fn nothing_of_the_former_seat_follows_the_notice() {
 }
 
 #[test]
+fn a_late_answer_to_the_leave_does_not_end_the_new_seat() {
+    let mut world = seated();
+    world.report_gap(None);
+    world.enter_abroad(SEAT);
+
+    assert_eq!(world.hear_room(&own_presence(SEAT, "type='unavailable' id='leave-after-gap'")), "");
+}
+
+#[test]
 fn a_lost_leave_is_repeated_and_a_lost_answer_brings_another_notice() {
     let mut world = seated();
     world.report_gap(None);
