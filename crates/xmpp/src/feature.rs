@@ -182,9 +182,9 @@ features! {
     /// Withdrawn invitations to create an account.
     InvitationWithdrawal = 15,
 
-    /// Retractions that end corrections by any id, and reach every mentioned member.
+    /// Retractions that end corrections by any id.
     ThoroughRetractions = 16,
-    /// Addresses with characters newer than Unicode 3.2, and domains that are equal in both spellings.
+    /// Addresses with characters newer than Unicode 3.2, and one roster item for both spellings of a domain.
     WiderAddresses = 16,
     /// The remote rooms of a session, for the notice of a gap.
     RemoteRooms = 16,

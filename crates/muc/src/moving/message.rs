@@ -101,7 +101,11 @@ pub(super) fn written_nick(stanza: &Element) -> Option<&str> {
 }
 
 pub(super) fn loss_of_nick(text: &str) -> Option<String> {
-    Nick::parse(text).is_err().then(|| format!("characters of the nick \"{text:.200}\", which becomes \"{}\"", nick(text)))
+    Nick::parse(text).err()?;
+
+    // The lost characters may be invisible.
+    let escaped = text.escape_debug().to_string();
+    Some(format!("characters of the nick \"{escaped:.200}\", which becomes \"{}\"", nick(text)))
 }
 
 fn stamp(parent: &Element) -> Option<Timestamp> {

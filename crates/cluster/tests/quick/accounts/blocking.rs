@@ -48,6 +48,7 @@ fn a_block_spares_earlier_offline_messages_and_hides_earlier_requests_until_the_
         "bob/1",
         [chat("ann", "earlier"), hinted("ann", "unarchived", "no-permanent-store"), presence("ann", "subscribe")],
     );
+    world.settle();
     world.ask("cat/1", &chat("ann", "welcome"));
 
     world.bind("ann/1", Some(Default::default()));

@@ -131,7 +131,9 @@ impl World {
     pub fn release(&mut self) {
         self.held.clear();
         self.wait();
-        for home in &self.homes {
+
+        // This world has no gateway that would take the stanzas for remotes.
+        for home in self.homes.iter().filter(|_| !self.context.service.domains.has_gateway) {
             assert_eq!(home.replica.shard().accounts().outbox().oldest(), None);
         }
     }
