@@ -50,6 +50,8 @@ async def crash(site: Site, number: int, watched: str, unwatched: str) -> None:
 
     # The watcher has the same address in each round, as many clients have. It must keep its seat.
     watcher = await arrive(site, "watcher", [watched])
+    # The notice for its former seat may precede the answer to its join.
+    watcher.removals.clear()
 
     async def are_gone() -> bool:
         return not others(watcher) and await site.cluster.is_empty(unwatched)
