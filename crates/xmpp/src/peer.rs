@@ -79,6 +79,11 @@ impl End {
         End::Ours(StreamError::new(condition).text(text))
     }
 
+    /// Whether the peer may have lost stanzas or sessions. It closes an idle stream without an error, or with a timeout.
+    pub fn is_abrupt(&self) -> bool {
+        !matches!(self, End::Closed | End::Theirs(StreamCondition::ConnectionTimeout, _))
+    }
+
     /// The stream error to send, if any.
     pub fn error(&self) -> Option<&StreamError> {
         if let End::Ours(error) = self { Some(error) } else { None }

@@ -266,15 +266,15 @@ impl Gateway {
             Preparation::Locate => requests.locate_holder(Purpose::Prepare, world),
             Preparation::Clear(request) => requests.ask_as_gateway(RequestKind::clone(request), Some(Purpose::Prepare), world),
             Preparation::Report(_) if !self.lease.holds(world.now()) => return false,
-            Preparation::Report(reports) => requests.ask_as_node(reports[0].request(), Purpose::Prepare, world),
+            Preparation::Report(reports) => requests.ask_as_node(reports[0].request(world.now()), Purpose::Prepare, world),
         }
         self.preparing = Some(step);
         false
     }
 
-    fn finish_step(&mut self, verdict: Option<Verdict>, remote: &mut Remote) {
+    fn finish_step(&mut self, verdict: Option<Verdict>, remote: &mut Remote, now: u64) {
         match (self.preparing.take(), verdict) {
-            (Some(Preparation::Locate), Some(Verdict::Sessions(holders))) => self.gaps.located(holders.first(), 0..1),
+            (Some(Preparation::Locate), Some(Verdict::Sessions(holders))) => self.gaps.located(holders.first(), 0..1, now),
             (Some(Preparation::Clear(_)), Some(Verdict::Done)) => self.gaps.cleared(),
             (Some(Preparation::Report(reports)), Some(verdict @ Verdict::Notified(_))) => {
                 self.gaps.answered(&reports[0], Some(&verdict));
@@ -294,7 +294,7 @@ impl Gateway {
                     requests.end_session(End::Lost);
                 }
             }
-            (Purpose::Prepare, verdict) => self.finish_step(verdict, remote),
+            (Purpose::Prepare, verdict) => self.finish_step(verdict, remote, now),
             (Purpose::Rebind, Some(Verdict::Replaced | Verdict::Missed)) => requests.end_session(End::Lost),
             (Purpose::Rebind, Some(Verdict::Moved)) => requests.end_session(End::Moved),
             (Purpose::Rebind, _) => {}

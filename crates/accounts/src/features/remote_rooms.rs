@@ -54,6 +54,27 @@ pub enum SeatStage {
     Rejoining,
 }
 
+/// Stanzas of a remote may be lost.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Gap {
+    /// `None` stands for all domains.
+    pub domain: Option<BareJid>,
+    /// How long ago the gateway noticed it.
+    pub age_ms: u64,
+}
+
+impl Gap {
+    fn concerns(&self, seat: &SeatAbroad, now: u64) -> bool {
+        let is_at_risk = match seat.stage {
+            SeatStage::Joined => true,
+            // The room's answer may be lost. A later join follows the notice of this very gap.
+            SeatStage::Rejoining => seat.since.saturating_add(self.age_ms) < now,
+            SeatStage::Gapless | SeatStage::Left | SeatStage::Notified => false,
+        };
+        is_at_risk && self.domain.as_ref().is_none_or(|domain| is_same_domain(domain.as_str(), seat.occupant.domain()))
+    }
+}
+
 /// What a room's stanza says about the receiver's seat.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sign {
@@ -79,11 +100,10 @@ pub fn mark_gapless(stanza: &mut Stanza) {
 }
 
 impl Decision {
-    /// Gives notices for the seats at `domain`, or at all domains, until the steps weigh `weight_max`. Returns their number.
-    pub fn notify_of_gap(&mut self, domain: Option<&BareJid>, weight_max: usize) -> u32 {
-        let is_due = |seat: &&SeatAbroad| {
-            seat.stage == SeatStage::Joined && domain.is_none_or(|domain| is_same_domain(domain.as_str(), seat.occupant.domain()))
-        };
+    /// Gives notices until the steps weigh `weight_max`. Returns their number.
+    pub fn notify_of_gap(&mut self, gap: &Gap, weight_max: usize) -> u32 {
+        let now = self.at.clock;
+        let is_due = |seat: &&SeatAbroad| gap.concerns(seat, now);
 
         let mut count = 0;
         let before = self.state.clone();
@@ -219,7 +239,7 @@ fn remove_from_room(decision: &mut Decision, session: &Session, state: &mut Sess
     let leave = unavailable(&session.jid).attribute("id", LEAVE_ID).finish();
     decision.post(&session.jid, [seat.occupant.clone()], &Content::Unavailable(leave));
 
-    if seat.stage != SeatStage::Notified && !decision.state.blocks(&session.jid.to_bare(), &seat.occupant) {
+    if seat.stage != SeatStage::Notified {
         decision.send(from_ref(session), Delivery::Session, &notice(&seat.occupant));
     }
 

@@ -7,6 +7,7 @@ use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::import::ImportRequest;
 use conclave_accounts::features::offline::Untaken;
 use conclave_accounts::features::push::PushRequest;
+use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::files::{FileAction, FileId};
 use conclave_accounts::{AccountIq, Envelope, RemoteStanza, SessionRequest};
 use conclave_muc::{RequestBody, RoomQuery};
@@ -89,8 +90,8 @@ pub enum RequestKind {
     Remote(Box<RemoteStanza>),
     /// Lists the remote sessions and their seats, after this JID.
     RemoteSessions(Option<FullJid>),
-    /// Stanzas of this remote domain, or of all, may be lost. Since feature level 16.
-    Gap(Option<BareJid>),
+    /// Stanzas of a remote may be lost. Since feature level 16.
+    Gap(Gap),
     /// Concerns the push registrations of accounts. Since feature level 12.
     Push(PushRequest),
     /// Replaces the data of an account with that of its file. Since feature level 13.

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::{BoundSession, SessionRequest};
-use conclave_xmpp::peer::End;
 use conclave_xmpp::{BareJid, Session};
 
 use crate::delivery::answer::{BoundAt, Verdict};
@@ -19,17 +19,12 @@ const MARK: Option<i8> = Some(0);
 /// The reports that may wait for shards without a home. A further one stands for all domains.
 const REPORTS_MAX: usize = 65_536;
 
-/// Whether the remote may have written more to this stream than the gateway has read.
-pub fn may_lose_stanzas(end: &End) -> bool {
-    !matches!(end, End::Closed | End::Theirs(..))
-}
-
-/// The gaps that the homes have yet to hear of, in one period in which a node is the gateway.
+/// The gaps that the homes have yet to hear of, in one period in which a node is the gateway. Times are monotonic milliseconds.
 #[derive(Debug, Default)]
 pub struct Gaps {
     stage: Stage,
-    /// The number of the last gap, by domain and shard.
-    unreported: BTreeMap<(Option<BareJid>, u16), u64>,
+    /// The report of the last gap, by domain and shard.
+    unreported: BTreeMap<(Option<BareJid>, u16), Report>,
     last_number: u64,
 }
 
@@ -59,12 +54,13 @@ pub struct Report {
     pub shard: u16,
     domain: Option<BareJid>,
     number: u64,
+    noted_at: u64,
 }
 
 impl Report {
     /// The request for the home.
-    pub fn request(&self) -> RequestKind {
-        RequestKind::Gap(self.domain.clone())
+    pub fn request(&self, now: u64) -> RequestKind {
+        RequestKind::Gap(Gap { domain: self.domain.clone(), age_ms: now.saturating_sub(self.noted_at) })
     }
 }
 
@@ -81,12 +77,12 @@ impl Gaps {
     }
 
     /// Takes the binding of the gateway's session.
-    pub fn located(&mut self, holder: Option<&BoundAt>, shards: Range<u16>) {
+    pub fn located(&mut self, holder: Option<&BoundAt>, shards: Range<u16>, now: u64) {
         debug_assert_eq!(self.stage, Stage::ReadingMark);
         self.stage = Stage::ClearingMark;
 
         if holder.is_none_or(|at| !at.is_marked) {
-            self.note(None, shards);
+            self.note(None, shards, now);
         }
     }
 
@@ -97,18 +93,19 @@ impl Gaps {
     }
 
     /// Notes a gap in the stanzas of `domain`, or of all domains. Returns its reports.
-    pub fn note(&mut self, domain: Option<&BareJid>, shards: Range<u16>) -> Vec<Report> {
+    pub fn note(&mut self, domain: Option<&BareJid>, shards: Range<u16>, now: u64) -> Vec<Report> {
         let domain = domain.filter(|_| self.unreported.len() < REPORTS_MAX);
         self.last_number += 1;
 
-        let reports: Vec<_> = shards.map(|shard| Report { shard, domain: domain.cloned(), number: self.last_number }).collect();
-        self.unreported.extend(reports.iter().map(|report| ((report.domain.clone(), report.shard), report.number)));
+        let reports: Vec<_> =
+            shards.map(|shard| Report { shard, domain: domain.cloned(), number: self.last_number, noted_at: now }).collect();
+        self.unreported.extend(reports.iter().map(|report| ((report.domain.clone(), report.shard), report.clone())));
         reports
     }
 
     /// The reports that no home has completed.
     pub fn reports(&self) -> impl Iterator<Item = Report> {
-        self.unreported.iter().map(|((domain, shard), number)| Report { shard: *shard, domain: domain.clone(), number: *number })
+        self.unreported.values().cloned()
     }
 
     /// Takes the home's answer, and returns how many notices it has given. A report is complete when the home finds no seat.
@@ -116,7 +113,7 @@ impl Gaps {
         let Some(&Verdict::Notified(count)) = verdict else { return 0 };
 
         let key = (report.domain.clone(), report.shard);
-        if count == 0 && self.unreported.get(&key) == Some(&report.number) {
+        if count == 0 && self.unreported.get(&key) == Some(report) {
             self.unreported.remove(&key);
         }
         count

@@ -6,10 +6,8 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use conclave_accounts::RemoteStanza;
-use conclave_xmpp::peer::End;
 use conclave_xmpp::{
-    BareJid, Condition, Element, Encoded, FullJid, MessageKind, PresenceKind, Stanza, StanzaError, StanzaName, StanzaWriter,
-    StreamCondition, ns,
+    BareJid, Condition, Element, Encoded, FullJid, MessageKind, PresenceKind, Stanza, StanzaError, StanzaName, StanzaWriter, ns,
 };
 
 /// How often the gateway calls [`GhostSearch::tick`].
@@ -44,11 +42,6 @@ pub fn probe(room: &BareJid, number: u64) -> Encoded {
         .attribute("type", "groupchat")
         .element(&Element::new("no-store", ns::HINTS))
         .finish()
-}
-
-/// Whether a server may have lost sessions when a stream ends so. It closes idle streams without an error, or with a timeout.
-pub fn may_lose_sessions(end: &End) -> bool {
-    !matches!(end, End::Closed | End::Theirs(StreamCondition::ConnectionTimeout, _))
 }
 
 /// What a stanza to a room says about its sender's session.

@@ -110,7 +110,7 @@ impl Parts {
                 asking,
                 Verdict::RemoteSessions(Box::new(home.shard.remote_page(&context.service.domains, after.as_ref()))),
             ),
-            RequestKind::Gap(domain) => self.accounts.notify_of_gap(home, domain.as_ref(), asking, context),
+            RequestKind::Gap(gap) => self.accounts.notify_of_gap(home, gap, asking, context),
             RequestKind::Envelopes(from, envelopes) => self.accounts.take_envelopes(home, *from, envelopes, asking, context),
             RequestKind::Push(request) => self.accounts.ask_push(home, request, asking),
             RequestKind::Untaken(account, untaken) => self.accounts.keep_untaken(home, account, *untaken, asking),

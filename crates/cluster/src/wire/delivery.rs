@@ -10,6 +10,7 @@ mod parts;
 use std::sync::Arc;
 
 use conclave_accounts::features::pending::Taken;
+use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::{BindOptions, Profile, RemoteStanza, SessionRequest};
 use conclave_xmpp::{
     Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, StanzaName, Timestamp,
@@ -352,7 +353,7 @@ fn encode_request(request: &Request) -> proto::Request {
             To::Remote(remote.stanza.relayed_from(remote.from.as_str()).for_receiver(remote.to.as_str()).into())
         }
         RequestKind::RemoteSessions(after) => To::RemoteSessions(after.as_ref().map(ToString::to_string).unwrap_or_default()),
-        RequestKind::Gap(domain) => To::Gap(domain.as_ref().map(ToString::to_string).unwrap_or_default()),
+        RequestKind::Gap(gap) => To::Gap(proto::Gap { domain: gap.domain.as_ref().map(ToString::to_string), age_ms: gap.age_ms }),
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
         RequestKind::FastTokens(request) => To::FastTokens(account_steps::fast_tokens::encode_request(request)),
         RequestKind::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
@@ -435,7 +436,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
             RequestKind::Remote(Box::new(RemoteStanza::of(stanza(&text)?).ok_or_else(|| Undecodable::lacks("an address"))?))
         }
         From::RemoteSessions(after) => RequestKind::RemoteSessions(FullJid::from_stored(&after)),
-        From::Gap(domain) => RequestKind::Gap((!domain.is_empty()).then(|| BareJid::from_stored(&domain))),
+        From::Gap(gap) => RequestKind::Gap(Gap { domain: gap.domain.as_deref().map(BareJid::from_stored), age_ms: gap.age_ms }),
         From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),
         From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
         From::FastTokens(request) => RequestKind::FastTokens(account_steps::fast_tokens::decode_request(request)?),

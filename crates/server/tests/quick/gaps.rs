@@ -64,6 +64,10 @@ fn a_broken_stream_brings_a_notice_after_its_last_stanza_and_a_closed_one_brings
     assert!(admit(&mut bridge).contains("type='unavailable'"));
     assert_seated(&mut bridge, &mut desk);
     assert!(server.metrics().contains("conclave_remote_gap_notices_total 1\n"));
+
+    // When Prosody stops, its rooms remove the occupants who have unacknowledged stanzas.
+    bridge.send("<stream:error><system-shutdown xmlns='urn:ietf:params:xml:ns:xmpp-streams'/></stream:error>");
+    desk.until("code='333'");
 }
 
 #[test]

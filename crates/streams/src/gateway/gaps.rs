@@ -33,7 +33,7 @@ impl Gateway {
             match step.clone() {
                 Preparation::Locate => {
                     if let Ok(holder) = locate_holder(&self.hub).await {
-                        self.gaps.locked().located(holder.as_ref(), self.shards_with_seats());
+                        self.gaps.locked().located(holder.as_ref(), self.shards_with_seats(), ticks::now());
                     }
                 }
                 Preparation::Clear(request) => {
@@ -66,12 +66,12 @@ impl Gateway {
             return address.post_gap();
         }
 
-        self.gaps.locked().note(Some(remote), shards);
+        self.gaps.locked().note(Some(remote), shards, ticks::now());
     }
 
     /// Returns when each home has given its notices, or has timed out.
     pub(super) async fn report_gap(&self, remote: &BareJid) {
-        let reports = self.gaps.locked().note(Some(remote), self.shards_with_seats());
+        let reports = self.gaps.locked().note(Some(remote), self.shards_with_seats(), ticks::now());
         self.send_reports(reports).await;
     }
 
@@ -97,7 +97,7 @@ impl Gateway {
         let all = self.addresses.locked().all();
         for address in all.iter().filter(|address| !address.is_drained()) {
             if address.jid == domain_session(&address.jid, &self.domains.accounts) {
-                self.gaps.locked().note(Some(&address.jid.to_bare()), shards.clone());
+                self.gaps.locked().note(Some(&address.jid.to_bare()), shards.clone(), ticks::now());
             }
         }
 

@@ -6,7 +6,6 @@ use conclave_accounts::RemoteStanza;
 use conclave_accounts::byte_rate::{self, Excess};
 use conclave_accounts::features::push::PushId;
 use conclave_accounts::remote::is_for_occupant;
-use conclave_cluster::gateway::gaps::may_lose_stanzas;
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
 use conclave_cluster::gateway::{needs_seat, session_for};
 use conclave_cluster::routing::addresses::check_remote;
@@ -55,7 +54,7 @@ impl Receiver for Reader {
         if !self.0.closing.is_cancelled() {
             self.0.link(&self.0.domains.rooms, remote).suspect_ghosts(end);
         }
-        if direction == Direction::Incoming && may_lose_stanzas(end) {
+        if direction == Direction::Incoming && end.is_abrupt() {
             self.0.note_gap(remote);
         }
     }

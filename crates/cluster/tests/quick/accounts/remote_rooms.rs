@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::{Content, RemoteStanza, remote};
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_muc::OwnDomains;
@@ -54,9 +55,9 @@ impl World {
         self.read(ANN)
     }
 
-    /// Returns the seats for which Ann gets a notice.
+    /// Reports a gap of a second ago. Returns the seats for which Ann gets a notice.
     fn report_gap(&mut self, domain: Option<&str>) -> Vec<String> {
-        self.ask_own(0, RequestKind::Gap(domain.map(BareJid::from_stored)));
+        self.ask_own(0, RequestKind::Gap(Gap { domain: domain.map(BareJid::from_stored), age_ms: 1000 }));
         let notices = self.read(ANN);
         notices.lines().for_each(|notice| has(notice, "<status code='110'/><status code='333'/>"));
         between(&notices, "from='", '\'')
@@ -119,6 +120,16 @@ fn nothing_of_the_former_seat_follows_the_notice() {
 }
 
 #[test]
+fn a_second_gap_before_the_answer_to_the_new_join_brings_a_second_notice() {
+    let mut world = seated();
+    world.report_gap(None);
+    world.ask(ANN, &join(SEAT));
+
+    (0..2).for_each(|_| world.tick(1000));
+    assert_eq!(world.report_gap(None), [SEAT]);
+}
+
+#[test]
 fn a_late_answer_to_the_leave_does_not_end_the_new_seat() {
     let mut world = seated();
     world.report_gap(None);
@@ -144,7 +155,7 @@ fn a_lost_leave_is_repeated_and_a_lost_answer_brings_another_notice() {
 fn a_crash_of_the_home_neither_loses_nor_repeats_a_notice() {
     let begin = || {
         let mut world = seated();
-        world.ask_own(0, RequestKind::Gap(None));
+        world.ask_own(0, RequestKind::Gap(Gap::default()));
         world
     };
     after_each_step(

@@ -15,6 +15,7 @@ use super::Hub;
 use crate::sessions::resumption::migration;
 use crate::sessions::session::ack_counter::Turn;
 use crate::sessions::session::handle::SessionHandle;
+use crate::ticks;
 
 impl Hub {
     /// The request that carries a letter or a bounce. It goes to the shard of `to`.
@@ -40,7 +41,7 @@ impl Hub {
 
     /// `None` if the home does not answer.
     pub async fn report_gap(&self, report: &Report) -> Option<Verdict> {
-        self.ask_own(report.shard, report.request()).await.ok()?
+        self.ask_own(report.shard, report.request(ticks::now())).await.ok()?
     }
 
     /// Asks the home of the gateway's session, which ignores a node that has lost it. `None` if the home does not answer.

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use conclave_accounts::RemoteStanza;
-use conclave_cluster::gateway::ghosts::{Evidence, GhostSearch, TICK_MS, Way, may_lose_sessions, probe};
+use conclave_cluster::gateway::ghosts::{Evidence, GhostSearch, TICK_MS, Way, probe};
 use conclave_node::locks::Locked;
 use conclave_node::sessions::session::handle::{EndCause, SessionHandle};
 use conclave_node::ticks;
@@ -99,7 +99,7 @@ impl Gateway {
 impl Link {
     /// Takes the end of any stream with the remote. Only servers close their streams when nothing is wrong.
     pub fn suspect_ghosts(&self, end: &End) {
-        if self.kind != RemoteKind::Server || may_lose_sessions(end) {
+        if self.kind != RemoteKind::Server || end.is_abrupt() {
             self.ghosts.search.locked().suspect_all();
         }
     }
