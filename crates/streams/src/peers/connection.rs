@@ -22,6 +22,9 @@ pub(super) const CLOSE_MAX: Duration = Duration::from_millis(300);
 /// Before an orderly close, the gateway waits this long until the stream has no unconfirmed stanza.
 pub const SETTLE_MAX: Duration = Duration::from_secs(1);
 
+/// The gateway sends its closing tag when the remote has paused this long. ejabberd drops the stanzas that it is just routing.
+pub(super) const PAUSE: Duration = Duration::from_millis(30);
+
 /// After its closing tag, the gateway reads this long for that of the remote. A handover pauses all remotes meanwhile.
 pub const LAST_READ_MAX: Duration = Duration::from_secs(2);
 

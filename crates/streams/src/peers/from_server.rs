@@ -12,11 +12,11 @@ use conclave_xmpp::s2s::{Claim, FromServer};
 use conclave_xmpp::{BareJid, Condition, StreamCondition};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tracing::debug;
 
 use super::acknowledgements::Acknowledgements;
-use super::connection::{Accepted, LAST_READ_MAX, RemoteConnection, SETTLE_MAX};
+use super::connection::{Accepted, LAST_READ_MAX, PAUSE, RemoteConnection, SETTLE_MAX};
 use super::ends::{Direction, EndReport};
 use super::quotas::Pace;
 use super::trust::Trust;
@@ -123,11 +123,15 @@ impl Incoming<'_> {
             .unwrap_or_else(|_| End::Broken("the peer did not answer the closing tag".to_owned()))
     }
 
-    /// Reads on until all stanzas are acknowledged. No `<a/>` can follow the closing tag, and the server returns or repeats the rest.
+    /// Reads on until the server pauses, and all its stanzas are acknowledged. No `<a/>` can follow the closing tag.
     async fn settle(&mut self) -> Result<(), End> {
         let mut acknowledged = None;
-        while acknowledged < self.connection.machine.counted() {
-            self.acks.request();
+        loop {
+            let owes_count = acknowledged < self.connection.machine.counted();
+            if owes_count {
+                self.acks.request();
+            }
+
             tokio::select! {
                 biased;
                 count = self.acks.due() => {
@@ -135,9 +139,9 @@ impl Incoming<'_> {
                     acknowledged = Some(count);
                 }
                 event = self.connection.next() => self.pass(event?),
+                () = sleep(PAUSE), if !owes_count => return Ok(()),
             }
         }
-        Ok(())
     }
 
     fn acknowledge(&mut self, count: u64) -> Result<(), End> {

@@ -10,11 +10,11 @@ use conclave_node::tasks;
 use conclave_xmpp::StreamError;
 use conclave_xmpp::peer::{self, End, Event, Role};
 use tokio::io::{AsyncWrite, AsyncWriteExt, WriteHalf};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::connection::{CLOSE_MAX, Io, LAST_READ_MAX, Permits, RemoteConnection};
+use super::connection::{CLOSE_MAX, Io, LAST_READ_MAX, PAUSE, Permits, RemoteConnection};
 use super::ends::EndReport;
 use super::streams::Gate;
 
@@ -23,6 +23,8 @@ pub struct RemoteStream {
     writer: Arc<Mutex<Writer>>,
     /// Why the reader has stopped. The channel closes when nothing is left to read.
     end: watch::Receiver<Option<End>>,
+    /// Notified for each element of the remote.
+    heard: Arc<Notify>,
     aborted: CancellationToken,
     stanza_bytes_max: Option<usize>,
     /// `None` without XEP-0198.
@@ -60,9 +62,11 @@ impl RemoteStream {
         let ((ended, end), aborted) = (watch::channel(None), gate.aborted.child_token());
         let stanza_bytes_max = connection.machine.stanza_bytes_max();
         let acks = watch::Sender::default();
+        let heard = Arc::new(Notify::new());
         let stream = RemoteStream {
             writer: writer.clone(),
             end,
+            heard: heard.clone(),
             aborted: aborted.clone(),
             stanza_bytes_max,
             acks: connection.machine.counted().map(|_| acks.subscribe()),
@@ -71,7 +75,10 @@ impl RemoteStream {
 
         let reading = async move {
             let until_closed = async {
-                let end = tokio::select! { end = read(&mut connection, &gate, &acks, &aborted) => end, end = revoked => end };
+                let end = tokio::select! {
+                    end = read(&mut connection, &gate, &acks, &heard, &aborted) => end,
+                    end = revoked => end,
+                };
                 ended.send_replace(Some(end.clone()));
                 connection.drain(&end).await;
             };
@@ -86,11 +93,8 @@ impl RemoteStream {
     }
 
     pub(super) fn report_end(&self, report: EndReport) {
-        let mut end = self.end.clone();
-        tasks::spawn(async move {
-            let end = end.wait_for(Option::is_some).await.ok().and_then(|end| end.clone());
-            report.send(&end.unwrap_or_else(aborted));
-        });
+        let ended = self.ended();
+        tasks::spawn(async move { report.send(&ended.await) });
     }
 
     /// The size of the longest stanza that the remote takes, if it has said so (XEP-0478).
@@ -114,6 +118,10 @@ impl RemoteStream {
         let is_orderly = error.is_none() && self.end.borrow().is_none();
 
         let closing = async {
+            if is_orderly {
+                let _ = timeout(CLOSE_MAX, self.await_pause()).await;
+            }
+
             self.write_all(peer::closing(error.as_ref()).as_bytes()).await?;
             self.flush().await?;
             self.ended().await;
@@ -123,6 +131,10 @@ impl RemoteStream {
         };
         // The remote may be gone already.
         let _ = timeout(if is_orderly { LAST_READ_MAX } else { CLOSE_MAX }, closing).await;
+    }
+
+    async fn await_pause(&self) {
+        while timeout(PAUSE, self.heard.notified()).await.is_ok() {}
     }
 
     fn poll<T>(
@@ -144,10 +156,14 @@ async fn read<R: Role>(
     connection: &mut RemoteConnection<R>,
     gate: &Gate,
     acks: &watch::Sender<PeerAcks>,
+    heard: &Notify,
     stop: &CancellationToken,
 ) -> End {
     loop {
-        match connection.next().await {
+        let event = connection.next().await;
+        heard.notify_one();
+
+        match event {
             Ok(_) if stop.is_cancelled() => return aborted(),
             Ok(Event::Acknowledged(count)) => acks.send_modify(|acks| acks.handled = count),
             Ok(Event::AckRequested) => acks.send_modify(|acks| acks.requests += 1),
