@@ -17,6 +17,8 @@ from .people import Person, local_person
 # HAProxy cuts the streams of a frozen node within this time.
 LOST_SECONDS_MAX = 5
 
+RECONNECT_SECONDS_MAX = 0.5
+
 # Neither peer announces its limit. Twice this is still short enough for a room.
 LOW_STANZA_BYTES_MAX = 24_000
 
@@ -26,6 +28,7 @@ class Scene:
     site: Site
     talk: Conversation
     victim: int
+    number: int
 
 
 @dataclass(frozen=True)
@@ -72,7 +75,8 @@ async def restart_all(scene: Scene) -> None:
 async def send_too_much(scene: Scene) -> None:
     """A third user sends the stanza. Behind a host, a room of that user's own reflects it, and may remove the user instead."""
     site, name = scene.site, scene.talk.name
-    padding = "x" * 2 * LOW_STANZA_BYTES_MAX
+    # The gateway remembers a refused size, so only a shorter stanza reaches the peer again.
+    padding = "x" * (2 * LOW_STANZA_BYTES_MAX - 100 * scene.number)
     if site.is_federated:
         sender = await local_person(site.cluster, "bob", name)
         sender.say(scene.talk.people[-1].client.jid, "chat", "long", padding)
@@ -105,7 +109,9 @@ def after_a_long_freeze(setup: Setup) -> Target:
 
 def others_unharmed(setup: Setup) -> Target:
     """A host has one stream for both directions. When it ends that stream, it loses or returns its own users' stanzas."""
-    return Target(may_return=False, may_double=False) if setup.way == "s2s" else Target(LOST_SECONDS_MAX)
+    if setup.way == "s2s":
+        return Target(returned_seconds_max=0, may_double=False)
+    return Target(RECONNECT_SECONDS_MAX, returned_seconds_max=RECONNECT_SECONDS_MAX, may_double=False)
 
 
 FREEZE_FORWARDER = Event(partial(freeze, 75), after_a_long_freeze, hits_forwarder=True)

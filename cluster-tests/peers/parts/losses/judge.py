@@ -3,6 +3,7 @@
 from collections import Counter
 from dataclasses import astuple, dataclass, field
 from enum import Enum
+from math import inf
 
 
 class Route(Enum):
@@ -56,7 +57,7 @@ class Target:
     # So many seconds of talk may be lost on each of the `lossy` routes. The others may lose nothing.
     lost_seconds_max: float = 0
     lossy: frozenset[Route] = INCOMING
-    may_return: bool = True
+    returned_seconds_max: float = inf
     may_double: bool = True
     # Whether the peer's users may lose their seats in our room.
     may_remove: bool = False
@@ -83,7 +84,7 @@ def violations(target: Target, route: Route, counted: Count, per_second: float) 
         found.append("nothing received")
     if counted.lost > lost_max(target, route, per_second):
         found.append(f"{counted.lost} lost, which is {counted.lost / per_second:.1f} s")
-    if counted.returned and not target.may_return:
+    if counted.returned > target.returned_seconds_max * per_second:
         found.append(f"{counted.returned} returned")
     if counted.doubled and not target.may_double:
         found.append(f"{counted.doubled} doubled")

@@ -24,7 +24,7 @@ VERDICTS = [
     (Target(5), Route.DIRECT_IN, Count(received=1, lost=11), ["11 lost, which is 5.5 s"]),
     (Target(5), Route.DIRECT_OUT, Count(received=1, lost=1), ["1 lost, which is 0.5 s"]),
     (Target(5, frozenset({Route.DIRECT_IN})), Route.THEIR_ROOM_IN, Count(received=1, lost=1), ["1 lost, which is 0.5 s"]),
-    (Target(may_return=False), Route.DIRECT_OUT, Count(received=1, returned=2, doubled=1), ["2 returned"]),
+    (Target(returned_seconds_max=0), Route.DIRECT_OUT, Count(received=1, returned=2, doubled=1), ["2 returned"]),
     (Target(may_double=False), Route.DIRECT_OUT, Count(received=1, returned=2, doubled=1), ["1 doubled"]),
 ]
 

@@ -72,7 +72,7 @@ async def with_peer(event: Event, setup: Setup, lab: Lab) -> None:
         talk = await begin(site, f"round{number}")
         note = f"victim {victim}, gateway {gateway}, s2s streams {[cluster.incoming_streams(node) for node in NODES]}"
 
-        await talk.suffer(partial(event.happen, Scene(site, talk, victim)), event.per_second, report.target)
+        await talk.suffer(partial(event.happen, Scene(site, talk, victim, number)), event.per_second, report.target)
         report.add(talk, note)
         await cluster.healthy()
     report.conclude()
@@ -101,7 +101,7 @@ async def with_cluster(lab: Lab) -> None:
     keep_data_in_memory()
     ours, theirs = await form_two_clusters(lab)
 
-    report = Report(Target(may_return=False))
+    report = Report(Target(returned_seconds_max=0))
     for number in range(1, (lab.rounds or ROUNDS) + 1):
         name = f"round{number}"
         hit = ours if number % 2 else theirs

@@ -79,8 +79,9 @@ pub struct Confirmed<S> {
 pub enum BreakCause {
     /// The gateway has closed it.
     Own,
-    /// The remote has ended it with `policy-violation`, as it must for a stanza that is too long (RFC 6120 §13.12).
-    PolicyViolation,
+    /// The remote has ended it with `policy-violation`, as it must for a stanza that is too long (RFC 6120 §13.12). Prosody as a
+    /// host says `not-well-formed` instead.
+    Refusal,
     /// The remote or the network has ended it in another way.
     Other,
 }
@@ -220,7 +221,7 @@ impl<S> Confirmations<S> {
         let longest = self.batches.iter().map(|batch| batch.written.longest_bytes).max();
         match (cause, longest) {
             (BreakCause::Own, _) | (_, None) => {}
-            (BreakCause::PolicyViolation, Some(bytes)) if bytes > self.size_limit.safe() => {
+            (BreakCause::Refusal, Some(bytes)) if bytes > self.size_limit.safe() => {
                 self.size_limit.note_refused(bytes, now);
             }
             _ => self.breaks += 1,

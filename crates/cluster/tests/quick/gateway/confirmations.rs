@@ -149,7 +149,7 @@ impl Line {
 
     fn read(&mut self) {
         match self.unread.pop_front() {
-            Some(Sent::Stanza { bytes, .. }) if bytes > PEER_BYTES_MAX => self.break_stream(BreakCause::PolicyViolation),
+            Some(Sent::Stanza { bytes, .. }) if bytes > PEER_BYTES_MAX => self.break_stream(BreakCause::Refusal),
             Some(Sent::Stanza { id, .. }) if self.poison == Some(Poison::Content(id)) => self.break_stream(BreakCause::Other),
             Some(Sent::Stanza { id, .. }) => {
                 assert!(id.index == 0 || self.is_done(Id { index: id.index - 1, ..id }), "a gap before {id:?}");

@@ -53,7 +53,9 @@ pub(super) enum StreamEnd {
 impl StreamEnd {
     pub fn cause(&self) -> BreakCause {
         match self {
-            StreamEnd::Broken(End::Theirs(StreamCondition::PolicyViolation, _)) => BreakCause::PolicyViolation,
+            StreamEnd::Broken(End::Theirs(StreamCondition::PolicyViolation | StreamCondition::NotWellFormed, _)) => {
+                BreakCause::Refusal
+            }
             StreamEnd::Broken(_) => BreakCause::Other,
             _ => BreakCause::Own,
         }
