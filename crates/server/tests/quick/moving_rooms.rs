@@ -50,6 +50,8 @@ fn a_room_arrives_in_two_runs_and_clients_page_by_the_old_ids() {
     expect![[r#"
         exit status: 0
         dry run: nothing was changed
+        left out: characters of the nick "Ju\u{e000}liet", which becomes "Juliet"
+          harbour@conference.localhost
         left out: the option allow_subscription has no equivalent
           harbour@conference.localhost
         rooms: 1 new
@@ -62,12 +64,16 @@ fn a_room_arrives_in_two_runs_and_clients_page_by_the_old_ids() {
         messages: 2 new
 
         exit status: 0
+        left out: characters of the nick "Ju\u{e000}liet", which becomes "Juliet"
+          harbour@conference.localhost
         left out: the option allow_subscription has no equivalent
           harbour@conference.localhost
         rooms: 1 changed
         messages: 1 new, 2 unchanged
 
         exit status: 0
+        left out: characters of the nick "Ju\u{e000}liet", which becomes "Juliet"
+          harbour@conference.localhost
         left out: the option allow_subscription has no equivalent
           harbour@conference.localhost
         rooms: 1 unchanged
@@ -146,6 +152,9 @@ fn each_bad_file_is_named_and_costs_no_other() {
         exit status: 1
         warning: a run adds messages only at the end of an archive; correct the refused ones before the first import
           faulty@conference.localhost
+        left out: characters of the nick "Ju\u{e000}liet", which becomes "Juliet"
+          cut@conference.localhost
+          twice@conference.localhost
         refused: a message has no valid time
           faulty@conference.localhost, line 25 (byte 1686): id 00000000000000050123456789abcdef
         refused: an earlier message has the same id
