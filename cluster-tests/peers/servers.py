@@ -2,6 +2,7 @@
 
 import asyncio
 import platform
+import re
 import subprocess
 from dataclasses import dataclass, field
 from functools import partial
@@ -19,6 +20,13 @@ DOMAIN = "site.example"
 OWN_ROOMS = "rooms.site.example"
 CROWD = "crowd.example"
 
+# Makes ejabberd log all XML, also in a burst.
+LOG_XML = """
+    xmpp:set_config([{debug, true}]),
+    Lossless = #{burst_limit_enable => false, sync_mode_qlen => 100000, drop_mode_qlen => 100000, flush_qlen => 100000},
+    [logger:update_handler_config(Id, config, Lossless) || Id <- logger:get_handler_ids()].
+"""
+
 
 @dataclass
 class Server:
@@ -30,6 +38,8 @@ class Server:
     has_room_archives: bool = False
     # From servers and components. This is Prosody's default.
     stanza_bytes_max: int = 524_288
+    # Only ejabberd.
+    logs_xml: bool = False
     process: subprocess.Popen[bytes] = field(init=False)
 
     async def start(self) -> None:
@@ -66,4 +76,11 @@ class Server:
         variables.append(f"ERL_LIBS=/usr/lib/{platform.machine()}-linux-gnu")
         # `ejabberdctl` would change the user. Schedulers that spin, or wait for each other, would take the CPU from the nodes.
         flags = ["+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none", "-noinput", "-mnesia", "dir", '"data/spool"']
-        return ["env", *variables, "erl", "+S", "1", *flags, "-s", "ejabberd"]
+        logging = ["-eval", LOG_XML] if self.logs_xml else []
+        return ["env", *variables, "erl", "+S", "1", *flags, "-s", "ejabberd", *logging]
+
+    def written_to(self, domains: list[str]) -> set[str]:
+        """The bodies that ejabberd has written to its streams for these domains. Needs `logs_xml`."""
+        log = Path("ejabberd.log").read_text()
+        messages = re.findall(r"Send XML on stream.*?<message[^>]* to='[^'@]+@([^'/]+).*?<body>(.*?)</body>", log)
+        return {body for domain, body in messages if domain in domains}

@@ -3,7 +3,7 @@
 import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from time import strftime
 
@@ -44,6 +44,7 @@ class Flow:
     per_second: float = 0
     is_slow: bool = False
     sent: list[str] = field(default_factory=list)
+    unwritten: int = 0
 
     async def speak(self, name: str, delay_seconds: float) -> None:
         await asyncio.sleep(delay_seconds)
@@ -66,7 +67,13 @@ class Flow:
         return [text for text in self.sent if text not in self.inbox and text not in self.returned]
 
     def count(self) -> Count:
-        return judge.count(self.sent, self.inbox, self.returned)
+        return replace(judge.count(self.sent, self.inbox, self.returned), unwritten=self.unwritten)
+
+    def compare_with_log(self, written: set[str]) -> None:
+        """Finds the missing messages that the peer never wrote."""
+        if self.route in INCOMING and self.missing():
+            assert written >= self.inbox.live.keys() & self.sent, "the peer's log lacks messages that arrived"
+            self.unwritten = len(set(self.missing()) - written)
 
     def has_settled(self, target: Target) -> bool:
         missing = self.missing()

@@ -19,6 +19,9 @@ class Route(Enum):
 
 INCOMING = frozenset({Route.OUR_ROOM_IN, Route.THEIR_ROOM_IN, Route.DIRECT_IN})
 
+# ejabberd drops what it routes to a stream that has just closed. No receiver can prevent that.
+UNWRITTEN_SECONDS_MAX = 1
+
 
 @dataclass
 class Inbox:
@@ -42,13 +45,16 @@ class Count:
     returned: int = 0
     lost: int = 0
     doubled: int = 0
+    # Those of the lost that the peer never wrote to a stream.
+    unwritten: int = 0
 
     def __add__(self, other: "Count") -> "Count":
         return Count(*(ours + theirs for ours, theirs in zip(astuple(self), astuple(other), strict=True)))
 
     def __str__(self) -> str:
         archive = f" ({self.from_archive} from the archive)" if self.from_archive else ""
-        failures = f"{self.returned} returned, {self.lost} lost, {self.doubled} doubled"
+        unwritten = f" ({self.unwritten} inside the peer)" if self.unwritten else ""
+        failures = f"{self.returned} returned, {self.lost} lost{unwritten}, {self.doubled} doubled"
         return f"{self.sent} sent, {self.received} received{archive}, {failures}"
 
 
@@ -82,7 +88,7 @@ def violations(target: Target, route: Route, counted: Count, per_second: float) 
     found = []
     if not counted.received:
         found.append("nothing received")
-    if counted.lost > lost_max(target, route, per_second):
+    if counted.lost - min(counted.unwritten, UNWRITTEN_SECONDS_MAX * per_second) > lost_max(target, route, per_second):
         found.append(f"{counted.lost} lost, which is {counted.lost / per_second:.1f} s")
     if counted.returned > target.returned_seconds_max * per_second:
         found.append(f"{counted.returned} returned")

@@ -11,7 +11,7 @@ from ...network import NODES, STARTTLS
 from ...servers import OWN_ROOMS, Server
 from ...sites import OUR_DOMAINS, PEER_DOMAINS, PING_SECONDS_MAX, WAYS, Setup, Site
 from .conversation import Conversation, Report, federated, hosted
-from .events import KILL_GATEWAY, Event, Scene, restart, stop_in_a_burst
+from .events import KILL_GATEWAY, Event, Scene, no_loss, restart, stop_in_a_burst
 from .judge import Target
 from .people import Person, local_person
 
@@ -58,6 +58,7 @@ async def with_peer(event: Event, setup: Setup, lab: Lab) -> None:
     keep_data_in_memory()
     server = Server(setup.server, retry_seconds_max=RETRY_SECONDS_MAX, has_room_archives=True)
     server.stanza_bytes_max = event.peer_stanza_bytes_max or server.stanza_bytes_max
+    server.logs_xml = setup.server == "ejabberd" and event.target is no_loss
     site = await setup.start(lab, ONE_SHARD, server)
     cluster = site.cluster
     if site.is_federated:
@@ -73,6 +74,11 @@ async def with_peer(event: Event, setup: Setup, lab: Lab) -> None:
         note = f"victim {victim}, gateway {gateway}, s2s streams {[cluster.incoming_streams(node) for node in NODES]}"
 
         await talk.suffer(partial(event.happen, Scene(site, talk, victim, number)), event.per_second, report.target)
+        if server.logs_xml:
+            written = server.written_to(OUR_DOMAINS if site.is_federated else [cluster.service])
+            for flow in talk.flows:
+                flow.compare_with_log(written)
+
         report.add(talk, note)
         await cluster.healthy()
     report.conclude()
