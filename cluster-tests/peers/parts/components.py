@@ -79,6 +79,8 @@ async def run(lab: Lab) -> None:
     ann.say(room, "echo meanwhile")
     await ann.hear("meanwhile")
     await connected(ann)
+    await ivy.hear("PART #hall")
+    await ann.rejoin_after_gap(CHANNEL, "ann")
     await converse(ann, ivy, room, "after")
     assert not any(stanza.get("type") == "unavailable" for stanza in ann.unread), "somebody left"
     ann.close()

@@ -6,7 +6,7 @@ from functools import partial
 
 from .. import tls_front
 from ..certificates import Kind
-from ..cluster import FEW_SHARDS
+from ..cluster import FEW_SHARDS, Cluster
 from ..lab import Lab, until
 from ..network import DIRECT_TLS, NODES, address
 from ..servers import OWN_ROOMS, Server
@@ -87,12 +87,21 @@ async def slow_reader(server: str, lab: Lab) -> None:
     print(f"{sum(map(len, texts))} bytes of text took {time.monotonic() - start:.0f} s")
 
 
+async def bystander_of_rooms(cluster: Cluster, gateway: int) -> int:
+    """A node that does not carry the stream from the peer's rooms."""
+    others = {node: cluster.incoming_streams(node) for node in NODES if node != gateway}
+    opener = await cluster.new_user("opener", gateway)
+    await opener.join(f"porch@{OWN_ROOMS}", "opener")
+    return next(node for node, before in others.items() if cluster.incoming_streams(node) == before)
+
+
 async def remote_room(is_at_gateway: bool, server: str, lab: Lab) -> None:
-    """The node of two local users dies. One resumes and misses nothing; the other leaves the peer's room after the grace."""
-    site, room = await Setup(server, "s2s").start(lab), f"hall@{OWN_ROOMS}"
+    """The node of two local users dies. One resumes and misses nothing, or is told of a gap. The other leaves the peer's room."""
+    site = await Setup(server, "s2s").start(lab, server=Server(server, has_room_archives=True))
+    room = f"hall@{OWN_ROOMS}"
     cluster, remote = site.cluster, await site.server.log_in("user", "desk")
     gateway = await cluster.gateway()
-    node = gateway if is_at_gateway else min(set(NODES) - {gateway})
+    node = gateway if is_at_gateway else await bystander_of_rooms(cluster, gateway)
     ann, bob = await cluster.new_user("ann", node), await cluster.new_user("bob", node)
     await ann.enable_resumption()
     for nick, client in ("remote", remote), ("ann", ann), ("bob", bob):
@@ -105,9 +114,15 @@ async def remote_room(is_at_gateway: bool, server: str, lab: Lab) -> None:
         remote.say(room, text)
     await remote.hear(texts[-1])
     ann = await ann.resume(address(cluster.bystander))
-    ann.say(room, "back")
-    await ann.hear("back")
-    assert ann.texts() == texts, ann.texts()
+    if is_at_gateway:
+        await remote.expect("Ann's leave", lambda got: got.get("type") == "unavailable" and got.get("from") == f"{room}/ann")
+        await ann.rejoin_after_gap(room, "ann")
+        assert await ann.archive(room) == texts
+    else:
+        ann.say(room, "back")
+        await ann.hear("back")
+        assert ann.texts() == texts, ann.texts()
+
     left = await remote.expect("a leave", lambda got: got.get("type") == "unavailable")
     assert left.get("from") == f"{room}/bob", shown(left)
     ann.say(room, "still here")
