@@ -92,6 +92,12 @@ impl Group {
         Box::pin(async move { consensus::remove(&self.0, node).await })
     }
 
+    /// Fails unless the voters are `seen`, and no change is under way. A status in joint consensus lists the old and the new voters
+    /// together. A change that is planned from that could leave the group without a majority.
+    pub fn check_voters(&self, seen: Vec<NodeId>) -> Later<'_, Result<(), NotCommitted>> {
+        Box::pin(async move { consensus::check_voters(&self.0, &seen).await })
+    }
+
     /// Writes a checkpoint now and returns its index. `None` if nothing was applied yet, or the group was stopped.
     ///
     /// The task that reads [`crate::Applied`] must not await this call or a proposal: both wait for that task and would deadlock.

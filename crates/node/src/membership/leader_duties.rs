@@ -91,7 +91,7 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
         {
             return Members::Voters;
         }
-        match take(group, step).await {
+        match take(group, step, status).await {
             Ok(()) => info!(group = %group.id(), ?step, "changed the group's membership"),
             // This node no longer leads the group. The new leader continues the membership change.
             Err(NotCommitted::Refused(GroupRefusal::NotLeader { .. })) => return Members::Voters,
@@ -103,7 +103,9 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
     }
 }
 
-async fn take(group: &Group, step: MembershipStep) -> Result<(), NotCommitted> {
+async fn take(group: &Group, step: MembershipStep, planned_from: ReplicaStatus) -> Result<(), NotCommitted> {
+    group.check_voters(planned_from.voters).await?;
+
     match step {
         MembershipStep::AddLearner(node) => group.add_learner(raft_id(node)).await,
         MembershipStep::Promote(node) => group.promote(raft_id(node)).await,

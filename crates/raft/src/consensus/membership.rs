@@ -88,6 +88,14 @@ pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId) -> Result<(), N
     }
 }
 
+pub(crate) async fn check_voters(replica: &Arc<Replica>, seen: &[NodeId]) -> Result<(), NotCommitted> {
+    let _alone = begin(replica).await?;
+    if replica.voters() != seen {
+        return Err(refused("the voters have changed meanwhile: check the group's members and retry"));
+    }
+    Ok(())
+}
+
 fn refused(why: impl Into<String>) -> NotCommitted {
     GroupRefusal::Membership(why.into()).into()
 }

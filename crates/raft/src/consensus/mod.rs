@@ -48,7 +48,7 @@ pub(crate) use calls::{Replicas, Service};
 pub(crate) use codec::{alone_at, beginning_at, position};
 pub(crate) use failover::on_death;
 pub(crate) use log_store::entries;
-pub(crate) use membership::{add_learner, promote, remove, replace};
+pub(crate) use membership::{add_learner, check_voters, promote, remove, replace};
 pub(crate) use network::{CHUNK_BYTES, DELIVERY_MAX, SnapshotQueues};
 pub(crate) use peer_stream::Streams;
 pub(crate) use proposal::submit;

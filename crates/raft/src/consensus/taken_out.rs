@@ -85,6 +85,20 @@ async fn a_change_that_was_half_done_is_ended_before_another_is_asked_for() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_voters_of_a_joint_consensus_fail_the_check_after_it_has_ended() {
+    let trial = Trial::start().await;
+    let leader = trial.leader_to_go().await;
+    let both = before_and_after(leader % 3 + 1);
+    trial.write(leader, both.to_vec()).await;
+    let group = &trial.groups[&trial.leads(&both[1]).await];
+
+    let together = (1..=4).map(NodeId).collect();
+    assert!(trial.limited("it refuses", group.check_voters(together)).await.is_err());
+    trial.limited("it agrees", group.check_voters(group.status().voters)).await.unwrap();
+    trial.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_is_no_member_any_more_changes_nothing() {
     let trial = Trial::start().await;
     let leader = trial.leader_to_go().await;
