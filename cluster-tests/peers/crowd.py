@@ -32,6 +32,10 @@ class Crowd(Stream):
         self.on_stanza = self.receive
 
     def receive(self, stanza: Element) -> None:
+        # Conclave pings a component that connects to it. It needs no answer.
+        if stanza.find("{urn:xmpp:ping}ping") is not None:
+            return
+
         seat = stanza.attrib["to"], stanza.attrib["from"].partition("/")[0]
         if stanza.get("type") == "error" or seat not in self.seats:
             self.errors.append(shown(stanza))
