@@ -193,7 +193,12 @@ fn a_front_refuses_while_nobody_is_behind_it() {
     trial.behind = None;
     let refused = || match trial.dial() {
         Err(error) if error.contains("refused") => Ok(()),
-        other => Err(format!("{other:?}")),
+        Err(error) => Err(error),
+        // The front must be done with this connection, or it could still lead it to the next listener.
+        Ok(mut near) => {
+            near.set_read_timeout(Some(LIMIT / 2)).expect("a limit");
+            Err(format!("{:?}", near.read(&mut [0])))
+        }
     };
     within(LIMIT, "a refusal", refused).expect("it is seen that nobody is there");
     trial.behind = Some(TcpListener::bind(trial.front.behind).expect("the port is free"));
