@@ -94,17 +94,20 @@ fn killed(evidence: &Evidence<'_>, trouble: &Trouble<'_>, limit: u64) -> Finding
 /// Every message that is sent through another node during the handover must be acknowledged in time.
 fn drained(evidence: &Evidence<'_>, trouble: &Trouble<'_>, limit: u64) -> Findings {
     let mut findings = Findings::default();
-    let Some(felt) = trouble.felt.filter(|felt| is_alone(evidence, trouble, trouble.begun.at, felt.at + limit)) else {
+    let Some(felt) = trouble.felt else {
         return findings;
     };
     let sends = evidence.asked.values().filter(|asked| is_message(asked) && asked.line.node != trouble.node);
     for asked in sends.filter(|asked| (trouble.begun.at..felt.at).contains(&asked.line.at)) {
-        if !waits(evidence, asked, limit) {
+        // On a slow machine, the limit reaches into the next fault. That excuses only the sends that still wait then.
+        let deadline = asked.line.at + limit;
+        let over = asked.decision().map_or(deadline, |end| end.at.min(deadline));
+        if !waits(evidence, asked, limit) || !is_alone(evidence, trouble, trouble.begun.at, over) {
             continue;
         }
         findings.checked += 1;
         let what = match asked.decision() {
-            Some(end) if end.at <= asked.line.at + limit => continue,
+            Some(end) if end.at <= deadline => continue,
             Some(_) => format!("a send takes more than {} ms while node {} hands over", limit / 1000, trouble.node),
             None => format!("a send is not acknowledged while node {} hands over", trouble.node),
         };
@@ -133,6 +136,13 @@ mod tests {
 
     fn drain(text: &str) -> InvariantVerdict {
         under("drain", &format!("{text}\n@ 3\n- fault 1 drain felt 2"))
+    }
+
+    #[test]
+    fn a_later_fault_excuses_no_send_that_was_answered_or_late_before_it() {
+        let next = "@ 3\n- fault 1 drain felt 2\n- fault 2 freeze begun 3";
+        assert_eq!(under("drain", &format!("A invoke s1\nA ok s1 1\n{next}")), InvariantVerdict::Pass { checked: 1 });
+        assert!(breach(under("drain", &format!("A invoke s1\n{next}"))).contains("not acknowledged"));
     }
 
     #[test]
