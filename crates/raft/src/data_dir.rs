@@ -54,7 +54,7 @@ impl DataDir {
             None => fresh(path, cluster, node, accept_loss)?,
         };
         // Snapshots may have filled the disk, so they go before the first write.
-        crate::disk::delete_snapshots(path)?;
+        crate::disk::delete_leftovers(path)?;
         write(path, &record)?;
         Ok(Self { path: path.to_owned(), record, lock: Some(lock) })
     }

@@ -147,11 +147,32 @@ pub(crate) fn read_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<
             stored.insert(group, found);
         }
     }
+
+    // A crash in the removal of a group can leave its state without a log. Its records count for `live_bytes` too.
+    for group in state.notes().into_keys().filter(|group| !stored.contains_key(group)) {
+        state.load(group)?;
+    }
     Ok((state, stored))
 }
 
-/// Deletes the snapshot files of the previous run. The caller must hold the directory's lock.
-pub(crate) fn delete_snapshots(dir: &Path) -> Result<(), OpenError> {
+/// Rewrites the state database of a stopped node, to free the space of deleted records. Does not count as a start.
+///
+/// # Errors
+/// The directory is in use, or its database is corrupt, or the disk fails. No record is lost then.
+pub fn rewrite_state(dir: &Path) -> Result<(), OpenError> {
+    let _locked = DataDir::inspect(dir)?;
+    formats::refuse_newer(dir)?;
+
+    state::rewrite(dir).map_err(|error| match error {
+        StateError::Io { path, what, source } => OpenError::Io { what, path, source },
+        other => state_error(dir, other),
+    })
+}
+
+/// Deletes the snapshots and copies of earlier runs. The caller must hold the directory's lock.
+pub(crate) fn delete_leftovers(dir: &Path) -> Result<(), OpenError> {
+    state::delete_copy(dir).map_err(OpenError::io("delete the leftover copy of the state database in", dir))?;
+
     let backups = dir.join(BACKUPS);
     match std::fs::remove_dir_all(&backups) {
         Err(source) if source.kind() != std::io::ErrorKind::NotFound => {

@@ -89,9 +89,18 @@ impl Database {
         self.sled()?.apply_batch(batch).map_err(|cause| self.error("write", cause))
     }
 
+    pub(super) fn insert(&self, key: &[u8], value: &[u8]) -> Result<(), StateError> {
+        self.sled()?.insert(key, value).map(drop).map_err(|cause| self.error("write", cause))
+    }
+
+    /// Lets sled reuse the space of overwritten pages. It does not wait for the disk.
+    pub(super) fn flush(&self) -> Result<(), StateError> {
+        self.sled()?.flush().map(drop).map_err(|cause| self.error("flush", cause))
+    }
+
     /// Syncs all earlier writes to disk.
     pub(super) fn sync(&self) -> Result<(), StateError> {
-        self.sled()?.flush().map_err(|cause| self.error("flush", cause))?;
+        self.flush()?;
         // On Linux, sled's flush only starts the writeback (`sync_file_range`), so a power loss could still lose the data.
         self.file.sync_data().map_err(StateError::io(&self.path.join("db"), "sync"))?;
         self.check_blobs()

@@ -26,12 +26,14 @@ pub(super) struct Head {
     /// The number of key-value pairs in the checkpoint.
     pub(super) count: u64,
     pub(super) hash: StateHash,
+    /// The size of the records. It is not stored, and so is `None` until the group is loaded.
+    pub(super) bytes: Option<u64>,
 }
 
 impl Head {
     /// The header of a group without a checkpoint.
     pub(super) fn empty(generation: u32) -> Head {
-        Head { generation, index: 0, note: Bytes::new(), count: 0, hash: StateHash::default() }
+        Head { generation, index: 0, note: Bytes::new(), count: 0, hash: StateHash::default(), bytes: Some(0) }
     }
 
     pub(super) fn key(group: u32) -> Vec<u8> {
@@ -72,6 +74,7 @@ impl Head {
             count: u64::from_be_bytes(take(bytes).ok_or_else(short)?),
             hash: StateHash::from_bytes(take(bytes).ok_or_else(short)?),
             note: Bytes::copy_from_slice(bytes),
+            bytes: None,
         };
         Ok((group, head))
     }

@@ -24,16 +24,18 @@ pub(crate) struct Stored {
 }
 
 /// Loads and verifies the group's last checkpoint. Returns `None` if the group has no checkpoint.
-pub(super) fn load(writer: &Writer, group: u32) -> Result<Option<Stored>, StateError> {
+pub(super) fn load(writer: &mut Writer, group: u32) -> Result<Option<Stored>, StateError> {
     let path = writer.database.path();
     let head = writer.head(group);
     let damaged = |reason: String| StateError::damaged(path, format!("group {group}: {reason}"));
     let mut pairs = Vec::with_capacity(head.map_or(0, |head| head.count as usize));
     let (mut block, mut count) = (BytesMut::new(), 0);
     let mut hash = StateHash::default();
+    let mut bytes = 0;
     let mut assembly = Assembly::default();
     for record in writer.database.scan(&group_prefix(group))? {
         let (key, chunk) = record?;
+        bytes += (key.len() + chunk.len()) as u64;
         // Startup has deleted all known obsolete copies of the group's state. So a stray record means that a header was lost.
         if generation_of(&key) != head.map(|head| head.generation) {
             return Err(damaged("found records without a group header".to_owned()));
@@ -54,7 +56,10 @@ pub(super) fn load(writer: &Writer, group: u32) -> Result<Option<Stored>, StateE
     }
     // The application then builds one room or account after the other. Growing all of them at once fragments its memory.
     pairs.sort_unstable();
-    Ok(Some(Stored { index: head.index, note: head.note.clone(), hash, pairs }))
+    let stored = Stored { index: head.index, note: head.note.clone(), hash, pairs };
+
+    writer.set_bytes(group, bytes);
+    Ok(Some(stored))
 }
 
 fn pack(block: &mut BytesMut, (key, value): &Pair) -> Pair {

@@ -15,10 +15,12 @@ mod hash;
 mod head;
 mod incoming_snapshot;
 mod leftovers;
+mod live_bytes;
 mod load;
 mod pairs;
 mod record;
 mod replacement;
+mod rewrite;
 mod saves;
 mod snapshot;
 mod store;
@@ -32,10 +34,12 @@ use std::path::Path;
 use crate::{KeyChange, Pair};
 
 pub use hash::StateHash;
+pub use rewrite::reclaimable_bytes;
 
 pub(crate) use error::StateError;
 pub(crate) use incoming_snapshot::Incoming;
 pub(crate) use leftovers::delete_leftovers;
+pub(crate) use rewrite::{delete_copy, rewrite};
 pub(crate) use snapshot::SnapshotFile;
 pub(crate) use store::{StateStore, Stored, set_aside};
 pub(crate) use values::ValueView;

@@ -138,6 +138,12 @@ impl First {
         1 + (self.body_bytes().saturating_sub(FIRST_BODY_MAX)).div_ceil(REST_BODY_MAX) as u32
     }
 
+    /// The size of those chunks with their keys.
+    pub(super) fn stored_bytes(&self) -> u64 {
+        let framing = self.chunks() as usize * (CHUNK_KEY_BYTES + CRC_BYTES);
+        (framing + FIRST_HEAD_BYTES - CRC_BYTES + self.body_bytes()) as u64
+    }
+
     fn body_bytes(&self) -> usize {
         self.key_bytes + self.value_bytes
     }

@@ -24,7 +24,7 @@ use super::{
 use crate::fatal;
 
 /// The subdirectory of the data directory that holds the database.
-const DIRECTORY: &str = "state";
+pub(super) const DIRECTORY: &str = "state";
 
 /// The checkpoints of all groups of a node. Clones share one store. [`StateStore::close`] or dropping the last clone closes it.
 #[derive(Clone)]
@@ -57,8 +57,8 @@ impl StateStore {
     /// written until it returns.
     pub fn load(&self, group: u32) -> Result<Option<Stored>, StateError> {
         guarded(&self.shared.path, || {
-            let writer = self.shared.writer();
-            load::load(writer.as_ref().ok_or(StateError::Closed)?, group)
+            let mut writer = self.shared.writer();
+            load::load(writer.as_mut().ok_or(StateError::Closed)?, group)
         })
     }
 
@@ -186,7 +186,7 @@ impl Drop for Thread {
     }
 }
 
-fn open_writer(dir: &Path, path: &Path) -> Result<Writer, StateError> {
+pub(super) fn open_writer(dir: &Path, path: &Path) -> Result<Writer, StateError> {
     let saves = Saves::open(dir)?;
     let saved = saves.as_ref().map(|(_, count)| *count);
     if saved.is_some_and(|count| count > 0) && !path.join("db").exists() {

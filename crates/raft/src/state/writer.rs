@@ -7,6 +7,7 @@ use sled::Batch;
 
 use super::database::Database;
 use super::head::{self, Head};
+use super::live_bytes::LiveBytes;
 use super::record::{Assembly, First, PairLocation, encode, generation_prefix};
 use super::saves::Saves;
 use super::{KeyChange, StateError, StateHash};
@@ -23,6 +24,7 @@ pub(super) struct Writer {
     heads: BTreeMap<u32, Head>,
     /// The number for the next copy of a group's state. It is higher than that of every stored copy.
     next_generation: u32,
+    live: LiveBytes,
 }
 
 impl Writer {
@@ -41,7 +43,8 @@ impl Writer {
         }
         let generations = heads.values().map(|head| head.generation).chain(marks.iter().map(|(_, generation)| *generation));
         let next_generation = generations.max().map_or(1, |last| last.saturating_add(1));
-        let mut writer = Writer { database, saves, count, heads, next_generation };
+        let live = LiveBytes::beside(database.path());
+        let mut writer = Writer { database, saves, count, heads, next_generation, live };
         for (group, generation) in marks {
             while writer.sweep(group, generation)? {}
         }
@@ -55,6 +58,22 @@ impl Writer {
 
     pub(super) fn heads(&self) -> &BTreeMap<u32, Head> {
         &self.heads
+    }
+
+    /// The size of all groups' records; `None` until each group is loaded.
+    pub(super) fn live_bytes(&self) -> Option<u64> {
+        self.heads.values().map(|head| head.bytes).sum()
+    }
+
+    pub(super) fn set_bytes(&mut self, group: u32, bytes: u64) {
+        self.heads.entry(group).and_modify(|head| head.bytes = Some(bytes));
+        self.note_live_bytes();
+    }
+
+    fn note_live_bytes(&mut self) {
+        if let Some(bytes) = self.live_bytes() {
+            self.live.note(bytes);
+        }
     }
 
     /// Reads and verifies the value of one key.
@@ -128,6 +147,7 @@ impl Writer {
         batch.remove(Head::key(group));
         mark(&mut batch, group, old.generation);
         self.write(batch)?;
+        self.note_live_bytes();
         Ok(Some(old.generation))
     }
 
@@ -174,6 +194,7 @@ impl Writer {
         let mut chunks = 0;
         if let Some((digest, value)) = new {
             for (key, chunk) in encode(place, digest, key, value) {
+                head.bytes = head.bytes.map(|bytes| bytes + (key.len() + chunk.len()) as u64);
                 batch.insert(key.as_slice(), chunk);
                 chunks += 1;
             }
@@ -183,6 +204,7 @@ impl Writer {
         if let Some(old) = &old {
             (chunks..old.chunks()).for_each(|number| batch.remove(place.chunk_key(number).as_slice()));
             head.hash.subtract(old.digest);
+            head.bytes = head.bytes.map(|bytes| bytes.saturating_sub(old.stored_bytes()));
             head.count = head.count.checked_sub(1).ok_or_else(|| self.damaged("a group has more pairs than its header lists"))?;
         }
         Ok(old.is_some())
@@ -208,6 +230,7 @@ impl Writer {
         batch.insert(Head::key(group), head.encode(group));
         self.write(batch)?;
         self.heads.insert(group, head);
+        self.note_live_bytes();
         Ok(())
     }
 

@@ -1,10 +1,15 @@
-//! `conclave disk`: what uses the disk of a node.
+//! `conclave disk`: what uses the disk of a node, and the rewrite of its state store.
 
 use std::io::Write;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 
 use clap::Args;
 use conclave_config::Need;
+use conclave_node::membership::raft_dir;
 use conclave_node::storage::space::DiskUsage;
+use conclave_raft::OpenError;
+use rustix::process::geteuid;
 
 use crate::admin::call::CliError;
 use crate::args::{AsJson, WhichNode};
@@ -16,6 +21,9 @@ pub struct DiskArgs {
     /// How many of the rooms, and of the accounts, with the largest archives to list
     #[arg(long, value_name = "COUNT", default_value_t = 10)]
     pub rooms: usize,
+    /// First rewrite the state store, to free the space of deleted data. The node must be stopped
+    #[arg(long)]
+    pub compact: bool,
     #[command(flatten)]
     pub form: AsJson,
     #[command(flatten)]
@@ -25,16 +33,38 @@ pub struct DiskArgs {
 /// Prints how much disk space each part of the node's data uses.
 pub fn run(asked: &DiskArgs, out: &mut impl Write) -> Result<(), CliError> {
     let dir = asked.node.directory()?;
-    let usage = DiskUsage::of(&dir, asked.rooms).map_err(|cause| {
-        CliError::Refused(format!(
-            "cannot read the data of a node in {}: {}. Pass its data directory with --dir, and run this command as the \
-             user that the node runs as",
-            dir.display(),
-            Need::Visit.explain(&conclave_node::membership::raft_dir(&dir), &cause)
-        ))
-    })?;
+    if asked.compact {
+        compact(&dir)?;
+    }
+
+    let usage = DiskUsage::of(&dir, asked.rooms).map_err(|cause| unreadable(&dir, &cause))?;
     let text = if asked.form.json { listing::json(&usage)? } else { for_people(&usage) };
     out.write_all(text.as_bytes()).map_err(CliError::Output)
+}
+
+fn unreadable(dir: &Path, cause: &std::io::Error) -> CliError {
+    CliError::Refused(format!(
+        "cannot read the data of a node in {}: {}. Pass its data directory with --dir, and run this command as the user that \
+         the node runs as",
+        dir.display(),
+        Need::Visit.explain(&raft_dir(dir), cause)
+    ))
+}
+
+fn compact(dir: &Path) -> Result<(), CliError> {
+    let raft = raft_dir(dir);
+    let owner = std::fs::metadata(&raft).map_err(|cause| unreadable(dir, &cause))?.uid();
+    if owner != geteuid().as_raw() {
+        return Err(CliError::Refused(format!(
+            "{} belongs to the user with the id {owner}. Run this command as that user, or the node could not open the new files",
+            raft.display()
+        )));
+    }
+
+    conclave_raft::rewrite_state(&raft).map_err(|error| match error {
+        OpenError::InUse { .. } => CliError::Refused(format!("another process uses {}; stop the node first", dir.display())),
+        other => CliError::Refused(other.to_string()),
+    })
 }
 
 fn for_people(usage: &DiskUsage) -> String {
@@ -55,6 +85,12 @@ fn for_people(usage: &DiskUsage) -> String {
              `conclave room destroy`, or limit the archives with `conclave settings set archive_bytes_max BYTES`."
                 .to_owned(),
         );
+    }
+    if usage.reclaimable_bytes > 0 {
+        lines.push(format!(
+            "\nAbout {} of the state are unused. To free them, stop the node and run `conclave disk --compact`.",
+            megabytes(usage.reclaimable_bytes).trim_start()
+        ));
     }
     lines.extend(archives("ROOM", usage.rooms.iter().map(|it| (it.bytes, it.messages, &it.room))));
     lines.extend(archives("ACCOUNT", usage.accounts.iter().map(|it| (it.bytes, it.messages, &it.account))));

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use conclave_testkit::{STEP_LIMIT, within};
+use conclave_testkit::{Execute, STEP_LIMIT, WITHOUT_TLS, within};
+use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::common::{CONCLAVE, DevServer};
@@ -60,4 +61,22 @@ fn the_files_alone_are_enough_and_cannot_write_to_the_terminal() {
     std::fs::create_dir(root.path().join("raft")).unwrap();
     let shown = done(&["disk"], root.path());
     assert!(shown.ends_with("1  plain@conference.localhost\n") && !shown.contains('\u{1b}'), "{shown}");
+}
+
+#[test]
+fn only_a_stopped_node_is_compacted_and_its_start_deletes_a_leftover_copy() {
+    let root = tempfile::tempdir().unwrap();
+    let mut node = CONCLAVE.serve(root.path(), WITHOUT_TLS);
+    let dir = node.dir.clone();
+    CONCLAVE.at(&dir, &["user", "add", "ada"]).env("CONCLAVE_PASSWORD", "password").execute().success();
+    assert!(CONCLAVE.run(&dir, &["disk", "--compact"]).stderr.contains("stop the node first"));
+
+    node.end(Signal::TERM);
+    done(&["disk", "--compact"], &dir);
+    let leftover = dir.join("raft/state.copy");
+    std::fs::create_dir(&leftover).unwrap();
+
+    let _restarted = CONCLAVE.serve(root.path(), WITHOUT_TLS);
+    assert_eq!(done(&["user", "list"], &dir), "ada@localhost\n");
+    assert!(!leftover.exists());
 }

@@ -53,6 +53,7 @@ const OUTAGES: &[Procedure] = &[
     Procedure("A wrong clock", clocks::repair),
     Procedure("A disk is full", disk_space::fill),
     Procedure("Disk space", disk_space::free),
+    Procedure("Compact the state", disk_space::compact),
     Procedure("A bad link or disk", hung_disk::hang),
 ];
 

@@ -25,6 +25,8 @@ pub struct DiskUsage {
     pub log_bytes: u64,
     /// The size of the state store, plus the snapshot files that are being transferred.
     pub state_bytes: u64,
+    /// About how much of that a rewrite of the state store would free; 0 if it does not pay.
+    pub reclaimable_bytes: u64,
     /// The total size of the archives of all shards that have a replica on this node.
     pub archive_bytes: u64,
     /// The size of the uploaded files.
@@ -73,6 +75,7 @@ impl DiskUsage {
             reserve_bytes: Reserve::of(noted_setting(dir), volume.size).bytes,
             log_bytes,
             state_bytes,
+            reclaimable_bytes: conclave_raft::reclaimable_bytes(&raft_dir(dir)),
             archive_bytes,
             files_bytes,
             other_bytes: bytes_below(dir).saturating_sub(log_bytes + state_bytes + archive_bytes + files_bytes),

@@ -5,6 +5,7 @@ mod damaged_snapshot;
 mod history;
 mod queue;
 mod records;
+mod rewriting;
 mod round_trip;
 mod transfer;
 mod values;

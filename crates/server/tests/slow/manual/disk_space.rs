@@ -61,3 +61,9 @@ pub fn free(site: &mut Site, section: &Section) {
     site.machines[FULL].disk.as_ref().unwrap().order(&Orders::default()).unwrap();
     await_refusals(site, &[]);
 }
+
+pub fn compact(site: &mut Site, section: &Section) {
+    site.machines[FULL].stop();
+    site.run(FULL, &section.script("--compact"));
+    site.start([FULL]);
+}
