@@ -44,7 +44,7 @@ pub struct Taken {
     pub has_gap: bool,
 }
 
-/// The approximate size of the next stanza for `address`; 0 if there is none.
+/// The approximate bytes of the first unwritten stanza in `backlog`, with `address` as its `to`. Returns 0 if all are written.
 pub fn next_bytes(backlog: &Backlog, address: &Jid) -> usize {
     let (written, _) = backlog.progress();
     backlog.after(written).next().map_or(0, |(_, next)| next.len_with(address.as_str().len()))

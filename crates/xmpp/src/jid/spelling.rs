@@ -42,7 +42,7 @@ impl Jid {
         domains.iter().filter(|domain| *domain != self.domain()).map(|domain| self.at_domain(domain)).collect()
     }
 
-    /// This address in the spelling of the first of `domains` that is its domain. It stays as it is if there is none.
+    /// Replaces this JID's domain with the first entry of `domains` that has the same A-labels. Without a match, returns a clone.
     #[must_use]
     pub fn spelt_like<'a>(&self, domains: impl IntoIterator<Item = &'a str>) -> Jid {
         match domains.into_iter().find(|domain| is_same_domain(domain, self.domain())) {
