@@ -70,13 +70,13 @@ fn what_a_paused_leader_was_asked_is_not_committed_behind_the_back_of_another() 
     let asked = std::thread::spawn(move || {
         let mut control =
             crate::cluster::Control::connect(address, Duration::from_secs(60)).expect("the system accepts for a paused process");
-        control.ask("put 1 key old").expect("an answer once it wakes")
+        control.ask("put 1 key old")
     });
     let leader = within(ELECTION_LIMIT, "another leader", || cluster.leader_now(1));
     let answer = cluster.ask_leader_until(1, "put 1 key new", |answer| answer.starts_with("committed "));
     let index: u64 = answer["committed ".len()..].parse().expect("an index");
     cluster.node(victim).resume();
-    let answer = asked.join().expect("an answer");
+    let answer = asked.join().expect("the thread ends").expect("an answer once it wakes");
     let value = cluster.ask_leader_until(1, "get 1 key", |answer| answer.starts_with("value "));
     match answer.strip_prefix("committed ") {
         // It was proposed after the victim had become leader again.

@@ -78,8 +78,18 @@ impl MapCluster {
         }
         for group in 1..=plan.groups {
             cluster.leader(group);
+            cluster.await_membership(group);
         }
         cluster
+    }
+
+    /// The maker of a group leads it before the others have its first entry. Until then they do not know that they vote, and so
+    /// would elect nobody in its place.
+    fn await_membership(&self, group: u32) {
+        for id in self.ids() {
+            let what = format!("node {id} knows the voters of group {group}");
+            until(self.patience, &what, || !self.status(id, group, "voters").is_empty());
+        }
     }
 
     /// Starts a cluster, and clients that write to it.
