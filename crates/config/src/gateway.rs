@@ -30,7 +30,7 @@ impl Settings {
     pub(super) fn gateway_contradictions(&self, terms: &ServiceTerms) -> Vec<String> {
         let is_hosted = terms.accounts == AccountsAt::Host;
         let reason = |key: &str| match key {
-            "host" | "host_secret_file" if !is_hosted => Some("while `accounts` is \"here\""),
+            "host" | "host_secret_file" | "host_stanza_bytes_max" if !is_hosted => Some("while `accounts` is \"here\""),
             _ if is_hosted && (key.starts_with("s2s") || key.starts_with("component")) => Some("while `accounts` is \"host\""),
             "components_file" if self.component_listen.is_empty() => Some("without `component_listen`"),
             _ if key.starts_with("s2s") && !self.has_s2s() => Some("without `s2s` or `s2s_tls`"),

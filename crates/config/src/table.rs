@@ -441,6 +441,9 @@ settings! {
     login_failures_per_minute: u32 = 10, number(0..=1_000_000, "failures per minute; 0 for no limit"), Node, Rates;
     /// Maximum rate of new guest sessions from one address, and their burst. Resuming a session does not count.
     guest_logins_per_minute: u32 = 10, number(0..=1_000_000, "logins per minute; 0 for no limit"), Node, Rates;
+    /// Maximum size of a stanza that the gateway writes to the host. Keep it below the host's limit for components, which the
+    /// host does not announce. A stanza above that limit ends the stream that all users share.
+    host_stanza_bytes_max: usize = 512_000, number(10_000..=512_000, "bytes"), Node, Components;
     /// How long stanzas may wait for the host, a component or another server that confirms nothing. After it, that peer's users
     /// lose their seats, and messages to them bounce.
     remote_patience_seconds: u32 = 60, number(1..=3_600, "seconds"), Node, Remote;

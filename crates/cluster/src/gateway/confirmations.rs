@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 
 use conclave_xmpp::management::{Miscount, counted};
 
+pub use super::size_limit::KnownLimit;
 use super::size_limit::SizeLimit;
 use super::writing::{BatchLimits, Written};
 
@@ -110,12 +111,17 @@ impl<S> Default for Confirmations<S> {
 }
 
 impl<S> Confirmations<S> {
-    /// Begins a stream on which the gateway asks `delay_ms` after a batch. The remote may have announced a limit (XEP-0478).
-    pub fn begin_stream(&mut self, delay_ms: u64, stanza_bytes_max: Option<usize>) {
+    /// Begins a stream on which the gateway asks `delay_ms` after a batch.
+    pub fn begin_stream(&mut self, delay_ms: u64, limit: Option<KnownLimit>) {
         debug_assert!(self.batches.is_empty(), "the former stream has not ended");
 
         self.stream = StreamState { delay_ms, ..StreamState::default() };
-        self.size_limit.begin_stream(stanza_bytes_max);
+        self.size_limit.begin_stream(limit);
+    }
+
+    /// The size of the longest stanza that the gateway writes. A refusal lowers it.
+    pub fn stanza_bytes_max(&self, now: u64) -> usize {
+        self.size_limit.max(now)
     }
 
     /// The limits of a batch whose first stanza has `first_bytes`; `None` if that batch must wait for a confirmation.

@@ -13,10 +13,19 @@ const LEARNT_FOR_MS: u64 = 600_000;
 /// Each refusal after this many lowers the limit by a further eighth. Otherwise a user could break the stream once for each byte.
 const EXACT_REFUSALS_MAX: u32 = 8;
 
+/// A remote's limit in bytes, as far as the gateway knows it when a stream begins.
+#[derive(Clone, Copy, Debug)]
+pub enum KnownLimit {
+    /// The remote has announced it (XEP-0478).
+    Announced(usize),
+    /// The operator has set it. It may be too high, so the gateway still learns from a refusal.
+    Configured(usize),
+}
+
 /// What the gateway knows of one remote's limit. Sizes are bytes, and times are monotonic milliseconds.
 #[derive(Debug, Default)]
 pub(super) struct SizeLimit {
-    announced: Option<usize>,
+    known: Option<KnownLimit>,
     /// The longest stanza that the remote has confirmed on this stream.
     confirmed: usize,
     learnt: Option<Learnt>,
@@ -30,20 +39,31 @@ struct Learnt {
 }
 
 impl SizeLimit {
-    pub fn begin_stream(&mut self, announced: Option<usize>) {
-        self.announced = announced;
+    pub fn begin_stream(&mut self, known: Option<KnownLimit>) {
+        self.known = known;
         self.confirmed = 0;
     }
 
     /// The gateway does not write a longer stanza.
     pub fn max(&self, now: u64) -> usize {
-        let learnt = self.learnt(now).map(|learnt| learnt.max);
-        self.announced.or(learnt).unwrap_or(usize::MAX).min(STANZA_BYTES_MAX)
+        let learnt = self.learnt(now).map_or(usize::MAX, |learnt| learnt.max);
+        let max = match self.known {
+            Some(KnownLimit::Announced(bytes)) => bytes,
+            Some(KnownLimit::Configured(bytes)) => bytes.min(learnt),
+            None => learnt,
+        };
+
+        max.min(STANZA_BYTES_MAX)
     }
 
     /// A longer stanza may end the stream.
     pub fn safe(&self) -> usize {
-        self.announced.unwrap_or(STANZA_BYTES_MIN).max(self.confirmed)
+        let promised = match self.known {
+            Some(KnownLimit::Announced(bytes)) => bytes,
+            Some(KnownLimit::Configured(_)) | None => STANZA_BYTES_MIN,
+        };
+
+        promised.max(self.confirmed)
     }
 
     pub fn note_confirmed(&mut self, bytes: usize) {

@@ -34,6 +34,10 @@ fn gateway_settings_without_effect_are_contradictions_but_remote_admins_are_not(
     let found = |file: &str, flags| load(file, &[], flags).settings().contradictions(&BTreeMap::new());
     assert_eq!(found(HOSTED, &[("admins", "ada@example.net"), ("room_creation", "world")]), [""; 0]);
     assert_eq!(found(HOSTED, &[("s2s_ca_file", "ca")]), ["`s2s_ca_file` has no effect while `accounts` is \"host\""]);
+    assert_eq!(
+        found(MINIMAL, &[("host_stanza_bytes_max", "100000")]),
+        ["`host_stanza_bytes_max` has no effect while `accounts` is \"here\""]
+    );
     assert_eq!(found(MINIMAL, &[("s2s", ""), ("s2s_deny", "a")]), ["`s2s_deny` has no effect without `s2s` or `s2s_tls`"]);
     assert_eq!(
         found(MINIMAL, &[("s2s", "[::]:5269"), ("s2s_allow", "b.a,ba"), ("s2s_deny", "a")]),

@@ -9,6 +9,7 @@ use crate::common::peer::{Host, MUC, ROOM, join, last, talk};
 const ANN: &str = "ann@localhost/desk";
 const BOB: &str = "bob@far.example/phone";
 const UNLOCKED: (&str, &str) = ("CONCLAVE_ROOM_LOCK_SECONDS_MAX", "0");
+const LOW_LIMIT: (&str, &str) = ("CONCLAVE_HOST_STANZA_BYTES_MAX", "20000");
 const STANZAS: &str = "xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'";
 
 /// Ann is in the room, and the host has confirmed everything.
@@ -102,6 +103,25 @@ fn a_stanza_that_breaks_the_stream_is_not_repeated_for_ever() {
         stream = host.accept();
     }
     assert!(!stream.until("code='333'").contains("poison"));
+}
+
+#[test]
+fn a_stanza_above_the_configured_limit_is_not_written_and_the_stream_goes_on() {
+    let (_host, _dev, mut stream) = hall("1", &[LOW_LIMIT]);
+
+    let heard = stream.ask(&talk(ANN, "x".repeat(25_000)), "code='333'");
+    assert!(!heard.contains("<body>"), "{heard}");
+}
+
+#[test]
+fn a_limit_below_the_configured_one_is_learnt_and_the_log_names_the_setting() {
+    let (host, dev, mut stream) = hall("1", &[LOW_LIMIT]);
+    stream.ask(&talk(ANN, "x".repeat(15_000)), "</body>");
+    stream.send("<stream:error><policy-violation xmlns='urn:ietf:params:xml:ns:xmpp-streams'/></stream:error></stream:stream>");
+
+    let heard = host.accept().until("code='333'");
+    assert!(!heard.contains("<body>"), "{heard}");
+    within(STEP_LIMIT, "the advice", || dev.said().contains("set `host_stanza_bytes_max`").then_some(()));
 }
 
 #[test]

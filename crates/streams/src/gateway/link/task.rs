@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use conclave_cluster::edge::{Bounce, Undelivered};
-use conclave_cluster::gateway::confirmations::{AfterBreak, Confirmations};
+use conclave_cluster::gateway::confirmations::{AfterBreak, BreakCause, Confirmations};
 use conclave_cluster::gateway::lease::Renewal;
 use conclave_cluster::gateway::writing::give_up_oldest;
 use conclave_node::locks::Locked;
@@ -104,7 +104,7 @@ impl LinkTask {
         });
 
         self.has_miscounted = matches!(end, StreamEnd::Miscounted(_));
-        match self.confirmations.broke(end.cause(), ticks::now()) {
+        match self.note_break(end.cause()) {
             AfterBreak::GiveUp(outlet) => self.give_back_oldest(&outlet).await,
             AfterBreak::Rewind(outlets) => {
                 for outlet in outlets.into_iter().rev() {
@@ -119,6 +119,23 @@ impl LinkTask {
         if let StreamEnd::Overdue = end {
             self.give_up();
         }
+    }
+
+    fn note_break(&mut self, cause: BreakCause) -> AfterBreak<Arc<Outlet>> {
+        let now = ticks::now();
+        let former_bytes_max = self.confirmations.stanza_bytes_max(now);
+        let after_break = self.confirmations.broke(cause, now);
+
+        let learnt_bytes_max = self.confirmations.stanza_bytes_max(now);
+        if self.link.kind == RemoteKind::Host && learnt_bytes_max < former_bytes_max {
+            warn!(
+                name: "host_limit_exceeded",
+                learnt_bytes_max,
+                "the host has ended its stream after a long stanza; raise its limit for components, or set \
+                 `host_stanza_bytes_max` below that limit"
+            );
+        }
+        after_break
     }
 
     async fn give_back_oldest(&self, outlet: &Outlet) {

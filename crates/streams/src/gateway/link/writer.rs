@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use conclave_cluster::edge::{Bounce, Undelivered};
-use conclave_cluster::gateway::confirmations::BreakCause;
+use conclave_cluster::gateway::confirmations::{BreakCause, KnownLimit};
 use conclave_cluster::gateway::writing::{next_bytes, write_batch};
 use conclave_node::locks::Locked;
 use conclave_node::ticks;
@@ -90,8 +90,13 @@ pub(super) struct Writer<'a> {
 impl Writer<'_> {
     pub fn new(task: &mut LinkTask, stream: RemoteStream) -> Writer<'_> {
         let confirmed_by = ConfirmedBy::of(task, &stream);
+        let limit = match task.link.kind {
+            RemoteKind::Host => Some(KnownLimit::Configured(task.gateway.node.settings.limits.host_stanza_bytes_max)),
+            RemoteKind::Server | RemoteKind::Component => stream.stanza_bytes_max().map(KnownLimit::Announced),
+        };
+
         task.link.state.locked().answers.clear();
-        task.confirmations.begin_stream(confirmed_by.delay_ms(task.link.kind), stream.stanza_bytes_max());
+        task.confirmations.begin_stream(confirmed_by.delay_ms(task.link.kind), limit);
 
         Writer {
             task,
