@@ -13,6 +13,8 @@ Cases = dict[str, Callable[[Lab], Coroutine[None, None, None]]]
 # Behind a host, no node forwards a stream, and nobody is in a remote room.
 FEDERATED = [Setup(server, "s2s") for server in SERVERS]
 
+HOSTED = [Setup(server, "component") for server in SERVERS]
+
 # Only this setup needs no HAProxy in a freeze.
 PROSODY = Setup("prosody", "s2s")
 
@@ -37,5 +39,7 @@ CASES: Cases = {
     "kill-gateway/conclave": rounds.with_cluster,
     **row("kill-gateway", events.KILL_GATEWAY, FEDERATED),
     **row("stop-forwarder", events.STOP_FORWARDER, FEDERATED),
-    **row("long-stanza", events.LONG_STANZA, SETUPS),
+    **row("long-stanza", events.LONG_STANZA, FEDERATED),
+    **row("long-stanza", events.LONG_STANZA_CONFIGURED, HOSTED),
+    **row("long-stanza-unconfigured", events.LONG_STANZA_UNCONFIGURED, HOSTED),
 }

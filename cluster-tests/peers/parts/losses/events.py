@@ -2,11 +2,11 @@
 
 import signal
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from ... import faults
-from ...cluster import Cluster
+from ...cluster import Cluster, Settings
 from ...lab import until
 from ...network import NODES
 from ...sites import Setup, Site
@@ -21,6 +21,9 @@ RECONNECT_SECONDS_MAX = 0.5
 
 # Neither peer announces its limit. Twice this is still short enough for a room.
 LOW_STANZA_BYTES_MAX = 24_000
+
+# With the margin that the manual advises.
+HOST_LIMIT: Settings = {"limits.host_stanza_bytes_max": LOW_STANZA_BYTES_MAX - 4000}
 
 
 @dataclass(frozen=True)
@@ -39,6 +42,7 @@ class Event:
     hits_forwarder: bool = False
     per_second: float = 16
     peer_stanza_bytes_max: int | None = None
+    settings: Settings = field(default_factory=dict)
 
 
 async def stop_in_a_burst(how: signal.Signals, cluster: Cluster, node: int, talk: Conversation) -> None:
@@ -107,10 +111,12 @@ def after_a_long_freeze(setup: Setup) -> Target:
     return replace(after_a_break(setup), may_remove=not setup.has_haproxy)
 
 
-def others_unharmed(setup: Setup) -> Target:
+def others_unharmed(_: Setup) -> Target:
+    return Target(returned_seconds_max=0, may_double=False)
+
+
+def after_a_hosts_refusal(_: Setup) -> Target:
     """A host has one stream for both directions. When it ends that stream, it loses or returns its own users' stanzas."""
-    if setup.way == "s2s":
-        return Target(returned_seconds_max=0, may_double=False)
     return Target(RECONNECT_SECONDS_MAX, returned_seconds_max=RECONNECT_SECONDS_MAX, may_double=False)
 
 
@@ -118,6 +124,8 @@ FREEZE_FORWARDER = Event(partial(freeze, 75), after_a_long_freeze, hits_forwarde
 FREEZE_GATEWAY = Event(partial(freeze, 15), after_a_break)
 ROLLING_RESTART = Event(restart_all, no_loss)
 LONG_STANZA = Event(send_too_much, others_unharmed, peer_stanza_bytes_max=LOW_STANZA_BYTES_MAX)
+LONG_STANZA_CONFIGURED = replace(LONG_STANZA, settings=HOST_LIMIT)
+LONG_STANZA_UNCONFIGURED = replace(LONG_STANZA, target=after_a_hosts_refusal)
 
 # These last only a moment. Faster talk has messages under way in it.
 STOP_FORWARDER = Event(partial(stop, signal.SIGTERM), no_loss, hits_forwarder=True, per_second=48)

@@ -59,7 +59,7 @@ async def with_peer(event: Event, setup: Setup, lab: Lab) -> None:
     server = Server(setup.server, retry_seconds_max=RETRY_SECONDS_MAX, has_room_archives=True)
     server.stanza_bytes_max = event.peer_stanza_bytes_max or server.stanza_bytes_max
     server.logs_xml = setup.server == "ejabberd" and event.target is no_loss
-    site = await setup.start(lab, ONE_SHARD, server)
+    site = await setup.start(lab, ONE_SHARD | event.settings, server)
     cluster = site.cluster
     if site.is_federated:
         for account in "ann", "bob":
