@@ -5,6 +5,6 @@
 
 mod connection;
 pub mod login;
-mod tls;
+pub mod tls;
 
 pub use connection::{Connection, ConnectionError, LIMITS};

@@ -18,7 +18,8 @@ struct Verifier {
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-pub(crate) fn connector(roots: RootCertStore) -> Result<TlsConnector, Error> {
+/// Accepts a certificate that is one of `roots`, or is issued by one.
+pub fn connector(roots: RootCertStore) -> Result<TlsConnector, Error> {
     #[expect(deprecated, reason = "ring lacks post-quantum key exchange; see SECURITY.md")]
     let provider = Arc::new(crypto::ring::default_provider());
     let verifier = Arc::new(Verifier { roots, algorithms: provider.signature_verification_algorithms });
