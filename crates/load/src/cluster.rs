@@ -241,6 +241,11 @@ impl MeasuredCluster {
         self.dir.path().join("node1/admin.sock")
     }
 
+    /// The certificate that clients must trust.
+    pub fn ca_file(&self) -> PathBuf {
+        self.dir.path().join("ca.pem")
+    }
+
     pub fn processes(&self) -> Processes {
         Processes(self.nodes.iter().map(|node| node.pid.unsigned_abs()).collect())
     }

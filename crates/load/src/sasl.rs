@@ -52,18 +52,20 @@ impl Authenticator {
         let last = match self.mechanism {
             Mechanism::Plain => plain.say,
             Mechanism::Scram => {
-                // The password is public, so a fixed nonce gives nothing away.
-                let first = format!("n={},r=load", jid.local().unwrap_or_default());
-                let (name, data) = (self.mechanism.name(), STANDARD.encode(format!("n,,{first}")));
-                let challenge =
-                    client.request(&format!("<auth xmlns='{}' mechanism='{name}'>{data}</auth>", ns::SASL), "<challenge").await?;
-                let challenge = String::from_utf8(STANDARD.decode(between(&challenge, ">", "<")?)?)?;
-                format!("<response xmlns='{}'>{}</response>", ns::SASL, STANDARD.encode(self.client_final(&first, &challenge)?))
+                let challenge = client.request(&scram_auth(jid), "<challenge").await?;
+                self.scram_response(jid, between(&challenge, ">", "<")?)?
             }
         };
         client.request(&last, plain.mark).await?;
         client.exchange(&restart.say, restart.mark).await?;
         Ok(client)
+    }
+
+    /// The element that answers a challenge, which is in Base64.
+    pub fn scram_response(&self, jid: &FullJid, challenge: &str) -> Result<String> {
+        let challenge = String::from_utf8(STANDARD.decode(challenge)?)?;
+        let data = STANDARD.encode(self.client_final(&client_first(jid), &challenge)?);
+        Ok(format!("<response xmlns='{}'>{data}</response>", ns::SASL))
     }
 
     fn client_final(&self, first: &str, challenge: &str) -> Result<String> {
@@ -82,6 +84,17 @@ impl Authenticator {
         let proof: [u8; 32] = std::array::from_fn(|at| key[at] ^ signature[at]);
         Ok(format!("{without_proof},p={}", STANDARD.encode(proof)))
     }
+}
+
+/// The element that begins a login with SCRAM.
+pub fn scram_auth(jid: &FullJid) -> String {
+    let data = STANDARD.encode(format!("n,,{}", client_first(jid)));
+    format!("<auth xmlns='{}' mechanism='{}'>{data}</auth>", ns::SASL, Mechanism::Scram.name())
+}
+
+/// The password is public, so a fixed nonce gives nothing away.
+fn client_first(jid: &FullJid) -> String {
+    format!("n={},r=load", jid.local().unwrap_or_default())
 }
 
 fn hmac(key: &[u8], text: &str) -> Result<[u8; 32]> {
