@@ -2,7 +2,7 @@
 //!
 //! Every measurement starts its own clusters, most with `conclave dev`, and its own peers, in temporary directories (`TMPDIR` sets the place), and ends
 //! them. Processor time is that of the nodes, user and system, of all threads, from `/proc`. It does not include the clients. All
-//! clients run in one thread. They look for marks in the bytes and parse nothing, because they use the same machine as the nodes.
+//! clients run in one thread. Most look for marks in the bytes and parse nothing, because they use the same machine as the nodes.
 
 mod account_memory;
 mod accounts;
@@ -12,6 +12,7 @@ mod cluster;
 mod columns;
 mod compare;
 mod crowd;
+mod day;
 mod etcd;
 mod figures;
 mod gap;
@@ -60,7 +61,7 @@ struct Arguments {
     /// Append the nodes' logs to this file; CONCLAVE_LOG sets the log level
     #[arg(long, global = true, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// The number of rounds [default: 5; compare and logins 3, kills and freezes 30, drains 10, site 1]
+    /// The number of rounds [default: 5; compare and logins 3, kills and freezes 30, drains 10, day and site 1]
     #[arg(long, global = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     rounds: Option<u16>,
     /// Enable stream resumption (XEP-0198) for the clients of `idle` and `chat`, and of the first program in `against`
@@ -106,6 +107,9 @@ enum What {
     /// A site with thousands of accounts and rooms on three nodes: the cost of a restart, and of a return after an absence. Each
     /// account takes about 300 KB of disk
     Site(site::Site),
+    /// A working day on Conclave and on ejabberd: TLS, two devices a person, small rooms, direct messages, markers, logins and
+    /// resumptions. Fails if a message is lost, duplicated or refused
+    Day(day::Day),
     /// Memory per idle session
     Idle,
     /// CPU time per delivery, 100 occupants, 10 senders with 4 messages in flight each: one node and three in turn
@@ -157,6 +161,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Accounts { sizes } => account_memory::measure(&clusters, &sizes).await,
             What::Import { sizes } => import::measure(&clusters, &sizes).await,
             What::Site(site) => site.measure(&clusters, rounds(1)).await,
+            What::Day(day) => day.measure(&clusters, rounds(1)).await,
             What::Idle => idle::measure(&clusters, arguments.resumable).await,
             What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
             What::Against { other } => {

@@ -21,6 +21,9 @@ use crate::processes::Processes;
 /// How long a peer may take to listen.
 const START_MAX: Duration = Duration::from_secs(60);
 
+/// A self-signed certificate and its key, in the peer's directory.
+const CERTIFICATE_FILE: &str = "localhost.pem";
+
 /// What an XMPP peer serves.
 #[derive(Clone, Copy)]
 pub enum Modules {
@@ -29,6 +32,8 @@ pub enum Modules {
     Archives,
     /// Also rosters, carbons and archives, in the peer's default storage. Turns on the settings behind the comment `accounts:`.
     Accounts,
+    /// Only for ejabberd: all of these, STARTTLS and resumption. Turns on the settings behind the comment `day:`.
+    Day,
 }
 
 /// A process of another program. It is killed when this is dropped.
@@ -47,6 +52,11 @@ impl Peer {
             .spawn()
             .map_err(|error| format!("cannot start {package}: {error}; install it with `apt-get install {package}`"))?;
         Ok(Peer { address, child, dir })
+    }
+
+    /// The certificate that clients must trust, with [`Modules::Day`].
+    pub fn ca_file(&self) -> PathBuf {
+        self.dir.path().join(CERTIFICATE_FILE)
     }
 
     pub async fn listening(mut self) -> Result<Peer> {
@@ -104,7 +114,22 @@ fn write_settings(dir: &Path, name: &str, text: &str, address: SocketAddr, modul
         Modules::Rooms => text,
         Modules::Archives => text.replace("#archives: ", "").replace("--archives: ", ""),
         Modules::Accounts => text.replace("#accounts: ", "").replace("--accounts: ", ""),
+        Modules::Day => {
+            write_certificate(dir)?;
+            text.replace("#day: ", "")
+        }
     };
     std::fs::write(dir.join(name), text)?;
     Ok(dir.join(name))
+}
+
+/// The key is of the same kind as that of `conclave dev`, so that a handshake is the same work.
+fn write_certificate(dir: &Path) -> Result<()> {
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+    let mut params = rcgen::CertificateParams::new(["localhost".to_owned()])?;
+    // ejabberd sets a timer for the expiry, and rcgen's default is too far away for that.
+    params.not_after = rcgen::date_time_ymd(2100, 1, 1);
+
+    let pem = params.self_signed(&key)?.pem() + &key.serialize_pem();
+    Ok(std::fs::write(dir.join(CERTIFICATE_FILE), pem)?)
 }
