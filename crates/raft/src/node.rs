@@ -164,6 +164,11 @@ impl RaftNode {
         self.0.disk.log.sync_timer().age()
     }
 
+    /// For how long the oldest unfinished checkpoint has been at the state store; zero if there is none.
+    pub fn checkpoint_age(&self) -> Duration {
+        self.0.disk.state.unfinished_since().map_or(Duration::ZERO, |since| since.elapsed())
+    }
+
     /// Syncs the log even if nothing has changed, to test the disk.
     pub fn trial_sync(&self) -> Later<'_, ()> {
         Box::pin(async move {

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Condvar, Mutex, PoisonError};
+use std::time::Instant;
 
 use bytes::Bytes;
 
-use super::store::Shared;
+use super::store::{Shared, StateStore};
 use super::writer::Writer;
 use super::{KeyChange, StateError, StateHash};
 use crate::fatal;
@@ -33,7 +34,19 @@ pub(super) struct Queue {
 #[derive(Default)]
 struct Waiting {
     checkpoints: BTreeMap<u32, Checkpoint>,
+    /// Since when `checkpoints` has not been empty.
+    queued_since: Option<Instant>,
+    /// When the oldest of the checkpoints that are being written was queued.
+    writing_since: Option<Instant>,
     closed: bool,
+}
+
+impl StateStore {
+    /// When the oldest checkpoint that is not on disk yet was queued. Does not wait for the writer.
+    pub fn unfinished_since(&self) -> Option<Instant> {
+        let waiting = held(&self.shared.queue.waiting);
+        waiting.writing_since.or(waiting.queued_since)
+    }
 }
 
 impl Queue {
@@ -46,13 +59,18 @@ impl Queue {
             return Err(StateError::Busy { group });
         }
         waiting.checkpoints.insert(group, checkpoint);
+        waiting.queued_since.get_or_insert_with(Instant::now);
         self.changed.notify_one();
         Ok(())
     }
 
     /// Discards the group's queued checkpoint, if any.
     pub(super) fn drop_group(&self, group: u32) {
-        held(&self.waiting).checkpoints.remove(&group);
+        let mut waiting = held(&self.waiting);
+        waiting.checkpoints.remove(&group);
+        if waiting.checkpoints.is_empty() {
+            waiting.queued_since = None;
+        }
     }
 
     /// Refuses further checkpoints. Those already queued are still written.
@@ -62,7 +80,14 @@ impl Queue {
     }
 
     fn take(&self) -> BTreeMap<u32, Checkpoint> {
-        std::mem::take(&mut held(&self.waiting).checkpoints)
+        let mut waiting = held(&self.waiting);
+        waiting.writing_since = waiting.queued_since.take();
+        std::mem::take(&mut waiting.checkpoints)
+    }
+
+    /// Notes that the taken checkpoints are written or discarded.
+    fn finish(&self) {
+        held(&self.waiting).writing_since = None;
     }
 
     /// Waits until a checkpoint is queued. Returns false once the queue is closed and empty.
@@ -78,6 +103,7 @@ pub(super) fn run(shared: &Shared) {
     let worked = catch_unwind(AssertUnwindSafe(|| {
         while shared.queue.wait() {
             save_waiting(shared);
+            shared.queue.finish();
         }
     }));
     if worked.is_err() {

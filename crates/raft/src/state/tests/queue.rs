@@ -33,6 +33,23 @@ fn one_checkpoint_of_a_group_waits_and_others_are_told_so() {
 }
 
 #[test]
+fn the_oldest_checkpoint_counts_as_unfinished_until_it_is_done() {
+    let (_dir, store) = create();
+    assert_eq!(store.unfinished_since(), None);
+
+    let release = hold_thread(&store);
+    let oldest = store.unfinished_since().expect("the thread is still at the first checkpoint");
+    store.save(GROUP, 2, note(2), vec![set("a", "2")], Box::new(|_| ())).unwrap();
+    assert_eq!(store.unfinished_since(), Some(oldest));
+
+    // This discards the second checkpoint.
+    store.forget(GROUP).unwrap();
+    release.send(()).unwrap();
+    store.clone().close();
+    assert_eq!(store.unfinished_since(), None);
+}
+
+#[test]
 fn a_replacement_drops_the_checkpoint_that_waits() {
     let (dir, store) = create();
     let release = hold_thread(&store);
