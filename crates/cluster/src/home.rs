@@ -11,6 +11,7 @@ mod absent;
 mod accounts;
 mod ahead;
 mod answers;
+mod backpressure;
 mod barrier;
 mod context;
 mod deadlines;

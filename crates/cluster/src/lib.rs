@@ -36,6 +36,7 @@ pub mod routing;
 pub mod scores;
 pub mod shard;
 pub mod survival;
+pub mod unsaved;
 pub mod wholeness;
 pub mod wire;
 

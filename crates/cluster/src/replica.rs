@@ -28,6 +28,7 @@ use crate::planted::{self, Bug};
 use crate::room_quota::{ReplicaCount, RoomQuota, ShardQuota};
 use crate::shard::Shard;
 use crate::shard::stored::{RecordChange, StoredPair};
+use crate::unsaved::UnsavedWrites;
 use crate::wire::delivery::Subscribe;
 use crate::wire::{Undecodable, log};
 use clock::Clock;
@@ -44,6 +45,7 @@ pub struct Replica {
     activations: u64,
     living: Lives,
     directory: Arc<Directory>,
+    unsaved: Option<Arc<UnsavedWrites>>,
     /// Deleted accounts that some shard has yet to remove from its rooms.
     deleted_accounts: Vec<DeletedAccount>,
     /// The archive changes that applied entries have produced since the last call of [`Replica::take_archived`].
@@ -84,6 +86,7 @@ impl Replica {
             activations: 0,
             living: Lives::default(),
             directory: Arc::default(),
+            unsaved: None,
             deleted_accounts: Vec::new(),
             archived: Vec::new(),
         }
@@ -98,6 +101,14 @@ impl Replica {
     /// Counts the rooms of this replica of `shard` in its node's `quota`. From now on, each creation waits for a count.
     pub fn count_rooms_in(&mut self, quota: Arc<RoomQuota>, shard: u16) {
         self.shard.count_rooms_in(Some(ShardQuota { quota, shard }));
+    }
+
+    /// Counts the writes of this replica's homes in its node's `unsaved`. Until this call, they have no limit.
+    pub fn count_writes_in(&mut self, unsaved: Arc<UnsavedWrites>) {
+        self.unsaved = Some(unsaved);
+        if let Some(home) = &mut self.home {
+            home.count_writes_in(self.unsaved.clone());
+        }
     }
 
     /// Sets the memory for the frames from which sessions resume. Each session of the shard adds to it.
@@ -207,6 +218,7 @@ impl Replica {
         let mut home = Home::begin(start, self.settings, &self.shard, out);
         home.note_deleted_accounts(&self.deleted_accounts);
         home.note_directory(self.directory.clone());
+        home.count_writes_in(self.unsaved.clone());
         self.home = Some(home);
     }
 
@@ -400,7 +412,7 @@ impl Replica {
 
     /// Whether the replica needs no tick for the next `ms` milliseconds, unless an event arrives. See [`Home::can_rest`].
     pub fn can_rest(&self, ms: u64) -> bool {
-        self.home.as_ref().is_none_or(|home| home.can_rest(ms))
+        self.home.as_ref().is_none_or(|home| home.can_rest(ms) && !home.needs_checkpoint())
     }
 
     /// Handles the result of the barrier that the home requested.
@@ -467,6 +479,18 @@ impl Replica {
     /// Frees the large values of the checkpoints up to `index`, which must be on disk.
     pub fn release_values(&mut self, index: u64) {
         self.shard.values.release(index);
+    }
+
+    /// Stops counting the writes up to `index`, whose checkpoint must be on disk.
+    pub fn release_writes(&mut self, index: u64) {
+        if let Some(home) = &mut self.home {
+            home.release_writes(index);
+        }
+    }
+
+    /// Whether this replica should write a checkpoint now, to make room for further writes.
+    pub fn needs_checkpoint(&self) -> bool {
+        self.home.as_ref().is_some_and(Home::needs_checkpoint)
     }
 
     /// All records of the present state, for the state store.

@@ -2,6 +2,7 @@
 
 pub mod archives;
 pub mod backup;
+pub mod checkpoints;
 pub mod files;
 pub mod refill;
 pub mod restore;

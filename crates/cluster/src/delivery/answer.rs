@@ -77,6 +77,8 @@ pub enum Verdict {
     FastTokens(Box<TokenSlots>, u64),
     /// The home has refused to change the account's data. The client may retry.
     Declined,
+    /// The home takes the import only after a checkpoint. An older node reads this as `Declined`.
+    Busy,
     /// Letters that the room sends because of the request. The requester's node must deliver them.
     Letters(Vec<Letter>),
     /// The session has moved to the node that asked to resume it.

@@ -10,6 +10,7 @@ use conclave_xmpp::{BareJid, Feature, Timestamp};
 
 use super::absent::Absent;
 use super::ahead::Ahead;
+use super::backpressure::Backpressure;
 use super::barrier::Barrier;
 use super::deadlines::NEXT_TICK;
 use super::directory::Directory;
@@ -37,6 +38,7 @@ pub(super) struct Shared {
     /// Queries to archives and accounts in progress, as session id and request number.
     pub reading: BTreeSet<(u64, u64)>,
     pub lookups: Lookups,
+    pub backpressure: Backpressure,
     pub refused: RefusalCounts,
     /// The wall-clock timestamp for the next log entry.
     pub time: Timestamp,
@@ -83,6 +85,7 @@ impl Shared {
             answered: UnloggedAnswers::default(),
             reading: BTreeSet::new(),
             lookups: Lookups::default(),
+            backpressure: Backpressure::default(),
             refused: RefusalCounts::default(),
             time: if start.rewinds { start.now } else { shard.time.max(start.now) },
             clock: start.clock,

@@ -15,6 +15,8 @@ pub struct RefusalCounts {
     pub disk: u64,
     /// Requests refused because their account had used up its bytes a minute.
     pub budget: u64,
+    /// Requests refused because their account had too many writes that no checkpoint had stored.
+    pub unsaved: u64,
     /// Messages of strangers that could neither be delivered nor stored. They get no error.
     pub dropped: u64,
 }

@@ -23,6 +23,7 @@ use crate::ledger::Ledger;
 use crate::meta::DeletedAccount;
 use crate::meta::lives::Lives;
 use crate::room_quota::RoomQuota;
+use crate::unsaved::UnsavedWrites;
 use crate::wire::Undecodable;
 use crate::wire::delivery::{Subscribe, ToHome};
 use subscriptions::Subscriber;
@@ -128,6 +129,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.replica.count_rooms_in(quota, shard);
     }
 
+    /// See [`Replica::count_writes_in`].
+    pub fn count_writes_in(&mut self, unsaved: Arc<UnsavedWrites>) {
+        self.replica.count_writes_in(unsaved);
+    }
+
     /// See [`Replica::set_ring_bytes`].
     pub fn set_ring_bytes(&mut self, bytes: usize) {
         self.replica.set_ring_bytes(bytes);
@@ -161,6 +167,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// Frees the large values of the checkpoints up to `index`, which must be on disk.
     pub fn release_values(&mut self, index: u64) {
         self.replica.release_values(index);
+    }
+
+    /// See [`Replica::release_writes`].
+    pub fn release_writes(&mut self, index: u64) {
+        self.replica.release_writes(index);
     }
 
     /// Replaces the state with records from disk or from another replica. The log continues after `index`.

@@ -5,6 +5,7 @@
 mod account_invitations;
 mod accounts;
 mod archives;
+mod backpressure;
 mod bench;
 mod budgets;
 mod codec;

@@ -314,10 +314,10 @@ impl Hub {
         if let Ok(Some(Verdict::Exported(page))) = verdict { Some(page) } else { None }
     }
 
-    /// Whether the account's home has accepted the import. `None` if it is unreachable.
-    pub async fn import(&self, request: &ImportRequest) -> Option<bool> {
+    /// The answer of the account's home to an import. `None` if the home is unreachable.
+    pub async fn import(&self, request: &ImportRequest) -> Option<Verdict> {
         let verdict = self.ask_own(self.shard_of(&request.account), RequestKind::Import(Box::new(request.clone()))).await;
-        Some(verdict.ok()?? == Verdict::Done)
+        verdict.ok().flatten()
     }
 
     /// The rooms that match, sorted by JID. `Err` lists the shards that could not be searched: their homes are unreachable or too

@@ -26,6 +26,7 @@ use conclave_raft::{Applied, Group, Leader, Leadership, RaftNode, Step};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Mutex, mpsc, watch};
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
@@ -128,6 +129,7 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
     let mut driver = ReplicaDriver::new(me, terms.home, terms.service, ticks::now());
     driver.count_in(shared.replicas.ledger.clone());
     driver.count_rooms_in(shared.replicas.quota.clone(), shard);
+    driver.count_writes_in(shared.replicas.unsaved.clone());
     driver.set_ring_bytes(shared.ring_bytes);
     let task = ShardTask {
         driver,
@@ -140,6 +142,7 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
         announced: 0,
         streams: EdgeStreams::default(),
         barrier: None,
+        early_checkpoint: None,
         proposed_at: VecDeque::new(),
         bounced: VecDeque::new(),
         rests: false,
@@ -177,6 +180,8 @@ struct ShardTask {
     announced: u64,
     streams: EdgeStreams,
     barrier: Option<BarrierRound>,
+    /// The last checkpoint that this task has asked for.
+    early_checkpoint: Option<JoinHandle<Option<u64>>>,
     /// The time at which each uncommitted entry was proposed, oldest first.
     proposed_at: VecDeque<Instant>,
     /// Undelivered stanzas wait here while the queue of the bounce task is full. A node's crash can cause many bounces at once.
@@ -335,7 +340,8 @@ impl ShardTask {
         self.shared.metrics.count_refused(self.driver.take_refused());
         self.shared.metrics.refused.count_all(Refused::Budget, self.shared.replicas.ledger.take_refused());
         self.note_figures();
-        self.release_values();
+        self.release_saved();
+        self.checkpoint_early();
         if Instant::now() >= self.tend_at {
             self.tend_at = Instant::now() + TEND;
             self.shared.archives.tend(self.shard, self.forgotten_before());

@@ -18,6 +18,8 @@ pub enum Alarm {
     DiskFull,
     /// A sync of the log or of an archive does not return.
     DiskStalled,
+    /// The state store takes too long for a checkpoint.
+    CheckpointSlow,
     /// A replica cannot catch up, because the disk has no room for its snapshot.
     SnapshotRefused,
     /// A part of an archive is missing on this node, and no other node has supplied a copy.
@@ -48,9 +50,10 @@ pub enum Alarm {
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 23] = [
+const NAMES: [(Alarm, &str); 24] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::DiskStalled, "disk_stalled"),
+    (Alarm::CheckpointSlow, "checkpoint_slow"),
     (Alarm::SnapshotRefused, "snapshot_refused"),
     (Alarm::ArchiveDamaged, "archive_damaged"),
     (Alarm::MovesBlocked, "moves_blocked"),

@@ -93,7 +93,7 @@ impl Metrics {
     }
 
     pub fn count_refused(&self, by_home: conclave_cluster::home::RefusalCounts) {
-        let conclave_cluster::home::RefusalCounts { full, pace, size, disk, budget, dropped } = by_home;
+        let conclave_cluster::home::RefusalCounts { full, pace, size, disk, budget, unsaved, dropped } = by_home;
         self.messages_dropped.inc_by(dropped);
         for (why, number) in [
             (Refused::Full, full),
@@ -101,6 +101,7 @@ impl Metrics {
             (Refused::Size, size),
             (Refused::Disk, disk),
             (Refused::Budget, budget),
+            (Refused::Unsaved, unsaved),
         ] {
             self.refused.count_all(why, number);
         }
@@ -162,6 +163,12 @@ impl Metrics {
         let help =
             "Age of the oldest stanza between accounts that a home on this node has not yet passed to the receiver's shard";
         self.samples.add_gauge("outbox_age", help, Some(Unit::Seconds), Box::new(move || Some(age())));
+    }
+
+    /// Sets the function that gives the age of the oldest unfinished checkpoint, in seconds.
+    pub fn register_checkpoints(&self, age: impl Fn() -> u64 + Send + Sync + 'static) {
+        let help = "Age of the oldest checkpoint that the state store of this node has not finished";
+        self.samples.add_gauge("checkpoint_age", help, Some(Unit::Seconds), Box::new(move || Some(age())));
     }
 
     /// Sets the function that gives this node's conclusions from the scores.

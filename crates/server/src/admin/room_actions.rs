@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_muc::service_request::{ServiceRequest, invitation_from};
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::session::proxy_requests::ask_as;
@@ -79,6 +80,8 @@ pub async fn ask_with_retries(hub: &Arc<Hub>, room: &BareJid, request: &ServiceR
             ask_as(hub, &hub.service_domain, hub.shard_of(room), RequestKind::Room(room.clone(), request.stanza(room).into()))
                 .await;
         match payloads(&answer.map_err(|cause| NotDone::Unknown(cause.to_string()))?, room) {
+            // Checkpoints can take longer than the command waits for a response, so the command retries.
+            Err(NotDone::Refused { condition, text }) if text == BUSY_TEXT => return Err(NotDone::Refused { condition, text }),
             Err(NotDone::Unknown(_) | NotDone::Refused { condition: Condition::ResourceConstraint, .. })
                 if Instant::now() < deadline =>
             {

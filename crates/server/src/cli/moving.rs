@@ -16,7 +16,9 @@ mod room_import;
 pub mod user_import;
 
 use std::sync::Mutex;
+use std::time::Duration;
 
+use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_node::locks::Locked;
 
 use crate::admin::call::{CliError, connect, obtain};
@@ -26,6 +28,9 @@ use crate::args::WhichNode;
 
 /// How many requests are under way. That is half of the connections of the admin socket, so other commands still work.
 const WORKERS: usize = 4;
+
+/// The pause before a request is repeated for a busy home. It is long, because the node plans each attempt anew.
+const BUSY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Why one file, room or account has failed.
 #[derive(Debug)]
@@ -48,11 +53,18 @@ impl From<CliError> for Failure {
     }
 }
 
+/// Repeats the request for as long as its home is busy, so a slow state store only slows an import down.
 fn ask(node: &WhichNode, request: &AdminRequest) -> Result<AdminResponse, Failure> {
-    match connect(node)?.ask(request).map_err(CliError::from)? {
-        AdminResponse::Refused { reason: Reason::Unavailable, text } => Err(CliError::Refused(text).into()),
-        AdminResponse::Refused { text, .. } => Err(text.into()),
-        response => Ok(response),
+    loop {
+        let response = connect(node)?.ask(request).map_err(CliError::from)?;
+        match response {
+            AdminResponse::Refused { reason: Reason::Unavailable, text } if text.ends_with(BUSY_TEXT) => {
+                std::thread::sleep(BUSY_PAUSE)
+            }
+            AdminResponse::Refused { reason: Reason::Unavailable, text } => return Err(CliError::Refused(text).into()),
+            AdminResponse::Refused { text, .. } => return Err(text.into()),
+            response => return Ok(response),
+        }
     }
 }
 
@@ -71,4 +83,29 @@ fn in_parallel<T>(jobs: impl Iterator<Item = T> + Send, work: impl Fn(T) -> Resu
         }
     });
     jobs.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use conclave_xmpp::{BareJid, Condition};
+
+    use super::*;
+    use crate::admin::room_actions::NotDone;
+    use crate::admin::{AdminError, scripted_node};
+
+    #[test]
+    fn a_request_is_repeated_only_while_its_home_is_busy() {
+        let busy = NotDone::Refused { condition: Condition::ResourceConstraint, text: BUSY_TEXT.to_owned() };
+        let errors = [busy.refusal(&BareJid::parse("r@c").unwrap()), AdminError::unavailable("no home")];
+        let errors = Mutex::new(errors.into_iter());
+        let dir = tempfile::tempdir().unwrap();
+        scripted_node::serve(dir.path(), move |_| {
+            let response = AdminResponse::from(errors.locked().next().unwrap());
+            Box::pin(async move { response })
+        });
+
+        let node = WhichNode { dir: Some(dir.path().to_owned()), config: None };
+        let answer = ask(&node, &AdminRequest::ImportTerms);
+        assert!(matches!(answer, Err(Failure::Fatal(CliError::Refused(text))) if text == "no home"));
+    }
 }

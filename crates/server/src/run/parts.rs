@@ -29,7 +29,7 @@ use conclave_node::shards::shard_task::{Cleared, Replicas};
 use conclave_node::shards::{home_terms, shard_task};
 use conclave_node::storage::archives::{self, Archives, ArchivesServer};
 use conclave_node::storage::files::{self, Files, FilesService};
-use conclave_node::storage::space;
+use conclave_node::storage::{checkpoints, space};
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::vital;
 use conclave_streams::clients;
@@ -102,6 +102,7 @@ pub(super) async fn start(
     files_service.open(&files);
     register_missing_bytes(&metrics, archives.clone(), &files);
     space::watch(settings, &cluster, &archives, &metrics, probes.clock_gaps());
+    checkpoints::watch(cluster.raft().clone(), replicas.unsaved.clone(), &metrics);
     standing.open(cluster.raft());
     vital::spawn(
         "the probes of the other nodes",

@@ -19,6 +19,7 @@ use crate::home::context::HomeContext;
 use crate::home::proposals::too_large;
 use crate::planted::{self, Bug};
 use crate::shard::entry::ShardChange;
+use crate::unsaved::size;
 use crate::wire::account_steps;
 
 /// The home puts further work into a new entry when one has this many bytes. Even the longest stanza still fits beside them.
@@ -245,10 +246,12 @@ impl Accounts {
                     StanzaError::wait("the stanza was not delivered, and the original error was lost; send it again")
                 }
                 _ => {
-                    if self.log_decision(home, decision, Some(origin(asking))) {
-                        return;
+                    let bytes = size::of_stanza(stanza, &decision.steps);
+                    match home.admit_write(asking, bytes, |home| self.log_decision(home, decision, Some(origin(asking)))) {
+                        Ok(true) => return,
+                        Ok(false) => too_large(),
+                        Err(error) => return home.answer_user(stanza.error_reply(&error), asking),
                     }
-                    too_large()
                 }
             },
             Err(error) => error,

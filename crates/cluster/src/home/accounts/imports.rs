@@ -1,5 +1,6 @@
 //! Stores the data of an imported account. The rules are in `conclave_accounts::features::import`.
 
+use conclave_accounts::AccountStep;
 use conclave_accounts::features::import::ImportRequest;
 use conclave_muc::Context;
 
@@ -8,14 +9,29 @@ use super::decisions::BATCH_BYTES;
 use crate::delivery::answer::Verdict;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
+use crate::unsaved::size;
 use crate::wire::account_steps;
 
 impl Accounts {
     /// The entries need no origin: after a failover between them, the retry makes the account equal to its file again.
     pub fn import_account(&mut self, home: &mut HomeContext, request: &ImportRequest, asking: Asking<'_>, context: &Context) {
-        let groups = self.decision(home, context.disk_full).import(request);
-        let mut is_stored = groups.is_some();
-        let mut groups = groups.into_iter().flatten().peekable();
+        let Some(groups) = self.decision(home, context.disk_full).import(request) else {
+            return home.tell(asking, Verdict::Declined);
+        };
+
+        let bytes = groups.iter().map(Vec::as_slice).map(size::of_steps).sum();
+        let verdict = match home.admit_write(asking, bytes, |home| self.log_import(home, groups)) {
+            Ok(true) => Verdict::Done,
+            Ok(false) => Verdict::Declined,
+            Err(_) => Verdict::Busy,
+        };
+        home.tell(asking, verdict);
+    }
+
+    /// Returns false if an entry is too long.
+    fn log_import(&mut self, home: &mut HomeContext, groups: Vec<Vec<AccountStep>>) -> bool {
+        let mut is_stored = true;
+        let mut groups = groups.into_iter().peekable();
 
         while is_stored && groups.peek().is_some() {
             let mut decision = self.decision(home, false);
@@ -26,6 +42,6 @@ impl Accounts {
             }
             is_stored = self.log_decision(home, decision, None);
         }
-        home.tell(asking, if is_stored { Verdict::Done } else { Verdict::Declined });
+        is_stored
     }
 }

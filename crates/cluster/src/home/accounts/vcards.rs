@@ -9,6 +9,7 @@ use super::queries::Query;
 use crate::delivery::answer::Verdict;
 use crate::home::answers::{Asking, origin};
 use crate::home::context::HomeContext;
+use crate::unsaved::size::RECORD_BYTES;
 
 impl Accounts {
     pub fn ask_account(&mut self, home: &mut HomeContext, request: &AccountIq, asking: Asking<'_>, context: &Context) {
@@ -43,7 +44,14 @@ impl Accounts {
         }
 
         let may_log = home.has(Feature::AccountVCards) && !home.is_overtaken(asking.request);
-        if !(may_log && self.change_sessions(home, Some(origin(asking)), SessionChange::VCard(account.clone(), vcard))) {
+        if !may_log {
+            return home.tell(asking, Verdict::Declined);
+        }
+
+        let bytes = vcard.as_ref().map_or(0, |vcard| RECORD_BYTES + vcard.as_str().len());
+        let change = SessionChange::VCard(account.clone(), vcard);
+        let logged = home.admit_write(asking, bytes, |home| self.change_sessions(home, Some(origin(asking)), change));
+        if logged != Ok(true) {
             home.tell(asking, Verdict::Declined);
         }
     }

@@ -17,6 +17,7 @@ use crate::home::full_disk;
 use crate::home::lookups::Found;
 use crate::room_quota::{Claim, RoomCount};
 use crate::shard::entry::ShardChange;
+use crate::unsaved::size;
 use crate::wire::log;
 
 /// A stanza that its room has accepted, and that must still fit the budgets of its sender.
@@ -107,8 +108,12 @@ impl Rooms {
 
         match budgets::reserve(home.shard, judged, &outcome, count.as_ref(), &asker, &context.service) {
             Ok(reserved) => {
-                self.carry_out(home, room, stanza, outcome, asking, context);
-                if home.shared.ahead.proposed() > proposed {
+                let bytes = size::of_outcome(&outcome);
+                let admitted =
+                    home.admit_write(asking, bytes, |home| self.carry_out(home, room, stanza, outcome, asking, context));
+                if let Err(error) = admitted {
+                    home.refuse(room, stanza, asking, &error);
+                } else if home.shared.ahead.proposed() > proposed {
                     home.shared.ahead.keep(reserved, claim);
                 }
             }

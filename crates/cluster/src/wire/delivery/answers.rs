@@ -30,7 +30,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::FastTokens(slots, clock_ms) => {
             Some(To::FastTokens(proto::FastTokens { slots: Some(fast_tokens::encode(**slots)), clock_ms: *clock_ms }))
         }
-        Verdict::Declined => Some(To::Declined(proto::Nothing {})),
+        Verdict::Declined | Verdict::Busy => Some(To::Declined(proto::Nothing {})),
         Verdict::CaughtUp { upto, stanzas } => Some(To::CaughtUp(encode_caught_up(*upto, stanzas))),
         Verdict::Heard(number) => Some(To::Heard(*number)),
         Verdict::Unconfirmed(last) => Some(To::Unconfirmed(accounts::encode_last(last))),
@@ -64,7 +64,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
             Some(To::Sessions(proto::BoundSessions { sessions: sessions.iter().map(encode_bound).collect() }))
         }
     };
-    proto::Answer { session: answer.session, number: answer.number, verdict }
+    proto::Answer { session: answer.session, number: answer.number, verdict, busy: matches!(answer.verdict, Verdict::Busy) }
 }
 
 pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
@@ -86,6 +86,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         }
         Some(From::FastTokens(proto::FastTokens { slots, clock_ms })) => fast_tokens::decode(slots.unwrap_or_default())
             .map_or(Verdict::Unreadable, |slots| Verdict::FastTokens(Box::new(slots), clock_ms)),
+        Some(From::Declined(_)) if answer.busy => Verdict::Busy,
         Some(From::Declined(_)) => Verdict::Declined,
         Some(From::CaughtUp(caught_up)) => decode_caught_up(caught_up).unwrap_or(Verdict::Missed),
         Some(From::Heard(number)) => Verdict::Heard(number),
@@ -175,4 +176,16 @@ fn decode_caught_up(proto::CaughtUp { upto, stanzas, senders }: proto::CaughtUp)
     let mut senders = senders.iter().map(decode_addresses);
     let decode = |stanza| Ok(Replayed { stanza: decode_stanza(stanza)?, sender: senders.next().unwrap_or_default() });
     Ok(Verdict::CaughtUp { upto, stanzas: stanzas.into_iter().map(decode).collect::<Decoded<_>>()? })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_node_reads_busy_as_declined() {
+        let encoded = encode_answer(&Answer { session: 1, number: 2, verdict: Verdict::Busy });
+        assert_eq!(decode_answer(encoded.clone()).verdict, Verdict::Busy);
+        assert_eq!(decode_answer(proto::Answer { busy: false, ..encoded }).verdict, Verdict::Declined);
+    }
 }

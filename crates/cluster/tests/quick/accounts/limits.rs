@@ -5,6 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::features::pep::{Item, Payload};
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::{AccountStep, DataChange, Serial};
+use conclave_cluster::unsaved::{BUSY_TEXT, UnsavedWrites};
 use conclave_xmpp::{BareJid, Fragment, StanzaName, StanzaWriter, Timestamp, ns};
 
 use super::stanzas::*;
@@ -146,4 +147,35 @@ fn the_budget_counts_what_an_account_sends_and_not_what_it_gets() {
     refuses(&mut world, "ann/1", &chat("bob", &long), WAIT);
     lacks(&world.ask("bob/1", &chat("ann", &long)), "<error");
     assert_eq!(bodies(&world.read("ann/1")), [long]);
+}
+
+#[test]
+fn a_slow_store_refuses_all_kinds_of_stored_data_but_no_talk_login_or_deletion() {
+    let mut world = World::with(&["ann/1", "bob/1", "cat/1"]);
+    world.befriend("ann", "cat");
+    world.homes[0].replica.count_writes_in(Arc::new(UnsavedWrites::with_limit(80_000)));
+    for _ in 0..4 {
+        has(&world.ask("ann/1", &publish("n", "i", &payload(10_000), &[])), RESULT);
+    }
+
+    for stanza in [
+        publish("n", "j", &payload(20), &[]),
+        set("<vCard xmlns='vcard-temp'><FN>Ann</FN></vCard>"),
+        set("<query xmlns='jabber:iq:private'><x xmlns='x'>secret</x></query>"),
+        set("<block xmlns='urn:xmpp:blocking'><item jid='eve@o'/><item jid='fay@o'/></block>"),
+        contact("bob", ""),
+        presence("bob", "subscribe"),
+    ] {
+        refuses(&mut world, "ann/1", &stanza, BUSY_TEXT);
+    }
+
+    world.log_in("ann/2");
+    has(&world.read("cat/1"), "from='ann@o/2'");
+    world.ask("ann/1", &chat("bob", "hello"));
+    assert_eq!(bodies(&world.read("bob/1")), ["hello"]);
+
+    lacks(&world.ask("ann/1", &presence("cat", "unsubscribed")), WAIT);
+    has(&world.ask("ann/1", &contact("cat", "subscription='remove'")), RESULT);
+    has(&world.ask("ann/1", &blocking("block", "eve")), RESULT);
+    has(&world.ask("ann/1", &set(&pubsub("<retract node='n'><item id='i'/></retract>"))), RESULT);
 }

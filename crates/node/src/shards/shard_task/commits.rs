@@ -1,11 +1,12 @@
 //! How the replica applies the entries that the log commits.
 
 use conclave_raft::{Applied, Step};
+use tokio::task::JoinHandle;
 use tracing::error;
 
 use super::{EVENTS_AT_ONCE, ShardTask};
 use crate::planted::{self, Bug};
-use crate::vital;
+use crate::{tasks, vital};
 
 /// What the task has to do after a batch of steps, before it takes its next event.
 pub(super) enum AfterBatch {
@@ -70,7 +71,7 @@ impl ShardTask {
             }
             Step::Changes(answer) => {
                 // A replica that is catching up may not get to its tick.
-                self.release_values();
+                self.release_saved();
                 let changes = self.driver.changes().into_iter();
                 let changes = changes.map(|(key, value)| (key.into(), value.map(Into::into))).collect();
                 if planted::is(Bug::CheckpointAhead) {
@@ -87,9 +88,18 @@ impl ShardTask {
         }
     }
 
-    pub(super) fn release_values(&mut self) {
+    pub(super) fn release_saved(&mut self) {
         if let Some(index) = self.group.checkpoint_index() {
             self.driver.release_values(index);
+            self.driver.release_writes(index);
+        }
+    }
+
+    /// Begins a checkpoint if the home needs one. Otherwise writers would wait for the periodic one while the store is idle.
+    pub(super) fn checkpoint_early(&mut self) {
+        if self.driver.replica().needs_checkpoint() && self.early_checkpoint.as_ref().is_none_or(JoinHandle::is_finished) {
+            let group = self.group.clone();
+            self.early_checkpoint = Some(tasks::spawn(async move { group.checkpoint().await }));
         }
     }
 

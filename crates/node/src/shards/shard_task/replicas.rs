@@ -3,6 +3,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use conclave_cluster::ledger::Ledger;
 use conclave_cluster::room_quota::RoomQuota;
+use conclave_cluster::unsaved::UnsavedWrites;
 use conclave_cluster::wholeness::AppliedHistory;
 use tokio::sync::mpsc;
 
@@ -21,6 +22,7 @@ pub struct Replicas {
     pub(crate) quota: Arc<RoomQuota>,
     /// Counts the rooms, seats and affiliations of each account in these replicas, to enforce the limits per account.
     pub(crate) ledger: Arc<Ledger>,
+    pub unsaved: Arc<UnsavedWrites>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]

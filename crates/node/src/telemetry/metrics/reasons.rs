@@ -54,6 +54,8 @@ reasons! {
         Budget = "budget",
         /// A node with a replica of the shard has a full disk.
         Disk = "disk",
+        /// The account writes faster than the state store of the home's node.
+        Unsaved = "unsaved",
     }
     /// Why a connection ended before the client logged in.
     TurnedAway {

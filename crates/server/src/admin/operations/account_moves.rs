@@ -4,6 +4,8 @@ use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::{AccountPlan, ImportRequest, login};
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{Account, AccountRefusal};
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_node::membership::accounts::AccountError;
 use conclave_node::{Node, ticks};
 use conclave_xmpp::{BareJid, stanza_text};
@@ -63,11 +65,16 @@ impl ImportAccount {
             }
         }
         if differs && !dry_run {
-            store(node, &jid, &account, &plan, replaces).await?;
+            let is_stored = store(node, &jid, &account, &plan, replaces).await?;
             if present.is_some() && replaces {
                 // The clients have the old roster, and may belong to another person.
                 node.hub.tell_push(&jid, PushRequest::Revoke(jid.clone(), None)).await;
                 in_time(sessions::end(node, jid.clone().into())).await?;
+            }
+
+            // The sessions end first: the login is replaced already, so the retry may find no difference.
+            if !is_stored {
+                return Err(AdminError::unavailable(BUSY_TEXT));
             }
         }
         // The user has chosen such a password and keeps it, unlike one that an exporter has written in the clear.
@@ -126,7 +133,7 @@ async fn check_unused(node: &Node, jid: &BareJid, present: &Account) -> Result<(
     let probe = ImportRequest { account: jid.clone(), generation: present.generation, replaces: false, steps: None };
     let why = if !present.is_imported {
         "was created or has a new login here"
-    } else if !with_retries(|| node.hub.import(&probe)).await? {
+    } else if with_retries(|| node.hub.import(&probe)).await? != Verdict::Done {
         "is in use here"
     } else {
         return Ok(());
@@ -135,13 +142,17 @@ async fn check_unused(node: &Node, jid: &BareJid, present: &Account) -> Result<(
     Err(AdminError { reason: Reason::Exists, text })
 }
 
-async fn store(node: &Node, jid: &BareJid, account: &Account, plan: &AccountPlan, replaces: bool) -> Result<(), AdminError> {
+/// Stores the login, and then the data. Returns false if the home is too busy for the data.
+async fn store(node: &Node, jid: &BareJid, account: &Account, plan: &AccountPlan, replaces: bool) -> Result<bool, AdminError> {
     let generation = node.accounts.import(jid, account, replaces).await?;
     let request = ImportRequest { account: jid.clone(), generation, replaces, steps: Some(plan.steps()) };
-    if with_retries(|| node.hub.import(&request)).await? {
-        return Ok(());
+    match with_retries(|| node.hub.import(&request)).await? {
+        Verdict::Done => Ok(true),
+        Verdict::Busy => Ok(false),
+        _ => Err(AdminError::invalid(
+            "the data was not stored: a disk is full, or the account was used or deleted during the import",
+        )),
     }
-    Err(AdminError::invalid("the data was not stored: a disk is full, or the account was used or deleted during the import"))
 }
 
 async fn pages(node: &Node, jid: &BareJid) -> Result<[ExportPage; 2], AdminError> {

@@ -1,0 +1,75 @@
+//! The home counts each write in its node's [`UnsavedWrites`], from the proposal to the checkpoint.
+//!
+//! A write that does not fit is refused, and never held. A session's requests keep their order, so its talk would wait too.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use conclave_xmpp::StanzaError;
+
+use super::Home;
+use super::answers::Asking;
+use super::context::HomeContext;
+use crate::unsaved::{BUSY_TEXT, Reservation, UnsavedWrites};
+
+/// The unsaved writes of one activation. They stop counting with its end, because their entries may never commit.
+#[derive(Debug, Default)]
+pub(super) struct Backpressure {
+    /// `None` means no limit.
+    unsaved: Option<Arc<UnsavedWrites>>,
+    /// Oldest first. The node's limit bounds their number.
+    writes: VecDeque<Write>,
+}
+
+#[derive(Debug)]
+struct Write {
+    /// The log index of the request's last entry; a little lower if Raft logs entries of its own before that.
+    index: u64,
+    _reservation: Reservation,
+}
+
+impl HomeContext<'_> {
+    /// Runs `propose`, which adds `bytes` to the next checkpoint, unless the requester has too many unsaved bytes.
+    pub fn admit_write<T>(
+        &mut self,
+        asking: Asking<'_>,
+        bytes: usize,
+        propose: impl FnOnce(&mut Self) -> T,
+    ) -> Result<T, StanzaError> {
+        let Some(unsaved) = self.shared.backpressure.unsaved.as_ref().filter(|_| bytes > 0) else { return Ok(propose(self)) };
+        let Some(reservation) = unsaved.reserve(asking.request.session.jid.to_bare(), bytes) else {
+            self.shared.refused.unsaved += 1;
+            return Err(StanzaError::wait(BUSY_TEXT));
+        };
+
+        let proposed = self.shared.ahead.proposed();
+        let result = propose(self);
+        if self.shared.ahead.proposed() > proposed {
+            let index = self.shard.applied() + self.shared.ahead.len() as u64;
+            let writes = &mut self.shared.backpressure.writes;
+            debug_assert!(writes.back().is_none_or(|last| last.index <= index), "writes are in the order of the log");
+            writes.push_back(Write { index, _reservation: reservation });
+        }
+        Ok(result)
+    }
+}
+
+impl Home {
+    pub(crate) fn count_writes_in(&mut self, unsaved: Option<Arc<UnsavedWrites>>) {
+        self.shared.backpressure.unsaved = unsaved;
+    }
+
+    pub(crate) fn release_writes(&mut self, index: u64) {
+        let writes = &mut self.shared.backpressure.writes;
+        let saved = writes.partition_point(|write| write.index <= index);
+        writes.drain(..saved);
+        if writes.is_empty() {
+            writes.shrink_to_fit();
+        }
+    }
+
+    pub(crate) fn needs_checkpoint(&self) -> bool {
+        let Backpressure { unsaved, writes } = &self.shared.backpressure;
+        !writes.is_empty() && unsaved.as_ref().is_some_and(|unsaved| unsaved.needs_checkpoint())
+    }
+}
