@@ -8,6 +8,7 @@ use conclave_cluster::edge::Bounce;
 use conclave_cluster::home::{AccountRead, Counting, Directory, HomeSettings};
 use conclave_cluster::meta::DeletedAccount;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
+use conclave_cluster::unsaved::UnsavedWrites;
 use conclave_cluster::wire::delivery::ToHome;
 use conclave_cluster::{Incarnation, Lives, Replica};
 use conclave_muc::{Letter, Service};
@@ -48,6 +49,8 @@ pub struct ReplicaTask {
     driver: ReplicaDriver<u64>,
     /// The content of its disk.
     pub store: Store,
+    /// Whether the home hears of no finished checkpoint.
+    pub is_store_stalled: bool,
     /// The first round of this process. It tells the barriers of this process from those of one that died.
     first_round: u64,
     /// Its clock is fast by this time, in milliseconds.
@@ -63,7 +66,20 @@ impl ReplicaTask {
         let mut driver = ReplicaDriver::new(Incarnation { node, number: 0 }, home, service, now);
         driver.restore(store.index, &store.pairs()).unwrap_or_else(|error| panic!("node {node} reads its store: {error}"));
         driver.count_rooms_in(Arc::default(), 0);
-        ReplicaTask { node, driver, store, first_round: now << 20, skew, reads: Vec::new(), dispatches: Vec::new() }
+        ReplicaTask {
+            node,
+            driver,
+            store,
+            is_store_stalled: false,
+            first_round: now << 20,
+            skew,
+            reads: Vec::new(),
+            dispatches: Vec::new(),
+        }
+    }
+
+    pub fn limit_unsaved(&mut self, bytes_max: usize) {
+        self.driver.count_writes_in(Arc::new(UnsavedWrites::with_limit(bytes_max)));
     }
 
     pub fn replica(&self) -> &Replica {
@@ -88,7 +104,11 @@ impl ReplicaTask {
 
     /// Writes the changes to the store.
     pub fn checkpoint(&mut self) {
-        self.store.take(self.driver.changes(), self.driver.replica().shard().applied());
+        let applied = self.replica().shard().applied();
+        self.store.take(self.driver.changes(), applied);
+        if !self.is_store_stalled {
+            self.driver.release_writes(applied);
+        }
     }
 
     /// The whole state, with the archives.

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use conclave_cluster::home::{Directory, HomeSettings};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::replica::driver;
+use conclave_cluster::unsaved::UNSAVED_BYTES_MAX;
 use conclave_muc::Service;
 use conclave_xmpp::Element;
 
@@ -35,11 +36,19 @@ pub struct WorldSettings {
     pub judged: bool,
     /// The shard, the domains, and the accounts at the beginning.
     pub directory: Directory,
+    /// The limit of each home's writes that no checkpoint has stored.
+    pub unsaved_bytes_max: usize,
 }
 
 impl Default for WorldSettings {
     fn default() -> WorldSettings {
-        WorldSettings { nodes: 3, grace_ms: 1500, judged: false, directory: Directory::default() }
+        WorldSettings {
+            nodes: 3,
+            grace_ms: 1500,
+            judged: false,
+            directory: Directory::default(),
+            unsaved_bytes_max: UNSAVED_BYTES_MAX,
+        }
     }
 }
 

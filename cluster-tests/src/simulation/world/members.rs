@@ -14,9 +14,13 @@ impl World {
     pub(super) fn start(&mut self, id: u32, store: Store) {
         let replicas = self.replica_nodes();
         let skew = self.net.up_to(5000);
-        let replica = replicas
+        let mut replica = replicas
             .contains(&id)
             .then(|| ReplicaTask::start(id, self.home, self.service.clone(), store.clone(), skew, self.net.now));
+        if let Some(task) = &mut replica {
+            task.limit_unsaved(self.settings.unsaved_bytes_max);
+        }
+
         let edge = EdgeTask::start(id, replicas, self.net.now);
         let heard = 0;
         // No session id is given twice, not even by different processes of a node.

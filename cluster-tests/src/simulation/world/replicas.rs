@@ -34,6 +34,13 @@ impl World {
         }
     }
 
+    /// Keeps the ends of checkpoints from all homes, or lets them through again.
+    pub fn stall_stores(&mut self, is_stalled: bool) {
+        for id in self.replica_nodes() {
+            self.with_replica(id, |task, _, _| task.is_store_stalled = is_stalled);
+        }
+    }
+
     /// The differences between replicas, if the play went on.
     pub fn disagreements(&self) -> &[String] {
         &self.disagreements
