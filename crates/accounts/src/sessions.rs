@@ -350,13 +350,20 @@ impl BoundSessions {
     }
 
     pub(crate) fn change_data(&mut self, account: &BareJid, change: impl FnOnce(&mut AccountData)) {
-        // Taking the data out leaves its maps unshared, so a series of changes copies each map only once.
-        let mut data = self.data(account);
-        self.data.remove_mut(account);
-        change(&mut data);
-        if data != AccountData::default() {
-            self.data.insert_mut(account.clone(), data);
+        if !self.data.contains_key(account) {
+            self.data.insert_mut(account.clone(), AccountData::default());
         }
+        let Some(data) = self.data.get_mut(account) else { return };
+
+        change(data);
+        if *data == AccountData::default() {
+            self.data.remove_mut(account);
+        }
+    }
+
+    /// Applies several changes of one account with one lookup.
+    pub fn apply_data(&mut self, account: &BareJid, changes: &[DataChange]) {
+        self.change_data(account, |data| changes.iter().for_each(|change| data.apply(change)));
     }
 
     /// The envelopes on their way to other shards.

@@ -3,6 +3,7 @@
 mod accounts;
 pub mod entry;
 mod holdings;
+mod interner;
 mod invariants;
 pub mod map;
 pub mod repeats;

@@ -1,5 +1,7 @@
 //! Affiliations (§5.2) and who may change them (§5.2.2, table 9).
 
+use std::sync::{Arc, LazyLock};
+
 use conclave_xmpp::BareJid;
 
 use crate::clock::Expiry;
@@ -61,6 +63,16 @@ pub struct Affiliate {
     pub reason: Option<String>,
     /// When the ban expires, if this affiliation is a timed ban. Since feature level 4.
     pub until: Option<Expiry>,
+}
+
+impl Affiliate {
+    /// Nearly all records are of members without a nick or a reason. Those share one allocation.
+    pub fn into_shared(self) -> Arc<Affiliate> {
+        static MEMBER: LazyLock<Arc<Affiliate>> =
+            LazyLock::new(|| Arc::new(Affiliate { affiliation: Affiliation::Member, nick: None, reason: None, until: None }));
+
+        if self == **MEMBER { MEMBER.clone() } else { Arc::new(self) }
+    }
 }
 
 /// Whether `listed` is `jid` itself, or the whole domain that `jid` belongs to (§9.1).

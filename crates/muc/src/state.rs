@@ -19,6 +19,7 @@ use crate::features::inviters::Remembered;
 use crate::features::slow_mode::SlowedSender;
 use crate::features::timed::Muted;
 use crate::features::versions::Versions;
+use crate::lazy_queue::LazyQueue;
 use crate::moving::ImportMark;
 use crate::occupant::Occupant;
 use crate::occupants::{IrregularNicks, Occupants};
@@ -48,7 +49,7 @@ pub struct RoomState {
     /// The current subject.
     pub subject: Option<Subject>,
     /// The discussion history that joining sessions receive, oldest message first.
-    pub history: QueueSync<Arc<GroupchatMessage>>,
+    pub history: LazyQueue<GroupchatMessage>,
     /// The ids of the latest messages that operators sent in the room's name, oldest first. A request that repeats one of these
     /// ids is a retry.
     pub announced: QueueSync<CompactString>,
@@ -78,7 +79,7 @@ pub struct RoomState {
     /// The accounts that are under a timed mute.
     pub muted: RedBlackTreeMapSync<BareJid, Muted>,
     /// The moderation log, oldest first.
-    pub moderated: QueueSync<Arc<Moderated>>,
+    pub moderated: LazyQueue<Moderated>,
     /// The versions and recent changes of the room's affiliation and presence lists; `None` until a client requests versioning.
     pub versions: Option<Arc<Versions>>,
 }
@@ -139,7 +140,7 @@ impl From<RoomState> for Room {
             reserved: reserved.inspect(|(nick, _)| irregular_reserved.insert(nick)).collect(),
             irregular_reserved,
             sessions: seats.collect(),
-            history_bytes: state.history.iter().map(|message| message.content.as_str().len()).sum(),
+            history_bytes: state.history.content_bytes(),
             config: state.config,
             affiliates: state.affiliates,
             occupants,
@@ -184,7 +185,7 @@ pub(crate) struct Existing {
     /// The nick of each session in the room.
     pub sessions: RedBlackTreeMapSync<FullJid, Nick>,
     pub subject: Option<Subject>,
-    pub history: QueueSync<Arc<GroupchatMessage>>,
+    pub history: LazyQueue<GroupchatMessage>,
     /// The total size in bytes of the message contents in `history`.
     pub history_bytes: usize,
     /// When the room was created, if it is still locked awaiting its first configuration (§10.1.1); otherwise `None`.
@@ -219,7 +220,7 @@ pub(crate) struct Existing {
     /// The accounts that are under a timed mute.
     pub muted: RedBlackTreeMapSync<BareJid, Muted>,
     /// The moderation log, oldest first.
-    pub moderated: QueueSync<Arc<Moderated>>,
+    pub moderated: LazyQueue<Moderated>,
     /// The versions and recent changes of the room's affiliation and presence lists; `None` until a client requests versioning.
     pub versions: Option<Arc<Versions>>,
     /// A copy of the account generations in [`Room`], from which occupant ids are derived. It is not stored with the room's
@@ -265,7 +266,7 @@ impl Existing {
             self.irregular_reserved.insert(nick);
         }
         self.index.add(jid, &affiliate);
-        self.affiliates.insert_mut(jid.clone(), Arc::new(affiliate));
+        self.affiliates.insert_mut(jid.clone(), affiliate.into_shared());
     }
 
     /// The role that an occupant of this affiliation has when it enters (§5.1.2).

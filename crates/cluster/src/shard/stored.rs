@@ -7,6 +7,7 @@ use conclave_muc::Room;
 use conclave_xmpp::BareJid;
 
 use crate::planted::{self, Bug};
+use crate::shard::interner::Interner;
 use crate::shard::ring::Ring;
 use crate::shard::values::Values;
 use crate::shard::{Shard, stored_accounts, stored_files, stored_room, stored_sessions};
@@ -109,7 +110,8 @@ impl Shard {
     pub fn read(index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<Shard, Undecodable> {
         let records = || records.iter().map(|(key, value)| (key.as_ref(), value.as_ref()));
         let mut shard = Shard { applied: index.unwrap_or(0), ring: Ring::starting_after(index.unwrap_or(0)), ..Shard::default() };
-        for (jid, room) in stored_room::read(records())? {
+        let mut jids = Interner::default();
+        for (jid, room) in stored_room::read_interning(records(), &mut jids)? {
             if room.is_absent() {
                 shard.tombstones.keep(room);
             } else {
@@ -117,7 +119,7 @@ impl Shard {
             }
         }
         shard.sessions = stored_sessions::read(records())?;
-        records().try_for_each(|(key, value)| stored_accounts::read(&mut shard.sessions, key, value))?;
+        stored_accounts::read(&mut shard.sessions, records(), &mut jids)?;
         shard.values = Values::read(records())?;
         shard.dirty.sessions = shard.sessions.clone();
         for (key, value) in records() {

@@ -5,6 +5,7 @@ use conclave_accounts::{AccountData, AccountStep, BoundSessions, DataChange};
 use conclave_xmpp::BareJid;
 use sha2::{Digest, Sha256};
 
+use super::interner::Interner;
 use super::stored::{RecordChange, StoredPair};
 use super::stored_sessions::hashed_key;
 use crate::wire::{Decoded, account_steps, sessions};
@@ -15,6 +16,8 @@ const DATA: &[u8] = b"data/";
 const ENVELOPE: &[u8] = b"envelope/";
 const HEARD: &[u8] = b"heard/";
 const DELIVERED: &[u8] = b"delivered/";
+/// The records that are encoded as steps.
+const STEP_PREFIXES: [&[u8]; 5] = [DATA, ENVELOPE, HEARD, DELIVERED, super::stored_files::PREFIX];
 /// The length of each hash in a key of `DATA`. Short keys matter, because there is one for each contact.
 const HASH_BYTES: usize = 16;
 
@@ -57,14 +60,61 @@ fn outbox_key(step: &AccountStep) -> Option<Vec<u8>> {
     }
 }
 
-/// Adds a record to `all`. Skips records of other kinds.
-pub fn read(all: &mut BoundSessions, key: &[u8], value: &[u8]) -> Decoded<()> {
-    if key.starts_with(VCARD) {
-        all.apply(&sessions::decode_vcard(value)?);
-    } else if [DATA, ENVELOPE, HEARD, DELIVERED, super::stored_files::PREFIX].iter().any(|prefix| key.starts_with(prefix)) {
-        account_steps::decode(value)?.iter().for_each(|step| drop(all.apply_step(step, 0)));
+/// Adds the records to `all`. Skips records of other kinds.
+pub(crate) fn read<'a>(
+    all: &mut BoundSessions,
+    records: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+    jids: &mut Interner<BareJid>,
+) -> Decoded<()> {
+    let mut names = Interner::default();
+    let mut run = AccountRun::default();
+
+    for (key, value) in records {
+        if key.starts_with(VCARD) {
+            all.apply(&sessions::decode_vcard(value)?);
+        }
+        if !STEP_PREFIXES.iter().any(|prefix| key.starts_with(prefix)) {
+            continue;
+        }
+
+        for mut step in account_steps::decode(value)? {
+            if let AccountStep::Data(_, DataChange::Contact(jid, Some(contact))) = &mut step {
+                jids.intern(jid);
+                contact.name.iter_mut().for_each(|name| names.intern(name));
+            }
+            match step {
+                AccountStep::Data(account, change) => run.push(all, account, change),
+                step => drop(all.apply_step(&step, 0)),
+            }
+        }
     }
+
+    run.flush(all);
     Ok(())
+}
+
+/// Consecutive records of one account.
+#[derive(Default)]
+struct AccountRun {
+    account: Option<BareJid>,
+    changes: Vec<DataChange>,
+}
+
+impl AccountRun {
+    fn push(&mut self, all: &mut BoundSessions, account: BareJid, change: DataChange) {
+        if self.account.as_ref() != Some(&account) {
+            self.flush(all);
+            self.account = Some(account);
+        }
+        self.changes.push(change);
+    }
+
+    fn flush(&mut self, all: &mut BoundSessions) {
+        if let Some(account) = self.account.take() {
+            all.apply_data(&account, &self.changes);
+            self.changes.clear();
+        }
+    }
 }
 
 /// The id of the node that numbered the last envelope from a shard; 0 for other kinds of record.

@@ -6,11 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use conclave_muc::versions::Versions;
-use conclave_muc::{Affiliate, Hat, Moderated, Occupant, Remembered, Room, RoomState, Subject, VCard};
+use conclave_muc::{Affiliate, Hat, LazyQueue, Occupant, QueueItem, Remembered, Room, RoomState, Subject, VCard};
 use conclave_xmpp::{BareJid, Nick};
 use sha2::{Digest, Sha256};
 
 use crate::planted::{self, Bug};
+use crate::shard::interner::Interner;
 use crate::wire::{Undecodable, room};
 
 const ROOM: &[u8] = b"room/";
@@ -70,11 +71,18 @@ pub fn records(room: &Room) -> Vec<(Vec<u8>, Vec<u8>)> {
 
 /// Decodes all rooms from a shard's key-value records. The records may come in any order; those not about rooms are skipped.
 pub fn read<'a>(records: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Result<BTreeMap<BareJid, Room>, Undecodable> {
+    read_interning(records, &mut Interner::default())
+}
+
+pub(crate) fn read_interning<'a>(
+    records: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+    jids: &mut Interner<BareJid>,
+) -> Result<BTreeMap<BareJid, Room>, Undecodable> {
     let mut rooms: BTreeMap<&[u8], Parts> = BTreeMap::new();
     for (key, value) in records {
         let Some(rest) = key.strip_prefix(ROOM) else { continue };
         let (room, part) = split(rest).ok_or_else(|| Undecodable::lacks("the terminator of the room address in a key"))?;
-        rooms.entry(room).or_default().take(part, value)?;
+        rooms.entry(room).or_default().take(part, value, jids)?;
     }
     rooms.into_values().map(Parts::room).collect()
 }
@@ -151,8 +159,11 @@ impl Difference {
     /// Compares the message histories of two versions of a room. `differing` needs its inputs sorted by stanza id. The histories
     /// already are, because a stanza id starts with the fixed-width log index.
     fn of_histories(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
-        let all = [before, after].map(|state| state.into_iter().flat_map(|state| state.history.iter()));
-        let [before, after] = all.map(|history| history.map(|message| (&message.stanza_id, message)));
+        if before.zip(after).is_some_and(|(before, after)| before.history.shares_encoding(&after.history)) {
+            return;
+        }
+        let all = [before, after].map(|state| state.map(|state| state.history.to_queue()).unwrap_or_default());
+        let [before, after] = all.each_ref().map(|history| history.iter().map(|message| (&message.stanza_id, message)));
         for (id, message) in differing(before, after) {
             self.put(HISTORY, id, message.map(|message| room::encode_message(message)));
         }
@@ -187,8 +198,11 @@ impl Difference {
     /// Compares the moderation logs of two versions of a room. `differing` needs its inputs sorted by id. The logs already are,
     /// because their ids are fixed-width sequence numbers.
     fn of_moderations(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
-        let all = [before, after].map(|state| state.into_iter().flat_map(|state| state.moderated.iter()));
-        let [before, after] = all.map(|all| all.map(|moderated| (moderated.id(), moderated)));
+        if before.zip(after).is_some_and(|(before, after)| before.moderated.shares_encoding(&after.moderated)) {
+            return;
+        }
+        let all = [before, after].map(|state| state.map(|state| state.moderated.to_queue()).unwrap_or_default());
+        let [before, after] = all.each_ref().map(|all| all.iter().map(|moderated| (moderated.id(), moderated)));
         for (id, moderated) in differing(before, after) {
             self.put(MODERATED, &id, moderated.map(|moderated| room::encode_moderated(moderated)));
         }
@@ -262,13 +276,13 @@ struct Parts<'a> {
     vcard: Option<VCard>,
     versions: Option<Versions>,
     hats: Vec<(String, Arc<Hat>)>,
-    /// The room's recorded moderation actions, by their ids.
-    moderated: BTreeMap<&'a [u8], Arc<Moderated>>,
+    /// The room's encoded moderation actions, by their ids.
+    moderated: BTreeMap<&'a [u8], &'a [u8]>,
     invitations: Remembered,
 }
 
 impl<'a> Parts<'a> {
-    fn take(&mut self, part: &'a [u8], value: &'a [u8]) -> Result<(), Undecodable> {
+    fn take(&mut self, part: &'a [u8], value: &'a [u8], jids: &mut Interner<BareJid>) -> Result<(), Undecodable> {
         if part == HEAD.as_bytes() {
             self.head = Some(value);
         } else if part == TOMBSTONE.as_bytes() {
@@ -276,8 +290,9 @@ impl<'a> Parts<'a> {
         } else if part == SUBJECT.as_bytes() {
             self.subject = Some(value);
         } else if part.starts_with(AFFILIATE.as_bytes()) {
-            let (jid, affiliate) = room::decode_affiliate(value)?;
-            self.affiliates.push((jid, affiliate.into()));
+            let (mut jid, affiliate) = room::decode_affiliate(value)?;
+            jids.intern(&mut jid);
+            self.affiliates.push((jid, affiliate.into_shared()));
         } else if part.starts_with(OCCUPANT.as_bytes()) {
             let occupant = room::decode_occupant(value)?;
             self.occupants.push((occupant.nick.clone(), occupant.into()));
@@ -291,7 +306,7 @@ impl<'a> Parts<'a> {
             let (uri, hat) = room::decode_hat(value)?;
             self.hats.push((uri, hat.into()));
         } else if let Some(id) = part.strip_prefix(MODERATED.as_bytes()) {
-            self.moderated.insert(id, room::decode_moderated(value)?.into());
+            self.moderated.insert(id, value);
         } else if part.starts_with(INVITED.as_bytes()) {
             let invited = room::decode_invited(value)?;
             self.invitations.insert_mut(invited.number, invited.into());
@@ -308,14 +323,14 @@ impl<'a> Parts<'a> {
         }
         let head = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the room header"))?)?;
         let jid = head.jid.clone();
-        let message = |bytes: &[u8]| room::decode_message(bytes, &jid).map(Arc::new);
+        let address = jid.clone();
         let state = RoomState {
             invitations: self.invitations,
-            moderated: self.moderated.into_values().collect(),
+            moderated: lazy_queue(&self.moderated, room::decode_moderated)?,
             affiliates: self.affiliates.into_iter().collect(),
             occupants: self.occupants.into_iter().collect(),
             subject: self.subject.map(|bytes| room::decode_subject(bytes, &jid)).transpose()?,
-            history: self.history.into_values().map(message).collect::<Result<_, _>>()?,
+            history: lazy_queue(&self.history, move |bytes| room::decode_message(bytes, &address))?,
             vcard: self.vcard.map(Arc::new),
             versions: self.versions.map(Arc::new),
             hats: self.hats.into_iter().collect(),
@@ -323,4 +338,20 @@ impl<'a> Parts<'a> {
         };
         Ok((jid, Room::from(state)))
     }
+}
+
+/// Copies the values of `records` into one allocation, from which the queue decodes them.
+fn lazy_queue<T: QueueItem>(
+    records: &BTreeMap<&[u8], &[u8]>,
+    decode: impl Fn(&[u8]) -> Result<T, Undecodable> + Send + Sync + 'static,
+) -> Result<LazyQueue<T>, Undecodable> {
+    let values: Vec<&[u8]> = records.values().copied().collect();
+    let lengths: Box<[u32]> = values.iter().map(|value| value.len() as u32).collect();
+    let block = values.concat().into_boxed_slice();
+
+    LazyQueue::encoded(move || {
+        let mut rest = &block[..];
+        let values = lengths.iter().filter_map(|length| rest.split_off(..*length as usize));
+        values.map(&decode).collect()
+    })
 }

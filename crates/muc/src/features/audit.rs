@@ -9,6 +9,7 @@ use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Actor, Entry, Item, Moderation};
 use crate::effect::Effect;
 use crate::features::{admin, timed};
+use crate::lazy_queue::QueueItem;
 use crate::refusal::Refusal;
 use crate::request::RoomIq;
 use crate::role::Role;
@@ -58,6 +59,12 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let list =
         Element::new("moderations", ns::MODERATION).with_children(iq.existing.moderated.iter().map(|one| one.to_element()));
     Ok(iq.result(Some(&list)))
+}
+
+impl QueueItem for Moderated {
+    fn time(&self) -> Timestamp {
+        self.time
+    }
 }
 
 impl Moderated {

@@ -8,6 +8,7 @@ use crate::change::{Change, HistoryWish};
 use crate::config::{ConfigField, RoomConfig, number_of};
 use crate::effect::{Effect, GroupchatMessage, View, What};
 use crate::features::retention;
+use crate::lazy_queue::QueueItem;
 use crate::request::Context;
 use crate::room::{Existing, Room};
 use crate::stanza_list::StanzaList;
@@ -44,6 +45,16 @@ pub(crate) const DEFAULT: ConfigField = ConfigField {
     },
 };
 
+impl QueueItem for GroupchatMessage {
+    fn time(&self) -> Timestamp {
+        self.time
+    }
+
+    fn content_bytes(&self) -> usize {
+        self.content.as_str().len()
+    }
+}
+
 /// The history that a joining client requests, with relative times resolved. The request is capped by the service's current
 /// history limit and the archive's retention limits, even if the room holds more messages.
 pub(crate) fn wish(stanza: &Presence, config: &RoomConfig, context: &Context) -> HistoryWish {
@@ -68,6 +79,11 @@ fn asked_for(stanza: &Presence, config: &RoomConfig, now: Timestamp) -> HistoryW
 
 /// The newest history messages that fit the client's limits in `wish` (count, characters and age), oldest first.
 pub(crate) fn replay(existing: &Existing, wish: &HistoryWish, to: &FullJid) -> Option<StanzaList> {
+    // Most clients ask for none, and read the archive. The history then stays encoded.
+    if wish.stanzas == Some(0) || wish.chars == Some(0) {
+        return None;
+    }
+
     let kept: Vec<&Arc<GroupchatMessage>> = existing.history.iter().collect();
     let recent = |message: &&&Arc<GroupchatMessage>| wish.since.is_none_or(|since| message.time >= since);
     let mut room_left = wish.chars;
@@ -105,7 +121,7 @@ pub(crate) fn keep(existing: &mut Existing, message: Arc<GroupchatMessage>) {
 pub(crate) fn forget(existing: &mut Existing, is_gone: impl Fn(&GroupchatMessage) -> bool) {
     if existing.history.iter().any(|message| is_gone(message)) {
         existing.history = existing.history.iter().filter(|message| !is_gone(message)).cloned().collect();
-        existing.history_bytes = existing.history.iter().map(|message| message.content.as_str().len()).sum();
+        existing.history_bytes = existing.history.content_bytes();
     }
 }
 
@@ -113,8 +129,8 @@ impl Room {
     /// Builds a change that deletes the history messages older than `before`; `None` if there are none. Otherwise a quiet room
     /// would keep old messages, because no new ones push them out.
     pub fn history_expiry(&self, before: Timestamp) -> Option<Change> {
-        let oldest = self.existing.as_deref()?.history.peek()?;
-        (oldest.time < before).then_some(Change::TrimHistory(before))
+        let oldest = self.existing.as_deref()?.history.oldest_time()?;
+        (oldest < before).then_some(Change::TrimHistory(before))
     }
 }
 
