@@ -4,7 +4,8 @@ use std::path::Path;
 
 use bytes::Bytes;
 
-use super::record::{seal, unseal};
+use super::record::{seal, unseal, value_number};
+use super::sum::Sum;
 use super::{StateError, StateHash};
 
 /// The format version of headers and records. When you raise it, also raise the version in `saves.rs`, which is checked before
@@ -28,12 +29,43 @@ pub(super) struct Head {
     pub(super) hash: StateHash,
     /// The size of the records. It is not stored, and so is `None` until the group is loaded.
     pub(super) bytes: Option<u64>,
+    /// The sum of the large values. If none is stored for this checkpoint, it is `None` until the group is loaded.
+    pub(super) values: Option<Sum>,
 }
 
 impl Head {
     /// The header of a group without a checkpoint.
     pub(super) fn empty(generation: u32) -> Head {
-        Head { generation, index: 0, note: Bytes::new(), count: 0, hash: StateHash::default(), bytes: Some(0) }
+        Head {
+            generation,
+            index: 0,
+            note: Bytes::new(),
+            count: 0,
+            hash: StateHash::default(),
+            bytes: Some(0),
+            values: Some(Sum::default()),
+        }
+    }
+
+    pub(super) fn add(&mut self, key: &[u8], pair: Sum) {
+        self.update(key, |sum| sum.add(pair));
+    }
+
+    pub(super) fn subtract(&mut self, key: &[u8], pair: Sum) {
+        self.update(key, |sum| sum.subtract(pair));
+    }
+
+    /// Changes each sum that covers `key`.
+    fn update(&mut self, key: &[u8], change: impl Fn(&mut Sum)) {
+        let mut all = Sum { count: self.count, bytes: self.bytes.unwrap_or(0), hash: self.hash };
+        change(&mut all);
+        self.count = all.count;
+        self.bytes = self.bytes.and(Some(all.bytes));
+        self.hash = all.hash;
+
+        if let Some(values) = self.values.as_mut().filter(|_| value_number(key).is_some()) {
+            change(values);
+        }
     }
 
     pub(super) fn key(group: u32) -> Vec<u8> {
@@ -75,6 +107,7 @@ impl Head {
             hash: StateHash::from_bytes(take(bytes).ok_or_else(short)?),
             note: Bytes::copy_from_slice(bytes),
             bytes: None,
+            values: None,
         };
         Ok((group, head))
     }

@@ -24,6 +24,7 @@ mod rewrite;
 mod saves;
 mod snapshot;
 mod store;
+mod sum;
 #[cfg(test)]
 mod tests;
 mod values;

@@ -10,7 +10,8 @@
 use bytes::{Bytes, BytesMut};
 use sha2::{Digest, Sha256};
 
-use super::{KEY_BYTES_MAX, Pair, StateHash, VALUE_BYTES_MAX};
+use super::sum::Sum;
+use super::{KEY_BYTES_MAX, StateHash, VALUE_BYTES_MAX};
 use crate::LARGE_PREFIX;
 
 /// The maximum bytes of a chunk, including its checksum. Sled does not sync pages larger than 128 KiB. A page holds at most 17
@@ -21,6 +22,8 @@ const ID_BYTES: usize = 20;
 /// Keys with this prefix go on with a hash of their owner. Their id begins with `OWNER_BYTES` of it.
 const OWNED_PREFIX: &[u8] = b"data/";
 const OWNER_BYTES: usize = 4;
+/// The ids of large values begin with these bytes, as does one hashed id in four billion.
+const VALUE_ID_PREFIX: &[u8] = &[0; 4];
 const CRC_BYTES: usize = 4;
 /// The header size of a key-value pair's first chunk: checksum, digest, key length (2 bytes) and value length (4 bytes).
 const FIRST_HEAD_BYTES: usize = CRC_BYTES + StateHash::BYTES + 6;
@@ -71,6 +74,12 @@ fn id_of(key: &[u8]) -> [u8; ID_BYTES] {
     std::array::from_fn(|at| *owner.get(at).unwrap_or(&hash[at]))
 }
 
+/// The rest of a large value's id. `None` for a small pair, and for a value with an unusual id, which every start verifies.
+pub(super) fn value_number(key: &[u8]) -> Option<u128> {
+    let rest = key.strip_prefix(LARGE_PREFIX)?.strip_prefix(VALUE_ID_PREFIX)?;
+    Some(u128::from_be_bytes(rest.try_into().ok()?))
+}
+
 impl PairLocation {
     pub(super) fn of(group: u32, generation: u32, key: &[u8]) -> PairLocation {
         PairLocation { prefix: generation_prefix(group, generation), id: id_of(key) }
@@ -116,6 +125,10 @@ pub(super) struct First {
 }
 
 impl First {
+    pub(super) fn of(key: &[u8], value: &[u8]) -> First {
+        First { digest: StateHash::of_pair(key, value), key_bytes: key.len(), value_bytes: value.len() }
+    }
+
     /// Verifies the first chunk of a key-value pair. Returns the chunk's header and the bytes after the header.
     pub(super) fn parse<'a>(chunk_key: &[u8], chunk: &'a [u8]) -> Result<(First, &'a [u8]), String> {
         let bytes = unseal(chunk_key, chunk)?;
@@ -138,10 +151,11 @@ impl First {
         1 + (self.body_bytes().saturating_sub(FIRST_BODY_MAX)).div_ceil(REST_BODY_MAX) as u32
     }
 
-    /// The size of those chunks with their keys.
-    pub(super) fn stored_bytes(&self) -> u64 {
+    /// What the pair adds to the totals of its group.
+    pub(super) fn sum(&self) -> Sum {
         let framing = self.chunks() as usize * (CHUNK_KEY_BYTES + CRC_BYTES);
-        (framing + FIRST_HEAD_BYTES - CRC_BYTES + self.body_bytes()) as u64
+        let bytes = framing + FIRST_HEAD_BYTES - CRC_BYTES + self.body_bytes();
+        Sum { count: 1, bytes: bytes as u64, hash: self.digest }
     }
 
     fn body_bytes(&self) -> usize {
@@ -167,6 +181,13 @@ pub(super) struct Assembly {
     begun: Option<Begun>,
 }
 
+/// A verified key-value pair.
+pub(super) struct Assembled {
+    pub(super) key: Bytes,
+    pub(super) value: Bytes,
+    pub(super) sum: Sum,
+}
+
 struct Begun {
     place: PairLocation,
     first: First,
@@ -176,8 +197,8 @@ struct Begun {
 }
 
 impl Assembly {
-    /// Adds the next chunk. If it is the last chunk of a key-value pair, returns that pair and its digest.
-    pub(super) fn take(&mut self, chunk_key: &[u8], chunk: &[u8]) -> Result<Option<(Pair, StateHash)>, String> {
+    /// Adds the next chunk. If it is the last chunk of a key-value pair, returns that pair.
+    pub(super) fn take(&mut self, chunk_key: &[u8], chunk: &[u8]) -> Result<Option<Assembled>, String> {
         let (place, number) = PairLocation::parse(chunk_key)?;
         let mut begun = match self.begun.take() {
             None if number == 0 => {
@@ -216,12 +237,12 @@ fn start(first: &First, bytes: &[u8]) -> BytesMut {
     body
 }
 
-fn finish(begun: &Begun, (key, value): (Bytes, Bytes)) -> Result<(Pair, StateHash), String> {
+fn finish(begun: &Begun, (key, value): (Bytes, Bytes)) -> Result<Assembled, String> {
     let digest = StateHash::of_pair(&key, &value);
     if id_of(&key) != begun.place.id || digest != begun.first.digest {
         return Err("a record does not match its digest".to_owned());
     }
-    Ok(((key, value), digest))
+    Ok(Assembled { key, value, sum: begun.first.sum() })
 }
 
 /// Prefixes `bytes` with a checksum. The checksum also covers the storage key `place`, so data under the wrong key is detected.

@@ -10,7 +10,8 @@ use super::head::{self, Head};
 use super::live_bytes::LiveBytes;
 use super::record::{Assembly, First, PairLocation, encode, generation_prefix};
 use super::saves::Saves;
-use super::{KeyChange, StateError, StateHash};
+use super::sum::Sum;
+use super::{KeyChange, StateError};
 
 /// The number of keys removed per batch when an unused copy of a group's state is deleted.
 const SWEEP_KEYS: usize = 1000;
@@ -33,7 +34,8 @@ impl Writer {
         let mut heads = BTreeMap::new();
         for record in database.scan(head::HEAD_TAG)? {
             let (key, value) = record?;
-            let (group, head) = Head::parse(database.path(), &key, &value)?;
+            let (group, mut head) = Head::parse(database.path(), &key, &value)?;
+            head.values = database.get(&Sum::key(group))?.and_then(|sealed| Sum::parse(group, head.hash, &sealed));
             heads.insert(group, head);
         }
         let mut marks = Vec::new();
@@ -65,8 +67,12 @@ impl Writer {
         self.heads.values().map(|head| head.bytes).sum()
     }
 
-    pub(super) fn set_bytes(&mut self, group: u32, bytes: u64) {
-        self.heads.entry(group).and_modify(|head| head.bytes = Some(bytes));
+    /// Completes the group's header with what its load has counted.
+    pub(super) fn set_loaded(&mut self, group: u32, bytes: u64, values: Sum) {
+        if let Some(head) = self.heads.get_mut(&group) {
+            head.bytes = Some(bytes);
+            head.values = Some(values);
+        }
         self.note_live_bytes();
     }
 
@@ -82,8 +88,8 @@ impl Writer {
         let (place, mut assembly) = (PairLocation::of(group, head.generation, key), Assembly::default());
         for chunk_key in (0..).map(|number| place.chunk_key(number)) {
             let Some(chunk) = self.database.get(&chunk_key)? else { break };
-            if let Some(((_, value), _)) = assembly.take(&chunk_key, &chunk).map_err(|reason| self.damaged(&reason))? {
-                return Ok(Some(value));
+            if let Some(pair) = assembly.take(&chunk_key, &chunk).map_err(|reason| self.damaged(&reason))? {
+                return Ok(Some(pair.value));
             }
         }
         assembly.end().map(|()| None).map_err(|reason| self.damaged(&reason))
@@ -145,6 +151,7 @@ impl Writer {
         let Some(old) = self.heads.remove(&group) else { return Ok(None) };
         let mut batch = Batch::default();
         batch.remove(Head::key(group));
+        batch.remove(Sum::key(group));
         mark(&mut batch, group, old.generation);
         self.write(batch)?;
         self.note_live_bytes();
@@ -185,27 +192,28 @@ impl Writer {
     ) -> Result<bool, StateError> {
         let place = PairLocation::of(group, head.generation, key);
         let old = self.first(place)?;
-        let new = value.map(|value| (StateHash::of_pair(key, value), value));
-        if let (Some(old), Some((digest, _))) = (&old, &new)
-            && old.digest == *digest
+        let new = value.map(|value| (First::of(key, value), value));
+        if let (Some(old), Some((first, _))) = (&old, &new)
+            && old.digest == first.digest
         {
             return Ok(true);
         }
+
         let mut chunks = 0;
-        if let Some((digest, value)) = new {
-            for (key, chunk) in encode(place, digest, key, value) {
-                head.bytes = head.bytes.map(|bytes| bytes + (key.len() + chunk.len()) as u64);
+        if let Some((first, value)) = new {
+            for (key, chunk) in encode(place, first.digest, key, value) {
                 batch.insert(key.as_slice(), chunk);
-                chunks += 1;
             }
-            head.hash.add(digest);
-            head.count += 1;
+            chunks = first.chunks();
+            head.add(key, first.sum());
         }
+
         if let Some(old) = &old {
+            if head.count == 0 {
+                return Err(self.damaged("a group has more pairs than its header lists"));
+            }
             (chunks..old.chunks()).for_each(|number| batch.remove(place.chunk_key(number).as_slice()));
-            head.hash.subtract(old.digest);
-            head.bytes = head.bytes.map(|bytes| bytes.saturating_sub(old.stored_bytes()));
-            head.count = head.count.checked_sub(1).ok_or_else(|| self.damaged("a group has more pairs than its header lists"))?;
+            head.subtract(key, old.sum());
         }
         Ok(old.is_some())
     }
@@ -228,6 +236,10 @@ impl Writer {
 
     fn write_head(&mut self, mut batch: Batch, group: u32, head: Head) -> Result<(), StateError> {
         batch.insert(Head::key(group), head.encode(group));
+        if let Some(values) = &head.values {
+            batch.insert(Sum::key(group), values.encode(group, head.hash));
+        }
+
         self.write(batch)?;
         self.heads.insert(group, head);
         self.note_live_bytes();

@@ -115,5 +115,6 @@ fn a_replacement_that_was_cut_short_leaves_nothing() {
     assert_stored(&store, GROUP, 1, &pairs);
     assert!(store.load(GROUP + 1).unwrap().is_none());
     store.close();
-    with_sled(dir.path(), |sled| assert_eq!(sled.len(), 10 + 1 + 1));
+    // The pairs, the header, the sum of the values and the save counter.
+    with_sled(dir.path(), |sled| assert_eq!(sled.len(), 10 + 1 + 1 + 1));
 }
