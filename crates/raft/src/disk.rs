@@ -140,17 +140,11 @@ fn open_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<u32, Stored
 
 pub(crate) fn read_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<u32, Stored>), StateError> {
     let state = StateStore::open(dir)?;
-    let mut stored = BTreeMap::new();
-    for group in log.groups().into_iter().filter(|group| *group < GroupId::RESERVED) {
-        if let Some(found) = state.load(group)? {
-            tracing::debug!(group, index = found.index, hash = %found.hash, "verified the stored state");
-            stored.insert(group, found);
-        }
-    }
+    let groups: Vec<u32> = log.groups().into_iter().filter(|group| *group < GroupId::RESERVED).collect();
+    let stored = state.load_all(&groups)?;
 
-    // A crash in the removal of a group can leave its state without a log. Its records count for `live_bytes` too.
-    for group in state.notes().into_keys().filter(|group| !stored.contains_key(group)) {
-        state.load(group)?;
+    for (&group, found) in &stored {
+        tracing::debug!(group, index = found.index, hash = %found.hash, "verified the stored state");
     }
     Ok((state, stored))
 }

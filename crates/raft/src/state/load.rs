@@ -1,13 +1,19 @@
-//! Loads and verifies a group's whole state.
+//! Loads and verifies the states of groups.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
 
 use bytes::{Bytes, BytesMut};
 
-use super::database::Database;
+use super::database::{Database, guarded};
 use super::head::Head;
 use super::record::{Assembly, generation_of, group_prefix, value_number};
 use super::sum::Sum;
 use super::writer::Writer;
 use super::{Pair, StateError, StateHash};
+use crate::node::held;
 use crate::steps::is_large;
 
 /// Loaded pairs share blocks of this size. The allocator can return those to the system, but not a million small allocations that
@@ -38,6 +44,49 @@ struct Found {
 pub(super) fn load(writer: &mut Writer, group: u32) -> Result<Option<Stored>, StateError> {
     let found = scan(&writer.database, group, writer.head(group))?;
     Ok(finish(writer, group, found))
+}
+
+/// Loads the groups on all cores. The result lacks those without a checkpoint.
+pub(super) fn load_groups(writer: &mut Writer, groups: &[u32]) -> Result<BTreeMap<u32, Stored>, StateError> {
+    let database = &writer.database;
+    let heads = writer.heads();
+    let results = in_parallel(groups, |group| guarded(database.path(), || scan(database, group, heads.get(&group))));
+
+    let mut loaded = BTreeMap::new();
+    for (group, found) in results {
+        if let Some(stored) = finish(writer, group, found?) {
+            loaded.insert(group, stored);
+        }
+    }
+    Ok(loaded)
+}
+
+/// Begins no further group after an error.
+fn in_parallel(
+    groups: &[u32],
+    work: impl Fn(u32) -> Result<Found, StateError> + Sync,
+) -> BTreeMap<u32, Result<Found, StateError>> {
+    let next = AtomicUsize::new(0);
+    let results = Mutex::new(BTreeMap::new());
+    let run = || {
+        while let Some(&group) = groups.get(next.fetch_add(1, Ordering::Relaxed)) {
+            let result = work(group);
+            if result.is_err() {
+                next.store(groups.len(), Ordering::Relaxed);
+            }
+            held(&results).insert(group, result);
+        }
+    };
+
+    let cores = thread::available_parallelism().map_or(1, usize::from);
+    thread::scope(|threads| {
+        for _ in 1..cores.min(groups.len()) {
+            // If a thread cannot start, the others do its share.
+            let _ = thread::Builder::new().name("state load".to_owned()).spawn_scoped(threads, run);
+        }
+        run();
+    });
+    results.into_inner().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn finish(writer: &mut Writer, group: u32, found: Found) -> Option<Stored> {

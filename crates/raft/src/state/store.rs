@@ -62,6 +62,22 @@ impl StateStore {
         })
     }
 
+    /// Like [`StateStore::load`] for all of `groups`, in parallel. Also verifies the store's other groups.
+    pub fn load_all(&self, groups: &[u32]) -> Result<BTreeMap<u32, Stored>, StateError> {
+        guarded(&self.shared.path, || {
+            let mut writer = self.shared.writer();
+            let writer = writer.as_mut().ok_or(StateError::Closed)?;
+
+            // A crash in the removal of a group can leave its state without a log. Its records count for `live_bytes` too.
+            let others = writer.heads().keys().filter(|group| !groups.contains(group));
+            let all: Vec<u32> = groups.iter().chain(others).copied().collect();
+            let mut loaded = load::load_groups(writer, &all)?;
+
+            loaded.retain(|group, _| groups.contains(group));
+            Ok(loaded)
+        })
+    }
+
     /// Reads one value of a group's last checkpoint. Blocks, also while a checkpoint is being written. Corruption exits the
     /// process, so that the next start rebuilds the store.
     pub fn read(&self, group: u32, key: &[u8]) -> Result<Option<Bytes>, StateError> {
