@@ -1,4 +1,4 @@
-//! Opens and verifies everything that a node stores on disk.
+//! Opens everything that a node stores on disk, and verifies all of it but the large values.
 
 mod compaction;
 
@@ -10,7 +10,7 @@ use crate::data_dir::DataDir;
 use crate::log::{Log, LogError, LogSettings};
 use crate::node::held;
 use crate::open_error::advice;
-use crate::state::{self, SnapshotFile, StateError, StateStore, Stored};
+use crate::state::{self, Scope, SnapshotFile, StateError, StateStore, Stored};
 use crate::transport::{Life, Start};
 use crate::{GroupId, OpenError, RaftSettings, Sizes, fatal, formats, memory, refused, starts};
 
@@ -124,7 +124,7 @@ fn remove_beginnings(data_dir: &DataDir) -> Result<(), OpenError> {
 
 /// Opens and verifies the state store. A corrupt store is moved aside, and each group rebuilds its state from the log or a peer.
 fn open_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<u32, Stored>), OpenError> {
-    match read_state(dir, log) {
+    match read_state(dir, log, Scope::WithoutValues) {
         Ok(opened) => Ok(opened),
         Err(StateError::Damaged { path, reason }) => {
             let aside = state::set_aside(dir).map_err(OpenError::io("move aside", &path))?;
@@ -138,10 +138,10 @@ fn open_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<u32, Stored
     }
 }
 
-pub(crate) fn read_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<u32, Stored>), StateError> {
+pub(crate) fn read_state(dir: &Path, log: &Log, scope: Scope) -> Result<(StateStore, BTreeMap<u32, Stored>), StateError> {
     let state = StateStore::open(dir)?;
     let groups: Vec<u32> = log.groups().into_iter().filter(|group| *group < GroupId::RESERVED).collect();
-    let stored = state.load_all(&groups)?;
+    let stored = state.load_all(&groups, scope)?;
 
     for (&group, found) in &stored {
         tracing::debug!(group, index = found.index, hash = %found.hash, "verified the stored state");

@@ -10,7 +10,7 @@ use crate::disk;
 use crate::log::Log;
 use crate::open_error::advice;
 use crate::settings::Sizes;
-use crate::state::StateHash;
+use crate::state::{Scope, StateHash};
 use crate::{GroupId, NodeId, OpenError, formats};
 
 /// The log entries and the checkpoint that a node stores for one Raft group.
@@ -45,7 +45,7 @@ pub fn inspect(dir: &Path) -> Result<(NodeId, Vec<Inspected>), OpenError> {
     formats::refuse_newer(dir)?;
     let log = Log::open(disk::log_settings(Sizes::default(), &data_dir));
     let log = log.map_err(|error| disk::log_error(error, &advice(data_dir.record.alone, "")))?;
-    let (state, _) = disk::read_state(dir, &log).map_err(|error| disk::state_error(dir, error))?;
+    let (state, _) = disk::read_state(dir, &log, Scope::All).map_err(|error| disk::state_error(dir, error))?;
     let groups = log.groups().into_iter().filter(|group| *group < GroupId::RESERVED);
     let inspected = groups.map(|group| {
         let entries = consensus::entries(&log, group, 0, usize::MAX).map_err(|error| disk::unreadable(dir, error.to_string()))?;

@@ -15,6 +15,7 @@ use crate::disk::{Disk, unreadable};
 use crate::log::sync_signal;
 use crate::memory::PeerMemory;
 use crate::opaque::Opaque;
+use crate::state::verify_values;
 use crate::tasks;
 use crate::transport::{Channel, Death, Transport, TransportLimits, says_old_copy};
 use crate::{Applied, Group, GroupId, GroupStartError, Later, LogStats, NodeId, OpenError, PeerStatus, RaftSettings, refused};
@@ -46,7 +47,7 @@ pub(crate) struct Inner {
 }
 
 impl RaftNode {
-    /// Opens the node's directory, verifies all of its data, and listens for peers on `listener`. Groups do not run yet, and no
+    /// Opens the node's directory, verifies its data, and listens for peers on `listener`. Groups do not run yet, and no
     /// peer is accepted before [`RaftNode::set_peers`].
     ///
     /// # Errors
@@ -99,6 +100,7 @@ impl RaftNode {
             tasks::spawn(consensus::purge(node.0.clone()));
             tasks::spawn(node.clone().deaths());
             tasks::spawn(node.clone().unfit());
+            tasks::spawn(node.0.stop.clone().run_until_cancelled_owned(verify_values(node.0.disk.state.clone())));
             Ok(node)
         })
     }

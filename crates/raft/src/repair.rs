@@ -11,7 +11,7 @@ use crate::disk;
 use crate::log::{self, Log, LogError};
 use crate::open_error::advice;
 use crate::settings::Sizes;
-use crate::state::{self, StateError, StateStore};
+use crate::state::{self, Scope, StateError, StateStore};
 use crate::{GroupId, OpenError, formats};
 
 /// A report for the operator of the data that a repair discarded.
@@ -76,7 +76,7 @@ fn repair_log(data_dir: &DataDir, loss: &mut Loss) -> Result<Log, OpenError> {
 fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), OpenError> {
     let dir = &data_dir.path;
     let failed = |error: StateError| disk::state_error(dir, error);
-    let (state, stored) = match disk::read_state(dir, log) {
+    let (state, stored) = match disk::read_state(dir, log, Scope::All) {
         Ok(opened) => opened,
         Err(StateError::Damaged { path, reason }) => {
             let aside = state::set_aside(dir).map_err(|source| OpenError::Io { what: "move aside", path, source })?;

@@ -8,7 +8,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use super::StateError;
+use super::{StateError, damage_mark};
 use crate::{directory, fatal};
 
 /// The size of sled's page cache. After startup only large values are read, so the cache mainly serves writes. With a smaller
@@ -145,11 +145,14 @@ impl Drop for Database {
 
 /// Runs `work`, and turns a panic into a damage error. Sled panics on some kinds of corruption. The caller must not use the
 /// database after that error. This works in release builds too, because they unwind on panic.
+///
+/// Any damage leaves a mark for the next start.
 pub(super) fn guarded<T>(path: &Path, work: impl FnOnce() -> Result<T, StateError>) -> Result<T, StateError> {
-    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
+    let result = catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
         Err(StateError::damaged(path, format!("sled panicked: {}", text.unwrap_or("no message"))))
-    })
+    });
+    result.inspect_err(|error| damage_mark::set_after(path, error))
 }
 
 fn open_sled(path: &Path, settings: &sled::Config) -> Result<sled::Db, StateError> {

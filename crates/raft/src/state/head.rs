@@ -31,6 +31,16 @@ pub(super) struct Head {
     pub(super) bytes: Option<u64>,
     /// The sum of the large values. If none is stored for this checkpoint, it is `None` until the group is loaded.
     pub(super) values: Option<Sum>,
+    pub(super) verified: Verified,
+}
+
+/// How far the background pass has come in a group's large values. It is not stored.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Verified {
+    /// The lowest value number that the pass has yet to read.
+    pub(super) next: u128,
+    /// The sum of the values with lower numbers.
+    pub(super) sum: Sum,
 }
 
 impl Head {
@@ -44,6 +54,7 @@ impl Head {
             hash: StateHash::default(),
             bytes: Some(0),
             values: Some(Sum::default()),
+            verified: Verified::default(),
         }
     }
 
@@ -63,8 +74,12 @@ impl Head {
         self.bytes = self.bytes.and(Some(all.bytes));
         self.hash = all.hash;
 
-        if let Some(values) = self.values.as_mut().filter(|_| value_number(key).is_some()) {
+        let Some(number) = value_number(key) else { return };
+        if let Some(values) = &mut self.values {
             change(values);
+        }
+        if number < self.verified.next {
+            change(&mut self.verified.sum);
         }
     }
 
@@ -108,6 +123,7 @@ impl Head {
             note: Bytes::copy_from_slice(bytes),
             bytes: None,
             values: None,
+            verified: Verified::default(),
         };
         Ok((group, head))
     }

@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::database::{Database, guarded};
 use super::head::Head;
-use super::record::{Assembly, generation_of, group_prefix, value_number};
+use super::record::{Assembly, generation_of, group_prefix, value_number, values_end, values_prefix};
 use super::sum::Sum;
 use super::writer::Writer;
 use super::{Pair, StateError, StateHash};
@@ -32,8 +32,15 @@ pub(crate) struct Stored {
     pub(crate) pairs: Vec<Pair>,
 }
 
+/// Which records a load reads and verifies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    All,
+    /// Skips the large values if their stored sum and the other pairs add up to the group's header.
+    WithoutValues,
+}
+
 /// What a scan has found in a group's records.
-#[derive(Default)]
 struct Found {
     pairs: Vec<Pair>,
     all: Sum,
@@ -42,15 +49,15 @@ struct Found {
 
 /// Loads and verifies the group's last checkpoint. Returns `None` if the group has no checkpoint.
 pub(super) fn load(writer: &mut Writer, group: u32) -> Result<Option<Stored>, StateError> {
-    let found = scan(&writer.database, group, writer.head(group))?;
+    let found = scan(&writer.database, group, writer.head(group), None)?;
     Ok(finish(writer, group, found))
 }
 
 /// Loads the groups on all cores. The result lacks those without a checkpoint.
-pub(super) fn load_groups(writer: &mut Writer, groups: &[u32]) -> Result<BTreeMap<u32, Stored>, StateError> {
+pub(super) fn load_groups(writer: &mut Writer, groups: &[u32], scope: Scope) -> Result<BTreeMap<u32, Stored>, StateError> {
     let database = &writer.database;
     let heads = writer.heads();
-    let results = in_parallel(groups, |group| guarded(database.path(), || scan(database, group, heads.get(&group))));
+    let results = in_parallel(groups, |group| guarded(database.path(), || read(database, group, heads.get(&group), scope)));
 
     let mut loaded = BTreeMap::new();
     for (group, found) in results {
@@ -96,14 +103,37 @@ fn finish(writer: &mut Writer, group: u32, found: Found) -> Option<Stored> {
     Some(Stored { index: head.index, note: head.note.clone(), hash: head.hash, pairs: found.pairs })
 }
 
-fn scan(database: &Database, group: u32, head: Option<&Head>) -> Result<Found, StateError> {
+fn read(database: &Database, group: u32, head: Option<&Head>, scope: Scope) -> Result<Found, StateError> {
+    let skipped = head.and_then(|head| head.values).filter(|_| scope == Scope::WithoutValues);
+    match scan(database, group, head, skipped) {
+        // The sum may be wrong, or the id of a small pair may lie among those of the values.
+        Err(StateError::Damaged { .. }) if skipped.is_some() => scan(database, group, head, None),
+        found => found,
+    }
+}
+
+/// Reads and verifies the group's records. If `skipped` is given, that sum stands in for the large values.
+fn scan(database: &Database, group: u32, head: Option<&Head>, skipped: Option<Sum>) -> Result<Found, StateError> {
     let damaged = |reason: String| StateError::damaged(database.path(), format!("group {group}: {reason}"));
-    let mut found = Found { pairs: Vec::with_capacity(head.map_or(0, |head| head.count as usize)), ..Found::default() };
+    let pairs = Vec::with_capacity(head.map_or(0, |head| head.count as usize));
+    let values = skipped.unwrap_or_default();
+    let mut found = Found { pairs, all: values, values };
+
+    let prefix = group_prefix(group);
+    let generation = head.map_or(0, |head| head.generation);
+    let skip_from = values_prefix(group, generation);
+    let skip_to = values_end(group, generation);
 
     let mut block = BytesMut::new();
     let mut assembly = Assembly::default();
-    for record in database.scan(&group_prefix(group))? {
-        let (key, chunk) = record?;
+
+    let mut records = database.scan_from(&prefix)?;
+    while let Some((key, chunk)) = records.next().transpose()?.filter(|(key, _)| key.starts_with(&prefix)) {
+        if skipped.is_some() && key[..] < skip_to[..] && key.starts_with(&skip_from) {
+            records = database.scan_from(&skip_to)?;
+            continue;
+        }
+
         // Startup has deleted all known obsolete copies of the group's state. So a stray record means that a header was lost.
         if generation_of(&key) != head.map(|head| head.generation) {
             return Err(damaged("found records without a group header".to_owned()));

@@ -8,6 +8,7 @@
 
 mod block;
 mod checkpoint;
+mod damage_mark;
 mod database;
 mod difference;
 mod error;
@@ -28,6 +29,7 @@ mod sum;
 #[cfg(test)]
 mod tests;
 mod values;
+mod verification;
 mod writer;
 
 use std::path::Path;
@@ -40,10 +42,12 @@ pub use rewrite::reclaimable_bytes;
 pub(crate) use error::StateError;
 pub(crate) use incoming_snapshot::Incoming;
 pub(crate) use leftovers::delete_leftovers;
+pub(crate) use load::Scope;
 pub(crate) use rewrite::{delete_copy, rewrite};
 pub(crate) use snapshot::SnapshotFile;
 pub(crate) use store::{StateStore, Stored, set_aside};
 pub(crate) use values::ValueView;
+pub(crate) use verification::verify_values;
 
 /// Fails if a newer version wrote the state store or a received snapshot. Changes no file.
 pub(crate) fn check_formats(dir: &Path) -> Result<(), StateError> {

@@ -80,6 +80,18 @@ pub(super) fn value_number(key: &[u8]) -> Option<u128> {
     Some(u128::from_be_bytes(rest.try_into().ok()?))
 }
 
+/// The prefix of the chunk keys of all pairs that have a [`value_number`]. The number follows it.
+pub(super) fn values_prefix(group: u32, generation: u32) -> Vec<u8> {
+    [generation_prefix(group, generation).as_slice(), VALUE_ID_PREFIX].concat()
+}
+
+/// A key between the chunk keys with [`values_prefix`] and all later ones.
+pub(super) fn values_end(group: u32, generation: u32) -> Vec<u8> {
+    let mut key = values_prefix(group, generation);
+    key.resize(CHUNK_KEY_BYTES + 1, u8::MAX);
+    key
+}
+
 impl PairLocation {
     pub(super) fn of(group: u32, generation: u32, key: &[u8]) -> PairLocation {
         PairLocation { prefix: generation_prefix(group, generation), id: id_of(key) }

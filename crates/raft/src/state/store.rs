@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 use super::checkpoint::{self, Checkpoint, Done, Queue};
 use super::database::{Database, guarded};
-use super::head;
+use super::load::Scope;
 pub(crate) use super::load::Stored;
 use super::saves::{self, Saves};
 use super::values::Views;
@@ -21,6 +21,7 @@ use super::{
     KeyChange, NOTE_BYTES_MAX, Pair, SnapshotFile, StateError, StateHash, check_length, check_lengths, difference, load,
     replacement,
 };
+use super::{damage_mark, head};
 use crate::fatal;
 
 /// The subdirectory of the data directory that holds the database.
@@ -62,8 +63,9 @@ impl StateStore {
         })
     }
 
-    /// Like [`StateStore::load`] for all of `groups`, in parallel. Also verifies the store's other groups.
-    pub fn load_all(&self, groups: &[u32]) -> Result<BTreeMap<u32, Stored>, StateError> {
+    /// Like [`StateStore::load`] for all of `groups`, in parallel. Also verifies the store's other groups. If the store is
+    /// marked as damaged, it reads all records, whatever the scope.
+    pub fn load_all(&self, groups: &[u32], scope: Scope) -> Result<BTreeMap<u32, Stored>, StateError> {
         guarded(&self.shared.path, || {
             let mut writer = self.shared.writer();
             let writer = writer.as_mut().ok_or(StateError::Closed)?;
@@ -71,7 +73,13 @@ impl StateStore {
             // A crash in the removal of a group can leave its state without a log. Its records count for `live_bytes` too.
             let others = writer.heads().keys().filter(|group| !groups.contains(group));
             let all: Vec<u32> = groups.iter().chain(others).copied().collect();
-            let mut loaded = load::load_groups(writer, &all)?;
+
+            let is_marked = damage_mark::is_set(&self.shared.path);
+            let mut loaded = load::load_groups(writer, &all, if is_marked { Scope::All } else { scope })?;
+            writer.store_sums()?;
+            if is_marked {
+                damage_mark::clear(&self.shared.path)?;
+            }
 
             loaded.retain(|group, _| groups.contains(group));
             Ok(loaded)

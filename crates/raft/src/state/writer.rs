@@ -6,7 +6,7 @@ use bytes::Bytes;
 use sled::Batch;
 
 use super::database::Database;
-use super::head::{self, Head};
+use super::head::{self, Head, Verified};
 use super::live_bytes::LiveBytes;
 use super::record::{Assembly, First, PairLocation, encode, generation_prefix};
 use super::saves::Saves;
@@ -74,6 +74,21 @@ impl Writer {
             head.values = Some(values);
         }
         self.note_live_bytes();
+    }
+
+    pub(super) fn set_verified(&mut self, group: u32, verified: Verified) {
+        self.heads.entry(group).and_modify(|head| head.verified = verified);
+    }
+
+    /// Stores the sums that a load had to count, because an idle group writes no checkpoint. Sled skips those that it has already.
+    /// They need no sync: losing one only slows a start.
+    pub(super) fn store_sums(&self) -> Result<(), StateError> {
+        for (&group, head) in &self.heads {
+            if let Some(values) = &head.values {
+                self.database.insert(&Sum::key(group), &values.encode(group, head.hash))?;
+            }
+        }
+        self.database.flush()
     }
 
     fn note_live_bytes(&mut self) {

@@ -9,6 +9,7 @@ mod rewriting;
 mod round_trip;
 mod transfer;
 mod values;
+mod verifying;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -57,6 +58,15 @@ fn set(key: &str, value: impl Into<Bytes>) -> KeyChange {
 
 fn remove(key: &str) -> KeyChange {
     (Bytes::from(key.to_owned()), None)
+}
+
+/// The key of a large value that a start skips.
+fn value_key(number: u128) -> Bytes {
+    [crate::LARGE_PREFIX, &[0; 4], &number.to_be_bytes()].concat().into()
+}
+
+fn set_value(number: u128, length: usize) -> KeyChange {
+    (value_key(number), Some(value(length, number as usize)))
 }
 
 /// Bytes that differ from place to place, so that chunks in the wrong order are seen.
