@@ -8,6 +8,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
+use super::batch::Batch;
 use super::{StateError, damage_mark};
 use crate::{directory, fatal};
 
@@ -84,9 +85,9 @@ impl Database {
         })
     }
 
-    /// Writes a batch atomically. A crash before the next sync may lose the whole batch.
-    pub(super) fn write(&self, batch: sled::Batch) -> Result<(), StateError> {
-        self.sled()?.apply_batch(batch).map_err(|cause| self.error("write", cause))
+    /// Writes a batch and the raised save counter atomically. A crash before the next sync may lose both.
+    pub(super) fn write(&self, batch: &Batch, saves: u64) -> Result<(), StateError> {
+        batch.apply(self.sled()?, saves).map_err(|cause| self.error("write", cause))
     }
 
     pub(super) fn insert(&self, key: &[u8], value: &[u8]) -> Result<(), StateError> {

@@ -6,6 +6,7 @@
 //! The log or a peer can rebuild a corrupt store, provided that the corruption is detected. So every record has a checksum, every
 //! group has a pair count and a hash, and a separate file counts the database's writes.
 
+mod batch;
 mod block;
 mod checkpoint;
 mod damage_mark;

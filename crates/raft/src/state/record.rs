@@ -41,7 +41,7 @@ pub(super) fn group_prefix(group: u32) -> [u8; 5] {
 }
 
 /// The prefix that the sled keys of all chunks of one key-value pair share.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct PairLocation {
     prefix: [u8; PREFIX_BYTES],
     id: [u8; ID_BYTES],

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 
 use bytes::Bytes;
-use sled::Batch;
 
+use super::batch::Batch;
 use super::database::Database;
 use super::head::{self, Head, Verified};
 use super::live_bytes::LiveBytes;
@@ -117,11 +117,16 @@ impl Writer {
             None => Head::empty(self.new_generation()),
         };
         (head.index, head.note) = (index, note);
+
+        // If a key changes twice, only the last change counts. In the order of the ids, the lookups read each page once.
+        let mut ordered = BTreeMap::new();
+        for change in changes {
+            ordered.insert(PairLocation::of(group, head.generation, &change.0), change);
+        }
+
         let mut batch = Batch::default();
-        // If a key changes twice, only the last change counts.
-        let changes: HashMap<Bytes, Option<Bytes>> = changes.into_iter().collect();
-        for (key, value) in changes {
-            self.change(&mut batch, group, &mut head, &key, value.as_deref())?;
+        for (place, (key, value)) in ordered {
+            self.change(&mut batch, place, &mut head, &key, value.as_deref())?;
         }
         self.write_head(batch, group, head)
     }
@@ -130,7 +135,7 @@ impl Writer {
     pub(super) fn fill(&mut self, group: u32, head: &mut Head, pairs: &HashMap<Bytes, Bytes>) -> Result<(), StateError> {
         let mut batch = Batch::default();
         for (key, value) in pairs {
-            if self.change(&mut batch, group, head, key, Some(value))? {
+            if self.change(&mut batch, PairLocation::of(group, head.generation, key), head, key, Some(value))? {
                 return Err(StateError::refused("it has a duplicate key"));
             }
         }
@@ -200,12 +205,11 @@ impl Writer {
     fn change(
         &self,
         batch: &mut Batch,
-        group: u32,
+        place: PairLocation,
         head: &mut Head,
         key: &[u8],
         value: Option<&[u8]>,
     ) -> Result<bool, StateError> {
-        let place = PairLocation::of(group, head.generation, key);
         let old = self.first(place)?;
         let new = value.map(|value| (First::of(key, value), value));
         if let (Some(old), Some((first, _))) = (&old, &new)
@@ -261,10 +265,9 @@ impl Writer {
         Ok(())
     }
 
-    fn write(&mut self, mut batch: Batch) -> Result<(), StateError> {
+    fn write(&mut self, batch: Batch) -> Result<(), StateError> {
         self.count += 1;
-        batch.insert(head::SAVES_KEY, head::encode_saves(self.count));
-        self.database.write(batch)
+        self.database.write(&batch, self.count)
     }
 }
 

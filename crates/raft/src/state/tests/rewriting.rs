@@ -76,11 +76,10 @@ fn after_a_crash_at_any_step_the_store_is_whole_and_can_be_rewritten() {
 #[test]
 fn a_store_that_lacks_a_record_is_not_rewritten() {
     let dir = filled(&some_pairs(3, 10));
-    let database = database::Database::open(&dir.path().join("state")).unwrap();
-    let mut batch = sled::Batch::default();
-    batch.remove(database.scan(&record::group_prefix(GROUP)).unwrap().next().unwrap().unwrap().0);
-    database.write(batch).unwrap();
-    drop(database);
+    damage::with_sled(dir.path(), |sled| {
+        let first = sled.scan_prefix(record::group_prefix(GROUP)).keys().next().unwrap().unwrap();
+        sled.remove(first).unwrap();
+    });
 
     assert!(matches!(rewrite(dir.path()), Err(StateError::Damaged { .. })));
 }

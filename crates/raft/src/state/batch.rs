@@ -1,0 +1,52 @@
+//! Writes a batch atomically, in the order of its keys.
+//!
+//! Sled's own batch is a hash map. A large one visits each page many times, and each time may have to read it from the disk. But a
+//! transaction commits its trees one after the other, in one atomic write, and may name the same tree many times.
+
+use std::collections::BTreeMap;
+
+use sled::transaction::{ConflictableTransactionResult, TransactionError, TransactionalTree};
+use sled::{IVec, Transactional, Tree};
+
+use super::head::{SAVES_KEY, encode_saves};
+
+/// The keys in each part of the transaction, within which the order is random. This is half of a page.
+const PART_KEYS: usize = 8;
+
+/// The new value of each key; `None` deletes it.
+#[derive(Default)]
+pub(super) struct Batch(BTreeMap<IVec, Option<IVec>>);
+
+impl Batch {
+    pub(super) fn insert(&mut self, key: impl Into<IVec>, value: Vec<u8>) {
+        self.0.insert(key.into(), Some(value.into()));
+    }
+
+    pub(super) fn remove(&mut self, key: impl Into<IVec>) {
+        self.0.insert(key.into(), None);
+    }
+
+    /// Writes the save counter, and then the batch.
+    pub(super) fn apply(&self, tree: &Tree, saves: u64) -> sled::Result<()> {
+        let trees = vec![tree; 1 + self.0.len().div_ceil(PART_KEYS)];
+        let applied = <[&Tree] as Transactional<sled::Error>>::transaction(&trees, |parts| {
+            parts[0].insert(SAVES_KEY, encode_saves(saves))?;
+            self.stage(&parts[1..])
+        });
+
+        applied.map_err(|error| match error {
+            TransactionError::Abort(cause) | TransactionError::Storage(cause) => cause,
+        })
+    }
+
+    fn stage(&self, parts: &[TransactionalTree]) -> ConflictableTransactionResult<(), sled::Error> {
+        for (position, (key, value)) in self.0.iter().enumerate() {
+            let part = &parts[position / PART_KEYS];
+            match value {
+                Some(value) => part.insert(key, value)?,
+                None => part.remove(key)?,
+            };
+        }
+        Ok(())
+    }
+}
