@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use sled::transaction::{ConflictableTransactionResult, TransactionError, TransactionalTree};
 use sled::{IVec, Transactional, Tree};
 
+use super::gate::Gate;
 use super::head::{SAVES_KEY, encode_saves};
 
 /// The keys in each part of the transaction, within which the order is random. This is half of a page.
@@ -26,12 +27,15 @@ impl Batch {
         self.0.insert(key.into(), None);
     }
 
-    /// Writes the save counter, and then the batch.
-    pub(super) fn apply(&self, tree: &Tree, saves: u64) -> sled::Result<()> {
+    /// Writes the save counter, and then the batch. `saves` must differ from the stored counter, whose change opens the gate.
+    pub(super) fn apply(&self, tree: &Tree, gate: &Gate, saves: u64) -> sled::Result<()> {
         let trees = vec![tree; 1 + self.0.len().div_ceil(PART_KEYS)];
         let applied = <[&Tree] as Transactional<sled::Error>>::transaction(&trees, |parts| {
             parts[0].insert(SAVES_KEY, encode_saves(saves))?;
-            self.stage(&parts[1..])
+            self.stage(&parts[1..])?;
+
+            gate.close_until_changed(tree, SAVES_KEY);
+            Ok(())
         });
 
         applied.map_err(|error| match error {

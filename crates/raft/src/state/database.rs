@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use super::batch::Batch;
+use super::gate::Gate;
 use super::{StateError, damage_mark};
 use crate::{directory, fatal};
 
@@ -29,6 +30,7 @@ pub(super) struct Database {
     path: PathBuf,
     /// The sled handle; `None` only during `drop`.
     sled: Option<sled::Db>,
+    gate: Gate,
     /// Our own handle to sled's data file, to sync it: sled's flush does not wait for the disk.
     file: File,
     /// Watches for write failures until sled has closed.
@@ -45,7 +47,7 @@ impl Database {
         let sled = open_sled(path, &settings)?;
         let file = path.join("db");
         let file = File::open(&file).map_err(StateError::io(&file, "open"))?;
-        let database = Database { path: path.to_owned(), sled: Some(sled), file, _alarm: alarm };
+        let database = Database { path: path.to_owned(), sled: Some(sled), gate: Gate::default(), file, _alarm: alarm };
         database.sync()?;
         database.sync_names()?;
         Ok(database)
@@ -61,6 +63,12 @@ impl Database {
 
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<sled::IVec>, StateError> {
         self.sled()?.get(key).map_err(|cause| self.error("read", cause))
+    }
+
+    /// Like `get`, but does not wait for the end of a batch, and so may see a part of it.
+    pub(super) fn get_uncommitted(&self, key: &[u8]) -> Result<Option<sled::IVec>, StateError> {
+        let sled = self.sled()?;
+        self.gate.get(sled, key).map_err(|cause| self.error("read", cause))
     }
 
     /// All keys with this prefix, in order, with their values.
@@ -87,7 +95,8 @@ impl Database {
 
     /// Writes a batch and the raised save counter atomically. A crash before the next sync may lose both.
     pub(super) fn write(&self, batch: &Batch, saves: u64) -> Result<(), StateError> {
-        batch.apply(self.sled()?, saves).map_err(|cause| self.error("write", cause))
+        let sled = self.sled()?;
+        batch.apply(sled, &self.gate, saves).map_err(|cause| self.error("write", cause))
     }
 
     pub(super) fn insert(&self, key: &[u8], value: &[u8]) -> Result<(), StateError> {

@@ -14,6 +14,7 @@ use super::checkpoint::{self, Checkpoint, Done, Queue};
 use super::database::{Database, guarded};
 use super::load::Scope;
 pub(crate) use super::load::Stored;
+use super::reader::Reader;
 use super::saves::{self, Saves};
 use super::values::Views;
 use super::writer::Writer;
@@ -23,6 +24,7 @@ use super::{
 };
 use super::{damage_mark, head};
 use crate::fatal;
+use crate::steps::is_large;
 
 /// The subdirectory of the data directory that holds the database.
 pub(super) const DIRECTORY: &str = "state";
@@ -44,9 +46,10 @@ impl StateStore {
     pub fn open(dir: &Path) -> Result<StateStore, StateError> {
         let path = dir.join(DIRECTORY);
         let writer = guarded(&path, || open_writer(dir, &path))?;
+        let reader = writer.reader.clone();
         let summaries = writer.heads().iter().map(|(group, head)| (*group, (head.index, head.hash))).collect();
         let (writer, queue, summaries) = (Mutex::new(Some(writer)), Queue::default(), Mutex::new(summaries));
-        let shared = Arc::new(Shared { path, writer, queue, summaries, views: Views::default() });
+        let shared = Arc::new(Shared { path, writer, reader, queue, summaries, views: Views::default() });
         let work = shared.clone();
         let thread = std::thread::Builder::new().name("state".to_owned()).spawn(move || checkpoint::run(&work));
         let thread = thread.map_err(StateError::io(dir, "start a thread for the state database in"))?;
@@ -86,9 +89,14 @@ impl StateStore {
         })
     }
 
-    /// Reads one value of a group's last checkpoint. Blocks, also while a checkpoint is being written. Corruption exits the
-    /// process, so that the next start rebuilds the store.
+    /// Reads and verifies one value of a group's last checkpoint. Blocks, but a stored large value waits for no checkpoint.
+    /// Corruption exits the process, so that the next start rebuilds the store.
     pub fn read(&self, group: u32, key: &[u8]) -> Result<Option<Bytes>, StateError> {
+        if is_large(key)
+            && let Some(value) = self.shared.reader.try_read(group, key)
+        {
+            return Ok(Some(value));
+        }
         self.shared.live("read a value from", |writer| writer.read(group, key))
     }
 
@@ -153,6 +161,7 @@ impl StateStore {
     /// Writes the queued checkpoints and closes the database for all clones. Do not call it from a `done` callback.
     pub fn close(self) {
         self.thread.end();
+        self.shared.reader.close();
         *self.shared.writer() = None;
     }
 }
@@ -162,6 +171,7 @@ pub(super) struct Shared {
     pub(super) path: PathBuf,
     /// The writer of the database; `None` once the store is closed.
     writer: Mutex<Option<Writer>>,
+    reader: Arc<Reader>,
     pub(super) queue: Queue,
     pub(super) views: Views,
     summaries: Mutex<BTreeMap<u32, (u64, StateHash)>>,

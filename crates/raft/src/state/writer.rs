@@ -1,6 +1,7 @@
 //! Performs all writes to the state store, one at a time.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -8,7 +9,8 @@ use super::batch::Batch;
 use super::database::Database;
 use super::head::{self, Head, Verified};
 use super::live_bytes::LiveBytes;
-use super::record::{Assembly, First, PairLocation, encode, generation_prefix};
+use super::reader::{self, Reader};
+use super::record::{First, PairLocation, encode, generation_prefix};
 use super::saves::Saves;
 use super::sum::Sum;
 use super::{KeyChange, StateError};
@@ -18,7 +20,8 @@ const SWEEP_KEYS: usize = 1000;
 
 /// The database, the file that counts its writes, and a cache of its group headers.
 pub(super) struct Writer {
-    pub(super) database: Database,
+    pub(super) database: Arc<Database>,
+    pub(super) reader: Arc<Reader>,
     saves: Saves,
     /// The number of batches ever written to the state store.
     count: u64,
@@ -46,7 +49,10 @@ impl Writer {
         let generations = heads.values().map(|head| head.generation).chain(marks.iter().map(|(_, generation)| *generation));
         let next_generation = generations.max().map_or(1, |last| last.saturating_add(1));
         let live = LiveBytes::beside(database.path());
-        let mut writer = Writer { database, saves, count, heads, next_generation, live };
+        let database = Arc::new(database);
+        let reader = Arc::new(Reader::new(database.clone(), &heads));
+
+        let mut writer = Writer { database, reader, saves, count, heads, next_generation, live };
         for (group, generation) in marks {
             while writer.sweep(group, generation)? {}
         }
@@ -100,14 +106,7 @@ impl Writer {
     /// Reads and verifies the value of one key.
     pub(super) fn read(&self, group: u32, key: &[u8]) -> Result<Option<Bytes>, StateError> {
         let Some(head) = self.head(group) else { return Ok(None) };
-        let (place, mut assembly) = (PairLocation::of(group, head.generation, key), Assembly::default());
-        for chunk_key in (0..).map(|number| place.chunk_key(number)) {
-            let Some(chunk) = self.database.get(&chunk_key)? else { break };
-            if let Some(pair) = assembly.take(&chunk_key, &chunk).map_err(|reason| self.damaged(&reason))? {
-                return Ok(Some(pair.value));
-            }
-        }
-        assembly.end().map(|()| None).map_err(|reason| self.damaged(&reason))
+        reader::read(&self.database, PairLocation::of(group, head.generation, key))
     }
 
     /// Writes a checkpoint as one batch, without syncing it.
@@ -169,6 +168,8 @@ impl Writer {
     /// the group had no header.
     pub(super) fn forget(&mut self, group: u32) -> Result<Option<u32>, StateError> {
         let Some(old) = self.heads.remove(&group) else { return Ok(None) };
+        self.reader.forget(group);
+
         let mut batch = Batch::default();
         batch.remove(Head::key(group));
         batch.remove(Sum::key(group));
@@ -260,6 +261,7 @@ impl Writer {
         }
 
         self.write(batch)?;
+        self.reader.set_generation(group, head.generation);
         self.heads.insert(group, head);
         self.note_live_bytes();
         Ok(())

@@ -39,3 +39,45 @@ fn a_missing_value_fails_the_snapshot() {
     let error = SnapshotFile::try_write(dir.path(), GROUP, 1, note(1), pairs).unwrap_err();
     assert!(error.to_string().contains("value/2"), "{error}");
 }
+
+#[test]
+fn a_read_waits_neither_for_the_writer_nor_for_the_lock_of_a_batch() {
+    let (dir, store, _) = with_value();
+    replace(&store, GROUP, 2, &Pairs::from([(KEY.into(), value(20_000, 1))]));
+    let other = sled::Config::new().path(dir.path().join("other")).flush_every_ms(None).open().unwrap();
+
+    let _writer = store.shared.writer();
+    // All databases of a process share the lock that a transaction holds.
+    let read: sled::transaction::TransactionResult<_> = other.transaction(|_| {
+        let store = store.clone();
+        let (done, told) = mpsc::channel();
+        std::thread::spawn(move || drop(done.send(store.read(GROUP, KEY.as_bytes()).unwrap())));
+        Ok(told.recv_timeout(PATIENCE))
+    });
+    assert_eq!(read.unwrap().unwrap(), Some(value(20_000, 1)));
+}
+
+#[test]
+fn a_read_beside_deletions_and_replacements_gets_a_whole_value_or_none() {
+    let (dir, store) = create();
+    let kept = value(40_000, 1);
+    let deleted = value(40_000, 2);
+    let both = Pairs::from([(value_key(1), kept.clone()), (value_key(2), deleted.clone())]);
+    replace(&store, GROUP, 0, &both);
+
+    std::thread::scope(|threads| {
+        let writing = threads.spawn(|| {
+            for index in 1..=10 {
+                save(&store, GROUP, index, vec![(value_key(2), None), set_value(3, 40_000)]);
+                replace(&store, GROUP, index, &both);
+            }
+        });
+        while !writing.is_finished() {
+            assert_eq!(store.read(GROUP, &value_key(1)).unwrap().unwrap(), kept);
+            assert!(store.read(GROUP, &value_key(2)).unwrap().is_none_or(|read| read == deleted));
+        }
+    });
+
+    store.close();
+    assert_eq!(open(dir.path()).load(GROUP).unwrap().unwrap().hash, hash_of(&both));
+}
