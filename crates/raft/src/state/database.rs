@@ -16,8 +16,10 @@ use crate::{directory, fatal};
 /// The size of sled's page cache. After startup only large values are read, so the cache mainly serves writes. With a smaller
 /// cache, a checkpoint of a thousand keys takes twice as long. A larger cache hardly helps.
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
-/// A scan accesses the cache at least once for this many bytes, so that at most about 32 MiB of pages await eviction.
+/// A scan accesses the cache once for this many bytes, so that at most about 32 MiB of pages await eviction.
 const BYTES_PER_ACCESS: usize = 2048;
+/// About what a record takes in a cached page, besides its value: its key, two handles and two allocations.
+const RECORD_OVERHEAD_BYTES: usize = 160;
 
 /// How long to wait for an exiting process to release the database's lock.
 const HELD_MAX: Duration = Duration::from_secs(3);
@@ -82,12 +84,15 @@ impl Database {
     }
 
     fn evicting(&self, pairs: sled::Iter) -> impl Iterator<Item = Scanned> + '_ {
-        pairs.map(|pair| {
+        let mut bytes = 0;
+        pairs.map(move |pair| {
             let (key, value) = pair.map_err(|cause| self.error("read", cause))?;
             // Each of the 256 parts of sled's cache evicts only at every 64th access, and a scan accesses a page once. Without
             // further accesses, a scan of large pages leaves hundreds of megabytes in memory.
-            for _ in 0..value.len().div_ceil(BYTES_PER_ACCESS) {
+            bytes += value.len() + RECORD_OVERHEAD_BYTES;
+            while bytes >= BYTES_PER_ACCESS {
                 self.get(&key)?;
+                bytes -= BYTES_PER_ACCESS;
             }
             Ok((key, value))
         })
