@@ -141,9 +141,9 @@ fn scan(database: &Database, group: u32, head: Option<&Head>, skipped: Option<Su
 
         let Some(pair) = assembly.take(&key, &chunk).map_err(damaged)? else { continue };
         found.all.add(pair.sum);
-        if !is_large(&pair.key) {
-            found.pairs.push(pack(&mut block, &pair.key, &pair.value));
-        } else if value_number(&pair.key).is_some() {
+        if !is_large(pair.key) {
+            found.pairs.push(pack(&mut block, pair.key, pair.value));
+        } else if value_number(pair.key).is_some() {
             found.values.add(pair.sum);
         }
     }

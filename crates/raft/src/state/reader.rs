@@ -61,7 +61,7 @@ pub(super) fn read(database: &Database, place: PairLocation) -> Result<Option<By
     for chunk_key in (0..).map(|number| place.chunk_key(number)) {
         let Some(chunk) = database.get_uncommitted(&chunk_key)? else { break };
         if let Some(pair) = assembly.take(&chunk_key, &chunk).map_err(damaged)? {
-            return Ok(Some(pair.value));
+            return Ok(Some(Bytes::copy_from_slice(pair.value)));
         }
     }
     assembly.end().map(|()| None).map_err(damaged)

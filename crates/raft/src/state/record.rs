@@ -7,7 +7,7 @@
 //! The chunks hold the pair's key and then its value. When the writer replaces or deletes a pair, it subtracts the pair's digest
 //! from the state hash. The first chunk stores that digest, so the writer need not read the other chunks or cache digests.
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use sha2::{Digest, Sha256};
 
 use super::sum::Sum;
@@ -191,12 +191,14 @@ pub(super) fn key_and_digest(chunk_key: &[u8], chunk: &[u8]) -> Result<Option<(B
 #[derive(Default)]
 pub(super) struct Assembly {
     begun: Option<Begun>,
+    /// The key and the value of the latest pair.
+    body: Vec<u8>,
 }
 
 /// A verified key-value pair.
-pub(super) struct Assembled {
-    pub(super) key: Bytes,
-    pub(super) value: Bytes,
+pub(super) struct Assembled<'a> {
+    pub(super) key: &'a [u8],
+    pub(super) value: &'a [u8],
     pub(super) sum: Sum,
 }
 
@@ -205,20 +207,22 @@ struct Begun {
     first: First,
     /// The sequence number that the next chunk of this key-value pair must have.
     next: u32,
-    body: BytesMut,
 }
 
 impl Assembly {
     /// Adds the next chunk. If it is the last chunk of a key-value pair, returns that pair.
-    pub(super) fn take(&mut self, chunk_key: &[u8], chunk: &[u8]) -> Result<Option<Assembled>, String> {
+    pub(super) fn take(&mut self, chunk_key: &[u8], chunk: &[u8]) -> Result<Option<Assembled<'_>>, String> {
         let (place, number) = PairLocation::parse(chunk_key)?;
-        let mut begun = match self.begun.take() {
+        let begun = match self.begun.take() {
             None if number == 0 => {
                 let (first, bytes) = First::parse(chunk_key, chunk)?;
-                Begun { place, body: start(&first, bytes), first, next: 1 }
+                self.body.clear();
+                self.body.reserve(first.body_bytes());
+                self.body.extend_from_slice(bytes);
+                Begun { place, first, next: 1 }
             }
             Some(mut begun) if begun.place.id == place.id && begun.next == number => {
-                begun.body.extend_from_slice(unseal(chunk_key, chunk)?);
+                self.body.extend_from_slice(unseal(chunk_key, chunk)?);
                 begun.next += 1;
                 begun
             }
@@ -229,32 +233,21 @@ impl Assembly {
             self.begun = Some(begun);
             return Ok(None);
         }
-        if begun.body.len() != begun.first.body_bytes() {
-            return Err(format!("a record should have {} bytes, but has {}", begun.first.body_bytes(), begun.body.len()));
+        if self.body.len() != begun.first.body_bytes() {
+            return Err(format!("a record should have {} bytes, but has {}", begun.first.body_bytes(), self.body.len()));
         }
-        let mut key = std::mem::take(&mut begun.body).freeze();
-        let value = key.split_off(begun.first.key_bytes);
-        finish(&begun, (key, value)).map(Some)
+
+        let (key, value) = self.body.split_at(begun.first.key_bytes);
+        if id_of(key) != place.id || StateHash::of_pair(key, value) != begun.first.digest {
+            return Err("a record does not match its digest".to_owned());
+        }
+        Ok(Some(Assembled { key, value, sum: begun.first.sum() }))
     }
 
     /// Call this after the last chunk. Fails if a key-value pair still lacks some of its chunks.
     pub(super) fn end(self) -> Result<(), String> {
         self.begun.map_or(Ok(()), |begun| Err(format!("chunk {} of a record is missing", begun.next)))
     }
-}
-
-fn start(first: &First, bytes: &[u8]) -> BytesMut {
-    let mut body = BytesMut::with_capacity(first.body_bytes());
-    body.extend_from_slice(bytes);
-    body
-}
-
-fn finish(begun: &Begun, (key, value): (Bytes, Bytes)) -> Result<Assembled, String> {
-    let digest = StateHash::of_pair(&key, &value);
-    if id_of(&key) != begun.place.id || digest != begun.first.digest {
-        return Err("a record does not match its digest".to_owned());
-    }
-    Ok(Assembled { key, value, sum: begun.first.sum() })
 }
 
 /// Prefixes `bytes` with a checksum. The checksum also covers the storage key `place`, so data under the wrong key is detected.

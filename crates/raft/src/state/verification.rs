@@ -68,7 +68,7 @@ fn verify_next(writer: &Writer, group: u32) -> Result<Option<Verified>, StateErr
         bytes += chunk.len();
 
         let Some(pair) = assembly.take(&key, &chunk).map_err(damaged)? else { continue };
-        let Some(number) = value_number(&pair.key) else { continue };
+        let Some(number) = value_number(pair.key) else { continue };
         sum.add(pair.sum);
         if bytes >= STEP_BYTES && number < u128::MAX {
             return Ok(Some(Verified { next: number + 1, sum }));
