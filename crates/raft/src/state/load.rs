@@ -125,7 +125,7 @@ fn scan(database: &Database, group: u32, head: Option<&Head>, skipped: Option<Su
     let skip_to = values_end(group, generation);
 
     let mut block = BytesMut::new();
-    let mut assembly = Assembly::default();
+    let mut assembly = if skipped.is_some() { Assembly::trusting_ids() } else { Assembly::default() };
 
     let mut records = database.scan_from(&prefix)?;
     while let Some((key, chunk)) = records.next().transpose()?.filter(|(key, _)| key.starts_with(&prefix)) {

@@ -193,6 +193,7 @@ pub(super) struct Assembly {
     begun: Option<Begun>,
     /// The key and the value of the latest pair.
     body: Vec<u8>,
+    trusts_ids: bool,
 }
 
 /// A verified key-value pair.
@@ -210,6 +211,11 @@ struct Begun {
 }
 
 impl Assembly {
+    /// Does not hash each key to check its id. The checksums cover the id too, so only a bug of the writer could falsify it.
+    pub(super) fn trusting_ids() -> Assembly {
+        Assembly { trusts_ids: true, ..Assembly::default() }
+    }
+
     /// Adds the next chunk. If it is the last chunk of a key-value pair, returns that pair.
     pub(super) fn take(&mut self, chunk_key: &[u8], chunk: &[u8]) -> Result<Option<Assembled<'_>>, String> {
         let (place, number) = PairLocation::parse(chunk_key)?;
@@ -238,7 +244,8 @@ impl Assembly {
         }
 
         let (key, value) = self.body.split_at(begun.first.key_bytes);
-        if id_of(key) != place.id || StateHash::of_pair(key, value) != begun.first.digest {
+        let is_misplaced = !self.trusts_ids && id_of(key) != place.id;
+        if is_misplaced || StateHash::of_pair(key, value) != begun.first.digest {
             return Err("a record does not match its digest".to_owned());
         }
         Ok(Some(Assembled { key, value, sum: begun.first.sum() }))
