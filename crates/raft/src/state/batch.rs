@@ -27,15 +27,20 @@ impl Batch {
         self.0.insert(key.into(), None);
     }
 
+    pub(super) fn contains(&self, key: &[u8]) -> bool {
+        self.0.contains_key(key)
+    }
+
     /// Writes the save counter, and then the batch. `saves` must differ from the stored counter, whose change opens the gate.
-    pub(super) fn apply(&self, tree: &Tree, gate: &Gate, saves: u64) -> sled::Result<()> {
+    /// Returns whether the tree had any key of the batch.
+    pub(super) fn apply(&self, tree: &Tree, gate: &Gate, saves: u64) -> sled::Result<bool> {
         let trees = vec![tree; 1 + self.0.len().div_ceil(PART_KEYS)];
         let applied = <[&Tree] as Transactional<sled::Error>>::transaction(&trees, |parts| {
             parts[0].insert(SAVES_KEY, encode_saves(saves))?;
-            self.stage(&parts[1..])?;
+            let had_key = self.stage(&parts[1..])?;
 
             gate.close_until_changed(tree, SAVES_KEY);
-            Ok(())
+            Ok(had_key)
         });
 
         applied.map_err(|error| match error {
@@ -43,14 +48,16 @@ impl Batch {
         })
     }
 
-    fn stage(&self, parts: &[TransactionalTree]) -> ConflictableTransactionResult<(), sled::Error> {
+    fn stage(&self, parts: &[TransactionalTree]) -> ConflictableTransactionResult<bool, sled::Error> {
+        let mut had_key = false;
         for (position, (key, value)) in self.0.iter().enumerate() {
             let part = &parts[position / PART_KEYS];
-            match value {
+            let old = match value {
                 Some(value) => part.insert(key, value)?,
                 None => part.remove(key)?,
             };
+            had_key |= old.is_some();
         }
-        Ok(())
+        Ok(had_key)
     }
 }

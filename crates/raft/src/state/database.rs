@@ -99,7 +99,8 @@ impl Database {
     }
 
     /// Writes a batch and the raised save counter atomically. A crash before the next sync may lose both.
-    pub(super) fn write(&self, batch: &Batch, saves: u64) -> Result<(), StateError> {
+    /// Returns whether the database had any key of the batch.
+    pub(super) fn write(&self, batch: &Batch, saves: u64) -> Result<bool, StateError> {
         let sled = self.sled()?;
         batch.apply(sled, &self.gate, saves).map_err(|cause| self.error("write", cause))
     }

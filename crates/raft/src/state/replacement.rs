@@ -1,11 +1,11 @@
 //! Replaces a group's whole state: writes the new records beside the old ones, switches the group's header atomically, and then
 //! deletes the old records. Other groups can write checkpoints in between.
 
-use std::collections::HashMap;
-
 use bytes::Bytes;
 
+use super::batch::Batch;
 use super::head::Head;
+use super::record::{First, PairLocation, encode};
 use super::store::Shared;
 use super::{Pair, StateError, StateHash, check_lengths};
 
@@ -60,22 +60,39 @@ fn fill(
     head: &mut Head,
     pairs: impl Iterator<Item = Result<Pair, StateError>>,
 ) -> Result<(), StateError> {
-    let mut piece = HashMap::new();
+    let mut piece = Vec::new();
     let mut bytes = 0;
     for pair in pairs {
         let (key, value) = pair?;
         check_lengths(&key, Some(&value))?;
         bytes += key.len() + value.len();
-        if piece.insert(key, value).is_some() {
-            return Err(StateError::refused("it has a duplicate key"));
-        }
+        piece.push((key, value));
+
         if bytes >= PIECE_BYTES {
-            shared.live("write a group's state to", |writer| writer.fill(group, head, &piece))?;
+            write(shared, group, head, &piece)?;
             piece.clear();
             bytes = 0;
         }
     }
-    shared.live("write a group's state to", |writer| writer.fill(group, head, &piece))
+    write(shared, group, head, &piece)
+}
+
+/// Writes one batch. It is encoded without the writer's lock, which gives checkpoints their turn.
+pub(super) fn write(shared: &Shared, group: u32, head: &mut Head, pairs: &[Pair]) -> Result<(), StateError> {
+    let mut batch = Batch::default();
+    for (key, value) in pairs {
+        let place = PairLocation::of(group, head.generation, key);
+        if batch.contains(&place.chunk_key(0)) {
+            return Err(StateError::refused("it has a duplicate key"));
+        }
+
+        let first = First::of(key, value);
+        head.add(key, first.sum());
+        for (chunk_key, chunk) in encode(place, first.digest, key, value) {
+            batch.insert(chunk_key.as_slice(), chunk);
+        }
+    }
+    shared.live("write a group's state to", |writer| writer.fill(batch))
 }
 
 fn sweep(shared: &Shared, group: u32, generation: u32) -> Result<(), StateError> {

@@ -1,6 +1,6 @@
 //! Performs all writes to the state store, one at a time.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -131,14 +131,9 @@ impl Writer {
     }
 
     /// Adds pairs to the new copy of the group's state that `begin` started. A duplicate key is an error.
-    pub(super) fn fill(&mut self, group: u32, head: &mut Head, pairs: &HashMap<Bytes, Bytes>) -> Result<(), StateError> {
-        let mut batch = Batch::default();
-        for (key, value) in pairs {
-            if self.change(&mut batch, PairLocation::of(group, head.generation, key), head, key, Some(value))? {
-                return Err(StateError::refused("it has a duplicate key"));
-            }
-        }
-        self.write(batch)
+    pub(super) fn fill(&mut self, pairs: Batch) -> Result<(), StateError> {
+        let had_key = self.write(pairs)?;
+        if had_key { Err(StateError::refused("it has a duplicate key")) } else { Ok(()) }
     }
 
     /// Starts a new copy of the group's state, and returns the copy's number. The next startup deletes the copy unless `switch`
@@ -201,8 +196,7 @@ impl Writer {
         self.saves.write(self.count)
     }
 
-    /// Adds the write or deletion of one key to the batch, and updates the record count and state hash in `head`. Returns whether
-    /// the key existed before.
+    /// Adds the write or deletion of one key to the batch, and updates the record count and state hash in `head`.
     fn change(
         &self,
         batch: &mut Batch,
@@ -210,13 +204,13 @@ impl Writer {
         head: &mut Head,
         key: &[u8],
         value: Option<&[u8]>,
-    ) -> Result<bool, StateError> {
+    ) -> Result<(), StateError> {
         let old = self.first(place)?;
         let new = value.map(|value| (First::of(key, value), value));
         if let (Some(old), Some((first, _))) = (&old, &new)
             && old.digest == first.digest
         {
-            return Ok(true);
+            return Ok(());
         }
 
         let mut chunks = 0;
@@ -235,7 +229,7 @@ impl Writer {
             (chunks..old.chunks()).for_each(|number| batch.remove(place.chunk_key(number).as_slice()));
             head.subtract(key, old.sum());
         }
-        Ok(old.is_some())
+        Ok(())
     }
 
     fn first(&self, place: PairLocation) -> Result<Option<First>, StateError> {
@@ -267,7 +261,8 @@ impl Writer {
         Ok(())
     }
 
-    fn write(&mut self, batch: Batch) -> Result<(), StateError> {
+    /// Returns whether the database had any key of the batch.
+    fn write(&mut self, batch: Batch) -> Result<bool, StateError> {
         self.count += 1;
         self.database.write(&batch, self.count)
     }

@@ -102,13 +102,10 @@ fn a_replacement_that_was_cut_short_leaves_nothing() {
     let pairs = some_pairs(10, 100);
     replace(&store, GROUP, 1, &pairs);
     for group in [GROUP, GROUP + 1] {
-        let new = some_pairs(2500, 10).into_iter().collect();
-        let filled = store.shared.live("fill", |writer| {
-            let generation = writer.begin(group)?;
-            writer.fill(group, &mut head::Head::empty(generation), &new)?;
-            writer.sync()
-        });
-        filled.unwrap();
+        let new: Vec<Pair> = some_pairs(2500, 10).into_iter().collect();
+        let generation = store.shared.live("begin", |writer| writer.begin(group)).unwrap();
+        replacement::write(&store.shared, group, &mut head::Head::empty(generation), &new).unwrap();
+        store.shared.live("sync", |writer| writer.sync()).unwrap();
     }
     store.close();
     let store = open(dir.path());
@@ -117,4 +114,15 @@ fn a_replacement_that_was_cut_short_leaves_nothing() {
     store.close();
     // The pairs, the header, the sum of the values and the save counter.
     with_sled(dir.path(), |sled| assert_eq!(sled.len(), 10 + 1 + 1 + 1));
+}
+
+#[test]
+fn a_key_in_two_batches_of_a_replacement_is_refused() {
+    let (_dir, store) = create();
+    let generation = store.shared.live("begin", |writer| writer.begin(GROUP)).unwrap();
+    let mut head = head::Head::empty(generation);
+    let mut write = || replacement::write(&store.shared, GROUP, &mut head, &[("a".into(), "1".into())]);
+
+    write().unwrap();
+    assert!(matches!(write(), Err(StateError::Refused { .. })));
 }
