@@ -10,7 +10,10 @@ use super::store::Shared;
 use super::{Pair, StateError, StateHash, check_lengths};
 
 /// The new state is written in batches of about this size. A batch exceeds it by at most one key-value pair.
-const PIECE_BYTES: usize = 1024 * 1024;
+const BATCH_BYTES: usize = 1024 * 1024;
+
+/// Pairs are sorted by their ids in pieces that take this much memory. Ids are hashes, so each piece visits nearly every page.
+const PIECE_BYTES: usize = 64 * 1024 * 1024;
 
 /// Replaces a group's whole stored state with `pairs`. Implements [`super::StateStore::replace`].
 pub(super) fn replace(
@@ -65,16 +68,32 @@ fn fill(
     for pair in pairs {
         let (key, value) = pair?;
         check_lengths(&key, Some(&value))?;
-        bytes += key.len() + value.len();
+        bytes += key.len() + value.len() + size_of::<Pair>() + size_of::<PairLocation>();
         piece.push((key, value));
 
         if bytes >= PIECE_BYTES {
-            write(shared, group, head, &piece)?;
+            write_sorted(shared, group, head, &mut piece)?;
             piece.clear();
             bytes = 0;
         }
     }
-    write(shared, group, head, &piece)
+    write_sorted(shared, group, head, &mut piece)
+}
+
+fn write_sorted(shared: &Shared, group: u32, head: &mut Head, pairs: &mut [Pair]) -> Result<(), StateError> {
+    pairs.sort_by_cached_key(|(key, _)| PairLocation::of(group, head.generation, key));
+
+    let mut first = 0;
+    let mut bytes = 0;
+    for (last, (key, value)) in pairs.iter().enumerate() {
+        bytes += key.len() + value.len();
+        if bytes >= BATCH_BYTES {
+            write(shared, group, head, &pairs[first..=last])?;
+            first = last + 1;
+            bytes = 0;
+        }
+    }
+    write(shared, group, head, &pairs[first..])
 }
 
 /// Writes one batch. It is encoded without the writer's lock, which gives checkpoints their turn.

@@ -116,7 +116,7 @@ fn a_replacement_that_fails_leaves_what_was_there() {
     let broken = some_pairs(3000, 1000).into_iter().map(Ok).chain([Err(StateError::Closed)]);
     assert!(matches!(store.replace(GROUP, 2, note(2), broken), Err(StateError::Closed)));
     assert_stored(&store, GROUP, 1, &old);
-    // Twice in one piece, and in pieces that are far apart.
+    // Twice in a row, and far apart.
     for others in [1, 3000] {
         let twice = some_pairs(others, 1000).into_iter().chain([("key 0".into(), "again".into())]).map(Ok);
         assert!(matches!(store.replace(GROUP, 2, note(2), twice), Err(StateError::Refused { .. })));
