@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 use sha2::{Digest, Sha256};
 
 use super::block::{BLOCK_BYTES, BLOCK_BYTES_MAX, FORMAT, MAGIC, PAIR_HEAD_BYTES, Subject, Whole, block_crc, encode_head};
@@ -14,7 +14,7 @@ use super::head::take;
 use super::{KEY_BYTES_MAX, NOTE_BYTES_MAX, Pair, StateError, StateHash, VALUE_BYTES_MAX};
 
 /// An iterator over the key-value pairs of a snapshot file. If the file does not match the checksums and count in its trailer,
-/// the last item is an error.
+/// the last item is an error. The pairs of a block share one allocation.
 pub(super) struct Pairs {
     path: PathBuf,
     file: BufReader<At>,
@@ -84,10 +84,10 @@ impl Pairs {
         if key_bytes > KEY_BYTES_MAX || value_bytes > VALUE_BYTES_MAX || rest.len() < key_bytes + value_bytes {
             return Err(cut());
         }
-        // Copy the pair, so that a caller that keeps it does not keep the whole block in memory.
-        let mut key = Bytes::copy_from_slice(&rest[..key_bytes + value_bytes]);
-        let value = key.split_off(key_bytes);
-        let _ = self.block.split_to(PAIR_HEAD_BYTES + key_bytes + value_bytes);
+        self.block.advance(PAIR_HEAD_BYTES);
+        let key = self.block.split_to(key_bytes);
+        let value = self.block.split_to(value_bytes);
+
         self.count += 1;
         self.hash.add(StateHash::of_pair(&key, &value));
         Ok(Some((key, value)))
