@@ -25,6 +25,8 @@ pub(super) struct Pairs {
     block: Bytes,
     count: u64,
     hash: StateHash,
+    /// Whether `hash` is that of all pairs already.
+    is_hash_known: bool,
     /// The file's pair count, state hash and size. Set once the trailer at the end of the file is verified.
     pub(super) whole: Option<Whole>,
     failed: bool,
@@ -43,10 +45,16 @@ impl Pairs {
             block: Bytes::new(),
             count: 0,
             hash: StateHash::default(),
+            is_hash_known: false,
             whole: None,
             failed: false,
         };
         Ok((pairs.read_head()?, pairs))
+    }
+
+    /// For a file whose pairs were hashed before. Its checksums and its SHA-256 still reveal any change since.
+    pub(super) fn with_known_hash(self, hash: StateHash) -> Pairs {
+        Pairs { hash, is_hash_known: true, ..self }
     }
 
     fn read_head(&mut self) -> Result<Subject, StateError> {
@@ -89,7 +97,9 @@ impl Pairs {
         let value = self.block.split_to(value_bytes);
 
         self.count += 1;
-        self.hash.add(StateHash::of_pair(&key, &value));
+        if !self.is_hash_known {
+            self.hash.add(StateHash::of_pair(&key, &value));
+        }
         Ok(Some((key, value)))
     }
 

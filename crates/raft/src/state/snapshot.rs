@@ -116,7 +116,7 @@ impl SnapshotFile {
     /// Reads the snapshot's key-value pairs, and verifies the file again. If the file is corrupt, the last item is an error.
     pub fn pairs(&self) -> impl Iterator<Item = Result<Pair, StateError>> + use<> {
         let (pairs, error) = match Pairs::open(&self.path, &self.kept.file) {
-            Ok((_, pairs)) => (Some(pairs), None),
+            Ok((_, pairs)) => (Some(pairs.with_known_hash(self.hash)), None),
             Err(error) => (None, Some(Err(error))),
         };
         pairs.into_iter().flatten().chain(error)
