@@ -309,7 +309,8 @@ static int renamed(int from_at, const char *from, int to_at, const char *to, uns
   struct record record = {.kind = RENAME, .inode = inode_of(old, &mode), .parent = parent_of(old), .other_parent = parent_of(new)};
   if (faulty("rename", (concerns(&fail, "rename", old + dir_len) ? old : new) + dir_len)) goto out;
   if (record.inode && S_ISDIR(mode)) record.flags = DIRECTORY;
-  if (record.inode && !(flags & RENAME_NOREPLACE)) before_remove(new, REPLACED);
+  if (flags & RENAME_EXCHANGE) record.flags |= EXCHANGED;
+  if (record.inode && !(flags & (RENAME_NOREPLACE | RENAME_EXCHANGE))) before_remove(new, REPLACED);
   if (record.inode) append(&record, NULL, old, new);
   rc = syscall(SYS_renameat2, from_at, from, to_at, to, flags);
   if (rc == 0 && record.inode) follow(record.inode, new);

@@ -3,7 +3,8 @@
 
 enum { CHANGE = 1, CREATE = 2, REMOVE = 3, RENAME = 4, SYNCED = 5 };
 // REPLACED: a REMOVE that happens together with the RENAME behind it, or not at all. LINKED: a further name of a file that has one.
-enum { ZEROS = 1, DIRECTORY = 2, REPLACED = 4, LINKED = 8 };
+// EXCHANGED: a RENAME that swaps two names.
+enum { ZEROS = 1, DIRECTORY = 2, REPLACED = 4, LINKED = 8, EXCHANGED = 16 };
 #define MAGIC 0x4f475246u
 
 // The journal's record; native byte order. Behind it: `bytes` old bytes, `path`, `other`. A record's number is its offset in the journal.

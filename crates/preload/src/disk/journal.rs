@@ -10,6 +10,7 @@ const ZEROS: u32 = 1;
 const DIRECTORY: u32 = 2;
 const REPLACED: u32 = 4;
 const LINKED: u32 = 8;
+const EXCHANGED: u32 = 16;
 
 /// A change or a sync, in the order in which they happened.
 #[derive(Debug)]
@@ -29,6 +30,8 @@ pub enum DiskEvent {
     Removed { parent: u64, path: PathBuf, aside: PathBuf, directory: bool },
     /// A name was changed. If the new name was taken, the library keeps the file that had it.
     Renamed { inode: u64, parents: [u64; 2], from: PathBuf, to: PathBuf, replaced: Option<PathBuf> },
+    /// Two names were swapped. `inode` had the name `from` before.
+    Exchanged { inode: u64, parents: [u64; 2], from: PathBuf, to: PathBuf },
     /// Everything in this file or directory that is older than `upto` is on the disk.
     Synced { inode: u64, upto: u64 },
 }
@@ -80,6 +83,7 @@ fn parse(bytes: &[u8]) -> io::Result<(Vec<DiskRecord>, usize)> {
                 continue;
             }
             3 => DiskEvent::Removed { parent, path, aside: other, directory },
+            4 if flags & EXCHANGED != 0 => DiskEvent::Exchanged { inode, parents: [parent, other_parent], from: path, to: other },
             4 => DiskEvent::Renamed { inode, parents: [parent, other_parent], from: path, to: other, replaced: replaced.take() },
             5 => DiskEvent::Synced { inode, upto },
             kind => return Err(io::Error::other(format!("the journal has a record of kind {kind} at {at}"))),

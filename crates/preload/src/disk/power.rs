@@ -77,7 +77,7 @@ fn unsynced_names<'a>(records: &'a [DiskRecord], synced: &BTreeMap<u64, u64>) ->
         let lost_in = |parent: &u64| synced.get(parent).is_none_or(|upto| record.at >= *upto);
         match &record.event {
             DiskEvent::Created { parent, .. } | DiskEvent::Removed { parent, .. } => lost_in(parent),
-            DiskEvent::Renamed { parents, .. } => parents.iter().any(lost_in),
+            DiskEvent::Renamed { parents, .. } | DiskEvent::Exchanged { parents, .. } => parents.iter().any(lost_in),
             DiskEvent::Changed { .. } | DiskEvent::Synced { .. } => false,
         }
     };
@@ -142,6 +142,12 @@ fn forget_name(name: &DiskEvent) -> io::Result<()> {
         DiskEvent::Created { path, inode, .. } if inode_of(path) == Some(*inode) => fs::remove_file(path)?,
         DiskEvent::Removed { path, directory: true, .. } => drop(fs::create_dir(path)),
         DiskEvent::Removed { path, aside, .. } if inode_of(path).is_none() => fs::hard_link(aside, path)?,
+        DiskEvent::Exchanged { inode, from, to, .. } if inode_of(to) == Some(*inode) => {
+            let spare = to.with_extension("exchanged");
+            fs::rename(to, &spare)?;
+            fs::rename(from, to)?;
+            fs::rename(&spare, from)?;
+        }
         DiskEvent::Renamed { inode, from, to, replaced, .. } if inode_of(to) == Some(*inode) => {
             fs::rename(to, from)?;
             if let Some(aside) = replaced {

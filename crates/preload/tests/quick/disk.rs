@@ -10,6 +10,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use conclave_preload::{Disk, Orders};
+use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 const SCRIPT: &str = "FORGETFUL_TRIAL_SCRIPT";
 
@@ -86,6 +87,7 @@ fn step(words: &[&str]) -> io::Result<()> {
         ["datasync", name] => open(name)?.sync_data(),
         ["syncdir", name] => File::open(name)?.sync_all(),
         ["rename", from, to] => fs::rename(from, to),
+        ["exchange", from, to] => Ok(renameat_with(CWD, *from, CWD, *to, RenameFlags::EXCHANGE)?),
         ["link", from, to] => fs::hard_link(from, to),
         ["remove", name] => fs::remove_file(name),
         ["mkdir", name] => fs::create_dir(name),
@@ -132,6 +134,8 @@ const LEFT: &[(&str, &str, &str)] = &[
     ),
     ("and kept on both", "create new\nappend new text\nsync new\nrename new old\nsyncdir .", "old=text sub/="),
     ("a replaced file without data", "create new\nappend new text\nrename new old\nsyncdir .", "old= sub/="),
+    ("an exchange is undone", "exchange old sub", "old=oldold sub/="),
+    ("a synced exchange is kept", "exchange old sub\nsyncdir .", "old/= sub=oldold"),
     ("a removed file comes back", "remove old", "old=oldold sub/="),
     ("without what it never synced", "append old more\nremove old", "old=oldold sub/="),
     ("a removal can be synced", "remove old\nsyncdir .", "sub/="),
