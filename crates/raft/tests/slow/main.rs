@@ -13,6 +13,7 @@ mod old_disks;
 mod pause;
 mod power_loss;
 mod record;
+mod rewriting;
 
 /// How many rounds of a test: so many, or what `CONCLAVE_ROUNDS` says.
 fn rounds(short: u64) -> u64 {
