@@ -1,6 +1,6 @@
 //! Writes a batch atomically, in the order of its keys.
 //!
-//! Sled's own batch is a hash map. A large one visits each page many times, and each time may have to read it from the disk. But a
+//! Sled's own batch is a hash map. A large one visits each page many times, and may read it from the disk each time. But a
 //! transaction commits its trees one after the other, in one atomic write, and may name the same tree many times.
 
 use std::collections::BTreeMap;

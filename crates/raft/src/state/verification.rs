@@ -1,6 +1,6 @@
 //! Verifies the large values in the background, because a start skips them and many are never read.
 //!
-//! A pass adds up a group's values in the order of their numbers, in short steps. Checkpoints go on between the steps, and correct
+//! A pass adds up a group's values in the order of their numbers, in short steps. Checkpoints go on in between, and correct
 //! the sum for their changes behind the pass. So it must end with the sum of the header, which also reveals a missing value.
 
 use std::time::Duration;

@@ -86,7 +86,7 @@ impl Writer {
         self.heads.entry(group).and_modify(|head| head.verified = verified);
     }
 
-    /// Stores the sums that a load had to count, because an idle group writes no checkpoint. Sled skips those that it has already.
+    /// Stores the sums that a load had to count, because an idle group writes no checkpoint. Sled skips unchanged ones.
     /// They need no sync: losing one only slows a start.
     pub(super) fn store_sums(&self) -> Result<(), StateError> {
         for (&group, head) in &self.heads {

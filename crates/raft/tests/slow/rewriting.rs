@@ -9,6 +9,7 @@ use conclave_preload::{Disk, Orders};
 use conclave_raft::{GroupId, NodeId, OpenError, Pair, Restoring, Stopped, rewrite_state};
 
 use crate::cluster::within;
+use crate::damage::copy_tree;
 
 /// Names the directory that the child process rewrites.
 const CHILD: &str = "CONCLAVE_TEST_OF_A_REWRITE";
@@ -50,7 +51,7 @@ fn pairs() -> Vec<Pair> {
 fn lose_power_before(original: &Path, call: &str, nth: u64) -> bool {
     let root = tempfile::tempdir().expect("a temporary directory");
     let dir = root.path().join("raft");
-    assert!(Command::new("cp").arg("-R").arg(original).arg(&dir).status().expect("cp runs").success());
+    copy_tree(original, &dir);
 
     let disk = Disk::new(&dir, &root.path().join("journal")).expect("a disk");
     rewrite_until(&disk, &dir, &format!("{call}:{nth}:EIO"));
