@@ -1,5 +1,6 @@
 //! This crate's file operations. Tests record them here, and simulate a power loss after each one.
 
+use std::cell::Cell;
 use std::fs;
 use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
@@ -12,6 +13,15 @@ use crate::tests::power::{FileStep, note};
 
 /// The unit in which file systems allocate and free space.
 pub const BLOCK_BYTES: u64 = 4096;
+
+thread_local! {
+    static READS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Returns and resets the number of this thread's reads at an offset, so that tests can measure work without a clock.
+pub fn take_reads() -> u64 {
+    READS.take()
+}
 
 /// An open file that knows its path, so that errors can name it.
 #[derive(Debug)]
@@ -83,6 +93,8 @@ impl File {
 
     /// Reads `length` bytes, or fewer at the end of the file.
     pub fn read(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
+        READS.set(READS.get() + 1);
+
         let mut bytes = vec![0; length];
         let mut read = 0;
         while read < length {

@@ -1,6 +1,7 @@
 //! A segment's index, which locates the records of each room or account. The open segment has its index in memory; a closed
 //! segment has it in a file.
 
+mod filter;
 pub mod live;
 pub mod stored;
 

@@ -52,7 +52,7 @@ mod wipe;
 pub use archive::Archive;
 pub use copy::{Remains, records_in};
 pub use damage::Damage;
-pub use disk::write_sparse;
+pub use disk::{take_reads, write_sparse};
 pub use eviction::evict;
 pub use extent::RecordExtent;
 pub use filler::NOBODY;

@@ -137,9 +137,7 @@ impl Archive {
             Ok(length) => Ok(length),
             Err(error) => Err(Damage::lasting(error)?),
         };
-        // `owners()` is called only to verify the index's table of rooms and accounts. This costs little, because
-        // `SegmentsSnapshot` reads that table anyway.
-        if let Ok(stored) = Stored::open(&index_path).and_then(|stored| stored.owners().map(|_| stored)) {
+        if let Ok(stored) = Stored::open(&index_path).and_then(Stored::with_filter) {
             let bytes = stored.summary.bytes;
             let damage = match &length {
                 Ok(length) if *length < bytes => {

@@ -93,6 +93,14 @@ impl ArchiveSegment {
         }
     }
 
+    /// False only if the segment has no record of `owner`. Reads no file.
+    pub fn may_have(&self, owner: u64) -> bool {
+        match &self.index {
+            Index::Stored(stored) => stored.may_have(owner),
+            Index::Live(_) | Index::Lost { .. } => true,
+        }
+    }
+
     pub fn count(&self, owner: u64) -> io::Result<u32> {
         self.with_run(owner, |run| Ok(run.length()))
     }

@@ -107,9 +107,8 @@ impl SharedArchive {
 
     pub fn change_view(&self, change: impl FnOnce(&mut SegmentsSnapshot)) {
         let mut lock = writing(&self.view);
-        let mut view = SegmentsSnapshot::clone(&lock);
-        change(&mut view);
-        *lock = Arc::new(view);
+        // This copies the counts of all owners only while a query uses them.
+        change(Arc::make_mut(&mut lock));
     }
 
     pub fn note(&self, damage: Damage) {

@@ -301,3 +301,25 @@ fn the_records_of_one_time_are_found_across_segments() {
     assert_eq!(reader.indexes_at(2, 2, 4).unwrap(), [41, 43, 45, 47]);
     assert!(reader.indexes_at(1, 3, 100).unwrap().is_empty());
 }
+
+#[test]
+fn a_quiet_room_takes_no_more_reads_in_a_larger_archive() {
+    let reads = [20, 200].map(|days| {
+        let (dir, mut written) = example(0);
+        for day in 1..=days {
+            let owner = if day == 1 || day == days / 2 { 1 } else { 100 + day };
+            written.append(&Record { index: day, time_ms: day * DAY_MS, owner, ..record(0) }).unwrap();
+        }
+        written.sync().unwrap();
+        let mut reopened = open(dir.path());
+
+        crate::take_reads();
+        for archive in [&written, &reopened] {
+            assert_eq!(page(archive, &RecordQuery { backwards: true, ..all(1) }).unwrap().records.len(), 2);
+            assert_eq!(archive.reader().extent(1, (days * DAY_MS, u64::MAX), 10).unwrap().count, Some(0));
+        }
+        assert_eq!(reopened.wipe_owner(1, 0..=u64::MAX).unwrap(), 2);
+        crate::take_reads()
+    });
+    assert_eq!(reads[0], reads[1]);
+}

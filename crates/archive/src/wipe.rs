@@ -72,7 +72,8 @@ impl Archive {
 
     /// Starts wiping the records of `owner`. The wipe runs in [slices](Self::wipe_slice), so the writer can do other work too.
     pub fn begin_wipe(&self, owner: u64, within: RangeInclusive<u64>) -> OwnerWipe {
-        let segments = self.segments_within(within).iter().map(|segment| segment.first).collect();
+        let overlapping = self.segments_within(within);
+        let segments = overlapping.iter().filter(|segment| segment.may_have(owner)).map(|segment| segment.first).collect();
         OwnerWipe { owner, segments, after: None, runs: Some((Runs::default(), self.layout)), wiped: 0 }
     }
 

@@ -12,6 +12,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::filter::OwnerFilter;
 use super::live::Live;
 use super::{IndexEntry, OwnerEntries, SegmentSummary};
 use crate::damage::Damage;
@@ -35,6 +36,7 @@ pub struct Stored {
     path: PathBuf,
     pub summary: SegmentSummary,
     owners: u32,
+    filter: OwnerFilter,
     /// The header's checksum, which seeds the checksum of each row.
     seed: u32,
 }
@@ -54,7 +56,8 @@ impl Stored {
     }
 
     fn of(path: &Path, live: &Live) -> (Self, Vec<u8>) {
-        let stored = Self { path: path.to_owned(), summary: live.summary(), owners: live.owners.len() as u32, seed: 0 };
+        let filter = OwnerFilter::of(live.owners.keys().copied());
+        let stored = Self { path: path.to_owned(), summary: live.summary(), owners: live.owners.len() as u32, filter, seed: 0 };
         let (mut bytes, seed) = stored.header();
         let mut first = 0_u32;
         for (number, (owner, entries)) in (0..).zip(&live.owners) {
@@ -86,11 +89,22 @@ impl Stored {
             records: word(&bytes, 64),
             hash: std::array::from_fn(|at| bytes[72 + at]),
         };
-        let stored = Self { path: path.to_owned(), summary, owners: word(&bytes, 68), seed: word(&bytes, 12) };
+        let filter = OwnerFilter::default();
+        let stored = Self { path: path.to_owned(), summary, owners: word(&bytes, 68), filter, seed: word(&bytes, 12) };
         if file.length()? != stored.entry_offset(stored.summary.records) {
             return bad("the file length does not match its header");
         }
         Ok(stored)
+    }
+
+    /// Verifies the table of owners, and builds the filter from it.
+    pub fn with_filter(self) -> io::Result<Self> {
+        let filter = OwnerFilter::of(self.owners()?.into_iter().map(|(owner, _)| owner));
+        Ok(Self { filter, ..self })
+    }
+
+    pub fn may_have(&self, owner: u64) -> bool {
+        self.filter.may_have(owner)
     }
 
     fn header(&self) -> (Vec<u8>, u32) {
@@ -130,6 +144,10 @@ impl Stored {
 
     /// The index entries for the records of `owner`, a room or an account; `None` if it has no records in the segment.
     pub fn run(&self, owner: u64) -> io::Result<Option<StoredRun<'_>>> {
+        if !self.may_have(owner) {
+            return Ok(None);
+        }
+
         let mut rows = Rows::open(self)?;
         let (mut low, mut high) = (0, self.owners);
         while low < high {
