@@ -130,6 +130,12 @@ impl Archive {
         })
     }
 
+    /// Rounds a log index down to the start of a segment; 0 if all segments start later.
+    pub fn segment_start(&self, index: u64) -> u64 {
+        let view = self.shared.view();
+        view.segments.iter().map(|segment| segment.first).rfind(|first| *first <= index).unwrap_or(0)
+    }
+
     fn segments_within(&self, indexes: RangeInclusive<u64>) -> Vec<Arc<ArchiveSegment>> {
         let overlaps = |segment: &&Arc<ArchiveSegment>| segment.first <= *indexes.end() && segment.last().0 >= *indexes.start();
         self.shared.view().segments.iter().filter(overlaps).cloned().collect()

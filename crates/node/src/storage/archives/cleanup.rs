@@ -64,6 +64,10 @@ impl Freeing {
         self.total.fetch_add(bytes, Ordering::Relaxed);
     }
 
+    fn has_pending(&self, shard: u16) -> bool {
+        self.pending.iter().any(|(of, _)| *of == shard)
+    }
+
     /// The number of bytes to evict, if the archives together exceed `bytes_max`.
     fn excess(&self) -> Option<u64> {
         let total = self.total.load(Ordering::Relaxed);
@@ -83,10 +87,12 @@ impl Files {
             }
             Pending::Wipe(mut wipe) => {
                 let (dir, archive) = self.of(shard);
-                if archive.wipe_slice(&mut wipe).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause)) {
-                    self.measure(shard);
-                } else {
+                let is_done = archive.wipe_slice(&mut wipe).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
+                if !is_done {
                     self.freeing.pending.push_front((shard, Pending::Wipe(wipe)));
+                } else if !self.freeing.has_pending(shard) {
+                    // Measuring visits every file, so only the shard's last job does it.
+                    self.measure(shard);
                 }
             }
         }
@@ -95,7 +101,7 @@ impl Files {
 
     /// Calls `then` when all of the shard's appends and wipes so far are on disk.
     pub fn sync_then(&mut self, shard: u16, then: Box<dyn FnOnce() + Send>) {
-        if self.freeing.pending.iter().any(|(of, _)| *of == shard) {
+        if self.freeing.has_pending(shard) {
             return self.freeing.pending.push_back((shard, Pending::Sync(then)));
         }
         self.sync(shard);

@@ -14,7 +14,7 @@ use super::cleanup::{Freeing, Pending};
 use super::names::{Named, OwnerNames};
 use super::offer::first_of;
 use super::records::Wipe;
-use super::wipe::{repeat_wipes, wipe};
+use super::wipe::{TombstoneCache, repeat_wipes_from, wipe};
 
 pub(super) struct Files {
     pub dir: PathBuf,
@@ -26,6 +26,9 @@ pub(super) struct Files {
     /// The pending erasures of each shard. They are collected and run together, so that the writer waits for the disk once per
     /// batch.
     wipes: BTreeMap<u16, Vec<Wipe>>,
+    tombstones: BTreeMap<u16, TombstoneCache>,
+    /// The log index from which each shard must repeat its wipes after a fetch. A shard without an entry repeats all.
+    repeat_from: BTreeMap<u16, u64>,
 }
 
 impl Files {
@@ -37,6 +40,8 @@ impl Files {
             sync_timer: SyncTimer::default(),
             names: BTreeMap::new(),
             wipes: BTreeMap::new(),
+            tombstones: BTreeMap::new(),
+            repeat_from: BTreeMap::new(),
         }
     }
 
@@ -49,6 +54,11 @@ impl Files {
             archive.set_missing(Some(archived)).unwrap_or_else(|cause| stop(dir, "record a gap in the archive in", &cause));
             info!(name: "archive_lacks", shard, "the archive ends at entry {has}; messages up to {archived} will be fetched");
         }
+
+        // The checkpoint from which a replica starts has waited for its wipes. But if there is a gap, an earlier process may have
+        // fetched any segment.
+        let wiped_upto = if archive.missing().is_none() { archived } else { 0 };
+        self.repeat_from.entry(shard).or_insert(wiped_upto);
         self.measure(shard);
     }
 
@@ -57,6 +67,7 @@ impl Files {
         let (dir, archive) = self.of(shard);
         timer.time(|| archive.append_all(records)).unwrap_or_else(|cause| stop(dir, "write an archive in", &cause));
         records.iter().filter_map(Wipe::of).for_each(|wipe| self.wipes.entry(shard).or_default().push(wipe));
+        self.tombstones.entry(shard).or_default().note(records);
         self.freeing.count_appended(shard, records);
         self.names.entry(shard).or_insert_with(|| OwnerNames::read(&self.dir.join(shard.to_string()))).note(names);
     }
@@ -71,13 +82,17 @@ impl Files {
     /// these messages.
     pub fn finish_wiping(&mut self) {
         for (shard, wipes) in std::mem::take(&mut self.wipes) {
-            let (dir, archive) = self.of(shard);
-            let rooms = wipe(archive, wipes).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
+            let Some(archive) = self.shards.get_mut(&shard) else { continue };
+            let tombstones = self.tombstones.entry(shard).or_default();
+            let rooms = wipe(archive, tombstones, wipes).unwrap_or_else(|cause| stop(&self.dir, "wipe messages in", &cause));
             self.freeing.pending.extend(rooms.into_iter().map(|room| (shard, Pending::Wipe(room))));
         }
     }
 
     pub fn tend(&mut self, shard: u16, before: Option<Timestamp>) {
+        // The cache would otherwise keep expired tombstones for ever.
+        self.tombstones.remove(&shard);
+
         if let Some(before) = before {
             self.forget_before(shard, before);
         }
@@ -131,6 +146,8 @@ impl Files {
     pub fn forget(&mut self, shard: u16) {
         self.shards.remove(&shard);
         self.names.remove(&shard);
+        self.tombstones.remove(&shard);
+        self.repeat_from.remove(&shard);
         self.freeing.pending.retain(|(of, _)| *of != shard);
         self.measure(shard);
         let dir = self.dir.join(shard.to_string());
@@ -143,13 +160,21 @@ impl Files {
     pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
         // Opening the archive again would make one of this segment alone, without a record of its gap.
         let archive = self.shards.get_mut(&shard).ok_or("the replica has moved to another node")?;
+
+        // An adoption can also make records of a damaged neighbour readable, which their wipes have skipped.
+        let damaged = archive.reader().damaged_segments();
+        let changed_from = damaged.iter().map(|name| first_of(name)).fold(first_of(name), u64::min);
+        let repeat_from = self.repeat_from.entry(shard).or_default();
+        *repeat_from = changed_from.min(*repeat_from);
+        self.tombstones.remove(&shard);
+
         let bytes = std::fs::metadata(file).map_or(0, |file| file.len());
         archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;
 
-        // The fetched segment may hold messages that the peer had not wiped yet, so repeat all wipes. Skip this for a segment in a
+        // The fetched segment may hold messages that the peer had not wiped yet, so repeat the wipes. Skip this for a segment in a
         // gap. Nothing reads it there, and `Files::narrow_gap` will repeat the wipes.
         if archive.missing() < Some(first_of(name)) {
-            repeat_wipes(archive).unwrap_or_else(|cause| stop(&self.dir, "wipe messages in", &cause));
+            self.repeat_wipes(shard);
             self.measure(shard);
         } else {
             self.freeing.count_added(shard, bytes);
@@ -158,13 +183,25 @@ impl Files {
     }
 
     /// Lets the archive's gap end at the log index `rest`, or closes it, if it still ends at `upto`. The fetched segments may contain
-    /// `Wipe` records for messages in other segments, so all stored `Wipe`s are executed again first.
+    /// `Wipe` records for messages in other segments, so the wipes are repeated first.
     pub fn narrow_gap(&mut self, shard: u16, upto: u64, rest: Option<u64>) {
-        let Some(archive) = self.shards.get_mut(&shard).filter(|archive| archive.missing() == Some(upto)) else { return };
+        if self.shards.get(&shard).and_then(Archive::missing) != Some(upto) {
+            return;
+        }
+        self.repeat_wipes(shard);
 
-        repeat_wipes(archive).unwrap_or_else(|cause| stop(&self.dir, "wipe messages in", &cause));
-        archive.narrow_gap(rest).unwrap_or_else(|cause| stop(&self.dir, "mark the archive as complete in", &cause));
+        let (dir, archive) = self.of(shard);
+        archive.narrow_gap(rest).unwrap_or_else(|cause| stop(dir, "mark the archive as complete in", &cause));
         self.measure(shard);
+    }
+
+    fn repeat_wipes(&mut self, shard: u16) {
+        let from = self.repeat_from.get(&shard).copied().unwrap_or(0);
+        let (dir, archive) = self.of(shard);
+        repeat_wipes_from(archive, from).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
+
+        let last = archive.last().map_or(0, |(index, _)| index);
+        self.repeat_from.insert(shard, last);
     }
 
     pub fn of(&mut self, shard: u16) -> (&Path, &mut Archive) {

@@ -1,5 +1,7 @@
 //! Converts archive changes to records. `proto/archive.proto` describes the record header of each kind.
 
+use std::ops::RangeInclusive;
+
 use conclave_archive::{NOBODY, Record, imported_part};
 use conclave_cluster::wire::archive::{decode, encode, encode_of_account};
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone};
@@ -18,6 +20,9 @@ pub(super) fn tombstones_of(index: u64) -> u64 {
 
 /// The `Record::owner` value of the records that mark the end of a room.
 const ENDINGS: u64 = u64::MAX;
+
+/// The `Record::owner` values of all tombstones.
+pub(super) const TOMBSTONES: RangeInclusive<u64> = WIPES..=ENDINGS - 1;
 
 /// Converts changes, given in log order, to records. `Record::part` numbers the records of one log entry from 0. If the entry has
 /// a message, that comes first. For an imported message, the numbers begin at the hash of its stanza id.
@@ -93,7 +98,7 @@ impl Wipe {
             Wipe::Message(kept) => {
                 (record.owner, record.index) == (kept.archive, kept.index) && kept.message.stanza_id == stanza_id(record)
             }
-            Wipe::Room { archive, .. } if (WIPES..ENDINGS).contains(&record.owner) => record.id_hash == *archive,
+            Wipe::Room { archive, .. } if TOMBSTONES.contains(&record.owner) => record.id_hash == *archive,
             Wipe::Room { archive, .. } => record.owner == *archive,
         }
     }

@@ -1,3 +1,5 @@
+mod wipes;
+
 use std::sync::Arc;
 
 use conclave_muc::archive::{ArchiveRequest, ArchivedMessage, Retention, Selection, Tombstone};

@@ -1,17 +1,67 @@
 //! Erases retracted messages and the messages of ended rooms. A message in a damaged segment is erased once an intact copy of the
 //! segment has been fetched.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::io;
 
-use conclave_archive::{Archive, OwnerWipe};
+use conclave_archive::{Archive, OwnerWipe, Record};
 
-use super::records::{WIPES, Wipe, tombstones_of};
+use super::records::{TOMBSTONES, WIPES, Wipe};
+
+/// A record's owner, log index and part, as [`Archive::wipe_all`] takes them.
+type RecordKey = (u64, u64, u32);
+
+/// The tombstones of retracted messages, by room. They contain nicks and reasons, so they are wiped when their room ends. The
+/// archive finds them only by message, so each end of a room or an account would otherwise read them all.
+///
+/// Drop this cache when the archive adopts a segment.
+#[derive(Default)]
+pub(super) struct TombstoneCache {
+    /// The log index from which the cache has all tombstones; `None` until a room ends.
+    complete_from: Option<u64>,
+    by_room: BTreeMap<u64, Vec<RecordKey>>,
+}
+
+impl TombstoneCache {
+    /// Adds the tombstones among `records`. The caller must pass all records that it appends.
+    pub fn note(&mut self, records: &[Record]) {
+        if self.complete_from.is_none() {
+            return;
+        }
+
+        for tombstone in records.iter().filter(|record| TOMBSTONES.contains(&record.owner)) {
+            self.by_room.entry(tombstone.id_hash).or_default().push(key_of(tombstone));
+        }
+    }
+
+    /// Reads the tombstones from the log index `from` on, as far as the cache lacks them.
+    fn load(&mut self, archive: &Archive, from: u64) -> io::Result<()> {
+        let unread = from..self.complete_from.unwrap_or(u64::MAX);
+        if unread.is_empty() {
+            return Ok(());
+        }
+
+        self.complete_from = Some(from);
+        for tombstones in archive.records_of_owners(TOMBSTONES, from..=unread.end) {
+            let mut tombstones = tombstones?;
+            tombstones.retain(|tombstone| unread.contains(&tombstone.index));
+            self.note(&tombstones);
+        }
+        Ok(())
+    }
+}
 
 /// Repeats all erasures that the archive has recorded as `Wipe` records.
 pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
-    for records in archive.records_of_owners(WIPES..=u64::MAX, 0..=u64::MAX) {
-        for mut room in wipe(archive, records?.iter().filter_map(Wipe::of))? {
+    repeat_wipes_from(archive, 0)
+}
+
+/// Repeats the erasures that were recorded from the log index `from` on. A `Wipe` follows what it erases, so no earlier one
+/// concerns a record in that range.
+pub(super) fn repeat_wipes_from(archive: &mut Archive, from: u64) -> io::Result<()> {
+    let mut tombstones = TombstoneCache::default();
+    for records in archive.records_of_owners(WIPES..=u64::MAX, from..=u64::MAX) {
+        for mut room in wipe(archive, &mut tombstones, records?.iter().filter_map(Wipe::of))? {
             while !archive.wipe_slice(&mut room)? {}
         }
     }
@@ -20,27 +70,30 @@ pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
 
 /// Erases retracted messages at once. For an ended room, it erases only the message tombstones and returns an `OwnerWipe`. The
 /// caller must run each `OwnerWipe` to completion to erase the room's messages.
-pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>) -> io::Result<Vec<OwnerWipe>> {
-    let (mut records, mut rooms, mut ended, mut last) = (Vec::new(), Vec::new(), BTreeSet::new(), 0);
+pub(super) fn wipe(
+    archive: &mut Archive,
+    tombstones: &mut TombstoneCache,
+    wipes: impl IntoIterator<Item = Wipe>,
+) -> io::Result<Vec<OwnerWipe>> {
+    let mut records = Vec::new();
+    let mut rooms = Vec::new();
     for wipe in wipes {
         match wipe {
             Wipe::Message(ref kept) => {
-                records.extend(archive.reader().find(kept.archive, kept.index, 0)?.filter(|record| wipe.concerns(record)));
+                let message = archive.reader().find(kept.archive, kept.index, 0)?;
+                records.extend(message.as_ref().filter(|record| wipe.concerns(record)).map(key_of));
             }
             // A room's archive id (`room`) is the log index of its first message, so the range starts there.
             Wipe::Room { archive: room, index } => {
                 rooms.push(archive.begin_wipe(room, room..=index));
-                ended.insert(room);
-                last = last.max(index);
+                tombstones.load(archive, archive.segment_start(room))?;
+                records.extend(tombstones.by_room.remove(&room).unwrap_or_default());
             }
         }
     }
-    // The tombstones of retracted messages contain nicks and reasons, so they are wiped when their room ends.
-    if let Some(&first) = ended.first() {
-        for tombstones in archive.records_of_owners(tombstones_of(first)..=tombstones_of(last), first..=last) {
-            records.extend(tombstones?.into_iter().filter(|tombstone| ended.contains(&tombstone.id_hash)));
-        }
-    }
-    let places: Vec<_> = records.iter().map(|record| (record.owner, record.index, record.part)).collect();
-    archive.wipe_all(&places).map(|_| rooms)
+    archive.wipe_all(&records).map(|_| rooms)
+}
+
+fn key_of(record: &Record) -> RecordKey {
+    (record.owner, record.index, record.part)
 }

@@ -1,0 +1,111 @@
+//! Wipes read what they concern, whatever else the archive has.
+
+use std::path::Path;
+
+use conclave_archive::take_reads;
+use conclave_muc::archive::Archived;
+use conclave_xmpp::Timestamp;
+use tempfile::{TempDir, tempdir};
+
+use super::{DAY_MS, kept, retracted};
+use crate::storage::archives::files::Files;
+use crate::storage::archives::records::{records_of, tombstones_of};
+
+const SHARD: u16 = 7;
+const ROOM: u64 = 3;
+
+fn start(dir: &Path, archived: u64) -> Files {
+    let mut files = Files::new(dir.to_owned());
+    files.begin(SHARD, archived);
+    files
+}
+
+fn apply(files: &mut Files, log: &[Archived]) {
+    files.keep(SHARD, &records_of(log), Vec::new());
+    files.finish_wiping();
+    while files.free_some() {}
+}
+
+/// An archive with this many retracted messages from entry 10 on, and then the messages 98 and 99.
+fn aged(retractions: u64) -> TempDir {
+    let dir = tempdir().unwrap();
+    let mut files = start(dir.path(), 0);
+    for index in (0..retractions).map(|number| 10 + 2 * number) {
+        apply(&mut files, &[kept(index, "old"), retracted(index + 1, index)]);
+    }
+    apply(&mut files, &[kept(98, "a"), kept(99, "b")]);
+    dir
+}
+
+/// Adopts a segment with this entry from a peer that has wiped nothing.
+fn adopt(files: &mut Files, entry: Archived) {
+    let dir = tempdir().unwrap();
+    let mut peer = start(dir.path(), 0);
+    peer.keep(SHARD, &records_of(&[entry]), Vec::new());
+
+    let name = peer.reader(SHARD).segments().remove(0).name;
+    files.adopt(SHARD, &name, &dir.path().join(SHARD.to_string()).join(&name)).unwrap();
+}
+
+fn ended(archive: u64, index: u64) -> Archived {
+    Archived::Ended { archive, index, time: Timestamp(index * DAY_MS) }
+}
+
+fn is_wiped(files: &mut Files, owner: u64, index: u64) -> bool {
+    files.reader(SHARD).get(owner, index, 0).unwrap().unwrap().body.is_empty()
+}
+
+#[test]
+fn closing_a_gap_takes_no_more_reads_after_more_past_wipes() {
+    let reads = [1, 6].map(|retractions| {
+        let dir = aged(retractions);
+        let mut files = start(dir.path(), 99);
+        files.begin(SHARD, 101);
+        apply(&mut files, &[retracted(102, 100)]);
+        adopt(&mut files, retracted(101, 98));
+        adopt(&mut files, kept(100, "c"));
+
+        take_reads();
+        files.narrow_gap(SHARD, 101, None);
+        let reads = take_reads();
+
+        assert_eq!([98, 99, 100].map(|index| is_wiped(&mut files, ROOM, index)), [true, false, true]);
+        reads
+    });
+    assert_eq!(reads[0], reads[1]);
+}
+
+#[test]
+fn a_fetched_old_segment_brings_no_text_back_even_across_a_restart() {
+    for restarts in [false, true] {
+        let dir = aged(1);
+        let mut files = start(dir.path(), 99);
+        files.begin(SHARD, 101);
+        apply(&mut files, &[kept(102, "c")]);
+        adopt(&mut files, kept(10, "old"));
+
+        if restarts {
+            files = start(dir.path(), 102);
+        }
+        files.narrow_gap(SHARD, 101, None);
+        assert!(is_wiped(&mut files, ROOM, 10), "restarts: {restarts}");
+    }
+}
+
+#[test]
+fn the_ends_of_archives_share_one_search_for_tombstones() {
+    let dir = aged(3);
+    let mut files = start(dir.path(), 99);
+    apply(&mut files, &[ended(5, 100), retracted(101, 98), ended(6, 102)]);
+    assert!(!is_wiped(&mut files, tombstones_of(10), 11));
+
+    files.keep(SHARD, &records_of(&[ended(4, 103)]), Vec::new());
+    take_reads();
+    files.finish_wiping();
+    assert_eq!(take_reads(), 0);
+
+    apply(&mut files, &[retracted(104, 99), ended(ROOM, 105)]);
+    for (message, tombstone) in [(10, 11), (98, 101), (99, 104)] {
+        assert!(is_wiped(&mut files, tombstones_of(message), tombstone), "the tombstone of {message}");
+    }
+}
