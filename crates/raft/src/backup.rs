@@ -1,15 +1,17 @@
 //! Fetches a group's state for a backup from the node that leads the group.
 
+use std::future::ready;
 use std::io;
 use std::time::{Duration, Instant};
 
 use crate::disk::BACKUPS;
+use crate::stall::ProgressCounter;
 use crate::state::SnapshotFile;
 use crate::steps::Pair;
 use crate::{GroupId, Later, NodeId, RaftNode, consensus, recovery};
 
-/// How long a backup waits for a leader to supply the state. This allows for several elections (about 1 s each) and barrier
-/// timeouts (5 s each).
+/// How long a backup retries after its first failure, which may end a long transfer. This allows for several elections (about
+/// 1 s each) and barrier timeouts (5 s each).
 const PATIENCE: Duration = Duration::from_secs(20);
 
 /// The pause before a backup retries, after every node has failed to supply a group's state.
@@ -40,6 +42,11 @@ impl GroupState {
 }
 
 impl RaftNode {
+    /// Rises while a call of [`RaftNode::acknowledged_state`] makes progress. All calls share it, because they wait for each other.
+    pub fn backup_progress(&self) -> &ProgressCounter {
+        &self.0.backup_progress
+    }
+
     /// Fetches the group's state from its leader, even across a leader change. The state includes every entry that was
     /// acknowledged before this call.
     ///
@@ -47,13 +54,14 @@ impl RaftNode {
     /// No leader supplied the state in time. The string lists each node's error.
     pub fn acknowledged_state(&self, group: GroupId) -> Later<'_, Result<GroupState, String>> {
         Box::pin(async move {
-            let began = Instant::now();
+            let mut first_failure: Option<Instant> = None;
             loop {
                 match self.ask_all(group).await {
                     Ok(state) => return Ok(state),
-                    Err(said) if began.elapsed() > PATIENCE => return Err(said),
+                    Err(said) if first_failure.is_some_and(|at| at.elapsed() > PATIENCE) => return Err(said),
                     Err(said) => tracing::debug!(%group, said, "no snapshot is available for a backup yet"),
                 }
+                first_failure.get_or_insert_with(Instant::now);
                 tokio::time::sleep(ROUND).await;
             }
         })
@@ -63,7 +71,12 @@ impl RaftNode {
     async fn ask_all(&self, group: GroupId) -> Result<GroupState, String> {
         let (mut said, mut leader) = (Vec::new(), None);
         if let Some(replica) = self.0.replicas.get(group) {
-            match consensus::acknowledged(&replica).await {
+            let stalled = self.backup_progress().follow_until_stalled(|| ready(replica.outgoing.written.get()));
+            let written = tokio::select! {
+                written = consensus::acknowledged(&replica) => written,
+                () = stalled => Err(recovery::STALLED.to_owned()),
+            };
+            match written {
                 Ok(file) => return Ok(GroupState { file, from: self.id() }),
                 Err(why) => said.push(format!("node {}: {why}", self.id())),
             }
@@ -74,7 +87,7 @@ impl RaftNode {
         let dir = self.0.settings.dir.join(BACKUPS);
         let _alone = self.0.backup.lock().await;
         for peer in peers {
-            match recovery::fetch_from(&self.0.transport, &dir, group, peer, None).await {
+            match recovery::fetch_from(&self.0.transport, &dir, group, peer, None, self.backup_progress()).await {
                 Ok(file) => return Ok(GroupState { file, from: peer }),
                 Err(why) => said.push(format!("node {peer}: {why}")),
             }

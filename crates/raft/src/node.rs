@@ -15,6 +15,7 @@ use crate::disk::{Disk, unreadable};
 use crate::log::sync_signal;
 use crate::memory::PeerMemory;
 use crate::opaque::Opaque;
+use crate::stall::ProgressCounter;
 use crate::state::verify_values;
 use crate::tasks;
 use crate::transport::{Channel, Death, Transport, TransportLimits, says_old_copy};
@@ -37,6 +38,7 @@ pub(crate) struct Inner {
     /// Held while a backup fetches a group's snapshot from a peer. Two concurrent fetches for one group would delete each other's
     /// partial files.
     pub backup: tokio::sync::Mutex<()>,
+    pub backup_progress: ProgressCounter,
     /// The reason why the node must exit; `None` while it is healthy.
     pub failure: tokio::sync::watch::Sender<Option<String>>,
     /// The instant from which all groups count their checkpoint intervals, so that they write checkpoints at the same time.
@@ -90,6 +92,7 @@ impl RaftNode {
                 snapshot_receiver,
                 snapshot_queues: SnapshotQueues::default(),
                 backup,
+                backup_progress: ProgressCounter::default(),
                 failure,
                 began,
                 silent_leaders: Mutex::default(),

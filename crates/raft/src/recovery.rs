@@ -8,6 +8,7 @@ use tonic::Request;
 
 use crate::consensus::{CHUNK_BYTES, DELIVERY_MAX};
 use crate::node::blocking;
+use crate::stall::ProgressCounter;
 use crate::state::{Incoming, SnapshotFile};
 use crate::transport::Transport;
 use crate::{GroupId, NodeId, wire};
@@ -19,8 +20,10 @@ const ROUND: Duration = Duration::from_millis(500);
 /// That leaves the peers half a minute to start.
 const STRANGE_ROUNDS_MAX: u32 = 60;
 
-/// The timeout of the first request, for which the peer writes the whole file. It allows for the largest snapshot at 7 MB/s.
-const WRITE_MAX: Duration = Duration::from_secs(600);
+/// In place of a snapshot's name, this asks a peer how far it is with writing.
+pub(crate) const PROGRESS: &str = "progress";
+
+pub(crate) const STALLED: &str = "it makes no progress with its snapshot; check its disk";
 
 /// The error with which a peer answers if it does not run the group.
 pub(crate) const NOT_HERE: &str = "this node does not run the group";
@@ -35,7 +38,7 @@ pub(crate) async fn fetch(transport: &Transport, dir: &Path, group: GroupId, at_
         let mut all_strange = true;
         let mut failures = Vec::new();
         for node in transport.peers().into_keys() {
-            match fetch_from(transport, dir, group, node, Some(at_least)).await {
+            match fetch_from(transport, dir, group, node, Some(at_least), &ProgressCounter::default()).await {
                 Ok(file) if file.index >= at_least => return Some(file),
                 Ok(file) => {
                     all_strange = false;
@@ -66,6 +69,7 @@ pub(crate) async fn fetch_from(
     group: GroupId,
     node: NodeId,
     at_least: Option<u64>,
+    progress: &ProgressCounter,
 ) -> Result<SnapshotFile, String> {
     let acknowledged = at_least.is_none();
     let mut client = transport.client(node).ok_or("no longer a peer")?;
@@ -74,12 +78,20 @@ pub(crate) async fn fetch_from(
         let (name, offset) = incoming.as_ref().map_or((String::new(), 0), |(name, incoming)| (name.clone(), incoming.received()));
         let mut request =
             Request::new(wire::FetchRequest { group: group.0, name, offset, at_least: at_least.unwrap_or(0), acknowledged });
-        let limit = if incoming.is_none() { WRITE_MAX } else { DELIVERY_MAX };
-        request.set_timeout(limit);
-        let turn = transport.turn(node, CHUNK_BYTES).await;
-        let reply = tokio::time::timeout(limit, client.fetch_snapshot(request)).await;
-        let reply = reply.map_err(|_| "no response")?.map_err(|status| status.to_string())?.into_inner();
-        drop(turn);
+        let reply = if incoming.is_none() {
+            // The peer writes the whole file before it answers. This call takes no turn, because appends need them meanwhile. If the
+            // peer dies or freezes, the connection fails.
+            tokio::select! {
+                reply = client.fetch_snapshot(request) => reply,
+                () = progress.follow_until_stalled(|| written_by(transport, group, node)) => return Err(STALLED.to_owned()),
+            }
+        } else {
+            request.set_timeout(DELIVERY_MAX);
+            let _turn = transport.turn(node, CHUNK_BYTES).await;
+            tokio::time::timeout(DELIVERY_MAX, client.fetch_snapshot(request)).await.map_err(|_| "no response")?
+        };
+
+        let reply = reply.map_err(|status| status.to_string())?.into_inner();
         if !reply.failed.is_empty() {
             return Err(reply.failed);
         }
@@ -101,6 +113,14 @@ pub(crate) async fn fetch_from(
         if received == before && offset == before {
             return Err("the peer sent no data".to_owned());
         }
+        progress.advance();
         incoming = Some((name, part));
     }
+}
+
+/// How many pairs `node` has written to snapshots of the group; 0 if it does not say.
+pub(crate) async fn written_by(transport: &Transport, group: GroupId, node: NodeId) -> u64 {
+    let Some(mut client) = transport.client(node) else { return 0 };
+    let request = wire::FetchRequest { group: group.0, name: PROGRESS.to_owned(), ..Default::default() };
+    client.fetch_snapshot(request).await.map_or(0, |reply| reply.into_inner().written)
 }

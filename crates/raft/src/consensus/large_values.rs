@@ -57,6 +57,15 @@ async fn a_new_replica_gets_the_large_values_on_its_disk_only() {
         _ = next_state(&mut of_old) => panic!("the leader got a snapshot"),
     }
     assert_eq!(new.read(b"value/1").unwrap(), LARGE);
+
+    let progress = async {
+        // This connection is not the one that brought the snapshot, and may come up later.
+        while crate::recovery::written_by(&nodes[1].0.transport, GROUP, NodeId(1)).await < 2 {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), progress).await.expect("the leader reports the pairs that it has written");
+
     drop((of_old, of_new));
     for node in nodes {
         node.shutdown().await;

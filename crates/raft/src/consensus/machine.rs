@@ -61,7 +61,11 @@ impl Machine {
         let (answer, frozen) = AnswerSender::new();
         let values = ValueView::of(&self.store, self.group);
         self.step(Step::Freeze(answer)).await?;
-        let frozen = async move { Some(frozen.await.ok()?.map(move |pair| values.complete(pair))) };
+        let written = self.outgoing.written.clone();
+        let frozen = async move {
+            let pairs = frozen.await.ok()?.map(move |pair| values.complete(pair));
+            Some(pairs.inspect(move |_| written.advance()))
+        };
         let outgoing = Outgoing::prepare(self.snapshots.clone(), self.group, self.position.clone(), frozen);
         self.outgoing.put(outgoing.clone());
         Ok(outgoing)

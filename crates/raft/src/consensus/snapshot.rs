@@ -11,6 +11,7 @@ use tokio::sync::{Notify, watch};
 use super::codec;
 use super::types::SnapshotMeta;
 use crate::node::held;
+use crate::stall::ProgressCounter;
 use crate::state::SnapshotFile;
 use crate::steps::Pair;
 use crate::tasks;
@@ -97,6 +98,8 @@ pub(crate) struct LastOutgoing {
     last: Arc<Mutex<Option<Cached>>>,
     /// The number of transfers in progress, over all snapshots of the group.
     sending: Arc<AtomicUsize>,
+    /// Counts the pairs that were written, over all snapshots of the group.
+    pub written: ProgressCounter,
 }
 
 struct Cached {

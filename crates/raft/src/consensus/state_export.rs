@@ -8,6 +8,7 @@ use super::network::CHUNK_BYTES;
 use super::replica::Replica;
 use super::snapshot::Snapshot;
 use crate::node::{blocking, held};
+use crate::recovery::PROGRESS;
 use crate::state::SnapshotFile;
 use crate::tasks;
 use crate::wire;
@@ -51,6 +52,7 @@ impl ForBackups {
 /// Returns one chunk of a snapshot. An empty `request.name` starts a transfer; later requests use the name from the reply.
 pub(super) async fn give(replica: &Replica, request: &wire::FetchRequest) -> Result<wire::FetchReply, String> {
     let file = match (request.name.as_str(), request.acknowledged) {
+        (PROGRESS, _) => return Ok(wire::FetchReply { written: replica.outgoing.written.get(), ..Default::default() }),
         ("", true) => {
             let file = acknowledged(replica).await?;
             replica.for_backups.put(file.clone());
@@ -66,7 +68,7 @@ pub(super) async fn give(replica: &Replica, request: &wire::FetchRequest) -> Res
     if offset + bytes.len() as u64 >= size {
         replica.for_backups.remove(&name);
     }
-    Ok(wire::FetchReply { name, size, bytes, failed: String::new(), acknowledged: request.acknowledged })
+    Ok(wire::FetchReply { name, size, bytes, acknowledged: request.acknowledged, ..Default::default() })
 }
 
 /// Returns a snapshot that includes every entry acknowledged before this call. Fails on a follower. The file is deleted when the

@@ -12,12 +12,12 @@ use std::time::Duration;
 use conclave_cluster::meta::MetaRequest;
 use conclave_node::Node;
 use conclave_node::sessions::envelopes;
-use conclave_node::storage::backup::{self, Collected, Destination};
+use conclave_node::storage::backup::{self, Collected, Destination, KEEPALIVE_INTERVAL};
 use conclave_node::storage::space::reserve_bytes;
 use conclave_node::tasks;
 use conclave_raft::directory::Volume;
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncWriteExt, BufReader};
+use tokio::io::{AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -68,7 +68,7 @@ pub(crate) enum Uploads {
 
 /// Sends the backup and closes the connection.
 pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads: Uploads) -> io::Result<()> {
-    if let Err(why) = envelopes::flush(&node.hub).await {
+    if let Err(why) = keep_alive(&mut stream, envelopes::flush(&node.hub)).await? {
         return say(&mut stream, &AdminError::unavailable(why).into()).await;
     }
 
@@ -83,7 +83,13 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads
     let (raft, archives) = (node.cluster.raft().clone(), node.archives.clone());
     let collected =
         tasks::spawn(async move { backup::collect(&raft, &archives, files.as_ref(), destination, Parts(parts)).await });
-    let mut next = waiting.recv().await;
+    let mut next = tokio::select! {
+        first = keep_alive(&mut stream, waiting.recv()) => first?,
+        () = node.cluster.raft().backup_progress().stalled() => {
+            let why = "the backup makes no progress with the state of meta; check the disks of the nodes".to_owned();
+            return say(&mut stream, &AdminError::unavailable(why).into()).await;
+        }
+    };
     if next.is_some() {
         say(&mut stream, &AdminResponse::BackupFollows).await?;
     }
@@ -111,6 +117,17 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads
     }
 }
 
+/// Awaits `work`, and meanwhile sends spaces, so that the client does not time out. JSON allows them before the response.
+async fn keep_alive<T>(client: &mut (impl AsyncWrite + Unpin), work: impl Future<Output = T>) -> io::Result<T> {
+    let mut work = Box::pin(work);
+    loop {
+        if let Ok(done) = timeout(KEEPALIVE_INTERVAL, &mut work).await {
+            return Ok(done);
+        }
+        client.write_all(b" ").await?;
+    }
+}
+
 /// Records the backup's time in meta, so that every node can report the age of the last backup.
 async fn note(node: &Node, time: u64) {
     match node.cluster.ask(MetaRequest::BackedUp { seconds: time }).await {
@@ -130,5 +147,20 @@ impl Write for Parts {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_late_response_follows_keepalives_that_a_client_skips() {
+        let mut line: Vec<u8> = Vec::new();
+        keep_alive(&mut line, tokio::time::sleep(KEEPALIVE_INTERVAL * 9 / 2)).await.unwrap();
+        assert_eq!(line.len(), 4);
+
+        line.extend(serde_json::to_vec(&AdminResponse::BackupFollows).unwrap());
+        assert_eq!(serde_json::from_slice::<AdminResponse>(&line).unwrap(), AdminResponse::BackupFollows);
     }
 }

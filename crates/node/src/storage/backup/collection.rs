@@ -2,15 +2,20 @@
 
 use std::io::{self, Write};
 use std::sync::Arc;
+use std::time::Duration;
 
 use conclave_cluster::meta::{Meta, archived_in, is_account};
 use conclave_files::Blob;
-use conclave_raft::{GroupId, GroupState, NodeId, RaftNode};
+use conclave_raft::{GroupId, GroupState, NodeId, ProgressCounter, RaftNode};
 use conclave_xmpp::Feature;
+use tokio::time::timeout;
 
 use super::{BackupHeader, Destination, META, Writer, files, group_of, name_of};
 use crate::storage::archives::{Archives, Copied, Copying};
 use crate::storage::files::Files;
+
+/// How often the receiver of a backup gets some bytes while the node waits for a state. Its shortest timeout is 30 s.
+pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A backup that has been written.
 pub struct Collected {
@@ -46,7 +51,17 @@ pub async fn collect<W: Write + Send + 'static>(
         let group = group_of(shard);
         let has_archive = meta.has(Feature::Archives);
         let voters = placement.voters.iter().filter(|_| has_archive).map(|node| NodeId((*node).into()));
-        match obtain(raft, archives, shard, voters.collect()).await {
+        let obtaining = obtain(raft, archives, shard, voters.collect());
+        let obtained = if has_archive {
+            let waited = keep_alive(writer, group, raft.backup_progress(), obtaining).await;
+            let (returned, obtained) = waited.map_err(|cause| unwritten(group, &cause))?;
+            writer = returned;
+            obtained
+        } else {
+            obtaining.await
+        };
+
+        match obtained {
             Ok((state, archive)) => {
                 let written = write(writer, shard, state, archive).await.map_err(|cause| unwritten(group, &cause))?;
                 writer = written.0;
@@ -71,6 +86,26 @@ pub async fn collect<W: Write + Send + 'static>(
     }
     blocking(move || writer.end().map(drop)).await.map_err(|cause| format!("the backup could not be completed: {cause}"))?;
     Ok(Collected { time, shortage })
+}
+
+/// Awaits `work`. While that makes progress, writes empty parts of the group's archive, so that the receiver does not time out.
+pub(super) async fn keep_alive<W: Write + Send + 'static, T>(
+    mut writer: Writer<W>,
+    group: GroupId,
+    progress: &ProgressCounter,
+    work: impl Future<Output = T>,
+) -> io::Result<(Writer<W>, T)> {
+    let mut work = Box::pin(work);
+    let mut reported = progress.get();
+    loop {
+        if let Ok(done) = timeout(KEEPALIVE_INTERVAL, &mut work).await {
+            return Ok((writer, done));
+        }
+        if progress.get() > reported {
+            reported = progress.get();
+            writer = blocking(move || writer.archive(group, Vec::new(), None).map(|()| writer)).await?;
+        }
+    }
 }
 
 /// Writes the backup header and meta's state. The returned `Meta` omits the accounts, because there may be many.

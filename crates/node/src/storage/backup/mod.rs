@@ -28,7 +28,7 @@ use std::io;
 use conclave_raft::{GroupId, OpenError};
 
 use crate::membership::{META, group_of};
-pub use collection::{Collected, collect};
+pub use collection::{Collected, KEEPALIVE_INTERVAL, collect};
 pub use conclave_archive::Record;
 pub use contents::{BackupHeader, Contents};
 pub use destination::Destination;

@@ -3,7 +3,7 @@
 use std::io;
 
 use bytes::Bytes;
-use conclave_raft::{GroupId, Pair};
+use conclave_raft::{GroupId, Pair, ProgressCounter};
 
 use super::*;
 
@@ -101,4 +101,23 @@ fn an_error_of_a_state_ends_the_backup() {
     let mut writer = Writer::begin(Vec::new(), &head()).unwrap();
     let broken = [Ok((Bytes::new(), Bytes::new())), Err(io::Error::other("torn"))];
     assert_eq!(writer.group(GroupId(1), 1, broken.into_iter()).unwrap_err().to_string(), "torn");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_state_keeps_the_receiver_waiting_only_while_it_makes_progress() {
+    let progress = ProgressCounter::default();
+    let work = async {
+        for _ in 0..3 {
+            progress.advance();
+            tokio::time::sleep(10 * KEEPALIVE_INTERVAL).await;
+        }
+    };
+    let writer = Writer::begin(Vec::new(), &head()).unwrap();
+    let (writer, ()) = collection::keep_alive(writer, GroupId(2), &progress, work).await.unwrap();
+
+    let bytes = writer.end().unwrap();
+    let (_, mut reader) = BackupReader::open(&bytes[..]).unwrap();
+    let sections: Vec<_> = std::iter::from_fn(|| reader.next_section().unwrap()).collect();
+    let empty = BackupSection::Archive(ArchiveChunk { group: GroupId(2), records: Vec::new(), lacks: None });
+    assert_eq!(sections, vec![empty; 3]);
 }
