@@ -38,13 +38,19 @@ pub fn session_table(limits: &Limits, node: u32, metrics: Arc<Metrics>) -> Sessi
     SessionTable::new(outbound, node, metrics)
 }
 
+/// Each change of meta makes `end_deleted` visit all connected accounts. It then pauses this long for each, so that a series of
+/// changes shares one visit.
+const PAUSE_PER_ACCOUNT: Duration = Duration::from_micros(10);
+
 /// Ends the sessions of an account as soon as this node learns of its deletion or suspension, and those of guests when `guests`
 /// is off.
 pub async fn end_deleted(node: Arc<Node>) {
     let (mut meta, mut terms) = (node.cluster.meta(), node.hub.terms.clone());
     loop {
         let sessions = &node.sessions;
-        for account in sessions.accounts() {
+        let accounts = sessions.accounts();
+        let pause = PAUSE_PER_ACCOUNT * accounts.len() as u32;
+        for account in accounts {
             // The account may have been deleted and re-created since the last check, so compare generations. Read the sessions
             // before the generation. In the other order, a new account's session could be checked against the old generation and
             // wrongly ended.
@@ -65,6 +71,8 @@ pub async fn end_deleted(node: Arc<Node>) {
                 .filter(|handle| Some(handle.generation) != generation && !handle.is_of_gateway())
                 .for_each(|handle| handle.end(cause));
         }
+
+        tokio::time::sleep(pause).await;
         tokio::select! {
             changed = meta.changed() => if changed.is_err() { return },
             Ok(()) = terms.changed() => {}
