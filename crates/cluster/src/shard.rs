@@ -32,6 +32,7 @@ use crate::ledger::Part;
 use crate::planted::{self, Bug};
 use crate::room_quota::ShardQuota;
 use crate::shard::entry::{ShardChange, ShardEntry};
+use crate::shard::holdings::CreatedRoom;
 use crate::shard::repeats::Repeats;
 use crate::shard::ring::{JOURNAL_LAG_MS, Ring};
 use crate::shard::stored::Dirty;
@@ -48,6 +49,8 @@ pub struct Shard {
     pub(crate) seating: BTreeMap<BareJid, Seats<Attachment>>,
     /// The rooms in which each full JID has a seat.
     pub(crate) rooms_by_session: BTreeMap<FullJid, BTreeSet<BareJid>>,
+    /// The rooms that count against the budgets of each account.
+    rooms_by_creator: BTreeSet<CreatedRoom>,
     pub(crate) sessions: BoundSessions,
     pub(crate) values: values::Values,
     pub(crate) repeats: Repeats,
@@ -406,10 +409,11 @@ impl Shard {
         }
     }
 
-    /// Rebuilds the state that is derived from the rooms and not stored: the seat indexes and the directory of public rooms.
+    /// Rebuilds the state that is derived from the rooms and not stored: the indexes and the directory of public rooms.
     pub(crate) fn seat_all(&mut self) {
         self.directory = Directory::of(self.rooms.values().filter_map(Room::listing));
         self.occupants = self.rooms.values().map(Room::occupant_count).sum();
+        self.rooms_by_creator = self.rooms.values().filter_map(CreatedRoom::of).collect();
         for (jid, room) in &self.rooms {
             let mut seats = Seats::default();
             for change in room.seating() {

@@ -10,6 +10,18 @@ use super::Shard;
 use crate::ledger::{Ledger, Part};
 use crate::room_quota::ShardQuota;
 
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct CreatedRoom {
+    creator: BareJid,
+    room: BareJid,
+}
+
+impl CreatedRoom {
+    pub fn of(room: &Room) -> Option<CreatedRoom> {
+        Some(CreatedRoom { creator: creator(room)?.clone(), room: room.jid().clone() })
+    }
+}
+
 impl Shard {
     pub(crate) fn count_rooms_in(&mut self, quota: Option<ShardQuota>) {
         quota.as_ref().inspect(|quota| quota.reset(self.applied, self.rooms.values().map(creator)));
@@ -38,10 +50,26 @@ impl Shard {
             (Some(quota), false, true) => quota.add(self.applied, after.jid(), creator(before), -1),
             _ => {}
         }
+
+        if creator(before) != creator(after) {
+            if let Some(former) = CreatedRoom::of(before) {
+                self.rooms_by_creator.remove(&former);
+            }
+            self.rooms_by_creator.extend(CreatedRoom::of(after));
+        }
     }
 
     pub(super) fn forget_creator(&mut self, account: &BareJid) {
-        for (jid, room) in self.rooms.iter_mut().filter(|(_, room)| room.is_created_by(account)) {
+        let first = CreatedRoom { creator: account.clone(), room: BareJid::from_stored("") };
+        let own = self.rooms_by_creator.range(first..).take_while(|created| created.creator == *account);
+        let own: Vec<CreatedRoom> = own.cloned().collect();
+
+        for created in &own {
+            self.rooms_by_creator.remove(created);
+            let jid = &created.room;
+            let Some(room) = self.rooms.get_mut(jid) else { continue };
+            debug_assert!(room.is_created_by(account), "{jid} is listed for {account}");
+
             let before = room.clone();
             self.dirty.room(jid, room);
             room.forget_creator();
