@@ -6,7 +6,7 @@ use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::home::{AccountRead, Counting, Directory, HomeSettings};
-use conclave_cluster::meta::DeletedAccount;
+use conclave_cluster::meta::OpenDeletions;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::unsaved::UnsavedWrites;
 use conclave_cluster::wire::delivery::ToHome;
@@ -31,7 +31,7 @@ const READ_PAUSE_MAX: u64 = 30;
 #[derive(Clone, Debug, Default)]
 pub struct KnownAccounts {
     pub directory: Directory,
-    pub deleted: Vec<DeletedAccount>,
+    pub deleted: OpenDeletions,
 }
 
 /// The outputs of the driver that leave the shard, so that the node must carry them.

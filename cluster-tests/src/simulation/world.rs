@@ -127,7 +127,7 @@ impl World {
             log: SimulatedLog::default(),
             nodes: BTreeMap::new(),
             home: HomeSettings { grace_ms: settings.grace_ms, sessions_per_account_max: 100, feature_level: FEATURE_LEVEL },
-            accounts: vec![KnownAccounts { directory: settings.directory.clone(), deleted: Vec::new() }],
+            accounts: vec![KnownAccounts { directory: settings.directory.clone(), deleted: Default::default() }],
             settings,
             service: Arc::new(service),
             register: vec![Register::new()],

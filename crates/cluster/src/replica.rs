@@ -22,7 +22,7 @@ use crate::home::{
 };
 use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
-use crate::meta::DeletedAccount;
+use crate::meta::OpenDeletions;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::room_quota::{ReplicaCount, RoomQuota, ShardQuota};
@@ -47,7 +47,7 @@ pub struct Replica {
     directory: Arc<Directory>,
     unsaved: Option<Arc<UnsavedWrites>>,
     /// Deleted accounts that some shard has yet to remove from its rooms.
-    deleted_accounts: Vec<DeletedAccount>,
+    deleted_accounts: OpenDeletions,
     /// The archive changes that applied entries have produced since the last call of [`Replica::take_archived`].
     archived: Vec<Archived>,
 }
@@ -87,7 +87,7 @@ impl Replica {
             living: Lives::default(),
             directory: Arc::default(),
             unsaved: None,
-            deleted_accounts: Vec::new(),
+            deleted_accounts: OpenDeletions::default(),
             archived: Vec::new(),
         }
     }
@@ -371,12 +371,10 @@ impl Replica {
     }
 
     /// Takes meta's list of deleted accounts that some shard has yet to remove from its rooms.
-    pub fn note_deleted_accounts(&mut self, accounts: Vec<DeletedAccount>) {
-        if self.deleted_accounts != accounts {
-            self.deleted_accounts = accounts;
-            if let Some(home) = &mut self.home {
-                home.note_deleted_accounts(&self.deleted_accounts);
-            }
+    pub fn note_deleted_accounts(&mut self, accounts: OpenDeletions) {
+        self.deleted_accounts = accounts;
+        if let Some(home) = &mut self.home {
+            home.note_deleted_accounts(&self.deleted_accounts);
         }
     }
 

@@ -1,5 +1,5 @@
-//! Counts the occupants and seats that this thread visits, so that tests can tell a lookup from a scan without a clock. A release
-//! build counts nothing.
+//! Counts the rooms, occupants and seats that this thread visits, so that tests can tell a lookup from a scan without a clock. A
+//! release build counts nothing.
 
 use std::cell::Cell;
 
@@ -12,8 +12,9 @@ pub fn take() -> u64 {
     STEPS.take()
 }
 
+/// Counts each item of `scan`.
 // With `I::Item` in place of `T`, rustc 1.95 crashes on `flat_map(Room::seats)`.
-pub(crate) fn counted<T>(scan: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
+pub fn counted<T>(scan: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
     scan.inspect(|_| {
         if cfg!(debug_assertions) {
             STEPS.set(STEPS.get() + 1);

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use conclave_accounts::{Account, AccountChange, Accounts};
 use conclave_cluster::ShardMap;
 use conclave_cluster::home::Directory;
-use conclave_cluster::meta::DeletedAccount;
+use conclave_cluster::meta::{self, OpenDeletions};
 use conclave_muc::OwnDomains;
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 use conclave_xmpp::{BareJid, Credentials};
@@ -69,6 +69,11 @@ impl Meta {
     }
 
     pub fn for_shard(&self, shard: u16) -> KnownAccounts {
+        let mut deleted = OpenDeletions::default();
+        for (account, Deletion { number, shards }) in &self.open_deletions {
+            deleted.set(account.clone(), meta::Deletion { number: *number, shards: shards.iter().copied().collect() });
+        }
+
         let domains = OwnDomains {
             accounts: BareJid::from_stored(SERVER),
             rooms: BareJid::from_stored("rooms.example.org"),
@@ -80,15 +85,9 @@ impl Meta {
             shard,
             map: ShardMap::new(SHARDS.end),
             accounts: self.accounts.clone(),
-            being_deleted: self.open_deletions.keys().cloned().collect(),
+            being_deleted: deleted.clone(),
             domains,
         };
-
-        let deleted = self.open_deletions.iter().map(|(account, deletion)| DeletedAccount {
-            account: account.clone(),
-            number: deletion.number,
-            here: deletion.shards.contains(&shard),
-        });
-        KnownAccounts { directory, deleted: deleted.collect() }
+        KnownAccounts { directory, deleted }
     }
 }

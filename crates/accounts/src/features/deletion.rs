@@ -5,20 +5,52 @@ use conclave_xmpp::{BareJid, Jid, PresenceKind};
 
 use super::presence;
 use super::subscription::{self, Subscription};
-use crate::{BoundSession, BoundSessions, DataChange, Decision, Delivery};
+use crate::{AccountData, BoundSession, BoundSessions, DataChange, Decision, Delivery};
 
 impl BoundSessions {
     /// The accounts of this shard that have granted something to `deleted`, or expect something from it.
     pub fn acquaintances(&self, deleted: &BareJid) -> Vec<BareJid> {
-        let by_data = self.all_data().filter(|(_, data)| {
-            data.subscription(deleted) != Subscription::default()
-                || data.requests.get(deleted).is_some()
-                || data.subscribers.entries().iter().any(|((_, subscriber), _)| subscriber == deleted)
-        });
-        let by_session = self.iter().filter(|bound| bound.is(|state| state.directed.iter().any(|to| to.to_bare() == *deleted)));
+        let by_data = self.all_data().filter(|(_, data)| has_trace(data, deleted));
+        let by_session = self.iter().filter(|bound| has_directed_presence(bound, deleted));
         let all = by_data.map(|(account, _)| account.clone()).chain(by_session.map(|bound| bound.session.jid.to_bare()));
-        all.filter(|account| account != deleted).collect()
+        let found: Vec<BareJid> = all.filter(|account| account != deleted).collect();
+
+        debug_assert!(
+            found.iter().all(|account| self.known_to(account).iter().any(|known| known.to_bare() == *deleted)),
+            "{deleted} is not listed as known"
+        );
+        found
     }
+
+    /// Whether `account` is one of the [acquaintances](Self::acquaintances) of `deleted`.
+    pub fn is_acquainted(&self, account: &BareJid, deleted: &BareJid) -> bool {
+        let by_data = self.stored_data(account).is_some_and(|data| has_trace(data, deleted));
+        let by_session = self.of(account).any(|bound| has_directed_presence(bound, deleted));
+        account != deleted && (by_data || by_session)
+    }
+
+    /// All addresses with which `account` may be [acquainted](Self::is_acquainted).
+    pub fn known_to(&self, account: &BareJid) -> Vec<&Jid> {
+        let states = self.of(account).filter_map(|bound| bound.state.as_deref());
+        let mut known: Vec<&Jid> = states.flat_map(|state| &state.directed).collect();
+
+        if let Some(data) = self.stored_data(account) {
+            known.extend(data.contacts.entries().iter().map(|(contact, _)| &**contact));
+            known.extend(data.requests.entries().iter().map(|(sender, _)| &**sender));
+            known.extend(data.subscribers.entries().iter().map(|((_, subscriber), _)| &**subscriber));
+        }
+        known
+    }
+}
+
+fn has_trace(data: &AccountData, deleted: &BareJid) -> bool {
+    data.subscription(deleted) != Subscription::default()
+        || data.requests.get(deleted).is_some()
+        || data.subscribers.entries().iter().any(|((_, subscriber), _)| subscriber == deleted)
+}
+
+fn has_directed_presence(bound: &BoundSession, deleted: &BareJid) -> bool {
+    bound.is(|state| state.directed.iter().any(|to| to.to_bare() == *deleted))
 }
 
 impl Decision {

@@ -9,11 +9,13 @@ mod gaps;
 mod imports;
 mod inbox;
 mod item_expiry;
+mod name_index;
 mod offline_messages;
 mod outbox;
 mod pending_messages;
 mod pushes;
 pub(super) mod queries;
+mod traces;
 mod vcards;
 
 use std::collections::VecDeque;
@@ -29,6 +31,7 @@ use inbox::Confirmation;
 use offline_messages::Fetches;
 use outbox::Sending;
 use pushes::Pushes;
+use traces::TraceSearch;
 
 /// What a home knows about its accounts beyond the log.
 #[derive(Debug)]
@@ -43,6 +46,7 @@ pub(super) struct Accounts {
     /// When to look for the expired PEP items of each account.
     item_expiries: Deadlines,
     deleted_accounts: DeletedAccounts,
+    traces: TraceSearch,
     /// The number of reads for accounts that the node has not finished.
     disk_reads: usize,
     /// How many more bytes of files the disk of this node can take.
@@ -60,6 +64,7 @@ impl Accounts {
             pushes: Pushes::default(),
             item_expiries: Deadlines::default(),
             deleted_accounts: DeletedAccounts::default(),
+            traces: TraceSearch::default(),
             disk_reads: 0,
             file_room: u64::MAX,
         }
@@ -75,6 +80,7 @@ impl Accounts {
     }
 
     pub fn committed(&mut self, home: &mut HomeContext, commit: &Commit) {
+        self.traces.note_commit(commit);
         if commit.is_ours {
             self.note_pushes(home, commit.change);
             self.note_items(home, commit.change);
@@ -92,6 +98,7 @@ impl Accounts {
         self.review_pending(home);
         self.tend_pushes(home);
         self.expire_items(home);
+        self.traces.expire(now);
         self.charges.forget_rested(home.shared.clock.0);
     }
 
@@ -103,6 +110,7 @@ impl Accounts {
             pushes,
             item_expiries,
             deleted_accounts,
+            traces: _,
             charges: _,
             confirmations: _,
             fetches: _,

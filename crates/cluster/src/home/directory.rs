@@ -1,13 +1,11 @@
 //! What a home knows from meta about the accounts of all shards.
 
-use std::collections::BTreeSet;
-
 use conclave_accounts::{AccountDirectory, Accounts, remote};
 use conclave_muc::OwnDomains;
 use conclave_xmpp::{BareJid, Jid};
 
 use crate::ShardMap;
-use crate::meta::Meta;
+use crate::meta::{Meta, OpenDeletions};
 
 /// The accounts of the service, as one shard sees them.
 #[derive(Clone, Debug)]
@@ -19,7 +17,7 @@ pub struct Directory {
     /// The accounts that exist.
     pub accounts: Accounts,
     /// The deleted accounts whose traces some shard has yet to remove.
-    pub being_deleted: BTreeSet<BareJid>,
+    pub being_deleted: OpenDeletions,
     /// Which addresses are remote.
     pub domains: OwnDomains,
 }
@@ -27,7 +25,7 @@ pub struct Directory {
 impl Directory {
     /// The directory for `shard`.
     pub fn of(meta: &Meta, shard: u16, domains: OwnDomains) -> Directory {
-        let being_deleted = meta.deleted_accounts(shard).into_iter().map(|deleted| deleted.account).collect();
+        let being_deleted = meta.deleted_accounts().clone();
         Directory { shard, map: ShardMap::new(meta.shards()), accounts: meta.accounts().clone(), being_deleted, domains }
     }
 }
@@ -39,7 +37,7 @@ impl Default for Directory {
             shard: 0,
             map: ShardMap::new(1),
             accounts: Accounts::default(),
-            being_deleted: BTreeSet::new(),
+            being_deleted: OpenDeletions::default(),
             domains: OwnDomains::default(),
         }
     }
@@ -59,7 +57,7 @@ impl AccountDirectory for Directory {
     }
 
     fn is_being_deleted(&self, account: &BareJid) -> bool {
-        self.being_deleted.contains(account)
+        self.being_deleted.get(account).is_some()
     }
 
     fn secret(&self) -> [u8; 32] {

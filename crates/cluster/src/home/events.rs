@@ -11,7 +11,7 @@ use super::rooms::archive_queries::Reading;
 use super::{Home, HomeOutput};
 use crate::delivery::request::Request;
 use crate::incarnation::Incarnation;
-use crate::meta::DeletedAccount;
+use crate::meta::OpenDeletions;
 use crate::meta::lives::Lives;
 use crate::room_quota::ReplicaCount;
 use crate::shard::Shard;
@@ -120,7 +120,7 @@ impl Home {
     }
 
     /// Stores meta's current list of deleted accounts.
-    pub fn note_deleted_accounts(&mut self, deleted: &[DeletedAccount]) {
+    pub fn note_deleted_accounts(&mut self, deleted: &OpenDeletions) {
         self.parts.accounts.note_deleted_accounts(deleted);
     }
 

@@ -2,6 +2,7 @@
 //! removed the account from its rooms.
 
 use conclave_xmpp::{BareJid, Feature};
+use rpds::RedBlackTreeMapSync;
 
 use super::{Meta, MetaChange};
 
@@ -17,31 +18,65 @@ pub struct Deletion {
     pub shards: Vec<u16>,
 }
 
-/// A deleted account, as one shard sees it.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct DeletedAccount {
-    /// The deleted account's JID.
-    pub account: BareJid,
-    /// Distinguishes this deletion from those of earlier accounts of the same name.
-    pub number: u64,
-    /// Whether this shard has yet to remove the account from its rooms.
-    pub here: bool,
+/// The deletions that some shard has yet to finish. Clones share their memory, because every shard gets one at each change.
+#[derive(Clone, Debug, Default)]
+pub struct OpenDeletions {
+    by_account: RedBlackTreeMapSync<BareJid, Deletion>,
+    by_number: RedBlackTreeMapSync<u64, BareJid>,
+}
+
+impl OpenDeletions {
+    /// Adds or replaces the deletion of an account, or removes it if no shard is left.
+    pub fn set(&mut self, account: BareJid, deletion: Deletion) {
+        if let Some(former) = self.by_account.get(&account) {
+            self.by_number.remove_mut(&former.number);
+        }
+
+        if deletion.shards.is_empty() {
+            self.by_account.remove_mut(&account);
+        } else {
+            self.by_number.insert_mut(deletion.number, account.clone());
+            self.by_account.insert_mut(account, deletion);
+        }
+    }
+
+    /// Whether the deletion with this number still waits for the report of `shard`.
+    pub fn awaits(&self, account: &BareJid, number: u64, shard: u16) -> bool {
+        self.get(account).is_some_and(|deletion| deletion.number == number && deletion.shards.contains(&shard))
+    }
+
+    pub(crate) fn get(&self, account: &BareJid) -> Option<&Deletion> {
+        self.by_account.get(account)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.by_account.is_empty()
+    }
+
+    /// The accounts whose deletions have a higher number than this one, the oldest first.
+    pub(crate) fn after(&self, number: u64) -> impl Iterator<Item = (&u64, &BareJid)> {
+        self.by_number.range(number + 1..)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&BareJid, &Deletion)> {
+        self.by_account.iter()
+    }
+
+    /// Whether one is an unchanged clone of the other.
+    pub(super) fn is_clone_of(&self, other: &OpenDeletions) -> bool {
+        self.by_account.ptr_eq(&other.by_account)
+    }
 }
 
 impl Meta {
     /// The accounts whose deletion is unfinished in at least one shard. Every home declines requests from these accounts.
-    pub fn deleted_accounts(&self, shard: u16) -> Vec<DeletedAccount> {
-        let seen = |(account, deletion): (&BareJid, &Deletion)| DeletedAccount {
-            account: account.clone(),
-            number: deletion.number,
-            here: deletion.shards.binary_search(&shard).is_ok(),
-        };
-        self.deleted_accounts.iter().map(seen).collect()
+    pub fn deleted_accounts(&self) -> &OpenDeletions {
+        &self.deleted_accounts
     }
 
     /// Whether an account was deleted, and some shard has yet to remove it from its rooms.
     pub fn is_being_deleted(&self, account: &BareJid) -> bool {
-        self.deleted_accounts.contains_key(account)
+        self.deleted_accounts.get(account).is_some()
     }
 
     /// The generation for a new account: the number of account deletions so far.

@@ -45,7 +45,7 @@ use crate::meta::lives::Lives;
 pub use absence::{Absence, AbsenceTimers, DueAbsences};
 pub use account_invitations::{AccountInvitation, InvitationDigest, InvitationId, InvitationUse, PendingInvitation};
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
-pub use deleted_accounts::{DeletedAccount, Deletion};
+pub use deleted_accounts::{Deletion, OpenDeletions};
 pub use drain::StopWishes;
 pub use feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST};
 pub use formation::{FormationStep, Forming, Newcomer, SeedReply};
@@ -80,7 +80,7 @@ pub struct Meta {
     /// The number of accounts deleted since the cluster reached feature level 2.
     pub(crate) deletions: u64,
     /// Deleted accounts that some shard has yet to remove from its rooms.
-    pub(crate) deleted_accounts: BTreeMap<BareJid, Deletion>,
+    pub(crate) deleted_accounts: OpenDeletions,
     pub(crate) service: ServiceSettings,
     /// The tokens for the HTTP API, by name.
     pub(crate) api_tokens: BTreeMap<String, ApiToken>,
@@ -208,7 +208,7 @@ impl Meta {
     /// Whether `other` agrees on the nodes' current incarnations and on the deleted accounts. A shard's replica needs only these
     /// parts of meta.
     pub fn has_lives_of(&self, other: &Meta) -> bool {
-        self.incarnations() == other.incarnations() && self.deleted_accounts == other.deleted_accounts
+        self.incarnations() == other.incarnations() && self.deleted_accounts.is_clone_of(&other.deleted_accounts)
     }
 
     /// Whether `other` has the same nodes, meta voters and placements. Leaders of Raft groups need only these parts of meta.
@@ -249,8 +249,7 @@ impl Meta {
             MetaChange::Service(settings) => self.service.extend(settings.clone()),
             MetaChange::Deletion(account, deletion) => {
                 self.deletions = self.deletions.max(deletion.number);
-                self.deleted_accounts.insert(account.clone(), deletion.clone());
-                self.deleted_accounts.retain(|_, deletion| !deletion.shards.is_empty());
+                self.deleted_accounts.set(account.clone(), deletion.clone());
             }
             MetaChange::ApiToken(name, Some(token)) => drop(self.api_tokens.insert(name.clone(), token.clone())),
             MetaChange::ApiToken(name, None) => drop(self.api_tokens.remove(name)),

@@ -68,7 +68,7 @@ impl Meta {
                 meta.placements.insert(shard, placement);
             } else if key.starts_with(DEPARTED) {
                 let (account, deletion) = wire::meta::decode_deletion_record(value)?;
-                meta.deleted_accounts.insert(account, deletion);
+                meta.deleted_accounts.set(account, deletion);
             } else if key.starts_with(API_TOKEN) {
                 let (name, token) = wire::meta::decode_api_token_record(value)?;
                 meta.api_tokens.insert(name, token);

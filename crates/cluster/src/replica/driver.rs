@@ -20,7 +20,7 @@ use crate::delivery::request::Request;
 use crate::home::{self, Directory, HomeSettings};
 use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
-use crate::meta::DeletedAccount;
+use crate::meta::OpenDeletions;
 use crate::meta::lives::Lives;
 use crate::room_quota::RoomQuota;
 use crate::unsaved::UnsavedWrites;
@@ -277,7 +277,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 
     /// Passes meta's state to the replica. `living` lists the live incarnations. `deleted_accounts` lists each deleted account
     /// until all shards have removed it from their rooms.
-    pub fn note_meta(&mut self, living: Lives, deleted_accounts: Vec<DeletedAccount>, at: Moment) {
+    pub fn note_meta(&mut self, living: Lives, deleted_accounts: OpenDeletions, at: Moment) {
         self.replica.living(living, &mut self.decided);
         self.replica.note_deleted_accounts(deleted_accounts);
         self.work(at);

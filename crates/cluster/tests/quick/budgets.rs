@@ -7,7 +7,7 @@ use conclave_cluster::Replica;
 use conclave_cluster::delivery::SharedFrame;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::ledger::Ledger;
-use conclave_cluster::meta::{DeletedAccount, FEATURE_LEVEL};
+use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::wire::delivery::ToEdge;
 use conclave_muc::{Budgets, Holdings, Service};
 use conclave_xmpp::{BareJid, Element, ns};
@@ -94,7 +94,7 @@ fn the_next_account_of_a_name_is_not_charged_for_the_rooms_of_the_deleted_one() 
     let mut bench = home(&ledger, BUDGETS);
     assert!([join("A"), configure("muc#roomconfig_persistentroom", "1")].map(|ask| passes(&mut bench, "ann", "r@c", ask))[1]);
     let mut store: BTreeMap<_, _> = bench.replica.changes().into_iter().collect();
-    bench.replica.note_deleted_accounts(vec![DeletedAccount { account: account("ann"), number: 1, here: true }]);
+    bench.delete(account("ann"), 1);
     for _ in 0..2 {
         bench.after_grace();
         bench.commit_all();

@@ -4,7 +4,6 @@ use conclave_accounts::fast::{Evidence, TokenLogin, TokenOutcome, TokenRequest, 
 use conclave_accounts::{Account, Source};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::meta::DeletedAccount;
 use conclave_xmpp::sasl::{Claim, Decoy, Denial, Exchange, Mechanism, SaslStep, TokenBinding};
 use conclave_xmpp::stream::TokenWish;
 use conclave_xmpp::{BareJid, Credentials, Timestamp, keyed_hash};
@@ -206,7 +205,7 @@ fn a_full_disk_takes_no_new_client_and_a_deleted_account_no_token() {
     assert!(!story.store(&issue));
 
     story.bench.context.disk_full = false;
-    story.bench.replica.note_deleted_accounts(vec![DeletedAccount { account: ann(), number: 1, here: true }]);
+    story.bench.delete(ann(), 1);
     story.wait(1);
     story.bench.commit_all();
     assert!(!story.store(&issue));

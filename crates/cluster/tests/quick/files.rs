@@ -8,7 +8,6 @@ use conclave_cluster::Shard;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::frame::Direct;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::meta::DeletedAccount;
 use conclave_xmpp::upload::UploadTerms;
 use conclave_xmpp::{Stanza, Timestamp, keyed_hash};
 
@@ -155,7 +154,7 @@ fn slots_and_files_expire_by_the_shard_clock() {
 fn the_files_of_a_deleted_account_end_with_it() {
     let mut bench = Bench::with_uploads();
     let [of_ann, _] = ["ann", "bob"].map(|who| bench.slot(who, SMALL).unwrap());
-    bench.replica.note_deleted_accounts(vec![DeletedAccount { account: session("ann").jid.to_bare(), number: 1, here: true }]);
+    bench.delete(session("ann").jid.to_bare(), 1);
     assert_eq!(bench.ended_at(1, 0), [of_ann]);
 }
 

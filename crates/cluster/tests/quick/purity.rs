@@ -29,7 +29,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("conclave-muc", &["compact_str", "conclave-xmpp", "rpds", "unicode-normalization"]),
     ("conclave-accounts", &["conclave-xmpp", "rpds", "sha2"]),
-    ("conclave-cluster", &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "prost", "sha2"]),
+    ("conclave-cluster", &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "prost", "rpds", "sha2"]),
 ];
 
 /// What must not be reached by any way: runtimes, sockets, disks, threads, clocks, chance.

@@ -9,7 +9,6 @@ use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::delivery::{EncodedFrame, SharedFrame};
 use conclave_cluster::home::HomeOutput;
-use conclave_cluster::meta::DeletedAccount;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_xmpp::{BareJid, Fragment, Stanza, Timestamp};
 
@@ -116,7 +115,7 @@ fn neither_a_late_repeat_nor_the_same_vcard_is_logged() {
 fn a_deleted_account_loses_its_vcard_before_its_name_is_free() {
     let (mut bench, mut out) = (Bench::new(), Vec::new());
     set(&mut bench, "ann", card("Ann"));
-    bench.replica.note_deleted_accounts(vec![DeletedAccount { account: ann(), number: 1, here: true }]);
+    bench.delete(ann(), 1);
     bench.replica.tick(1000, Timestamp(2_000_000), &mut out);
     assert!(bench.sort(out).is_empty());
     assert_eq!(bench.commit_all(), ["cleared: ann@h"]);

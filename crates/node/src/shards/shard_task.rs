@@ -323,7 +323,7 @@ impl ShardTask {
         let (living, deleted) = {
             let meta = self.shared.meta.borrow();
 
-            (meta.incarnations(), meta.deleted_accounts(self.shard))
+            (meta.incarnations(), meta.deleted_accounts().clone())
         };
         self.driver.note_meta(living, deleted, self.moment());
     }

@@ -169,8 +169,8 @@ fn register_missing_bytes(metrics: &Metrics, archives: Archives, files: &Arc<Fil
 const LETTERS_MAX: usize = 1024;
 
 /// The capacity of the queue of `Cleared` reports. A home sends one when it has removed a deleted account's data. If the queue is
-/// full, the home retries.
-const CLEARED_MAX: usize = 1024;
+/// full, the home retries. It holds the 64 open reports of each of 256 homes.
+const CLEARED_MAX: usize = 16 * 1024;
 
 /// Reports to meta when a shard has removed the data of a deleted account.
 async fn forget_deleted_accounts(cluster: Cluster, mut cleared: mpsc::Receiver<Cleared>) {
@@ -180,7 +180,14 @@ async fn forget_deleted_accounts(cluster: Cluster, mut cleared: mpsc::Receiver<C
         for (account, number, shard) in all.drain(..) {
             shards.entry((account, number)).or_default().insert(shard);
         }
-        for ((account, number), shards) in shards {
+        for ((account, number), mut shards) in shards {
+            // A home may have repeated a report while the first one was queued.
+            let meta = cluster.meta().borrow().clone();
+            shards.retain(|shard| meta.deleted_accounts().awaits(&account, number, *shard));
+            if shards.is_empty() {
+                continue;
+            }
+
             let cleared = Deletion { number, shards: shards.into_iter().collect() };
             if let Err(error) = cluster.ask(MetaRequest::Cleared { account, cleared }).await {
                 debug!("cannot report the cleanup of a deleted account to meta: {error}; will retry");

@@ -92,6 +92,7 @@ impl Accounts {
         }
 
         home.shared.ahead.replace_sessions(state);
+        self.traces.note_steps(&steps);
         for step in &steps {
             if let AccountStep::State(session, _, state) = step
                 && state.is_fetching

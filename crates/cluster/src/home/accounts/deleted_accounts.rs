@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use conclave_accounts::{AccountData, AccountStep, SessionChange, SessionRequest};
-use conclave_muc::Room;
 use conclave_xmpp::{BareJid, Condition, Feature, Iq, IqKind, Message, MessageKind, Stanza, StanzaError};
 
 use super::Accounts;
@@ -15,45 +14,66 @@ use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
 use crate::home::rooms::Rooms;
 use crate::incarnation::Incarnation;
-use crate::meta::DeletedAccount;
+use crate::meta::OpenDeletions;
 use crate::planted::{self, Bug};
 
 /// The home reports to meta when it has removed a deleted account from the shard. A report can be lost, so the home repeats it at
 /// this interval.
 const TELL_AGAIN_MS: u64 = 2_000;
 
-/// Meta's list of deleted accounts. An account stays on it until every shard has removed its data.
+/// How many deleted accounts a home removes at a time. This bounds the work of a tick.
+const CLEARING_MAX: usize = 256;
+
+/// How many reports of a home wait for meta at a time. Meta takes them one by one, so further ones would only be repeated.
+const REPORTS_MAX: usize = 64;
+
+/// The home's progress with the open deletions. It takes them in the order of their numbers, which are the keys of the maps.
 #[derive(Debug, Default)]
-pub(super) struct DeletedAccounts(BTreeMap<BareJid, State>);
+pub(super) struct DeletedAccounts {
+    open: OpenDeletions,
+    /// The highest number that has entered `clearing`.
+    last_begun: u64,
+    clearing: BTreeMap<u64, BareJid>,
+    cleared: BTreeMap<u64, Report>,
+}
 
 impl DeletedAccounts {
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.open.is_empty()
+    }
+
+    /// Takes the accounts that are being removed, and as many further ones as fit.
+    fn take_clearing(&mut self) -> BTreeMap<u64, BareJid> {
+        let mut clearing = std::mem::take(&mut self.clearing);
+        for (number, account) in self.open.after(self.last_begun).take(CLEARING_MAX - clearing.len()) {
+            clearing.insert(*number, account.clone());
+            self.last_begun = *number;
+        }
+        clearing
+    }
+
+    /// Takes the oldest reports that meta still awaits, and drops the others on the way.
+    fn take_reports(&mut self, shard: u16) -> Vec<(u64, Report)> {
+        let open = &self.open;
+        let oldest = std::iter::from_fn(|| self.cleared.pop_first());
+        oldest.filter(|(number, report)| open.awaits(&report.account, *number, shard)).take(REPORTS_MAX).collect()
     }
 }
 
-#[derive(Clone, Debug)]
-struct State {
-    number: u64,
-    here: bool,
-    /// When this home last told meta that the deleted account is removed from all rooms of the shard.
+/// An account that is removed from this shard.
+#[derive(Debug)]
+struct Report {
+    account: BareJid,
+    /// When this home last told meta.
     told: Option<u64>,
-    /// Once the account is removed here: the envelopes from before that are still unconfirmed. They must not reach the next
-    /// account of that name.
-    unconfirmed: Option<Vec<(u16, u64)>>,
+    /// The envelopes from before the removal that are still unconfirmed. They must not reach the next account of that name.
+    unconfirmed: Vec<(u16, u64)>,
 }
 
 impl Accounts {
     /// Stores meta's current list of deleted accounts. An account stays on that list until every shard has removed its data.
-    pub fn note_deleted_accounts(&mut self, deleted: &[DeletedAccount]) {
-        let known = std::mem::take(&mut self.deleted_accounts.0);
-        let state = |one: &DeletedAccount| {
-            let known = known.get(&one.account).filter(|state| state.number == one.number).cloned();
-            let told = known.as_ref().and_then(|state| state.told);
-            let unconfirmed = known.and_then(|state| state.unconfirmed);
-            (one.account.clone(), State { number: one.number, here: one.here, told, unconfirmed })
-        };
-        self.deleted_accounts.0 = deleted.iter().map(state).collect();
+    pub fn note_deleted_accounts(&mut self, deleted: &OpenDeletions) {
+        self.deleted_accounts.open = deleted.clone();
     }
 
     /// Refuses the request and returns `true` if its account has been deleted. Such requests arrive until the client's connection
@@ -64,7 +84,7 @@ impl Accounts {
     pub fn declines_deleted(&mut self, home: &mut HomeContext, from: Incarnation, request: &Request) -> bool {
         let account = request.session.jid.to_bare();
         let is_over = home.speculative_accounts().generations().get(&account).is_some_and(|next| request.generation < *next);
-        if !is_over && self.deleted_accounts.0.get(&account).is_none_or(|state| request.generation >= state.number) {
+        if !is_over && self.deleted_accounts.open.get(&account).is_none_or(|deletion| request.generation >= deletion.number) {
             return false;
         }
 
@@ -95,51 +115,60 @@ impl Accounts {
             return;
         }
 
-        let due = |state: &State| state.here && state.told.is_none_or(|told| now >= told + TELL_AGAIN_MS);
-        let accounts: Vec<(BareJid, State)> = self
-            .deleted_accounts
-            .0
-            .iter()
-            .filter(|(_, state)| due(state))
-            .map(|(jid, state)| (jid.clone(), state.clone()))
-            .collect();
-
-        for (account, state) in accounts {
-            // Remove a deleted account's data only once. Whatever the JID gets afterwards, such as an affiliation, belongs to the
-            // next account with that name.
-            let is_logged = home.speculative_accounts().generations().get(&account).is_some_and(|next| *next >= state.number);
-
-            if !is_logged && state.unconfirmed.is_none() {
-                if !(home.has_capacity()
-                    && self.clear_rooms(home, rooms, &account)
-                    && self.clear_contacts(home, &account)
-                    && self.clear_files(home, &account))
-                {
-                    continue;
-                }
-                self.end_generation(home, &account, state.number);
+        let shard = home.shared.directory.shard;
+        for (number, account) in self.deleted_accounts.take_clearing() {
+            if !self.deleted_accounts.open.awaits(&account, number, shard) {
+                continue;
             }
 
-            let unconfirmed = self.unconfirmed(home, state.unconfirmed.as_deref());
-            let told = (unconfirmed.is_empty() || planted::is(Bug::ClearedEarly)).then_some(now);
-            self.deleted_accounts.0.insert(account.clone(), State { told, unconfirmed: Some(unconfirmed), ..state });
-
-            if told.is_some() {
-                // Tell meta that the account is removed, but only after a barrier. Another replica may have become the home
-                // unnoticed, and may have added the account to more rooms.
-                let unlogged = Unlogged { cleared: Some((account, state.number)), ..Unlogged::default() };
-                home.queue(unlogged);
-                home.begin_barrier();
+            if self.clear_account(home, rooms, &account, number) {
+                let unconfirmed = self.unconfirmed(home, None);
+                self.deleted_accounts.cleared.insert(number, Report { account, told: None, unconfirmed });
+            } else {
+                self.deleted_accounts.clearing.insert(number, account);
             }
         }
+
+        self.report_cleared(home, now);
+    }
+
+    fn report_cleared(&mut self, home: &mut HomeContext, now: u64) {
+        for (number, mut report) in self.deleted_accounts.take_reports(home.shared.directory.shard) {
+            report.unconfirmed = self.unconfirmed(home, Some(report.unconfirmed.as_slice()));
+            let is_confirmed = report.unconfirmed.is_empty() || planted::is(Bug::ClearedEarly);
+
+            if is_confirmed && report.told.is_none_or(|told| now >= told + TELL_AGAIN_MS) {
+                // Tell meta that the account is removed, but only after a barrier. Another replica may have become the home
+                // unnoticed, and may have added the account to more rooms.
+                home.queue(Unlogged { cleared: Some((report.account.clone(), number)), ..Unlogged::default() });
+                home.begin_barrier();
+                report.told = Some(now);
+            }
+            self.deleted_accounts.cleared.insert(number, report);
+        }
+    }
+
+    /// Proposes the next steps of one deletion. Returns true if none is left.
+    fn clear_account(&mut self, home: &mut HomeContext, rooms: &mut Rooms, account: &BareJid, number: u64) -> bool {
+        // Remove a deleted account's data only once. Whatever the JID gets afterwards, such as an affiliation, belongs to the
+        // next account with that name.
+        if home.speculative_accounts().generations().get(account).is_some_and(|next| *next >= number) {
+            return true;
+        }
+
+        let is_cleared = home.has_capacity()
+            && self.clear_rooms(home, rooms, account)
+            && self.clear_contacts(home, account)
+            && self.clear_files(home, account);
+        if is_cleared {
+            self.end_generation(home, account, number);
+        }
+        is_cleared
     }
 
     /// Removes a deleted account from rooms while the log has capacity. Returns true if no room knew it.
     fn clear_rooms(&mut self, home: &mut HomeContext, rooms: &mut Rooms, account: &BareJid) -> bool {
-        let knows = |room: &&Room| room.forgetting(account).is_some();
-        let known: Vec<BareJid> =
-            home.shard.rooms.values().chain(home.shared.ahead.rooms()).filter(knows).map(|room| room.jid().clone()).collect();
-
+        let known = self.traces.rooms(home, account);
         for room in &known {
             // `change` is `None` if an entry in flight already removes the account from this room.
             if let Some(change) = home.speculative_room(room).forgetting(account).filter(|_| home.has_capacity()) {
@@ -151,7 +180,7 @@ impl Accounts {
 
     /// Cancels the subscriptions between this shard's accounts and a deleted one. Returns false if the log ran out of capacity.
     fn clear_contacts(&mut self, home: &mut HomeContext, deleted: &BareJid) -> bool {
-        let accounts = home.speculative_accounts().acquaintances(deleted);
+        let accounts = self.traces.accounts(home, deleted);
         accounts.iter().filter(|_| !planted::is(Bug::ContactsInherited)).all(|account| {
             self.decide(home, |decision| decision.forget(account, deleted));
             home.has_capacity()

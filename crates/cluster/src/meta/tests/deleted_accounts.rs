@@ -28,12 +28,12 @@ fn a_name_is_free_when_the_last_shard_has_cleared_it() {
     add(&mut meta, b"first").unwrap();
     delete(&mut meta).unwrap();
     for shard in 0..8 {
-        assert_eq!(meta.deleted_accounts(shard), [DeletedAccount { account: ann(), number: 1, here: true }]);
+        assert!(meta.deleted_accounts().awaits(&ann(), 1, shard));
         assert_eq!(add(&mut meta, b"second"), Err(MetaRefusal::Account(AccountRefusal::BeingDeleted(ann()))));
         // The home of a shard may report this twice.
         for _ in 0..2 {
             clear(&mut meta, 1, shard);
-            assert!(meta.deleted_accounts(shard).iter().all(|deleted| !deleted.here));
+            assert!(!meta.deleted_accounts().awaits(&ann(), 1, shard));
         }
     }
     assert_eq!(add(&mut meta, b"second"), Ok(MetaDone::Account(ann())));
@@ -56,7 +56,7 @@ fn a_late_word_about_an_earlier_account_of_the_name_clears_nothing() {
         add(&mut meta, b"salt").unwrap();
         delete(&mut meta).unwrap();
         clear(&mut meta, number - 1, 0);
-        assert!(meta.deleted_accounts(0)[0].here);
+        assert!(meta.deleted_accounts().awaits(&ann(), number, 0));
         (0..8).for_each(|shard| clear(&mut meta, number, shard));
     }
 }
@@ -69,4 +69,19 @@ fn the_next_account_of_the_name_does_not_run_the_service() {
     add(&mut meta, b"salt").unwrap();
     delete(&mut meta).unwrap();
     assert_eq!(meta.service()["admins"], "bob@example.org");
+}
+
+#[test]
+fn a_shard_gets_the_open_deletions_without_a_copy() {
+    let mut meta = cluster_of(3);
+    add(&mut meta, b"salt").unwrap();
+    delete(&mut meta).unwrap();
+
+    let published = meta.clone();
+    let directory = crate::home::Directory::of(&published, 0, Default::default());
+    assert!(directory.being_deleted.is_clone_of(meta.deleted_accounts()));
+    assert!(published.has_lives_of(&meta));
+
+    clear(&mut meta, 1, 0);
+    assert!(!published.has_lives_of(&meta));
 }

@@ -156,7 +156,7 @@ fn a_deletion_ends_an_invitation_that_an_older_version_has_kept() {
     let mut site = Site::new();
     site.0.apply(&MetaChange::Invitation(digest(1), Some(invitation(None, Some("user")))));
     site.account(Delete(jid("user"))).unwrap();
-    site.0.deleted_accounts.clear();
+    site.0.deleted_accounts = Default::default();
     assert_eq!(site.redeem(1, "user", 0), Err(BadInvitation));
 
     site.invite(2, None, Some("user")).unwrap();
@@ -201,7 +201,7 @@ fn a_user_has_ten_invitations_which_end_with_the_account() {
     assert_eq!(site.invite(11, Some("user"), None), Err(TooManyInvitations(10)));
 
     site.account(Delete(jid("user"))).unwrap();
-    site.0.deleted_accounts.clear();
+    site.0.deleted_accounts = Default::default();
     site.account(Add(jid("user"), keys(2))).unwrap();
     assert_eq!(site.redeem(1, "ann", 0), Err(BadInvitation));
 }

@@ -8,7 +8,17 @@ use crate::bench::finds;
 
 /// Bob is being deleted. Ann is his contact, he has subscribed to her node, and Dan has approved him in advance.
 fn deleting() -> World {
+    deleting_after(0)
+}
+
+/// Like `deleting`, in homes that have just deleted this many other accounts.
+fn deleting_after(others: usize) -> World {
     let mut world = World::with(&["ann/1", "bob/1", "dan/1"]);
+    if others > 0 {
+        (0..others).for_each(|number| world.delete(&format!("u{number}")));
+        world.wait();
+    }
+
     world.befriend("ann", "bob");
     world.send("ann/1", &publish("n", "i", &payload(20), &[("access_model", "open")]));
     world.send_all("dan/1", [presence("bob", "subscribed"), "<presence to='bob@o'/>".into()]);
@@ -37,6 +47,13 @@ fn the_next_account_inherits_nothing_whenever_the_homes_crash() {
     finds("contacts-inherited", "data is inherited", || {
         after_each_step(deleting, |world| (0..2).for_each(|shard| world.crash(shard)), starts_afresh)
     });
+}
+
+#[test]
+fn a_home_finds_the_contacts_that_are_newer_than_its_index() {
+    let mut world = deleting_after(10);
+    world.release();
+    starts_afresh(&mut world);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::home::{Counting, HomeOutput, HomeSettings};
-use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_cluster::meta::{Deletion, FEATURE_LEVEL, OpenDeletions};
 use conclave_cluster::{Frame, Incarnation, Lives, Replica};
 use conclave_muc::archive::{self, ArchivedMessage, InMemory};
 use conclave_muc::{ClockTime, Context, Effect, Letter, Service, View};
@@ -126,6 +126,13 @@ impl Bench {
     pub fn living(&mut self, lives: &[(u32, u32)]) {
         let newest = lives.iter().map(|(node, number)| (Incarnation { node: *node, number: *number }, true));
         self.run(|replica, out| replica.living(Lives::new(newest, 9), out));
+    }
+
+    /// Meta tells the replica that only the deletion with this number is open.
+    pub fn delete(&mut self, account: BareJid, number: u64) {
+        let mut open = OpenDeletions::default();
+        open.set(account, Deletion { number, shards: vec![0] });
+        self.replica.note_deleted_accounts(open);
     }
 
     /// The home's clock moves on until every grace that has begun so far is over.

@@ -161,7 +161,7 @@ impl Play {
             let me = Incarnation { node, number: 1 };
             let people = People { lines: self.lines.clone(), here: BTreeMap::new() };
             let mut replica = ReplicaDriver::new(me, settings, Arc::new(service.clone()), self.now);
-            replica.note_meta(lives.clone(), Vec::new(), self.at());
+            replica.note_meta(lives.clone(), Default::default(), self.at());
             self.nodes.insert(node, Node { edge: EdgeDriver::new(0, me, people, self.now), replica });
         }
     }

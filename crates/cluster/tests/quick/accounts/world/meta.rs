@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use conclave_accounts::{Account, AccountChange, Accounts};
 use conclave_cluster::home::Directory;
-use conclave_cluster::meta::DeletedAccount;
+use conclave_cluster::meta::{Deletion, OpenDeletions};
 use conclave_cluster::{Lives, ShardMap};
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 use conclave_xmpp::{BareJid, Credentials};
@@ -53,15 +53,19 @@ impl World {
     }
 
     pub(super) fn tell_meta(&mut self, shard: usize) {
-        let Meta { accounts, deleted, .. } = &self.meta;
-        let (accounts, being_deleted) = (accounts.clone(), deleted.keys().cloned().collect());
-        let deleted =
-            deleted.clone().into_iter().map(|(account, (number, open))| DeletedAccount { account, number, here: open[shard] });
+        let mut deleted = OpenDeletions::default();
+        for (account, (number, open)) in &self.meta.deleted {
+            let shards = (0..2_u16).filter(|shard| open[usize::from(*shard)]).collect();
+            deleted.set(account.clone(), Deletion { number: *number, shards });
+        }
+
+        let accounts = self.meta.accounts.clone();
+        let being_deleted = deleted.clone();
         let domains = self.context.service.domains.clone();
         let lives = Lives::new(self.nodes.values().map(|node| (node.me, node.is_living)), 2);
         self.at_home(shard, |replica, out| {
             replica.note_directory(Directory { shard: shard as u16, map: ShardMap::new(2), accounts, being_deleted, domains });
-            replica.note_deleted_accounts(deleted.collect());
+            replica.note_deleted_accounts(deleted);
             replica.living(lives, out);
         });
         self.connect(shard);
