@@ -42,7 +42,7 @@ impl GroupState {
 }
 
 impl RaftNode {
-    /// Rises while a call of [`RaftNode::acknowledged_state`] makes progress. All calls share it, because they wait for each other.
+    /// Rises while a call of [`RaftNode::acknowledged_state`] makes progress. All calls share it: they wait for each other.
     pub fn backup_progress(&self) -> &ProgressCounter {
         &self.0.backup_progress
     }

@@ -79,8 +79,8 @@ pub(crate) async fn fetch_from(
         let mut request =
             Request::new(wire::FetchRequest { group: group.0, name, offset, at_least: at_least.unwrap_or(0), acknowledged });
         let reply = if incoming.is_none() {
-            // The peer writes the whole file before it answers. This call takes no turn, because appends need them meanwhile. If the
-            // peer dies or freezes, the connection fails.
+            // The peer writes the whole file before it answers. This call takes no turn, because appends need them meanwhile.
+            // If the peer dies or freezes, the connection fails.
             tokio::select! {
                 reply = client.fetch_snapshot(request) => reply,
                 () = progress.follow_until_stalled(|| written_by(transport, group, node)) => return Err(STALLED.to_owned()),

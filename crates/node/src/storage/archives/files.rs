@@ -171,8 +171,8 @@ impl Files {
         let bytes = std::fs::metadata(file).map_or(0, |file| file.len());
         archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;
 
-        // The fetched segment may hold messages that the peer had not wiped yet, so repeat the wipes. Skip this for a segment in a
-        // gap. Nothing reads it there, and `Files::narrow_gap` will repeat the wipes.
+        // The fetched segment may hold messages that the peer had not wiped yet, so repeat the wipes. Skip this for a segment in
+        // a gap. Nothing reads it there, and `Files::narrow_gap` will repeat the wipes.
         if archive.missing() < Some(first_of(name)) {
             self.repeat_wipes(shard);
             self.measure(shard);
