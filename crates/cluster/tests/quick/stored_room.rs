@@ -73,7 +73,9 @@ impl Kept {
         };
         let (before, mut reread) = (self.room.clone(), self.reread());
         let effects = self.room.apply(&entry);
+        let loaded = reread.clone();
         assert_eq!(reread.apply(&entry), effects);
+        assert_eq!(changes(Some(&loaded), Some(&reread)), changes(Some(&before), Some(&self.room)));
         for (key, value) in changes(Some(&before), Some(&self.room)) {
             assert!(key.len() <= 1024 && key.starts_with(b"room/"));
             match value {
@@ -391,4 +393,22 @@ fn the_ids_of_a_retracted_message_are_stored() {
         kept.ask(crate::bench::session("ann"), Attachment(1), RequestBody::Stanza(parse(&stanza).into()));
     }
     assert_eq!(kept.reread().state().unwrap().retracted.len(), 2);
+}
+
+#[test]
+fn a_loaded_history_stays_encoded_until_a_newcomer_wants_it() {
+    let mut kept = Kept::new(ROOM);
+    says(&mut kept, "a@h/1", &format!("<presence to='{ROOM}/Ann'>{JOIN}</presence>"));
+    says(&mut kept, "a@h/1", &field("persistentroom", "1"));
+    says(&mut kept, "a@h/1", &format!("<message to='{ROOM}' type='groupchat'><body>hi</body></message>"));
+    kept.room = kept.reread();
+
+    // Each step also makes a checkpoint and a snapshot.
+    for (stanzas, is_decoded) in [(0, false), (1, true)] {
+        let join = format!("<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='{stanzas}'/></x>");
+        says(&mut kept, "b@h/1", &format!("<presence to='{ROOM}/Bob'>{join}</presence>"));
+
+        assert!(kept.room.history_expiry(Timestamp(u64::MAX)).is_some());
+        assert_eq!(kept.room.state().unwrap().history.is_decoded(), is_decoded);
+    }
 }
