@@ -2,7 +2,8 @@
 //! records do not contain the JIDs, and the state store is locked while the node runs.
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use conclave_cluster::Shard;
@@ -25,7 +26,11 @@ pub(super) type Named = (u64, Option<Owner>);
 pub(crate) struct OwnerNames {
     path: PathBuf,
     pub owners: BTreeMap<u64, Owner>,
-    is_changed: bool,
+    /// The archives that have begun since the last save.
+    added: Vec<u64>,
+    has_removed: bool,
+    /// Whether this process wrote all of the file. A crash may have torn the last line of an earlier one.
+    may_append: bool,
 }
 
 impl OwnerNames {
@@ -33,41 +38,62 @@ impl OwnerNames {
     pub fn read(dir: &Path) -> OwnerNames {
         let path = dir.join("rooms");
         let line = |line: &str| {
-            let (archive, jid) = line.split_once(' ')?;
+            let (archive, jid) = line.strip_suffix('\n')?.split_once(' ')?;
             let owner = match jid.strip_suffix(ACCOUNT_SUFFIX) {
                 Some(account) => BareJid::parse(account).map(Owner::Account),
                 None => BareJid::parse(jid).map(Owner::Room),
             };
             Some((archive.parse().ok()?, owner.ok()?))
         };
-        let owners = fs::read_to_string(&path).unwrap_or_default().lines().filter_map(line).collect();
-        OwnerNames { path, owners, is_changed: false }
+        let owners = fs::read_to_string(&path).unwrap_or_default().split_inclusive('\n').filter_map(line).collect();
+        OwnerNames { path, owners, added: Vec::new(), has_removed: false, may_append: false }
     }
 
     pub(super) fn note(&mut self, names: Vec<Named>) {
         for (archive, owner) in names {
-            self.is_changed |= match owner {
-                Some(owner) => self.owners.insert(archive, owner).is_none(),
-                None => self.owners.remove(&archive).is_some(),
+            let Some(owner) = owner else {
+                self.has_removed |= self.owners.remove(&archive).is_some();
+                continue;
             };
+            if self.owners.insert(archive, owner).is_none() {
+                self.added.push(archive);
+            }
         }
     }
 
     /// Writes the JIDs to disk if they have changed. A failed or unsynced write is harmless, because the node records all
     /// owners again when it next starts.
     pub(super) fn save(&mut self) {
-        if !std::mem::take(&mut self.is_changed) {
+        let added = std::mem::take(&mut self.added);
+        let has_removed = std::mem::take(&mut self.has_removed);
+        if added.is_empty() && !has_removed {
             return;
         }
-        let line = |(archive, owner): (&u64, &Owner)| match owner {
-            Owner::Room(room) => format!("{archive} {room}\n"),
-            Owner::Account(account) => format!("{archive} {account}{ACCOUNT_SUFFIX}\n"),
-        };
-        let lines: Vec<String> = self.owners.iter().map(line).collect();
-        let unfinished = self.path.with_extension("new");
-        if let Err(cause) = fs::write(&unfinished, lines.concat()).and_then(|()| fs::rename(&unfinished, &self.path)) {
-            debug!("could not write {}: {cause}", self.path.display());
+        if self.may_append && !has_removed && self.append(&added).is_ok() {
+            return;
         }
+
+        let written = self.rewrite().inspect_err(|cause| debug!("could not write {}: {cause}", self.path.display()));
+        self.may_append = written.is_ok();
+    }
+
+    fn append(&self, archives: &[u64]) -> io::Result<()> {
+        let lines: String = archives.iter().filter_map(|archive| self.owners.get_key_value(archive)).map(line).collect();
+        File::options().append(true).open(&self.path)?.write_all(lines.as_bytes())
+    }
+
+    fn rewrite(&self) -> io::Result<()> {
+        let lines: String = self.owners.iter().map(line).collect();
+        let unfinished = self.path.with_extension("new");
+        fs::write(&unfinished, lines)?;
+        fs::rename(&unfinished, &self.path)
+    }
+}
+
+fn line((archive, owner): (&u64, &Owner)) -> String {
+    match owner {
+        Owner::Room(room) => format!("{archive} {room}\n"),
+        Owner::Account(account) => format!("{archive} {account}{ACCOUNT_SUFFIX}\n"),
     }
 }
 
@@ -92,4 +118,32 @@ pub(super) fn of_state(state: &Shard, pairs: &[Pair]) -> Vec<Named> {
     let accounts =
         state.accounts().all_data().filter_map(|(account, data)| Some((data.archive?, Some(Owner::Account(account.clone())))));
     pairs.iter().filter_map(named).chain(accounts).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::MetadataExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_new_owner_is_appended_unless_the_file_may_be_torn() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("rooms");
+        fs::write(&path, "1 a@c\n2 b").unwrap();
+        let mut names = OwnerNames::read(dir.path());
+
+        for (archive, room, text, is_appended) in [
+            (2, Some("b@c"), "1 a@c\n2 b@c\n", false),
+            (3, Some("c@c"), "1 a@c\n2 b@c\n3 c@c\n", true),
+            (1, None, "2 b@c\n3 c@c\n", false),
+        ] {
+            let inode = fs::metadata(&path).unwrap().ino();
+            names.note(vec![(archive, room.map(|room| Owner::Room(BareJid::from_stored(room))))]);
+            names.save();
+
+            assert_eq!(fs::read_to_string(&path).unwrap(), text);
+            assert_eq!(fs::metadata(&path).unwrap().ino() == inode, is_appended, "{text}");
+        }
+    }
 }
