@@ -103,7 +103,7 @@ fn avatar() -> String {
 }
 
 /// The content does not matter, because the server neither compresses nor shares payloads.
-fn base64(bytes: usize) -> String {
+pub fn base64(bytes: usize) -> String {
     "QUJD".repeat(bytes / 3)
 }
 

@@ -104,8 +104,8 @@ enum What {
         #[arg(long, value_delimiter = ',', value_name = "NUMBERS", default_value = "100000,1000000")]
         sizes: Vec<usize>,
     },
-    /// A site with thousands of accounts and rooms on three nodes: the cost of a restart, and of a return after an absence. Each
-    /// account takes about 300 KB of disk
+    /// Sites with thousands of accounts and rooms on three nodes: restarts, returns, a lost disk, backups, fast writers and an
+    /// upgrade. Each account takes about 300 KB of disk
     Site(site::Site),
     /// A working day on Conclave and on ejabberd: TLS, two devices a person, small rooms, direct messages, markers, logins and
     /// resumptions. Fails if a message is lost, duplicated or refused
