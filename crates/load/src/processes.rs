@@ -41,6 +41,16 @@ impl Processes {
         self.sum("io", "wchar:")
     }
 
+    /// The bytes that all have got from read calls so far.
+    pub fn read_bytes(&self) -> Result<u64> {
+        self.sum("io", "rchar:")
+    }
+
+    /// The bytes that all have written to disks so far, in whole pages. Sockets and tmpfs do not count.
+    pub fn written_to_disk(&self) -> Result<u64> {
+        self.sum("io", "write_bytes:")
+    }
+
     /// Resident memory of all, in KiB.
     pub fn resident(&self) -> Result<u64> {
         self.sum("status", "VmRSS:")

@@ -1,22 +1,19 @@
-//! The accounts, rooms and messages of a site. Account N owns room N.
-
-use std::fs::{self, File};
-use std::io::{BufWriter, Write as _};
-use std::path::Path;
+//! The rooms and messages of a site. Account N owns room N.
 
 use conclave_xmpp::ns;
-use futures_util::future::try_join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::io::AsyncWriteExt as _;
 
-use super::nodes::{NODES, SiteCluster};
-use crate::account_memory::{CONTACTS, contact, key_items};
+use super::nodes::SiteCluster;
 use crate::accounts::{CLIENTS_AT_ONCE, name};
-use crate::client::{LoadClient, entering, message, of_owner};
+use crate::client::{LoadClient, entering, leaving, message, of_owner};
 use crate::{Result, room};
 
 const MEMBERS: usize = 30;
 const HISTORY: usize = 20;
+
+/// The most affiliations that a room takes in one request.
+pub const BLOCK: usize = 200;
 
 /// The missed messages go to at most this many rooms. The others stay idle.
 const ACTIVE_ROOMS_MAX: usize = 1000;
@@ -24,7 +21,7 @@ const ACTIVE_ROOMS_MAX: usize = 1000;
 /// A request can time out on a busy machine. One such timeout should not end a run of many minutes.
 const TRIES_MAX: usize = 5;
 
-async fn retry<T, F: Future<Output = Result<T>>>(attempt: impl Fn() -> F) -> Result<T> {
+pub async fn retry<T, F: Future<Output = Result<T>>>(attempt: impl Fn() -> F) -> Result<T> {
     for _ in 1..TRIES_MAX {
         match attempt().await {
             Ok(done) => return Ok(done),
@@ -34,53 +31,44 @@ async fn retry<T, F: Future<Output = Result<T>>>(attempt: impl Fn() -> F) -> Res
     attempt().await
 }
 
-/// Each node imports a third of the accounts.
-pub async fn import_accounts(cluster: &SiteCluster) -> Result<()> {
-    let import = async |node: u16| {
-        let folder = tempfile::tempdir_in(&cluster.dir)?;
-        let numbers = (usize::from(node) - 1..cluster.accounts()).step_by(NODES.len());
-        write_accounts(folder.path(), numbers, cluster.accounts())?;
-
-        let path = folder.path().to_string_lossy();
-        let arguments = ["import", path.as_ref()];
-        let report = retry(|| cluster.ask(node, &arguments)).await?;
-        if report.contains("left out") {
-            return Err(format!("the import is incomplete: {report}").into());
-        }
-        Result::Ok(())
-    };
-    try_join_all(NODES.map(import)).await.map(drop)
-}
-
-fn write_accounts(folder: &Path, numbers: impl Iterator<Item = usize>, accounts: usize) -> Result<()> {
-    fs::create_dir(folder.join("accounts"))?;
-    let mut file = BufWriter::new(File::create(folder.join("accounts/site.xml"))?);
-    let keys = keys();
-
-    writeln!(file, "<server-data xmlns='{}'><host jid='localhost'>", ns::PIE)?;
-    for number in numbers {
-        let contacts: String = (1..=CONTACTS).map(|steps| contact((number + steps) % accounts)).collect();
-        let roster = format!("<query xmlns='{}'>{contacts}</query>", ns::ROSTER);
-        writeln!(file, "<user name='{}' password='password'>{roster}{keys}</user>", name(number))?;
-    }
-    writeln!(file, "</host></server-data>")?;
-    Ok(file.flush()?)
-}
-
-/// The PEP nodes of an account, as XEP-0227 has them.
-fn keys() -> String {
-    let open = form("pubsub#access_model", "open");
-    let mut nodes = String::new();
-    let mut items = String::new();
-    for (node, payload) in key_items() {
-        nodes += &format!("<configure node='{node}'>{open}</configure>");
-        items += &format!("<items node='{node}'><item id='current'>{payload}</item></items>");
-    }
-    format!("<pubsub xmlns='{0}#owner'>{nodes}</pubsub><pubsub xmlns='{0}'>{items}</pubsub>", ns::PUBSUB)
-}
-
-fn form(field: &str, value: &str) -> String {
+pub fn form(field: &str, value: &str) -> String {
     format!("<x xmlns='jabber:x:data' type='submit'><field var='{field}'><value>{value}</value></field></x>")
+}
+
+/// The query that gives an affiliation to the [`BLOCK`] addresses of this block. They have no accounts.
+pub fn affiliations(block: usize, affiliation: &str) -> String {
+    let item = |number| format!("<item affiliation='{affiliation}' jid='m{block}-{number}@localhost'/>");
+    format!("<query xmlns='{}'>{}</query>", ns::MUC_ADMIN, (0..BLOCK).map(item).collect::<String>())
+}
+
+fn persistence(room: &str, is_persistent: bool) -> String {
+    of_owner(room, &form("muc#roomconfig_persistentroom", if is_persistent { "1" } else { "0" }))
+}
+
+/// Creates a persistent room without occupants. It replaces the one that an interrupted run has left.
+pub async fn create_empty_room(owner: &mut LoadClient, room: &str) -> Result<()> {
+    destroy_room(owner, room).await?;
+    enter_and_configure(owner, room, true).await?;
+    owner.exchange(&leaving(room, 0), "</presence>").await?;
+    skip_received(owner).await
+}
+
+/// Makes the room temporary first, because a tombstone would keep the next run from creating it.
+pub async fn destroy_room(owner: &mut LoadClient, room: &str) -> Result<()> {
+    enter_and_configure(owner, room, false).await?;
+    owner.exchange(&of_owner(room, "<destroy/>"), " type='result'").await?;
+    skip_received(owner).await
+}
+
+pub async fn enter_and_configure(owner: &mut LoadClient, room: &str, is_persistent: bool) -> Result<()> {
+    owner.exchange(&entering(room, 0, 0), "<subject").await?;
+    owner.exchange(&persistence(room, is_persistent), " type='result'").await
+}
+
+/// Reads up to the end of a stanza, so that the client can go on with whole elements.
+pub async fn skip_received(client: &mut LoadClient) -> Result<()> {
+    client.ping("localhost").await?;
+    client.ear.until(">").await
 }
 
 /// Clients create the rooms, because an imported room has no history.
@@ -91,7 +79,7 @@ pub async fn create_rooms(cluster: &SiteCluster) -> Result<()> {
         let members: String = (1..=MEMBERS).map(member).collect();
 
         let mut owner = Owner::join(cluster, number).await?;
-        let configure = of_owner(&owner.room, &form("muc#roomconfig_persistentroom", "1"));
+        let configure = persistence(&owner.room, true);
         let affiliate =
             format!("<iq type='set' id='m' to='{}'><query xmlns='{}'>{members}</query></iq>", owner.room, ns::MUC_ADMIN);
         owner.client.mouth.write_all((configure + &affiliate).as_bytes()).await?;
@@ -115,16 +103,20 @@ async fn for_each_room(rooms: usize, work: &impl AsyncFn(usize) -> Result<()>) -
     visits.buffer_unordered(CLIENTS_AT_ONCE).try_collect().await
 }
 
+pub async fn log_in(cluster: &SiteCluster, node: u16, account: usize) -> Result<LoadClient> {
+    LoadClient::bind_as(cluster.c2s(node), &name(account), account).await
+}
+
 /// The owner of a room, as an occupant. It connects to the first node.
-pub struct Owner {
-    pub client: LoadClient,
-    pub room: String,
+struct Owner {
+    client: LoadClient,
+    room: String,
 }
 
 impl Owner {
-    pub async fn join(cluster: &SiteCluster, number: usize) -> Result<Owner> {
+    async fn join(cluster: &SiteCluster, number: usize) -> Result<Owner> {
         let room = room::address(&format!("room{number}"));
-        let mut client = LoadClient::bind_as(cluster.c2s(1), &name(number), number).await?;
+        let mut client = log_in(cluster, 1, number).await?;
         client.exchange(&entering(&room, number, 0), "<subject").await?;
         Ok(Owner { client, room })
     }

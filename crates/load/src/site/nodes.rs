@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -18,6 +20,16 @@ use crate::client::ANSWER_MAX;
 use crate::processes::Processes;
 
 pub const NODES: [u16; 3] = [1, 2, 3];
+
+/// The node that is killed and measured, and the other two.
+pub const ABSENT: u16 = 3;
+pub const PEERS: [u16; 2] = [1, 2];
+
+/// Settings of a node, as variables of its environment.
+type Variables = &'static [(&'static str, &'static str)];
+
+/// A node with this setting purges its log at each checkpoint.
+pub const SHORT_LOG: Variables = &[("CONCLAVE_LOG_ENTRIES_KEPT", "0")];
 
 /// How long a node may take to start and to catch up.
 pub const READY_MAX: Duration = Duration::from_secs(1800);
@@ -36,6 +48,8 @@ const SETTINGS: &str = "domain = 'localhost'
 plain_without_tls = 'loopback'
 password_iterations = 4096
 [limits]
+rooms_max = 1000000
+ping_after_seconds = 0
 session_stanzas_per_second = 0
 room_messages_per_second = 0
 connections_per_address_max = 0
@@ -49,24 +63,42 @@ struct Description {
     host: Ipv4Addr,
 }
 
+impl Description {
+    fn read(dir: &Path) -> Result<Option<Description>> {
+        let Ok(json) = fs::read(dir.join(DESCRIPTION)) else { return Ok(None) };
+        Ok(Some(serde_json::from_slice(&json)?))
+    }
+}
+
+/// The number of accounts of the site in `dir`, if there is one.
+pub fn filled_accounts(dir: &Path) -> Result<Option<usize>> {
+    Ok(Description::read(dir)?.map(|description| description.accounts))
+}
+
+struct RunningNode {
+    child: Child,
+    program: PathBuf,
+    variables: Variables,
+}
+
 /// Dropping this kills the nodes.
 pub struct SiteCluster {
     program: PathBuf,
     pub dir: PathBuf,
     description: Description,
-    running: BTreeMap<u16, Child>,
+    running: BTreeMap<u16, RunningNode>,
 }
 
 impl SiteCluster {
     /// Opens the site in `dir`, or prepares an empty one there. Starts no node.
     pub fn open(program: &Path, dir: &Path, accounts: usize) -> Result<SiteCluster> {
         fs::create_dir_all(dir).map_err(|error| format!("cannot create {}: {error}", dir.display()))?;
-        let description = match fs::read(dir.join(DESCRIPTION)) {
-            Ok(json) => serde_json::from_slice(&json)?,
-            Err(_) if fs::read_dir(dir)?.next().is_some() => {
+        let description = match Description::read(dir)? {
+            Some(description) => description,
+            None if fs::read_dir(dir)?.next().is_some() => {
                 return Err(format!("{} is not empty, and has no filled site; name an empty directory", dir.display()).into());
             }
-            Err(_) => Description { accounts, host: Ipv4Addr::from(0x7f80_0000 | std::process::id()) },
+            None => Description { accounts, host: Ipv4Addr::from(0x7f80_0000 | std::process::id()) },
         };
         if description.accounts != accounts {
             return Err(format!("the site in {} needs --accounts {}", dir.display(), description.accounts).into());
@@ -93,6 +125,11 @@ impl SiteCluster {
             fs::write(data.with_extension("toml"), settings)?;
         }
         Ok(())
+    }
+
+    /// Each node runs `program` from its next start on.
+    pub fn install(&mut self, program: &Path) {
+        self.program = program.to_owned();
     }
 
     pub fn is_filled(&self) -> bool {
@@ -127,6 +164,15 @@ impl SiteCluster {
         self.address(HTTP_PORT, node)
     }
 
+    pub fn peer(&self, node: u16) -> SocketAddr {
+        self.address(PEER_PORT, node)
+    }
+
+    /// Those of `nodes` that run.
+    pub fn processes(&self, nodes: &[u16]) -> Processes {
+        Processes(nodes.iter().filter_map(|node| self.running.get(node)?.child.id()).collect())
+    }
+
     /// The node's log since its last start.
     pub fn log(&self, node: u16) -> Result<String> {
         Ok(fs::read_to_string(self.data(node).with_extension("log"))?)
@@ -141,47 +187,68 @@ impl SiteCluster {
         command
     }
 
-    pub fn spawn(&mut self, node: u16, mut command: Command) -> Result<Processes> {
+    pub fn spawn(&mut self, node: u16, command: Command) -> Result<Processes> {
+        self.spawn_with(node, command, &[])
+    }
+
+    fn spawn_with(&mut self, node: u16, mut command: Command, variables: Variables) -> Result<Processes> {
+        command.envs(variables.iter().copied());
         let log = File::create(self.data(node).with_extension("log"))?;
         let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).kill_on_drop(true).spawn()?;
 
-        let process = Processes(Vec::from_iter(child.id()));
-        self.running.insert(node, child);
-        Ok(process)
+        self.running.insert(node, RunningNode { child, program: self.program.clone(), variables });
+        Ok(self.processes(&[node]))
     }
 
-    /// Starts nodes with these variables in their environment, and waits until they are ready.
-    pub async fn start(&mut self, nodes: &[u16], settings: &[(&str, &str)]) -> Result<()> {
+    /// Starts or restarts those of `nodes` that do not run with these variables, and waits until all are ready.
+    pub async fn ensure_running(&mut self, nodes: &[u16], variables: Variables) -> Result<()> {
         for node in nodes {
-            let mut command = self.serve_command(*node);
-            command.envs(settings.iter().copied());
-            self.spawn(*node, command)?;
+            if self.running.get(node).is_none_or(|running| running.variables != variables) {
+                self.kill(&[*node]).await?;
+                self.spawn_with(*node, self.serve_command(*node), variables)?;
+            }
         }
         self.await_ready().await
     }
 
     pub async fn await_ready(&mut self) -> Result<()> {
+        self.wait_until("the nodes are ready", SiteCluster::is_ready).await
+    }
+
+    /// Fails at once if a node exits.
+    pub async fn wait_until(&mut self, what: &str, holds: impl AsyncFn(&SiteCluster) -> bool) -> Result<()> {
         let began = Instant::now();
-        while !self.is_ready().await {
-            for node in NODES {
-                if let Some(status) = self.exit_status(node)? {
-                    let log = self.log(node)?;
-                    return Err(format!("node {node} exited ({status}): {}", log.lines().last().unwrap_or_default()).into());
-                }
-            }
+        while !holds(self).await {
+            self.check_no_exit()?;
             if began.elapsed() > READY_MAX {
-                return Err(format!("the nodes are not ready after {} s; --dir keeps their logs", READY_MAX.as_secs()).into());
+                return Err(
+                    format!("timeout after {} s of waiting until {what}; --dir keeps the logs", READY_MAX.as_secs()).into()
+                );
             }
             sleep(POLL_PAUSE).await;
         }
         Ok(())
     }
 
+    pub fn check_no_exit(&mut self) -> Result<()> {
+        for node in NODES {
+            if let Some(status) = self.exit_status(node)? {
+                let log = self.log(node)?;
+                return Err(format!("node {node} exited ({status}): {}", log.lines().last().unwrap_or_default()).into());
+            }
+        }
+        Ok(())
+    }
+
+    pub async fn passes_readyz(&self, node: u16) -> bool {
+        let response = get(self.http(node), "/readyz").await;
+        response.is_ok_and(|response| response.split(' ').nth(1) == Some("200"))
+    }
+
     /// Whether the running nodes are ready. If all nodes run, the cluster must be healthy too.
     pub async fn is_ready(&self) -> bool {
         for node in self.running.keys() {
-            let response = get(self.http(*node), "/readyz").await;
-            if !response.is_ok_and(|response| response.split(' ').nth(1) == Some("200")) {
+            if !self.passes_readyz(*node).await {
                 return false;
             }
         }
@@ -190,12 +257,12 @@ impl SiteCluster {
 
     /// `None` unless the node has exited by itself.
     pub fn exit_status(&mut self, node: u16) -> Result<Option<ExitStatus>> {
-        let Some(child) = self.running.get_mut(&node) else { return Ok(None) };
-        Ok(child.try_wait()?)
+        let Some(running) = self.running.get_mut(&node) else { return Ok(None) };
+        Ok(running.child.try_wait()?)
     }
 
     pub async fn kill(&mut self, nodes: &[u16]) -> Result<()> {
-        for mut child in nodes.iter().filter_map(|node| self.running.remove(node)) {
+        for RunningNode { mut child, .. } in nodes.iter().filter_map(|node| self.running.remove(node)) {
             if child.try_wait()?.is_none() {
                 child.kill().await?;
             }
@@ -203,9 +270,24 @@ impl SiteCluster {
         Ok(())
     }
 
-    /// Runs a command at a node. Returns its output.
+    /// Sends SIGTERM, and waits for the exit.
+    pub async fn stop(&mut self, node: u16) -> Result<()> {
+        let Some(RunningNode { mut child, .. }) = self.running.remove(&node) else { return Ok(()) };
+        if let Some(pid) = child.id().and_then(|pid| Pid::from_raw(pid as i32)) {
+            kill_process(pid, Signal::TERM)?;
+        }
+        timeout(ANSWER_MAX, child.wait()).await.map_err(|_| format!("node {node} does not exit on SIGTERM"))??;
+        Ok(())
+    }
+
+    pub async fn ask_json<T: DeserializeOwned>(&self, node: u16, arguments: &[&str]) -> Result<T> {
+        let printed = self.ask(node, &[arguments, &["--json"]].concat()).await?;
+        Ok(serde_json::from_str(&printed)?)
+    }
+
+    /// Runs a command at a node, with the program that the node runs. Returns its output.
     pub async fn ask(&self, node: u16, arguments: &[&str]) -> Result<String> {
-        let mut command = Command::new(&self.program);
+        let mut command = Command::new(self.running.get(&node).map_or(&self.program, |running| &running.program));
         command.args(arguments).arg("--dir").arg(self.data(node));
 
         let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await?;
