@@ -2,12 +2,15 @@
 
 use std::net::SocketAddr;
 use std::ops::Range;
+use std::time::Duration;
 
+use conclave_cluster::unsaved::BUSY_TEXT;
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
+use tokio::time::sleep;
 
 use crate::Result;
 use crate::client::LoadClient;
@@ -17,6 +20,10 @@ use crate::cluster::MeasuredCluster;
 const ADMIN_CONNECTIONS: usize = 4;
 /// How many accounts are filled at once. Their entries share the syncs of the log.
 pub const CLIENTS_AT_ONCE: usize = 32;
+
+/// A store that takes nothing for five minutes has stalled.
+const BUSY_TRIES_MAX: usize = 600;
+const BUSY_PAUSE: Duration = Duration::from_millis(500);
 
 pub const ROSTER_GET: &str = "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>";
 
@@ -43,15 +50,27 @@ pub async fn create(cluster: &MeasuredCluster, numbers: Range<usize>) -> Result<
 
 /// Each account logs in, sends its `stanzas` without waiting for answers, and logs out. None of them may fail.
 pub async fn fill(door: SocketAddr, numbers: Range<usize>, stanzas: impl Fn(usize) -> String) -> Result<()> {
-    let stanzas = &stanzas;
-    let fills = stream::iter(numbers).map(|number| async move {
+    let fill_one = &async |number: usize| {
         let mut client = LoadClient::bind_as(door, &name(number), number).await?;
         // The result of the last request follows the errors of all earlier ones.
         client.mouth.write_all((stanzas(number) + ROSTER_GET).as_bytes()).await?;
         client.ear.expect(" id='roster'", 1).await?;
         client.close().await
-    });
+    };
+    let fills = stream::iter(numbers).map(|number| retry_while_busy(move || fill_one(number)));
     fills.buffer_unordered(CLIENTS_AT_ONCE).try_collect().await
+}
+
+/// Repeats a write that Conclave has refused because its state store is behind.
+pub async fn retry_while_busy<T, F: Future<Output = Result<T>>>(attempt: impl Fn() -> F) -> Result<T> {
+    for _ in 1..BUSY_TRIES_MAX {
+        match attempt().await {
+            Err(error) if error.to_string().contains(BUSY_TEXT) => {}
+            result => return result,
+        }
+        sleep(BUSY_PAUSE).await;
+    }
+    attempt().await
 }
 
 /// Accounts in a ring. Each has its nearest neighbours on both sides as contacts.

@@ -23,6 +23,7 @@ use tokio::time::Instant;
 
 use crate::Result;
 use crate::cluster::Clusters;
+use crate::day::Day;
 use nodes::{NODES, SHORT_LOG, SiteCluster, filled_accounts};
 use table::Table;
 
@@ -78,6 +79,8 @@ enum Part {
     LostDisk,
     /// A return by snapshots on a volume that is 65 % full. Needs a dynamically linked program
     Snapshots,
+    /// The working day of `load day`, on fresh servers. Needs ejabberd
+    Day,
 }
 
 impl Site {
@@ -90,10 +93,18 @@ impl Site {
         let measured = self.measure_sizes(&clusters.program, rounds, &mut table).await;
         // An error late in a run of hours should not take the earlier figures with it.
         table.print();
-        measured.and(table.verdict())
+        measured.and(table.verdict())?;
+
+        if self.parts().contains(&Part::Day) {
+            Day::default().measure(clusters, rounds).await?;
+        }
+        Ok(())
     }
 
     async fn measure_sizes(&self, program: &Path, rounds: usize, table: &mut Table) -> Result<()> {
+        if self.only == [Part::Day] {
+            return Ok(());
+        }
         if self.parts().contains(&Part::Kill) {
             table.begin_column(0);
             kills::measure_empty(program, rounds, table).await?;
@@ -123,7 +134,7 @@ impl Site {
         cluster.install(program);
         for part in self.parts().iter().flat_map(|part| std::iter::repeat_n(part, rounds)) {
             match part {
-                Part::Fill | Part::Upgrade => {}
+                Part::Fill | Part::Upgrade | Part::Day => {}
                 Part::Restart => starts::restart(cluster, table).await?,
                 Part::Return => returns::by_log(cluster, self.messages as usize, table).await?,
                 Part::Backup => backup::measure(cluster, table).await?,

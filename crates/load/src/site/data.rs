@@ -5,7 +5,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::io::AsyncWriteExt as _;
 
 use super::nodes::SiteCluster;
-use crate::accounts::{CLIENTS_AT_ONCE, name};
+use crate::accounts::{CLIENTS_AT_ONCE, name, retry_while_busy};
 use crate::client::{LoadClient, entering, leaving, message, of_owner};
 use crate::{Result, room};
 
@@ -23,12 +23,12 @@ const TRIES_MAX: usize = 5;
 
 pub async fn retry<T, F: Future<Output = Result<T>>>(attempt: impl Fn() -> F) -> Result<T> {
     for _ in 1..TRIES_MAX {
-        match attempt().await {
+        match retry_while_busy(&attempt).await {
             Ok(done) => return Ok(done),
             Err(error) => eprintln!("load: retrying after: {:.300}", error.to_string()),
         }
     }
-    attempt().await
+    retry_while_busy(&attempt).await
 }
 
 pub fn form(field: &str, value: &str) -> String {
