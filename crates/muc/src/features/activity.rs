@@ -31,9 +31,11 @@ pub(crate) fn field(existing: &Existing, now: Timestamp) -> Option<Field> {
 /// average covers only the span of the history.
 fn per_hour(existing: &Existing, now: Timestamp) -> f64 {
     let day_ago = now.minus(COUNTED_MS);
-    let oldest = existing.history.peek().filter(|_| history::is_full(existing));
+    // Directories ask every public room, and should not leave all histories decoded.
+    let messages = existing.history.to_queue();
+    let oldest = messages.peek().filter(|_| history::is_full(existing));
     let since = oldest.map_or(day_ago, |oldest| oldest.time.max(day_ago));
-    let counted = existing.history.iter().filter(|message| message.time > since && is_new_text(message)).count();
+    let counted = messages.iter().filter(|message| message.time > since && is_new_text(message)).count();
     let hours = now.0.saturating_sub(since.0).max(COUNTED_MS_MIN) as f64 / HOUR_MS as f64;
     counted as f64 / hours
 }
