@@ -1,8 +1,9 @@
 //! Bounds the writes that the homes of one node have admitted, and that no checkpoint has stored yet. Writers so go at the speed of
 //! the state store.
 //!
-//! An account may have as many unsaved bytes as it leaves free. One writer gets half of the limit, two get a third each, and room
-//! remains for accounts that write less. Network switches share their buffers by this rule, as "dynamic thresholds".
+//! A writer may have as many unsaved bytes as it leaves free: one gets half of the limit, and two get a third each. Network
+//! switches share their buffers by this rule, as "dynamic thresholds". Writers that come one after another would leave almost
+//! nothing, so a part of the limit is headroom for accounts with few unsaved bytes.
 //!
 //! The limit is a size and no age: a few seconds of writes at full speed can take minutes to store.
 
@@ -20,8 +21,20 @@ pub const UNSAVED_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Checkpoints begin early at this fraction of the limit. That is half the share of a lone writer, which can so go on meanwhile.
 const CHECKPOINT_ONE_IN: usize = 4;
 
-/// A request counts as at most this fraction of the limit, so that even the import of the largest account can pass.
+/// A request counts as at most this fraction of the limit, so that even the largest one can pass.
 const REQUEST_ONE_IN: usize = 8;
+
+/// This fraction of the limit is headroom. The rest still holds the full shares of three writers.
+const HEADROOM_ONE_IN: usize = 4;
+
+/// An account may use the headroom while it stays within this fraction of the limit: 512 KiB, for an avatar and OMEMO bundles.
+const LIGHT_ONE_IN: usize = 128;
+
+/// The id of the service's IQs to rooms for an import. The node retries them after [`BUSY_TEXT`]; an older node uses another id.
+pub const IMPORT_ID: &str = "import";
+
+/// Like [`IMPORT_ID`], for a command or a call of the HTTP API.
+pub const COMMAND_ID: &str = "command";
 
 /// The text of the `wait` error. `conclave import` recognises it, also from nodes of other versions, so it must not change.
 pub const BUSY_TEXT: &str = "the server is still storing earlier changes; try again in a few seconds";
@@ -32,18 +45,36 @@ pub struct UnsavedWrites {
     sums: Mutex<Sums>,
 }
 
+/// The holder of a share of the limit.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Writer {
+    Account(BareJid),
+    /// All imports of accounts and rooms together.
+    Imports,
+}
+
+/// A part of the limit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Pool {
+    Shared,
+    Headroom,
+}
+
 #[derive(Default)]
 struct Sums {
     total: usize,
-    /// An account without unsaved bytes has no entry.
-    by_account: BTreeMap<BareJid, usize>,
+    /// How much of `total` is in the headroom.
+    in_headroom: usize,
+    /// A writer without unsaved bytes has no entry.
+    by_writer: BTreeMap<Writer, usize>,
 }
 
 /// The bytes of one request. They count until this is dropped.
 #[derive(Debug)]
 pub(crate) struct Reservation {
     unsaved: Arc<UnsavedWrites>,
-    account: BareJid,
+    writer: Writer,
+    pool: Pool,
     bytes: usize,
 }
 
@@ -53,7 +84,7 @@ impl UnsavedWrites {
         UnsavedWrites { bytes_max, sums: Mutex::default() }
     }
 
-    /// The unsaved bytes of all accounts.
+    /// The unsaved bytes of all writers.
     pub fn bytes(&self) -> usize {
         self.sums().total
     }
@@ -63,19 +94,50 @@ impl UnsavedWrites {
         self.bytes() >= self.bytes_max / CHECKPOINT_ONE_IN
     }
 
-    /// `None` if the account has to wait.
-    pub(crate) fn reserve(self: &Arc<Self>, account: BareJid, bytes: usize) -> Option<Reservation> {
-        let bytes = bytes.min(self.bytes_max.div_ceil(REQUEST_ONE_IN));
+    /// Whether imports may write another record.
+    pub(crate) fn has_room_for_imports(&self) -> bool {
+        self.pool_for(&self.sums(), &Writer::Imports, self.capped(size::RECORD_BYTES)).is_some()
+    }
+
+    /// `None` if the writer has to wait.
+    pub(crate) fn reserve(self: &Arc<Self>, writer: Writer, bytes: usize) -> Option<Reservation> {
+        let bytes = self.capped(bytes);
         let mut sums = self.sums();
-        let own = sums.by_account.get(&account).copied().unwrap_or(0) + bytes;
-        let free = self.bytes_max.checked_sub(sums.total + bytes)?;
-        if own > free {
-            return None;
+        let pool = self.pool_for(&sums, &writer, bytes)?;
+        Some(self.add(&mut sums, writer, pool, bytes))
+    }
+
+    /// Counts a write that cannot wait, as an import. It may exceed the limit, but takes nothing from the headroom.
+    pub(crate) fn force_reserve(self: &Arc<Self>, bytes: usize) -> Reservation {
+        self.add(&mut self.sums(), Writer::Imports, Pool::Shared, self.capped(bytes))
+    }
+
+    fn capped(&self, bytes: usize) -> usize {
+        bytes.min(self.bytes_max.div_ceil(REQUEST_ONE_IN))
+    }
+
+    fn pool_for(&self, sums: &Sums, writer: &Writer, bytes: usize) -> Option<Pool> {
+        let headroom = self.bytes_max / HEADROOM_ONE_IN;
+        let own = sums.by_writer.get(writer).copied().unwrap_or(0) + bytes;
+
+        let free = self.bytes_max.saturating_sub(sums.total + bytes);
+        if own <= free && free >= headroom - sums.in_headroom {
+            return Some(Pool::Shared);
         }
 
+        let is_light = *writer != Writer::Imports && own <= self.bytes_max / LIGHT_ONE_IN;
+        let free_headroom = headroom.saturating_sub(sums.in_headroom + bytes);
+        (is_light && own <= free_headroom).then_some(Pool::Headroom)
+    }
+
+    fn add(self: &Arc<Self>, sums: &mut Sums, writer: Writer, pool: Pool, bytes: usize) -> Reservation {
         sums.total += bytes;
-        sums.by_account.insert(account.clone(), own);
-        Some(Reservation { unsaved: self.clone(), account, bytes })
+        if pool == Pool::Headroom {
+            sums.in_headroom += bytes;
+        }
+        *sums.by_writer.entry(writer.clone()).or_default() += bytes;
+
+        Reservation { unsaved: self.clone(), writer, pool, bytes }
     }
 
     fn sums(&self) -> MutexGuard<'_, Sums> {
@@ -99,14 +161,17 @@ impl Drop for Reservation {
     fn drop(&mut self) {
         let mut sums = self.unsaved.sums();
         sums.total -= self.bytes;
+        if self.pool == Pool::Headroom {
+            sums.in_headroom -= self.bytes;
+        }
 
-        if let Some(own) = sums.by_account.get_mut(&self.account) {
+        if let Some(own) = sums.by_writer.get_mut(&self.writer) {
             *own -= self.bytes;
             if *own == 0 {
-                sums.by_account.remove(&self.account);
+                sums.by_writer.remove(&self.writer);
             }
         }
-        debug_assert_eq!(sums.total == 0, sums.by_account.is_empty(), "each unsaved byte belongs to an account");
+        debug_assert_eq!(sums.total == 0, sums.by_writer.is_empty(), "each unsaved byte belongs to a writer");
     }
 }
 
@@ -114,24 +179,54 @@ impl Drop for Reservation {
 mod tests {
     use super::*;
 
-    fn account(number: usize) -> BareJid {
-        BareJid::parse(&format!("u{number}@h")).unwrap()
+    const KIB: usize = 1024;
+    const MIB: usize = 1024 * KIB;
+
+    fn account(number: usize) -> Writer {
+        Writer::Account(BareJid::parse(&format!("u{number}@h")).unwrap())
+    }
+
+    /// The accounts write one after another, each until it is refused.
+    fn flood(unsaved: &Arc<UnsavedWrites>, accounts: usize) -> Vec<Reservation> {
+        let writes = |number| std::iter::from_fn(move || unsaved.reserve(account(number), 64 * KIB));
+        (0..accounts).flat_map(writes).collect()
     }
 
     #[test]
-    fn heavy_writers_get_equal_shares_and_leave_one_for_light_writers() {
-        for writers in [1, 2, 8, 89] {
-            let unsaved = Arc::new(UnsavedWrites::with_limit(900));
+    fn heavy_writers_get_equal_shares_and_leave_room_for_light_writers() {
+        for (writers, share) in [(1, 600), (2, 400), (9, 100), (90, 10)] {
+            let unsaved = Arc::new(UnsavedWrites::with_limit(1200));
             let admitted: Vec<_> = (0..200).filter_map(|turn| unsaved.reserve(account(turn % writers), 10)).collect();
 
-            let share = 900 / (writers + 1);
             assert_eq!(unsaved.bytes(), writers * share);
-            assert!(unsaved.sums().by_account.values().all(|bytes| *bytes == share));
+            assert!(unsaved.sums().by_writer.values().all(|bytes| *bytes == share));
             assert!(unsaved.reserve(account(writers), 5).is_some());
 
             drop(admitted);
             assert_eq!(unsaved.bytes(), 0);
         }
+    }
+
+    #[test]
+    fn successive_heavy_writers_and_imports_leave_the_headroom_to_light_writers() {
+        let unsaved = Arc::new(UnsavedWrites::default());
+        let _heavy = flood(&unsaved, 30);
+        assert!(!unsaved.has_room_for_imports());
+
+        let _forced = unsaved.force_reserve(8 * MIB);
+        assert!(unsaved.bytes() > UNSAVED_BYTES_MAX);
+        assert!(unsaved.reserve(account(30), 513 * KIB).is_none());
+        assert!(unsaved.reserve(account(30), 512 * KIB).is_some());
+    }
+
+    #[test]
+    fn light_writers_stay_within_the_limit_and_give_the_headroom_back() {
+        let unsaved = Arc::new(UnsavedWrites::default());
+        let admitted = flood(&unsaved, 100);
+        assert_eq!(unsaved.bytes(), UNSAVED_BYTES_MAX - 64 * KIB);
+
+        drop(admitted);
+        assert_eq!(unsaved.sums().in_headroom, 0);
     }
 
     #[test]

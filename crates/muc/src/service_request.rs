@@ -134,8 +134,13 @@ pub enum ServiceRequest {
 impl ServiceRequest {
     /// The request as a stanza to the room.
     pub fn stanza(&self, room: &BareJid) -> Stanza {
+        self.stanza_with_id(room, "service")
+    }
+
+    /// Like [`ServiceRequest::stanza`], with the given id of the IQ.
+    pub fn stanza_with_id(&self, room: &BareJid, id: &str) -> Stanza {
         let (kind, payload) = self.payload();
-        let head = Head { to: Some(Jid::from(room.clone())), id: Some("service".into()), ..Head::default() };
+        let head = Head { to: Some(Jid::from(room.clone())), id: Some(id.into()), ..Head::default() };
         Stanza::Iq(Iq { head, kind, payloads: vec![payload] })
     }
 

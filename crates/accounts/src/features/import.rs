@@ -27,6 +27,8 @@ pub struct ImportRequest {
     pub generation: u64,
     /// Whether the account may be in use.
     pub replaces: bool,
+    /// Whether the home may answer that it is busy. A node allows that only before it stores the login.
+    pub can_wait: bool,
     /// See [`AccountPlan::steps`]. `None` only asks whether the home would take them.
     pub steps: Option<Vec<AccountStep>>,
 }
@@ -46,7 +48,7 @@ impl Decision {
     /// The steps that make an account equal to its file; `None` if the home declines. They may exceed a log entry, so they come
     /// in groups, after each of which an entry may end. No item is ever stored under another access model than its own.
     pub fn import(mut self, request: &ImportRequest) -> Option<Vec<Vec<AccountStep>>> {
-        let ImportRequest { account, generation, replaces, steps } = request;
+        let ImportRequest { account, generation, replaces, steps, .. } = request;
         if self.state.has_ended(account, *generation) || (!replaces && self.state.is_in_use(account)) {
             return None;
         }

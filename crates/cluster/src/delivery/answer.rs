@@ -77,7 +77,7 @@ pub enum Verdict {
     FastTokens(Box<TokenSlots>, u64),
     /// The home has refused to change the account's data. The client may retry.
     Declined,
-    /// The home takes the import only after a checkpoint. An older node reads this as `Declined`.
+    /// The import should begin only after a checkpoint. Only a request with `can_wait` gets this.
     Busy,
     /// Letters that the room sends because of the request. The requester's node must deliver them.
     Letters(Vec<Letter>),

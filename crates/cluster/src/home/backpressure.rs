@@ -10,14 +10,15 @@ use conclave_xmpp::StanzaError;
 use super::Home;
 use super::answers::Asking;
 use super::context::HomeContext;
-use crate::unsaved::{BUSY_TEXT, Reservation, UnsavedWrites};
+use crate::delivery::request::{Request, RequestKind};
+use crate::unsaved::{BUSY_TEXT, COMMAND_ID, IMPORT_ID, Reservation, UnsavedWrites, Writer};
 
 /// The unsaved writes of one activation. They stop counting with its end, because their entries may never commit.
 #[derive(Debug, Default)]
 pub(super) struct Backpressure {
     /// `None` means no limit.
     unsaved: Option<Arc<UnsavedWrites>>,
-    /// Oldest first. The node's limit bounds their number.
+    /// Oldest first. The node's limit bounds their number, except for what operators ask of older nodes.
     writes: VecDeque<Write>,
 }
 
@@ -37,7 +38,7 @@ impl HomeContext<'_> {
         propose: impl FnOnce(&mut Self) -> T,
     ) -> Result<T, StanzaError> {
         let Some(unsaved) = self.shared.backpressure.unsaved.as_ref().filter(|_| bytes > 0) else { return Ok(propose(self)) };
-        let Some(reservation) = unsaved.reserve(asking.request.session.jid.to_bare(), bytes) else {
+        let Some(reservation) = reserve(unsaved, asking.request, bytes) else {
             self.shared.refused.unsaved += 1;
             return Err(StanzaError::wait(BUSY_TEXT));
         };
@@ -51,6 +52,29 @@ impl HomeContext<'_> {
             writes.push_back(Write { index, _reservation: reservation });
         }
         Ok(result)
+    }
+
+    /// Whether the import of another account may begin. Counts a refusal otherwise.
+    pub fn admit_import(&mut self) -> bool {
+        let has_room = self.shared.backpressure.unsaved.as_ref().is_none_or(|unsaved| unsaved.has_room_for_imports());
+        self.shared.refused.unsaved += u64::from(!has_room);
+        has_room
+    }
+}
+
+/// `None` if the request has to wait.
+fn reserve(unsaved: &Arc<UnsavedWrites>, request: &Request, bytes: usize) -> Option<Reservation> {
+    let sender = request.session.jid.to_bare();
+    match &request.kind {
+        // The account's login works already, so its data must follow at once.
+        RequestKind::Import(_) => Some(unsaved.force_reserve(bytes)),
+        RequestKind::Room(room, stanza) if sender.as_str() == room.domain() => match stanza.head().id.as_deref() {
+            Some(IMPORT_ID) => unsaved.reserve(Writer::Imports, bytes),
+            Some(COMMAND_ID) => unsaved.reserve(Writer::Account(sender), bytes),
+            // An older node would fail its import or command.
+            _ => Some(unsaved.force_reserve(bytes)),
+        },
+        _ => unsaved.reserve(Writer::Account(sender), bytes),
     }
 }
 

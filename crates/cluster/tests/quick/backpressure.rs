@@ -6,10 +6,11 @@ use conclave_accounts::features::import::ImportRequest;
 use conclave_accounts::{AccountStep, DataChange};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::unsaved::{BUSY_TEXT, UnsavedWrites};
-use conclave_xmpp::{Element, Fragment, ns};
+use conclave_cluster::unsaved::{BUSY_TEXT, COMMAND_ID, IMPORT_ID, UnsavedWrites};
+use conclave_muc::service_request::ServiceRequest;
+use conclave_xmpp::{Element, Fragment, FullJid, Session, ns};
 
-use crate::bench::{Bench, admin, configure, iq, item, join, open, request, say, session, to_room};
+use crate::bench::{Bench, HERE, admin, configure, iq, item, join, open, request, say, session, to_room};
 
 /// How many records a lone writer may have unsaved in these tests.
 const SHARE: usize = 8;
@@ -92,20 +93,54 @@ fn a_duplicate_of_a_write_gets_no_other_outcome() {
     assert!(!bench.repeat(&admitted).concat().contains(BUSY_TEXT));
 }
 
+/// The service asks for more new members than fit, in IQs with this id. Returns how many it gets.
+fn flood_as_service(bench: &mut Bench, id: &str) -> usize {
+    let before = bench.index;
+    for _ in 0..2 * SHARE {
+        let service = Session { jid: FullJid::parse("c/administration").unwrap(), id: bench.number };
+        let add = ServiceRequest::SetItems(vec![item(&format!("m{}@h", bench.number), "member")]);
+        let kind = RequestKind::Room(bench.room.clone(), add.stanza_with_id(&bench.room, id).into());
+        bench.put_by(HERE, service, kind);
+        bench.commit_all();
+    }
+    (bench.index - before) as usize
+}
+
 #[test]
-fn an_import_is_busy_until_the_next_checkpoint() {
+fn commands_have_their_own_share_during_an_import_of_rooms() {
     let (mut bench, _) = limited();
-    flood(&mut bench);
+    assert_eq!(flood_as_service(&mut bench, IMPORT_ID), SHARE);
+    assert_eq!(flood_as_service(&mut bench, COMMAND_ID), SHARE / 2);
+}
+
+#[test]
+fn imports_of_rooms_and_commands_at_an_older_node_pass_and_count() {
+    let (mut bench, unsaved) = limited();
+    assert_eq!(flood_as_service(&mut bench, "service"), 2 * SHARE);
+    assert_eq!(unsaved.bytes(), 2 * SHARE * 1024);
+}
+
+#[test]
+fn the_import_of_an_account_is_busy_only_at_a_probe_that_can_wait() {
+    let (mut bench, unsaved) = limited();
+    flood_as_service(&mut bench, IMPORT_ID);
 
     let account = session("bob").jid.to_bare();
-    let vcard = DataChange::VCard(Some(Fragment::standalone(&Element::new("vCard", ns::VCARD))));
-    let steps = Some(vec![AccountStep::Data(account.clone(), vcard)]);
-    let import = RequestKind::Import(Box::new(ImportRequest { account, generation: 0, replaces: false, steps }));
-    bench.put("ann", import.clone());
-    assert_eq!(bench.last_frame.answers[0].verdict, Verdict::Busy);
-    assert!(bench.log.is_empty());
+    let plain = ImportRequest { account: account.clone(), generation: 0, replaces: false, can_wait: false, steps: None };
+    let probe = |bench: &mut Bench, can_wait| {
+        bench.put("ann", RequestKind::Import(Box::new(ImportRequest { can_wait, ..plain.clone() })));
+        bench.last_frame.answers[0].verdict.clone()
+    };
+    assert_eq!(probe(&mut bench, true), Verdict::Busy);
+    assert_eq!(probe(&mut bench, false), Verdict::Done);
 
-    bench.replica.release_writes(bench.index);
-    bench.put("ann", import);
+    let vcard = DataChange::VCard(Some(Fragment::standalone(&Element::new("vCard", ns::VCARD))));
+    let steps = Some(vec![AccountStep::Data(account, vcard)]);
+    bench.put("ann", RequestKind::Import(Box::new(ImportRequest { steps, ..plain.clone() })));
     assert!(!bench.log.is_empty());
+    assert!(unsaved.bytes() > SHARE * 1024);
+
+    bench.commit_all();
+    bench.replica.release_writes(bench.index);
+    assert_eq!(probe(&mut bench, true), Verdict::Done);
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::unsaved::BUSY_TEXT;
+use conclave_cluster::unsaved::{BUSY_TEXT, COMMAND_ID, IMPORT_ID};
 use conclave_muc::service_request::{ServiceRequest, invitation_from};
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::session::proxy_requests::ask_as;
@@ -59,6 +59,10 @@ impl NotDone {
         }
     }
 
+    fn is_busy(&self) -> bool {
+        matches!(self, NotDone::Refused { text, .. } if text == BUSY_TEXT)
+    }
+
     /// Whether this refusal may mean that the home runs an older version, which does not know the request.
     pub fn may_come_from_an_older_home(&self) -> bool {
         matches!(self, NotDone::Refused { condition: Condition::ServiceUnavailable | Condition::Forbidden, .. })
@@ -67,21 +71,36 @@ impl NotDone {
 
 /// Sends a request to the home of a room. Returns the response once the request is committed.
 pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Option<Element>, NotDone> {
+    retry_while_busy(|| ask_once(hub, room, request)).await
+}
+
+async fn ask_once(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Option<Element>, NotDone> {
     let ask = |stanza| RequestKind::Room(room.clone(), Arc::new(stanza));
-    Ok(payloads(&exchange(hub, &hub.service_domain, room, request.stanza(room), ask).await?, room)?.into_iter().next())
+    let answer = exchange(hub, &hub.service_domain, room, request.stanza_with_id(room, COMMAND_ID), ask).await?;
+    Ok(payloads(&answer, room)?.into_iter().next())
+}
+
+/// Slows a command down to the speed of the state store. A busy home has changed nothing, so any request may be repeated.
+async fn retry_while_busy<T, F: Future<Output = Result<T, NotDone>>>(attempt: impl Fn() -> F) -> Result<T, NotDone> {
+    let deadline = Instant::now() + RETRIES_MAX;
+    loop {
+        match attempt().await {
+            Err(why) if why.is_busy() && Instant::now() < deadline => sleep(RETRY_PAUSE).await,
+            done => return done,
+        }
+    }
 }
 
 /// Sends a request that holds only parsed XML, and may be repeated. Retries while the home is unreachable or says `wait`. Returns
-/// the payloads of all stanzas of the response.
+/// the payloads of all stanzas of the response. The home counts a write as part of an import.
 pub async fn ask_with_retries(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Vec<Element>, NotDone> {
     let deadline = Instant::now() + RETRIES_MAX;
     loop {
-        let answer =
-            ask_as(hub, &hub.service_domain, hub.shard_of(room), RequestKind::Room(room.clone(), request.stanza(room).into()))
-                .await;
+        let kind = RequestKind::Room(room.clone(), request.stanza_with_id(room, IMPORT_ID).into());
+        let answer = ask_as(hub, &hub.service_domain, hub.shard_of(room), kind).await;
         match payloads(&answer.map_err(|cause| NotDone::Unknown(cause.to_string()))?, room) {
             // Checkpoints can take longer than the command waits for a response, so the command retries.
-            Err(NotDone::Refused { condition, text }) if text == BUSY_TEXT => return Err(NotDone::Refused { condition, text }),
+            Err(why) if why.is_busy() => return Err(why),
             Err(NotDone::Unknown(_) | NotDone::Refused { condition: Condition::ResourceConstraint, .. })
                 if Instant::now() < deadline =>
             {
@@ -159,7 +178,24 @@ fn refusal(payloads: &[Element], room: &BareJid) -> Option<NotDone> {
 
 #[cfg(test)]
 mod tests {
+    use std::cell::RefCell;
+    use std::future::ready;
+
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_command_waits_for_a_busy_home_and_then_gets_a_retryable_error() {
+        let busy = NotDone::Refused { condition: Condition::ResourceConstraint, text: BUSY_TEXT.to_owned() };
+        let unknown = NotDone::Unknown("no answer".to_owned());
+        for last in [Ok(()), Err(unknown)] {
+            let answers = RefCell::new([Err(busy.clone()), Err(busy.clone()), last.clone()].into_iter());
+            let done = retry_while_busy(|| ready(answers.borrow_mut().next().unwrap())).await;
+            assert_eq!(done, last);
+        }
+
+        let stalled: Result<(), _> = retry_while_busy(|| ready(Err(busy.clone()))).await;
+        assert!(matches!(stalled.unwrap_err().reason(), Reason::Unavailable));
+    }
 
     #[test]
     fn the_home_is_taken_at_its_word() {

@@ -15,17 +15,17 @@ use crate::wire::account_steps;
 impl Accounts {
     /// The entries need no origin: after a failover between them, the retry makes the account equal to its file again.
     pub fn import_account(&mut self, home: &mut HomeContext, request: &ImportRequest, asking: Asking<'_>, context: &Context) {
+        if request.can_wait && !home.admit_import() {
+            return home.tell(asking, Verdict::Busy);
+        }
+
         let Some(groups) = self.decision(home, context.disk_full).import(request) else {
             return home.tell(asking, Verdict::Declined);
         };
 
         let bytes = groups.iter().map(Vec::as_slice).map(size::of_steps).sum();
-        let verdict = match home.admit_write(asking, bytes, |home| self.log_import(home, groups)) {
-            Ok(true) => Verdict::Done,
-            Ok(false) => Verdict::Declined,
-            Err(_) => Verdict::Busy,
-        };
-        home.tell(asking, verdict);
+        let logged = home.admit_write(asking, bytes, |home| self.log_import(home, groups));
+        home.tell(asking, if logged == Ok(true) { Verdict::Done } else { Verdict::Declined });
     }
 
     /// Returns false if an entry is too long.

@@ -149,14 +149,37 @@ pub(super) fn decode_export(page: proto::ExportPage) -> Decoded<ExportPage> {
     Ok(ExportPage { xml: page.xml, next: page.next.as_deref().map(decode_cursor).transpose()? })
 }
 
-pub(super) fn encode_import(ImportRequest { account, generation, replaces, steps }: &ImportRequest) -> proto::ImportAccount {
+pub(super) fn encode_import(
+    ImportRequest { account, generation, replaces, can_wait, steps }: &ImportRequest,
+) -> proto::ImportAccount {
     let steps = steps.as_ref().map(|steps| account_steps::encode(steps).into());
-    proto::ImportAccount { account: account.to_string(), generation: *generation, replaces: *replaces, steps }
+    proto::ImportAccount {
+        account: account.to_string(),
+        generation: *generation,
+        replaces: *replaces,
+        can_wait: *can_wait,
+        steps,
+    }
 }
 
 pub(super) fn decode_import(
-    proto::ImportAccount { account, generation, replaces, steps }: proto::ImportAccount,
+    proto::ImportAccount { account, generation, replaces, can_wait, steps }: proto::ImportAccount,
 ) -> Decoded<RequestKind> {
     let steps = steps.as_deref().map(account_steps::decode).transpose()?;
-    Ok(RequestKind::Import(Box::new(ImportRequest { account: BareJid::from_stored(&account), generation, replaces, steps })))
+    let account = BareJid::from_stored(&account);
+    Ok(RequestKind::Import(Box::new(ImportRequest { account, generation, replaces, can_wait, steps })))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_import_tells_the_home_whether_it_can_wait() {
+        for can_wait in [false, true] {
+            let account = BareJid::from_stored("ann@h");
+            let probe = ImportRequest { account, generation: 0, replaces: false, can_wait, steps: None };
+            assert!(matches!(decode_import(encode_import(&probe)), Ok(RequestKind::Import(decoded)) if *decoded == probe));
+        }
+    }
 }

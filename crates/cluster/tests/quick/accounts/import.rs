@@ -13,7 +13,7 @@ fn import(world: &mut World, ids: [&str; 2]) {
     let steps = Some(
         AccountPlan::of(account("ann"), &stanza_text::element(user.as_bytes()).unwrap(), Timestamp(1), FEATURE_LEVEL).steps(),
     );
-    let request = ImportRequest { account: account("ann"), generation: 0, replaces: false, steps };
+    let request = ImportRequest { account: account("ann"), generation: 0, replaces: false, can_wait: false, steps };
     world.ask_own(0, RequestKind::Import(Box::new(request)));
 }
 

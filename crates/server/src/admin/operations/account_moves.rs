@@ -65,16 +65,12 @@ impl ImportAccount {
             }
         }
         if differs && !dry_run {
-            let is_stored = store(node, &jid, &account, &plan, replaces).await?;
+            check_not_busy(node, &jid).await?;
+            store(node, &jid, &account, &plan, replaces).await?;
             if present.is_some() && replaces {
                 // The clients have the old roster, and may belong to another person.
                 node.hub.tell_push(&jid, PushRequest::Revoke(jid.clone(), None)).await;
                 in_time(sessions::end(node, jid.clone().into())).await?;
-            }
-
-            // The sessions end first: the login is replaced already, so the retry may find no difference.
-            if !is_stored {
-                return Err(AdminError::unavailable(BUSY_TEXT));
             }
         }
         // The user has chosen such a password and keeps it, unlike one that an exporter has written in the clear.
@@ -130,7 +126,8 @@ async fn has_name_as_password(jid: &BareJid, account: &Account) -> bool {
 }
 
 async fn check_unused(node: &Node, jid: &BareJid, present: &Account) -> Result<(), AdminError> {
-    let probe = ImportRequest { account: jid.clone(), generation: present.generation, replaces: false, steps: None };
+    let probe =
+        ImportRequest { account: jid.clone(), generation: present.generation, replaces: false, can_wait: false, steps: None };
     let why = if !present.is_imported {
         "was created or has a new login here"
     } else if with_retries(|| node.hub.import(&probe)).await? != Verdict::Done {
@@ -142,17 +139,23 @@ async fn check_unused(node: &Node, jid: &BareJid, present: &Account) -> Result<(
     Err(AdminError { reason: Reason::Exists, text })
 }
 
-/// Stores the login, and then the data. Returns false if the home is too busy for the data.
-async fn store(node: &Node, jid: &BareJid, account: &Account, plan: &AccountPlan, replaces: bool) -> Result<bool, AdminError> {
-    let generation = node.accounts.import(jid, account, replaces).await?;
-    let request = ImportRequest { account: jid.clone(), generation, replaces, steps: Some(plan.steps()) };
-    match with_retries(|| node.hub.import(&request)).await? {
-        Verdict::Done => Ok(true),
-        Verdict::Busy => Ok(false),
-        _ => Err(AdminError::invalid(
-            "the data was not stored: a disk is full, or the account was used or deleted during the import",
-        )),
+/// An import can wait only before it stores the login. Afterwards a client could log in, and find the account without its data.
+async fn check_not_busy(node: &Node, jid: &BareJid) -> Result<(), AdminError> {
+    let probe = ImportRequest { account: jid.clone(), generation: 0, replaces: false, can_wait: true, steps: None };
+    match with_retries(|| node.hub.import(&probe)).await? {
+        Verdict::Busy => Err(AdminError::unavailable(BUSY_TEXT)),
+        // `Declined` means nothing here, because the probe lacks the account's generation.
+        _ => Ok(()),
     }
+}
+
+async fn store(node: &Node, jid: &BareJid, account: &Account, plan: &AccountPlan, replaces: bool) -> Result<(), AdminError> {
+    let generation = node.accounts.import(jid, account, replaces).await?;
+    let request = ImportRequest { account: jid.clone(), generation, replaces, can_wait: false, steps: Some(plan.steps()) };
+    if with_retries(|| node.hub.import(&request)).await? == Verdict::Done {
+        return Ok(());
+    }
+    Err(AdminError::invalid("the data was not stored: a disk is full, or the account was used or deleted during the import"))
 }
 
 async fn pages(node: &Node, jid: &BareJid) -> Result<[ExportPage; 2], AdminError> {
