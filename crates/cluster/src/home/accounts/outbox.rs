@@ -11,8 +11,8 @@ use crate::home::context::HomeContext;
 
 /// A batch has up to this many bytes, or one larger envelope.
 const BATCH_BYTES_MAX: usize = 256 * 1024;
-/// The home logs confirmations after this time, or when they cover this many bytes. Until then, a new home would send the same
-/// envelopes again, and the receivers would skip them.
+/// Confirmations get an entry of their own after this time, or when they cover this many bytes. Until they are logged, a new home
+/// would send the same envelopes again, and the receivers would skip them.
 const UNLOGGED_MS_MAX: u64 = 1000;
 const UNLOGGED_BYTES_MAX: usize = 1024 * 1024;
 
@@ -92,11 +92,7 @@ impl Accounts {
     }
 
     fn log_confirmations(&mut self, home: &mut HomeContext) {
-        let outbox = home.speculative_accounts().outbox();
-        let news = self.sending.lanes.iter().filter(|(to, lane)| lane.confirmed > outbox.with(**to).delivered);
-        let steps: Vec<_> = news.map(|(to, lane)| AccountStep::Delivered(*to, lane.confirmed)).collect();
-        self.sending.unlogged_bytes = 0;
-        self.sending.unlogged_since = None;
+        let steps = self.sending.take_confirmations(home);
         self.decide(home, |decision| steps.into_iter().for_each(|step| decision.push(step)));
     }
 
@@ -116,5 +112,21 @@ impl Sending {
     /// Whether nothing waits for a tick.
     pub fn is_idle(&self) -> bool {
         self.unlogged_bytes == 0 && self.lanes.values().all(|lane| !lane.is_paused && !lane.is_under_way)
+    }
+
+    /// The confirmations for an entry that is logged anyway. Only one entry between two ticks gets any, because every replica
+    /// must apply each step.
+    pub fn take_waiting_confirmations(&mut self, home: &HomeContext) -> Vec<AccountStep> {
+        if self.unlogged_since.is_some() { self.take_confirmations(home) } else { Vec::new() }
+    }
+
+    /// The caller must log the steps.
+    fn take_confirmations(&mut self, home: &HomeContext) -> Vec<AccountStep> {
+        self.unlogged_bytes = 0;
+        self.unlogged_since = None;
+
+        let outbox = home.speculative_accounts().outbox();
+        let news = self.lanes.iter().filter(|(to, lane)| lane.confirmed > outbox.with(**to).delivered);
+        news.map(|(to, lane)| AccountStep::Delivered(*to, lane.confirmed)).collect()
     }
 }

@@ -69,6 +69,21 @@ fn a_restored_shard_that_is_older_than_its_receiver_loses_no_new_message() {
 }
 
 #[test]
+fn a_confirmation_shares_the_entry_of_an_arriving_envelope() {
+    let has_envelopes = |world: &World| world.homes[0].replica.shard().accounts().outbox().oldest().is_some();
+    let mut world = World::with(&["ann/1", "bob/2"]);
+    world.ask("ann/1", &chat("bob", "1"));
+    world.tick(100);
+    world.settle();
+    assert!(has_envelopes(&world));
+
+    let entries = world.homes[0].log.len();
+    world.ask("bob/2", &chat("cat", "2"));
+    assert!(!has_envelopes(&world));
+    assert_eq!(world.homes[0].log.len(), entries + 1);
+}
+
+#[test]
 fn a_full_outbox_refuses_stanzas_for_its_shard_only_and_loses_none() {
     let mut world = World::with(&["ann/1", "bob/1", "cat/1"]);
     world.befriend("ann", "bob");
