@@ -156,8 +156,11 @@ impl EncodedFrame {
     /// home bounces all such stanzas that the edge has not acknowledged. So the edge acknowledges these frames at once.
     pub fn is_for_one(&self) -> bool {
         let whisper = |part: &RoomEvent| matches!(part, RoomEvent::Send { to: Audience::Occupant(_), views: Views::Same(stanza), .. } if stanza.name == StanzaName::Message);
+        // An entry has one message, or only pending ones. The home ignores the bounce of a pending message.
+        let is_pending = self.direct.iter().any(|direct| matches!(direct, Direct::HoldsPending(_)));
         let may_bounce = |direct: &Direct| match direct {
-            Direct::Spliced(spliced) => matches!(spliced.delivery, Delivery::Archived { .. }),
+            Direct::Spliced(spliced) => matches!(spliced.delivery, Delivery::Archived { .. }) && !is_pending,
+            Direct::HoldsPending(_) => false,
             _ => true,
         };
         self.index.is_some()
@@ -196,4 +199,27 @@ fn events(effects: &[Routed]) -> Vec<RoomEvent> {
         }
     }
     events
+}
+
+#[cfg(test)]
+mod tests {
+    use conclave_xmpp::{FullJid, Session, StanzaWriter};
+
+    use super::frame::Spliced;
+    use super::*;
+
+    #[test]
+    fn an_archived_message_needs_a_prompt_acknowledgement_unless_it_is_pending() {
+        let session = Session { jid: FullJid::parse("a@b/c").unwrap(), id: 1 };
+        let message = Spliced {
+            to: vec![(session.clone(), 1)],
+            delivery: Delivery::Archived { to: session.jid.to_bare().into(), is_copy: false },
+            stanza: StanzaWriter::new(StanzaName::Message).finish(),
+        };
+        let mut frame = EncodedFrame { index: Some(1), direct: vec![Direct::Spliced(message)], ..EncodedFrame::default() };
+        assert!(frame.is_for_one());
+
+        frame.direct.push(Direct::HoldsPending(session));
+        assert!(!frame.is_for_one());
+    }
 }
