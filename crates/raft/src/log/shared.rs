@@ -46,6 +46,8 @@ pub(super) struct State {
     jobs: u64,
     tail_bytes: usize,
     closing: bool,
+    /// Whether the writer waits for a job, and no caller has woken it yet.
+    is_writer_asleep: bool,
     counts: LogStats,
 }
 
@@ -118,7 +120,7 @@ impl Shared {
             state.push(Op::Append { group, first, entries }, done).map_err(hole(group))?;
             first = next;
         }
-        self.work.notify_one();
+        self.wake_writer(state);
         Ok(())
     }
 
@@ -126,7 +128,7 @@ impl Shared {
         let mut state = self.open()?;
         let group = op.group();
         state.push(op, done).map_err(hole(group))?;
-        self.work.notify_one();
+        self.wake_writer(state);
         Ok(())
     }
 
@@ -134,7 +136,7 @@ impl Shared {
     pub fn pass(&self, done: Done) -> Result<(), LogError> {
         let mut state = self.open()?;
         state.queue_job(None, done);
-        self.work.notify_one();
+        self.wake_writer(state);
         Ok(())
     }
 
@@ -152,6 +154,7 @@ impl Shared {
             if state.closing {
                 return None;
             }
+            state.is_writer_asleep = true;
             state = self.work.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
         Some(state.take(self.frame_bytes_max()))
@@ -174,6 +177,16 @@ impl Shared {
         self.synced.store(frame, Ordering::Release);
         if ops.iter().any(|op| op.group() != self.settings.notes) {
             self.synced_but_notes.store(frame, Ordering::Release);
+        }
+    }
+
+    /// Each notification is a system call, even without a waiter. Under the lock, the woken writer would block again.
+    fn wake_writer(&self, mut state: MutexGuard<'_, State>) {
+        let is_asleep = std::mem::take(&mut state.is_writer_asleep);
+        drop(state);
+
+        if is_asleep {
+            self.work.notify_one();
         }
     }
 
