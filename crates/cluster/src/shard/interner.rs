@@ -1,23 +1,43 @@
 //! Lets equal texts share their memory while a shard is loaded. Each account appears in many rosters and member lists.
 
-use std::collections::BTreeSet;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
-/// The distinct values seen so far. A clone of `T` must share its memory.
-pub(crate) struct Interner<T>(BTreeSet<T>);
+/// A direct-mapped cache of values whose clones share their memory. A collision costs only a copy.
+pub(crate) struct Interner<T> {
+    slots: Vec<Option<T>>,
+}
 
-impl<T> Default for Interner<T> {
-    fn default() -> Self {
-        Interner(BTreeSet::new())
+impl<T: Hash + Eq + Clone> Interner<T> {
+    /// `values` estimates how many will be interned.
+    pub fn new(values: usize) -> Self {
+        Interner { slots: vec![None; values + 1] }
+    }
+
+    /// Replaces `value` with a clone of an earlier equal one.
+    pub fn intern(&mut self, value: &mut T) {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&*value);
+        let position = hash as usize % self.slots.len();
+
+        match &mut self.slots[position] {
+            Some(earlier) if earlier == value => value.clone_from(earlier),
+            slot => *slot = Some(value.clone()),
+        }
     }
 }
 
-impl<T: Ord + Clone> Interner<T> {
-    /// Replaces `value` with a clone of the first equal one.
-    pub fn intern(&mut self, value: &mut T) {
-        if let Some(first) = self.0.get(value) {
-            value.clone_from(first);
-        } else {
-            self.0.insert(value.clone());
-        }
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    #[test]
+    fn equal_values_are_shared_and_colliding_ones_stay_themselves() {
+        let mut interner = Interner::new(0);
+        let mut texts = ["a", "a", "b"].map(Arc::<str>::from);
+        texts.iter_mut().for_each(|text| interner.intern(text));
+
+        assert_eq!(texts.concat(), "aab");
+        assert!(Arc::ptr_eq(&texts[0], &texts[1]));
     }
 }

@@ -110,7 +110,7 @@ impl Shard {
     pub fn read(index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<Shard, Undecodable> {
         let records = || records.iter().map(|(key, value)| (key.as_ref(), value.as_ref()));
         let mut shard = Shard { applied: index.unwrap_or(0), ring: Ring::starting_after(index.unwrap_or(0)), ..Shard::default() };
-        let mut jids = Interner::default();
+        let mut jids = Interner::new(records().len());
         for (jid, room) in stored_room::read_interning(records(), &mut jids)? {
             if room.is_absent() {
                 shard.tombstones.keep(room);

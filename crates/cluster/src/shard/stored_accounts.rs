@@ -63,10 +63,10 @@ fn outbox_key(step: &AccountStep) -> Option<Vec<u8>> {
 /// Adds the records to `all`. Skips records of other kinds.
 pub(crate) fn read<'a>(
     all: &mut BoundSessions,
-    records: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+    records: impl ExactSizeIterator<Item = (&'a [u8], &'a [u8])>,
     jids: &mut Interner<BareJid>,
 ) -> Decoded<()> {
-    let mut names = Interner::default();
+    let mut names = Interner::new(records.len());
     let mut run = AccountRun::default();
 
     for (key, value) in records {

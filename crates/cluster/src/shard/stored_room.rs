@@ -71,7 +71,7 @@ pub fn records(room: &Room) -> Vec<(Vec<u8>, Vec<u8>)> {
 
 /// Decodes all rooms from a shard's key-value records. The records may come in any order; those not about rooms are skipped.
 pub fn read<'a>(records: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Result<BTreeMap<BareJid, Room>, Undecodable> {
-    read_interning(records, &mut Interner::default())
+    read_interning(records, &mut Interner::new(0))
 }
 
 pub(crate) fn read_interning<'a>(

@@ -154,8 +154,23 @@ fn scan(database: &Database, group: u32, head: Option<&Head>, skipped: Option<Su
     }
 
     // The application then builds one room or account after the other. Growing all of them at once fragments its memory.
-    found.pairs.sort_unstable();
+    sort(&mut found.pairs);
     Ok(found)
+}
+
+/// Sorts by the first bytes of the keys as numbers, and then within each run. Most comparisons so miss no CPU cache.
+fn sort(pairs: &mut [Pair]) {
+    let prefix = |(key, _): &Pair| {
+        let mut bytes = [0; 16];
+        let length = key.len().min(bytes.len());
+        bytes[..length].copy_from_slice(&key[..length]);
+        u128::from_be_bytes(bytes)
+    };
+
+    pairs.sort_by_cached_key(prefix);
+    for run in pairs.chunk_by_mut(|one, next| prefix(one) == prefix(next)) {
+        run.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+    }
 }
 
 fn compare(head: &Head, found: Sum) -> Result<(), String> {
