@@ -5,6 +5,7 @@ mod dependencies;
 pub mod drain;
 mod error;
 pub mod health;
+mod memory;
 pub mod notify;
 pub mod open_files;
 mod parts;
@@ -228,6 +229,7 @@ impl Running {
         vital::spawn("the drain watcher", drain::follow(running.node.clone()));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::backup::alarm::follow(running.node.clone())));
         tasks::spawn(admin::events::record(running.node.clone()));
+        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(memory::release_freed()));
         if let Some(renewal) = renewal {
             let hangups = signal(SignalKind::hangup()).map_err(StartError::Signals)?;
             let warning = crate::upload_host::follow(running.node.clone(), renewal.current());
