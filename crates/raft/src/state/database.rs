@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 use std::{io, thread};
@@ -33,6 +34,7 @@ pub(super) struct Database {
     /// The sled handle; `None` only during `drop`.
     sled: Option<sled::Db>,
     gate: Gate,
+    has_unsynced_batch: AtomicBool,
     /// Our own handle to sled's data file, to sync it: sled's flush does not wait for the disk.
     file: File,
     /// Watches for write failures until sled has closed.
@@ -49,7 +51,14 @@ impl Database {
         let sled = open_sled(path, &settings)?;
         let file = path.join("db");
         let file = File::open(&file).map_err(StateError::io(&file, "open"))?;
-        let database = Database { path: path.to_owned(), sled: Some(sled), gate: Gate::default(), file, _alarm: alarm };
+        let database = Database {
+            path: path.to_owned(),
+            sled: Some(sled),
+            gate: Gate::default(),
+            has_unsynced_batch: AtomicBool::new(false),
+            file,
+            _alarm: alarm,
+        };
         database.sync()?;
         database.sync_names()?;
         Ok(database)
@@ -101,6 +110,13 @@ impl Database {
     /// Writes a batch and the raised save counter atomically. A crash before the next sync may lose both.
     /// Returns whether the database had any key of the batch.
     pub(super) fn write(&self, batch: &Batch, saves: u64) -> Result<bool, StateError> {
+        // Sled takes a finished batch for durable, and reuses the space of the pages that it replaced. A power loss could keep
+        // that later write, and lose the batch.
+        if self.has_unsynced_batch.load(Ordering::Relaxed) {
+            self.sync()?;
+        }
+        self.has_unsynced_batch.store(true, Ordering::Relaxed);
+
         let sled = self.sled()?;
         batch.apply(sled, &self.gate, saves).map_err(|cause| self.error("write", cause))
     }
@@ -119,6 +135,7 @@ impl Database {
         self.flush()?;
         // On Linux, sled's flush only starts the writeback (`sync_file_range`), so a power loss could still lose the data.
         self.file.sync_data().map_err(StateError::io(&self.path.join("db"), "sync"))?;
+        self.has_unsynced_batch.store(false, Ordering::Relaxed);
         self.check_blobs()
     }
 

@@ -13,7 +13,7 @@ use super::{Pair, StateError, StateHash, check_lengths};
 const BATCH_BYTES: usize = 1024 * 1024;
 
 /// Pairs are sorted by their ids in pieces that take this much memory. Ids are hashes, so each piece visits nearly every page.
-const PIECE_BYTES: usize = 64 * 1024 * 1024;
+const PIECE_BYTES: usize = if cfg!(test) { 2 * BATCH_BYTES } else { 64 * BATCH_BYTES };
 
 /// Replaces a group's whole stored state with `pairs`. Implements [`super::StateStore::replace`].
 pub(super) fn replace(
