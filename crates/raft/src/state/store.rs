@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use tokio::sync::Notify;
 
 use super::checkpoint::{self, Checkpoint, Done, Queue};
 use super::database::{Database, guarded};
@@ -49,7 +50,8 @@ impl StateStore {
         let reader = writer.reader.clone();
         let summaries = writer.heads().iter().map(|(group, head)| (*group, (head.index, head.hash))).collect();
         let (writer, queue, summaries) = (Mutex::new(Some(writer)), Queue::default(), Mutex::new(summaries));
-        let shared = Arc::new(Shared { path, writer, reader, queue, summaries, views: Views::default() });
+        let shared =
+            Arc::new(Shared { path, writer, reader, queue, summaries, views: Views::default(), value_missed: Notify::new() });
         let work = shared.clone();
         let thread = std::thread::Builder::new().name("state".to_owned()).spawn(move || checkpoint::run(&work));
         let thread = thread.map_err(StateError::io(dir, "start a thread for the state database in"))?;
@@ -174,6 +176,8 @@ pub(super) struct Shared {
     reader: Arc<Reader>,
     pub(super) queue: Queue,
     pub(super) views: Views,
+    /// Starts the verification of the values early.
+    pub(super) value_missed: Notify,
     summaries: Mutex<BTreeMap<u32, (u64, StateHash)>>,
 }
 

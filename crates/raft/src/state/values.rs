@@ -51,7 +51,11 @@ impl ValueView {
         let stored = self.store.read(self.group, &key).map_err(io::Error::other)?;
         match stored.or_else(|| held(&self.deleted).values.get(&key).cloned()) {
             Some(value) => Ok((key, value)),
-            None => Err(io::Error::other(format!("the state store no longer has the value {key:?}"))),
+            None => {
+                // Only the sum of all values tells a deleted value from a lost one.
+                self.store.shared.value_missed.notify_one();
+                Err(io::Error::other(format!("the state store no longer has the value {key:?}")))
+            }
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::head::Verified;
 use super::record::{Assembly, value_number, values_prefix};
@@ -25,9 +25,9 @@ pub(super) const STEP_PAUSE: Duration = Duration::from_millis(100);
 
 /// Repeats the pass until the store is closed. Corruption exits the process.
 pub(crate) async fn verify_values(store: StateStore) {
-    sleep(FIRST_PASS_AFTER).await;
+    let _ = timeout(FIRST_PASS_AFTER, store.shared.value_missed.notified()).await;
     while pass(&store).await.is_ok() {
-        sleep(PASS_PAUSE).await;
+        let _ = timeout(PASS_PAUSE, store.shared.value_missed.notified()).await;
     }
 }
 
