@@ -45,7 +45,8 @@ impl OwnerNames {
             };
             Some((archive.parse().ok()?, owner.ok()?))
         };
-        let owners = fs::read_to_string(&path).unwrap_or_default().split_inclusive('\n').filter_map(line).collect();
+        let bytes = fs::read(&path).unwrap_or_default();
+        let owners = String::from_utf8_lossy(&bytes).split_inclusive('\n').filter_map(line).collect();
         OwnerNames { path, owners, added: Vec::new(), has_removed: false, may_append: false }
     }
 

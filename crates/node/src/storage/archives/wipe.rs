@@ -87,7 +87,11 @@ pub(super) fn wipe(
             Wipe::Room { archive: room, index } => {
                 rooms.push(archive.begin_wipe(room, room..=index));
                 tombstones.load(archive, archive.segment_start(room))?;
-                records.extend(tombstones.by_room.remove(&room).unwrap_or_default());
+
+                // A segment may have been damaged since. Its repair repeats the wipes.
+                for (owner, index, part) in tombstones.by_room.remove(&room).unwrap_or_default() {
+                    records.extend(archive.reader().find(owner, index, part)?.as_ref().map(key_of));
+                }
             }
         }
     }
