@@ -66,7 +66,7 @@ pub struct Affiliate {
 }
 
 impl Affiliate {
-    /// Nearly all records are of members without a nick or a reason. Those share one allocation.
+    /// For a loaded record. Nearly all are of members without a nick or a reason, and those share one allocation.
     pub fn into_shared(self) -> Arc<Affiliate> {
         static MEMBER: LazyLock<Arc<Affiliate>> =
             LazyLock::new(|| Arc::new(Affiliate { affiliation: Affiliation::Member, nick: None, reason: None, until: None }));

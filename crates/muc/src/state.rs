@@ -266,7 +266,7 @@ impl Existing {
             self.irregular_reserved.insert(nick);
         }
         self.index.add(jid, &affiliate);
-        self.affiliates.insert_mut(jid.clone(), affiliate.into_shared());
+        self.affiliates.insert_mut(jid.clone(), Arc::new(affiliate));
     }
 
     /// The role that an occupant of this affiliation has when it enters (§5.1.2).
