@@ -11,13 +11,15 @@ mod state;
 mod tests;
 
 use std::collections::BTreeSet;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session};
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
+use crate::features::roster::Contact;
 use crate::outbox::Outbox;
-use crate::{AccountData, DataChange};
+use crate::{AccountData, DataChange, SharedMap};
 
 pub use presences::Unannounced;
 pub use receivers::relayed;
@@ -347,6 +349,16 @@ impl BoundSessions {
     /// Each account that has stored something, with its data.
     pub fn all_data(&self) -> impl Iterator<Item = (&BareJid, &AccountData)> {
         self.data.iter()
+    }
+
+    /// The part of [`BoundSessions::all_data`] that begins at `start`, sorted by account.
+    pub fn data_from(&self, start: Bound<BareJid>) -> impl Iterator<Item = (&BareJid, &AccountData)> {
+        self.data.range::<BareJid, _>((start, Bound::Unbounded))
+    }
+
+    /// Gives an account its stored roster.
+    pub fn restore_roster(&mut self, account: &BareJid, contacts: SharedMap<BareJid, Contact>) {
+        self.change_data(account, |data| data.contacts = contacts);
     }
 
     pub(crate) fn change_data(&mut self, account: &BareJid, change: impl FnOnce(&mut AccountData)) {

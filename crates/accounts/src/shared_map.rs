@@ -15,6 +15,16 @@ impl<K, V> Default for SharedMap<K, V> {
 }
 
 impl<K: Ord + Clone, V: PartialEq + Clone> SharedMap<K, V> {
+    /// `None` unless the keys are strictly ascending.
+    pub fn from_sorted(mut entries: Vec<(K, V)>) -> Option<Self> {
+        if !entries.is_sorted_by(|(key, _), (next, _)| key < next) {
+            return None;
+        }
+
+        entries.shrink_to_fit();
+        Some(SharedMap((!entries.is_empty()).then(|| Arc::new(entries))))
+    }
+
     /// All entries, sorted by key.
     pub fn entries(&self) -> &[(K, V)] {
         self.0.as_deref().map_or(&[], Vec::as_slice)
@@ -48,7 +58,7 @@ impl<K: Ord + Clone, V: PartialEq + Clone> SharedMap<K, V> {
     }
 
     /// The calls of `set` that turn this map into `target`.
-    pub(crate) fn changes_to<'a>(&'a self, target: &'a Self) -> impl Iterator<Item = (K, Option<V>)> + 'a {
+    pub fn changes_to<'a>(&'a self, target: &'a Self) -> impl Iterator<Item = (K, Option<V>)> + 'a {
         let is_shared = std::ptr::eq(self.entries(), target.entries());
         let [before, after] = [self, target].map(|map| if is_shared { &[] } else { map.entries() });
         let gone = before.iter().filter(|(key, _)| target.get(key).is_none()).map(|(key, _)| (key.clone(), None));

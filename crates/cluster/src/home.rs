@@ -21,6 +21,7 @@ mod events;
 mod full_disk;
 mod late_repeats;
 mod lookups;
+mod packing;
 mod proposals;
 mod refusal_counts;
 mod rooms;
@@ -132,6 +133,8 @@ pub struct Home {
     activation: u64,
     shared: Shared,
     parts: Parts,
+    /// The earliest time for the next batch of the packing, in monotonic milliseconds.
+    next_pack: u64,
 }
 
 #[derive(Debug)]
@@ -146,10 +149,10 @@ impl Home {
     pub fn begin(start: ActivationStart, settings: HomeSettings, shard: &Shard, out: &mut Vec<HomeOutput>) -> Home {
         let ActivationStart { me, activation, rewinds, .. } = start;
         let mut shared = Shared::new(start, settings, shard);
-        shared.context(shard, out).propose(ShardChange::Activate { home: me, activation, rewinds }, None);
+        shared.context(shard, out).propose(ShardChange::Activate { home: me, activation, rewinds, packs: true }, None);
 
         let parts = Parts { rooms: Rooms::default(), accounts: Accounts::new(), sessions: Sessions::new(shard) };
-        Home { activation, shared, parts }
+        Home { activation, shared, parts, next_pack: 0 }
     }
 
     /// Replaces the home's settings.

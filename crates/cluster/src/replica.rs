@@ -410,7 +410,8 @@ impl Replica {
 
     /// Whether the replica needs no tick for the next `ms` milliseconds, unless an event arrives. See [`Home::can_rest`].
     pub fn can_rest(&self, ms: u64) -> bool {
-        self.home.as_ref().is_none_or(|home| home.can_rest(ms) && !home.needs_checkpoint())
+        let is_idle = |home: &Home| home.can_rest(ms) && !home.has_lists_to_pack(&self.shard);
+        self.home.as_ref().is_none_or(is_idle) && !self.needs_checkpoint()
     }
 
     /// Handles the result of the barrier that the home requested.
@@ -455,6 +456,13 @@ impl Replica {
         }
     }
 
+    /// Packs the lists of some more rooms and accounts, if this replica is the home.
+    pub(crate) fn pack_lists(&mut self, now: u64, out: &mut Vec<HomeOutput>) {
+        if let Some(home) = &mut self.home {
+            home.pack_lists(&self.shard, now, out);
+        }
+    }
+
     /// Ends unused slots and the files that are older than `days`, if this replica is the home.
     pub fn expire_files(&mut self, days: u32, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
@@ -488,7 +496,8 @@ impl Replica {
 
     /// Whether this replica should write a checkpoint now, to make room for further writes.
     pub fn needs_checkpoint(&self) -> bool {
-        self.home.as_ref().is_some_and(Home::needs_checkpoint)
+        // Followers store each batch at once too. Otherwise many would add up to one long checkpoint.
+        self.shard.dirty.has_packed_batch || self.home.as_ref().is_some_and(Home::needs_checkpoint)
     }
 
     /// All records of the present state, for the state store.

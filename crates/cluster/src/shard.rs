@@ -6,6 +6,7 @@ mod holdings;
 mod interner;
 mod invariants;
 pub mod map;
+pub mod packing;
 pub mod repeats;
 pub(crate) mod resumption;
 pub mod ring;
@@ -14,6 +15,7 @@ pub mod stored;
 pub(crate) mod stored_accounts;
 pub mod stored_files;
 pub mod stored_room;
+mod stored_roster;
 pub(crate) mod stored_sessions;
 mod tombstones;
 pub mod values;
@@ -33,6 +35,7 @@ use crate::planted::{self, Bug};
 use crate::room_quota::ShardQuota;
 use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::shard::holdings::CreatedRoom;
+use crate::shard::packing::PackCursor;
 use crate::shard::repeats::Repeats;
 use crate::shard::ring::{JOURNAL_LAG_MS, Ring};
 use crate::shard::stored::Dirty;
@@ -67,6 +70,7 @@ pub struct Shard {
     pub(crate) archived: u64,
     /// Whether archives are enabled. The first activation at feature level 4 or later enables them.
     pub(crate) has_archives: bool,
+    packed: PackCursor,
     pub(crate) ring: Ring,
     pub(crate) dirty: Dirty,
     /// What this shard adds to the node's count of each account's rooms, seats and affiliations.
@@ -163,8 +167,11 @@ impl Shard {
         let mut frame = Frame::of_entry(index, self.time);
         let noted = (index, if entry.resumes { self.time } else { Timestamp::default() });
         match &entry.change {
-            ShardChange::Activate { .. } => {
+            ShardChange::Activate { packs, .. } => {
                 (self.epoch, self.number) = (index, 0);
+                if *packs {
+                    self.pack_if_small();
+                }
                 if entry.notes_use {
                     self.begin_to_note_use();
                 }
@@ -175,6 +182,7 @@ impl Shard {
                     applied.archived.extend(self.begin_to_archive().into_iter().map(Archived::Kept));
                 }
             }
+            ShardChange::Pack { up_to } => self.apply_pack(up_to.clone()),
             ShardChange::Room { room, origin, change } => {
                 let (origin, change) = (origin.clone(), change.clone());
                 let (notes_use, archives) = (entry.notes_use, entry.archives);

@@ -51,6 +51,8 @@ pub(crate) enum Writer {
     Account(BareJid),
     /// All imports of accounts and rooms together.
     Imports,
+    /// The packing of all shards together.
+    Packing,
 }
 
 /// A part of the limit.
@@ -125,7 +127,7 @@ impl UnsavedWrites {
             return Some(Pool::Shared);
         }
 
-        let is_light = *writer != Writer::Imports && own <= self.bytes_max / LIGHT_ONE_IN;
+        let is_light = matches!(writer, Writer::Account(_)) && own <= self.bytes_max / LIGHT_ONE_IN;
         let free_headroom = headroom.saturating_sub(sums.in_headroom + bytes);
         (is_light && own <= free_headroom).then_some(Pool::Headroom)
     }
@@ -154,6 +156,12 @@ impl Default for UnsavedWrites {
 impl fmt::Debug for UnsavedWrites {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("UnsavedWrites").field("bytes", &self.bytes()).finish_non_exhaustive()
+    }
+}
+
+impl Reservation {
+    pub(crate) fn writer(&self) -> &Writer {
+        &self.writer
     }
 }
 

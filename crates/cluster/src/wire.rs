@@ -9,6 +9,7 @@ mod file_records;
 pub mod journal;
 pub mod log;
 pub mod meta;
+pub(crate) mod packed;
 pub(crate) mod room;
 pub(crate) mod sessions;
 pub(crate) mod shard;

@@ -190,6 +190,9 @@ features! {
     RemoteRooms = 16,
     /// Upload slots for components.
     ComponentServices = 16,
+
+    /// Rosters, affiliation lists and moderation logs that are packed into one record each.
+    PackedLists = 17,
 }
 
 impl Feature {

@@ -26,7 +26,7 @@ pub(super) struct Backpressure {
 struct Write {
     /// The log index of the request's last entry; a little lower if Raft logs entries of its own before that.
     index: u64,
-    _reservation: Reservation,
+    reservation: Reservation,
 }
 
 impl HomeContext<'_> {
@@ -46,12 +46,30 @@ impl HomeContext<'_> {
         let proposed = self.shared.ahead.proposed();
         let result = propose(self);
         if self.shared.ahead.proposed() > proposed {
-            let index = self.shard.applied() + self.shared.ahead.len() as u64;
-            let writes = &mut self.shared.backpressure.writes;
-            debug_assert!(writes.back().is_none_or(|last| last.index <= index), "writes are in the order of the log");
-            writes.push_back(Write { index, _reservation: reservation });
+            self.hold_until_saved(reservation);
         }
         Ok(result)
+    }
+
+    /// Runs `propose` for a batch of the packing, if the last one is saved and the node has room for `bytes`.
+    pub fn admit_packing(&mut self, bytes: usize, propose: impl FnOnce(&mut Self)) {
+        let Some(unsaved) = self.shared.backpressure.unsaved.clone() else { return propose(self) };
+        if self.shared.backpressure.writes.iter().any(|write| *write.reservation.writer() == Writer::Packing) {
+            return;
+        }
+
+        if let Some(reservation) = unsaved.reserve(Writer::Packing, bytes) {
+            propose(self);
+            self.hold_until_saved(reservation);
+        }
+    }
+
+    /// Keeps `reservation` until a checkpoint has stored the newest proposal.
+    fn hold_until_saved(&mut self, reservation: Reservation) {
+        let index = self.shard.applied() + self.shared.ahead.len() as u64;
+        let writes = &mut self.shared.backpressure.writes;
+        debug_assert!(writes.back().is_none_or(|last| last.index <= index), "writes are in the order of the log");
+        writes.push_back(Write { index, reservation });
     }
 
     /// Whether the import of another account may begin. Counts a refusal otherwise.

@@ -105,7 +105,10 @@ pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u
 /// If `key` is a shard's header record, returns the log index of the last change to the shard's archive. Otherwise returns
 /// `None`.
 pub fn archived_in(key: &[u8], value: &[u8]) -> Option<u64> {
-    wire::shard::decode_head(value).ok().filter(|_| key == HEAD).map(|head| head.archived)
+    if key != HEAD {
+        return None;
+    }
+    wire::shard::decode_head(value).ok().map(|head| head.archived)
 }
 
 /// The highest node id in a shard's state store record; 0 if the record contains no node id.
@@ -227,7 +230,7 @@ mod tests {
         let bind = conclave_accounts::SessionRequest::Bind { session: session(1), attachment: at(7), options: None };
         let bound = shard.sessions.decide(&bind, 9).unwrap().unwrap();
         let changes = [
-            ShardChange::Activate { home, activation: 1, rewinds: false },
+            ShardChange::Activate { home, activation: 1, rewinds: false, packs: true },
             ShardChange::Session { origin: None::<Origin>, change: bound },
         ];
         for (index, change) in (0_u64..).zip(changes) {

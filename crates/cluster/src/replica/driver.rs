@@ -323,6 +323,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.replica.tick(at.now, at.time, &mut self.decided);
         self.replica.trim_histories(&self.service, at.now, &mut self.decided);
         self.replica.expire_files(self.service.uploads.days, &mut self.decided);
+        // The state store grows before it reuses the space of the old records.
+        if !at.disk_full {
+            self.replica.pack_lists(at.now, &mut self.decided);
+        }
+
         self.say_positions();
         if self.is_stuck(at.now) {
             self.resign();

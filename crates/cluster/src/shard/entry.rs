@@ -46,6 +46,13 @@ pub enum ShardChange {
         /// Whether the shard's wall-clock time is reset to this entry's time, even if that is a step back. Otherwise entry times
         /// never decrease. Since feature level 7.
         rewinds: bool,
+        /// Whether a small shard is packed at once. Since feature level 17.
+        packs: bool,
+    },
+    /// More rooms and accounts get the packed layout. Since feature level 17.
+    Pack {
+        /// The last JID with that layout; `None` means all.
+        up_to: Option<BareJid>,
     },
     /// One change of one room.
     Room {

@@ -2,6 +2,11 @@
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
+use crate::wire::packed::LIST_BYTES_MAX;
+
+/// The usual size of an item in a packed list.
+const ITEM_BYTES: usize = 64;
+
 /// A direct-mapped cache of values whose clones share their memory. A collision costs only a copy.
 pub(crate) struct Interner<T> {
     slots: Vec<Option<T>>,
@@ -11,6 +16,12 @@ impl<T: Hash + Eq + Clone> Interner<T> {
     /// `values` estimates how many will be interned.
     pub fn new(values: usize) -> Self {
         Interner { slots: vec![None; values + 1] }
+    }
+
+    /// Has room for one value of each record, or of each item if the record is a packed list.
+    pub fn for_records<'a>(records: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Self {
+        let items = records.map(|(_, value)| value.len().clamp(ITEM_BYTES, LIST_BYTES_MAX) / ITEM_BYTES);
+        Interner::new(items.sum())
     }
 
     /// Replaces `value` with a clone of an earlier equal one.

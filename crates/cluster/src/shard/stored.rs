@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use conclave_accounts::BoundSessions;
+use conclave_accounts::{BoundSessions, DataChange};
 use conclave_muc::Room;
 use conclave_xmpp::BareJid;
 
 use crate::planted::{self, Bug};
 use crate::shard::interner::Interner;
+use crate::shard::packing::{Layout, PackCursor};
 use crate::shard::ring::Ring;
 use crate::shard::values::Values;
-use crate::shard::{Shard, stored_accounts, stored_files, stored_room, stored_sessions};
+use crate::shard::{Shard, stored_accounts, stored_files, stored_room, stored_roster, stored_sessions};
 use crate::wire::{self, Undecodable};
 
 /// A record of the state store: its key and its value.
@@ -40,6 +41,10 @@ pub struct Dirty {
     /// The shard stores each session's request numbers to detect retries. This set has the id of each session whose numbers
     /// changed after the last checkpoint.
     pub(crate) repeats: BTreeSet<u64>,
+    /// The cursor of the last checkpoint.
+    packed: PackCursor,
+    /// Whether a `Pack` entry was applied after the last checkpoint.
+    pub(crate) has_packed_batch: bool,
 }
 
 impl Dirty {
@@ -65,7 +70,13 @@ impl Dirty {
 impl Shard {
     fn head(&self) -> Vec<u8> {
         let Shard { epoch, number, time, clock, archived, has_archives, .. } = *self;
-        wire::shard::encode_head(&wire::shard::ShardHeader { epoch, number, time, clock, archived, has_archives })
+        let packed = self.packed.clone();
+        wire::shard::encode_head(&wire::shard::ShardHeader { epoch, number, time, clock, archived, has_archives, packed })
+    }
+
+    /// The layout of a room or an account at the last checkpoint, and now.
+    fn layouts_of(&self, owner: &BareJid) -> [Layout; 2] {
+        [self.dirty.packed.layout_of(owner), self.packed.layout_of(owner)]
     }
 
     /// The records that have changed since the last call. A checkpoint writes them to the state store.
@@ -73,16 +84,27 @@ impl Shard {
         let mut changes = vec![(HEAD.to_vec(), Some(self.head()))];
         for (jid, before) in std::mem::take(&mut self.dirty.rooms) {
             let affiliates = self.dirty.affiliates.remove(&jid);
-            changes.extend(stored_room::changes_among(before.as_ref(), Some(&self.at(&jid)), affiliates.as_ref()));
+            let layouts = self.layouts_of(&jid);
+            changes.extend(stored_room::changes_among(before.as_ref(), Some(&self.at(&jid)), layouts, affiliates.as_ref()));
         }
+
         let accounts = std::mem::take(&mut self.dirty.accounts);
+        for account in &accounts {
+            let rosters = [&self.dirty.sessions, &self.sessions].map(|all| all.data(account).contacts);
+            changes.extend(stored_roster::changes(account, rosters.each_ref(), self.layouts_of(account)));
+        }
+        self.dirty.packed = self.packed.clone();
+        self.dirty.has_packed_batch = false;
+
         changes.extend(stored_sessions::changes(&self.dirty.sessions, &self.sessions, &accounts));
-        let data = self.dirty.sessions.data_changes_to(&self.sessions, &accounts);
+        let mut data = self.dirty.sessions.data_changes_to(&self.sessions, &accounts);
+        data.retain(|(_, change)| !matches!(change, DataChange::Contact(..)));
         changes.extend(self.values.changes(self.applied, &self.dirty.sessions, &data));
         changes.extend(data.into_iter().map(stored_accounts::data_record));
         changes.extend(stored_accounts::outbox_changes(self.dirty.sessions.outbox(), self.sessions.outbox()));
         changes.extend(stored_files::changes(&self.dirty.sessions.files, &self.sessions.files));
         self.dirty.sessions = self.sessions.clone();
+
         changes.extend(self.repeats.take_forgotten().into_iter().map(|session| (repeat_key(session), None)));
         for session in std::mem::take(&mut self.dirty.repeats) {
             changes.push((repeat_key(session), self.repeats.get(session).map(wire::shard::encode_repeats)));
@@ -97,10 +119,12 @@ impl Shard {
         let (sessions, repeats) = (self.sessions.clone(), self.repeats.frozen());
         let repeats = if planted::is(Bug::SnapshotWithoutRepeats) { Vec::new() } else { repeats };
         let repeats = repeats.into_iter().map(|(session, logged)| (repeat_key(session), wire::shard::encode_repeats(&logged)));
+        let packed = self.packed.clone();
+
         std::iter::once(head)
-            .chain(rooms.into_iter().flat_map(|room| stored_room::records(&room)))
+            .chain(rooms.into_iter().flat_map(move |room| stored_room::records(&room, packed.layout_of(room.jid()))))
             .chain(stored_sessions::records(&sessions))
-            .chain(stored_accounts::records(&sessions))
+            .chain(stored_accounts::records(&sessions, self.packed.clone()))
             .chain(stored_files::records(sessions.files.clone()))
             .chain(self.values.freeze(&sessions))
             .chain(repeats)
@@ -110,7 +134,7 @@ impl Shard {
     pub fn read(index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<Shard, Undecodable> {
         let records = || records.iter().map(|(key, value)| (key.as_ref(), value.as_ref()));
         let mut shard = Shard { applied: index.unwrap_or(0), ring: Ring::starting_after(index.unwrap_or(0)), ..Shard::default() };
-        let mut jids = Interner::new(records().len());
+        let mut jids = Interner::for_records(records());
         for (jid, room) in stored_room::read_interning(records(), &mut jids)? {
             if room.is_absent() {
                 shard.tombstones.keep(room);
@@ -124,10 +148,12 @@ impl Shard {
         shard.dirty.sessions = shard.sessions.clone();
         for (key, value) in records() {
             if key == HEAD {
-                let wire::shard::ShardHeader { epoch, number, time, clock, archived, has_archives } =
+                let wire::shard::ShardHeader { epoch, number, time, clock, archived, has_archives, packed } =
                     wire::shard::decode_head(value)?;
                 (shard.epoch, shard.number, shard.archived) = (epoch, number, archived);
                 (shard.time, shard.clock, shard.has_archives) = (time, clock, has_archives);
+                shard.dirty.packed = packed.clone();
+                shard.packed = packed;
             } else if let Some(session) = key.strip_prefix(REPEATS) {
                 let session = session.try_into().map_err(|_| Undecodable::lacks("an 8-byte session id"))?;
                 shard.repeats.put(u64::from_be_bytes(session), wire::shard::decode_repeats(value)?);

@@ -1,12 +1,14 @@
 //! Encodes the data of accounts and the outbox as records of the state store. `proto/account_steps.proto` lists the keys.
 
 use conclave_accounts::outbox::{NODE_SHIFT, Outbox};
-use conclave_accounts::{AccountData, AccountStep, BoundSessions, DataChange};
+use conclave_accounts::{AccountData, AccountStep, BoundSessions, DataChange, SharedMap};
 use conclave_xmpp::BareJid;
 use sha2::{Digest, Sha256};
 
 use super::interner::Interner;
+use super::packing::PackCursor;
 use super::stored::{RecordChange, StoredPair};
+use super::stored_roster;
 use super::stored_sessions::hashed_key;
 use crate::wire::{Decoded, account_steps, sessions};
 
@@ -22,10 +24,14 @@ const STEP_PREFIXES: [&[u8]; 5] = [DATA, ENVELOPE, HEARD, DELIVERED, super::stor
 const HASH_BYTES: usize = 16;
 
 /// All records. The iterator encodes them lazily.
-pub fn records(all: &BoundSessions) -> impl Iterator<Item = StoredPair> + Send + use<> {
+pub fn records(all: &BoundSessions, packed: PackCursor) -> impl Iterator<Item = StoredPair> + Send + use<> {
     let accounts: Vec<(BareJid, AccountData)> = all.all_data().map(|(account, data)| (account.clone(), data.clone())).collect();
-    let data = accounts.into_iter().flat_map(|(account, data)| {
-        AccountData::default().changes_to(&data).into_iter().map(move |change| data_record((account.clone(), change)))
+    let data = accounts.into_iter().flat_map(move |(account, mut data)| {
+        let contacts = std::mem::take(&mut data.contacts);
+        let roster = stored_roster::changes(&account, [&SharedMap::default(), &contacts], [packed.layout_of(&account); 2]);
+
+        let others = AccountData::default().changes_to(&data).into_iter();
+        others.map(move |change| data_record((account.clone(), change))).chain(roster)
     });
     let outbox = all.outbox().steps_since(&Outbox::default()).into_iter().filter_map(outbox_record);
     data.chain(outbox).filter_map(|(key, value)| Some((key, value?)))
@@ -37,8 +43,17 @@ pub fn data_record((account, change): (BareJid, DataChange)) -> RecordChange {
         return (hashed_key(VCARD, account.as_str()), vcard.as_ref().map(|vcard| sessions::encode_vcard(&account, Some(vcard))));
     }
     let (identity, exists) = account_steps::identity(&change);
-    let key = [DATA, &Sha256::digest(account.as_str())[..HASH_BYTES], &Sha256::digest(identity)[..HASH_BYTES]].concat();
+    let key = data_key(&account, &Sha256::digest(identity)[..HASH_BYTES]);
     (key, exists.then(|| account_steps::encode(&[AccountStep::Data(account, change)])))
+}
+
+pub(super) fn data_key(account: &BareJid, part: &[u8]) -> Vec<u8> {
+    [DATA, &Sha256::digest(account.as_str())[..HASH_BYTES], part].concat()
+}
+
+/// The `part` of a [`data_key`].
+fn part_of(key: &[u8]) -> Option<&[u8]> {
+    key.strip_prefix(DATA)?.get(HASH_BYTES..)
 }
 
 /// The records that differ between two states of the outbox.
@@ -63,15 +78,19 @@ fn outbox_key(step: &AccountStep) -> Option<Vec<u8>> {
 /// Adds the records to `all`. Skips records of other kinds.
 pub(crate) fn read<'a>(
     all: &mut BoundSessions,
-    records: impl ExactSizeIterator<Item = (&'a [u8], &'a [u8])>,
+    records: impl Iterator<Item = (&'a [u8], &'a [u8])> + Clone,
     jids: &mut Interner<BareJid>,
 ) -> Decoded<()> {
-    let mut names = Interner::new(records.len());
+    let mut names = Interner::for_records(records.clone());
     let mut run = AccountRun::default();
 
     for (key, value) in records {
         if key.starts_with(VCARD) {
             all.apply(&sessions::decode_vcard(value)?);
+        }
+        if part_of(key) == Some(stored_roster::PART) {
+            stored_roster::read(all, value, jids, &mut names)?;
+            continue;
         }
         if !STEP_PREFIXES.iter().any(|prefix| key.starts_with(prefix)) {
             continue;

@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use conclave_muc::versions::Versions;
-use conclave_muc::{Affiliate, Hat, LazyQueue, Occupant, QueueItem, Remembered, Room, RoomState, Subject, VCard};
+use conclave_muc::{Affiliate, Hat, LazyQueue, Moderated, Occupant, QueueItem, Remembered, Room, RoomState, Subject, VCard};
 use conclave_xmpp::{BareJid, Nick};
 use sha2::{Digest, Sha256};
 
 use crate::planted::{self, Bug};
 use crate::shard::interner::Interner;
+use crate::shard::packing::{Layout, StoredList};
 use crate::wire::{Undecodable, room};
 
 const ROOM: &[u8] = b"room/";
@@ -19,12 +20,14 @@ const HEAD: &str = "head";
 const TOMBSTONE: &str = "grave";
 const SUBJECT: &str = "subject";
 const AFFILIATE: &str = "affiliate/";
+const PACKED_AFFILIATES: &str = "affiliates";
 const OCCUPANT: &str = "occupant/";
 const HISTORY: &str = "history/";
 const VCARD: &str = "vcard";
 const VERSIONS: &str = "versions";
 const HAT: &str = "hat/";
 const MODERATED: &str = "moderated/";
+const PACKED_MODERATIONS: &str = "moderations";
 const INVITED: &str = "invited/";
 
 /// The maximum length of a JID, nick or URI in a key, in bytes. A key contains up to two such names, and must fit the state
@@ -33,19 +36,20 @@ const NAME_BYTES_MAX: usize = 480;
 
 /// The records that differ between two versions of a room. `before` or `after` is `None` if the room does not exist in that
 /// version. In the result, `None` marks a deleted record. Parts that both versions share in memory are skipped.
-pub fn changes(before: Option<&Room>, after: Option<&Room>) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
-    changes_among(before, after, None)
+pub fn changes(before: Option<&Room>, after: Option<&Room>, layout: Layout) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
+    changes_among(before, after, [layout; 2], None)
 }
 
-/// The records that differ between two versions of a room; `None` marks a deleted record. If `affiliates` is given, only the
-/// affiliations of those JIDs are compared.
+/// The records that differ between two versions of a room, each in its layout; `None` marks a deleted record. If `affiliates` is
+/// given, only the affiliations of those JIDs may differ.
 pub(crate) fn changes_among(
     before: Option<&Room>,
     after: Option<&Room>,
+    layouts: [Layout; 2],
     affiliates: Option<&BTreeSet<BareJid>>,
 ) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     let Some(jid) = before.or(after).map(Room::jid) else { return Vec::new() };
-    let mut difference = Difference { prefix: prefix(jid), changes: Vec::new() };
+    let mut difference = Difference { prefix: prefix(jid), layouts, changes: Vec::new() };
     let tombstones = [before, after].map(|room| room?.tombstone());
     difference.of_part(TOMBSTONE, tombstones, |tombstone| room::encode_room_tombstone(jid, tombstone));
     let (before, after) = (before.and_then(Room::state), after.and_then(Room::state));
@@ -63,8 +67,9 @@ pub(crate) fn changes_among(
 }
 
 /// All state store records of a room, as pairs of key and value.
-pub fn records(room: &Room) -> Vec<(Vec<u8>, Vec<u8>)> {
-    let mut records: Vec<_> = changes(None, Some(room)).into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
+pub fn records(room: &Room, layout: Layout) -> Vec<(Vec<u8>, Vec<u8>)> {
+    let mut records: Vec<_> =
+        changes(None, Some(room), layout).into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
     records.retain(|(key, _)| !(planted::is(Bug::SnapshotWithoutOccupancy) && is_of_occupant(key)));
     records
 }
@@ -89,6 +94,8 @@ pub(crate) fn read_interning<'a>(
 
 struct Difference {
     prefix: Vec<u8>,
+    /// The layout before and after.
+    layouts: [Layout; 2],
     changes: Vec<(Vec<u8>, Option<Vec<u8>>)>,
 }
 
@@ -133,10 +140,35 @@ impl Difference {
         }
     }
 
+    fn keeps_layout(&self) -> bool {
+        self.layouts[0] == self.layouts[1]
+    }
+
+    /// Compares the packed record of a list. Returns those of the two states in which the list has single records instead.
+    fn of_packed<'a>(
+        &mut self,
+        part: &str,
+        [before, after]: [Option<&'a RoomState>; 2],
+        pack: fn(&RoomState) -> Option<Vec<u8>>,
+    ) -> [Option<&'a RoomState>; 2] {
+        let before = StoredList::new(before, self.layouts[0], pack);
+        let after = StoredList::new(after, self.layouts[1], pack);
+
+        if before.packed != after.packed {
+            self.put(part, "", after.packed);
+        }
+        [before.single, after.single]
+    }
+
     fn of_affiliates(&mut self, before: Option<&RoomState>, after: Option<&RoomState>, among: Option<&BTreeSet<BareJid>>) {
-        if before.zip(after).is_some_and(|(before, after)| before.affiliates.ptr_eq(&after.affiliates)) {
+        if self.keeps_layout() && before.zip(after).is_some_and(|(before, after)| before.affiliates.ptr_eq(&after.affiliates)) {
             return;
         }
+
+        let [before, after] = self.of_packed(PACKED_AFFILIATES, [before, after], room::pack_affiliates);
+        // Packing deletes the unchanged affiliations too, and unpacking writes them.
+        let among = among.filter(|_| before.is_some() && after.is_some());
+
         let all = |state: Option<&RoomState>| state.map(|state| state.affiliates.clone()).unwrap_or_default();
         let (before, after) = (all(before), all(after));
         let [had, has] = [&before, &after].map(|all| among.into_iter().flatten().filter_map(|jid| all.get_key_value(jid)));
@@ -198,15 +230,27 @@ impl Difference {
     /// Compares the moderation logs of two versions of a room. `differing` needs its inputs sorted by id. The logs already are,
     /// because their ids are fixed-width sequence numbers.
     fn of_moderations(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
-        if before.zip(after).is_some_and(|(before, after)| before.moderated.shares_encoding(&after.moderated)) {
+        if self.keeps_layout()
+            && before.zip(after).is_some_and(|(before, after)| is_same_log(&before.moderated, &after.moderated))
+        {
             return;
         }
+
+        let [before, after] = self.of_packed(PACKED_MODERATIONS, [before, after], room::pack_moderations);
         let all = [before, after].map(|state| state.map(|state| state.moderated.to_queue()).unwrap_or_default());
         let [before, after] = all.each_ref().map(|all| all.iter().map(|moderated| (moderated.id(), moderated)));
         for (id, moderated) in differing(before, after) {
             self.put(MODERATED, &id, moderated.map(|moderated| room::encode_moderated(moderated)));
         }
     }
+}
+
+/// A moderation log only gains new actions and drops its oldest ones. So every change shows in its length or in its first action.
+fn is_same_log(before: &LazyQueue<Moderated>, after: &LazyQueue<Moderated>) -> bool {
+    if !before.is_decoded() || !after.is_decoded() {
+        return before.shares_encoding(after);
+    }
+    before.len() == after.len() && before.peek().map(Arc::as_ptr) == after.peek().map(Arc::as_ptr)
 }
 
 /// Compares two maps, given as iterators that must be sorted by key. Returns each new or changed key with its value, and each
@@ -278,6 +322,7 @@ struct Parts<'a> {
     hats: Vec<(String, Arc<Hat>)>,
     /// The room's encoded moderation actions, by their ids.
     moderated: BTreeMap<&'a [u8], &'a [u8]>,
+    packed_moderations: Option<&'a [u8]>,
     invitations: Remembered,
 }
 
@@ -290,9 +335,12 @@ impl<'a> Parts<'a> {
         } else if part == SUBJECT.as_bytes() {
             self.subject = Some(value);
         } else if part.starts_with(AFFILIATE.as_bytes()) {
-            let (mut jid, affiliate) = room::decode_affiliate(value)?;
-            jids.intern(&mut jid);
-            self.affiliates.push((jid, affiliate.into_shared()));
+            let (jid, affiliate) = room::decode_affiliate(value)?;
+            self.add_affiliate(jid, affiliate, jids);
+        } else if part == PACKED_AFFILIATES.as_bytes() {
+            for (jid, affiliate) in room::unpack_affiliates(value)? {
+                self.add_affiliate(jid, affiliate, jids);
+            }
         } else if part.starts_with(OCCUPANT.as_bytes()) {
             let occupant = room::decode_occupant(value)?;
             self.occupants.push((occupant.nick.clone(), occupant.into()));
@@ -307,6 +355,8 @@ impl<'a> Parts<'a> {
             self.hats.push((uri, hat.into()));
         } else if let Some(id) = part.strip_prefix(MODERATED.as_bytes()) {
             self.moderated.insert(id, value);
+        } else if part == PACKED_MODERATIONS.as_bytes() {
+            self.packed_moderations = Some(value);
         } else if part.starts_with(INVITED.as_bytes()) {
             let invited = room::decode_invited(value)?;
             self.invitations.insert_mut(invited.number, invited.into());
@@ -314,6 +364,11 @@ impl<'a> Parts<'a> {
             return Err(Undecodable::lacks("a known room record type"));
         }
         Ok(())
+    }
+
+    fn add_affiliate(&mut self, mut jid: BareJid, affiliate: Affiliate, jids: &mut Interner<BareJid>) {
+        jids.intern(&mut jid);
+        self.affiliates.push((jid, affiliate.into_shared()));
     }
 
     fn room(self) -> Result<(BareJid, Room), Undecodable> {
@@ -324,9 +379,14 @@ impl<'a> Parts<'a> {
         let head = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the room header"))?)?;
         let jid = head.jid.clone();
         let address = jid.clone();
+        let moderated = match self.packed_moderations.map(<[u8]>::to_vec) {
+            Some(record) => LazyQueue::encoded(move || room::unpack_moderations(&record))?,
+            None => lazy_queue(&self.moderated, room::decode_moderated)?,
+        };
+
         let state = RoomState {
             invitations: self.invitations,
-            moderated: lazy_queue(&self.moderated, room::decode_moderated)?,
+            moderated,
             affiliates: self.affiliates.into_iter().collect(),
             occupants: self.occupants.into_iter().collect(),
             subject: self.subject.map(|bytes| room::decode_subject(bytes, &jid)).transpose()?,

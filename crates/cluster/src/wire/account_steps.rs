@@ -3,6 +3,7 @@
 pub(super) mod fast_tokens;
 mod pending;
 mod records;
+pub(crate) mod roster;
 mod seats;
 
 use std::collections::BTreeMap;

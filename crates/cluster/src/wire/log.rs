@@ -33,14 +33,16 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
     use proto::entry::Change as To;
     let (mut room, mut from) = (String::new(), None);
     let change = match &entry.change {
-        ShardChange::Activate { home, activation, rewinds } => {
+        ShardChange::Activate { home, activation, rewinds, packs } => {
             let rewinds = *rewinds && Feature::TimeRewinds.exists_at(level);
-            To::Activate(proto::Activate { node: home.node, incarnation: home.number, office: *activation, rewinds })
+            let packs = *packs && Feature::PackedLists.exists_at(level);
+            To::Activate(proto::Activate { node: home.node, incarnation: home.number, office: *activation, rewinds, packs })
         }
         ShardChange::Room { room: jid, origin, change } => {
             (room, from) = (jid.to_string(), origin.as_ref());
             encode_change(change, level)
         }
+        ShardChange::Pack { up_to } => To::Pack(proto::Pack { up_to: up_to.as_ref().map(BareJid::to_string) }),
         ShardChange::Ended(attachment) => To::Ended(attachment.0),
         ShardChange::Lost(attachment) => To::Lost(attachment.0),
         ShardChange::Moved { from, to } => To::Moved(proto::Moved { from: from.0, to: to.0 }),
@@ -96,7 +98,9 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
             home: Incarnation { node: activate.node, number: activate.incarnation },
             activation: activate.office,
             rewinds: activate.rewinds,
+            packs: activate.packs,
         },
+        From::Pack(pack) => ShardChange::Pack { up_to: pack.up_to.as_deref().map(BareJid::from_stored) },
         From::Ended(attachment) => ShardChange::Ended(Attachment(attachment)),
         From::Lost(attachment) => ShardChange::Lost(Attachment(attachment)),
         From::Moved(moved) => ShardChange::Moved { from: Attachment(moved.from), to: Attachment(moved.to) },

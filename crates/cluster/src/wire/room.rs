@@ -14,7 +14,7 @@ use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Nick, Session, Times
 use prost::Message;
 
 use crate::wire::log::{self, decode_config, decode_token, encode_config, encode_token};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::{Decoded, Undecodable, packed};
 
 #[allow(missing_docs)]
 mod proto {
@@ -185,6 +185,16 @@ fn read_message(message: proto::Message, room: &BareJid) -> Said {
 }
 
 pub(crate) fn encode_affiliate(jid: &BareJid, affiliate: &Affiliate) -> Vec<u8> {
+    wire_affiliate(jid, affiliate).encode_to_vec()
+}
+
+/// All affiliations as one record; `None` if the list is empty or too long.
+pub(crate) fn pack_affiliates(state: &RoomState) -> Option<Vec<u8>> {
+    let items = state.affiliates.iter().map(|(jid, affiliate)| wire_affiliate(jid, affiliate));
+    packed::encode(items.map(|item| proto::Affiliates { items: vec![item] }))
+}
+
+fn wire_affiliate(jid: &BareJid, affiliate: &Affiliate) -> proto::Affiliate {
     let affiliation = match affiliate.affiliation {
         Affiliation::Outcast => proto::Affiliation::Outcast,
         // This case does not occur: a JID without an affiliation is never stored.
@@ -200,11 +210,18 @@ pub(crate) fn encode_affiliate(jid: &BareJid, affiliate: &Affiliate) -> Vec<u8> 
         reason: affiliate.reason.clone(),
         until: affiliate.until.map(wire_end),
     }
-    .encode_to_vec()
 }
 
 pub(crate) fn decode_affiliate(bytes: &[u8]) -> Decoded<(BareJid, Affiliate)> {
-    let affiliate = proto::Affiliate::decode(bytes).map_err(Undecodable::garbled)?;
+    read_affiliate(proto::Affiliate::decode(bytes).map_err(Undecodable::garbled)?)
+}
+
+pub(crate) fn unpack_affiliates(bytes: &[u8]) -> Decoded<Vec<(BareJid, Affiliate)>> {
+    let list = proto::Affiliates::decode(bytes).map_err(Undecodable::garbled)?;
+    list.items.into_iter().map(read_affiliate).collect()
+}
+
+fn read_affiliate(affiliate: proto::Affiliate) -> Decoded<(BareJid, Affiliate)> {
     let affiliation = match proto::Affiliation::try_from(affiliate.affiliation) {
         Ok(proto::Affiliation::Outcast) => Affiliation::Outcast,
         Ok(proto::Affiliation::Member) => Affiliation::Member,
@@ -218,6 +235,16 @@ pub(crate) fn decode_affiliate(bytes: &[u8]) -> Decoded<(BareJid, Affiliate)> {
 }
 
 pub(crate) fn encode_moderated(moderated: &Moderated) -> Vec<u8> {
+    wire_moderated(moderated).encode_to_vec()
+}
+
+/// The moderation log as one record; `None` if it is empty or too long.
+pub(crate) fn pack_moderations(state: &RoomState) -> Option<Vec<u8>> {
+    let actions = state.moderated.to_queue();
+    packed::encode(actions.iter().map(|action| proto::Moderations { items: vec![wire_moderated(action)] }))
+}
+
+fn wire_moderated(moderated: &Moderated) -> proto::Moderated {
     let (role, affiliation) = match moderated.given {
         Granted::Role(role) => (Some(role.as_str().to_owned()), None),
         Granted::Affiliation(affiliation) => (None, Some(affiliation.as_str().to_owned())),
@@ -234,11 +261,18 @@ pub(crate) fn encode_moderated(moderated: &Moderated) -> Vec<u8> {
         reason: moderated.reason.clone(),
         until_ms: moderated.until.map(|until| until.0),
     }
-    .encode_to_vec()
 }
 
 pub(crate) fn decode_moderated(bytes: &[u8]) -> Decoded<Moderated> {
-    let moderated = proto::Moderated::decode(bytes).map_err(Undecodable::garbled)?;
+    read_moderated(proto::Moderated::decode(bytes).map_err(Undecodable::garbled)?)
+}
+
+pub(crate) fn unpack_moderations(bytes: &[u8]) -> Decoded<Vec<Moderated>> {
+    let list = proto::Moderations::decode(bytes).map_err(Undecodable::garbled)?;
+    list.items.into_iter().map(read_moderated).collect()
+}
+
+fn read_moderated(moderated: proto::Moderated) -> Decoded<Moderated> {
     let role = moderated.role.as_deref().and_then(Role::parse).map(Granted::Role);
     let affiliation = moderated.affiliation.as_deref().and_then(Affiliation::parse).map(Granted::Affiliation);
     let nick = |nick: Option<String>| nick.as_deref().map(Nick::from_stored);

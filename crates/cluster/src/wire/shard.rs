@@ -2,9 +2,10 @@
 //! `proto/shard.proto` never leave this file.
 
 use conclave_muc::ClockTime;
-use conclave_xmpp::{FullJid, Timestamp};
+use conclave_xmpp::{BareJid, FullJid, Timestamp};
 use prost::Message;
 
+use crate::shard::packing::PackCursor;
 use crate::shard::repeats::{Holder, Logged};
 use crate::wire::Undecodable;
 
@@ -27,19 +28,35 @@ pub struct ShardHeader {
     pub archived: u64,
     /// Whether archives are enabled.
     pub has_archives: bool,
+    /// Which rooms and accounts have the packed layout.
+    pub packed: PackCursor,
 }
 
 /// Encodes the header record.
 pub fn encode_head(head: &ShardHeader) -> Vec<u8> {
-    let ShardHeader { epoch, number, time, clock, archived, has_archives } = *head;
-    proto::Head { epoch, number, time_ms: time.0, clock_ms: clock.0, archived, has_archives }.encode_to_vec()
+    proto::Head {
+        epoch: head.epoch,
+        number: head.number,
+        time_ms: head.time.0,
+        clock_ms: head.clock.0,
+        archived: head.archived,
+        has_archives: head.has_archives,
+        packed_up_to: head.packed.jid().map(BareJid::to_string),
+        is_packed: head.packed == PackCursor::Done,
+    }
+    .encode_to_vec()
 }
 
 /// Decodes the header record.
 pub fn decode_head(bytes: &[u8]) -> Result<ShardHeader, Undecodable> {
-    let proto::Head { epoch, number, time_ms, clock_ms, archived, has_archives } =
+    let proto::Head { epoch, number, time_ms, clock_ms, archived, has_archives, packed_up_to, is_packed } =
         Message::decode(bytes).map_err(Undecodable::garbled)?;
-    Ok(ShardHeader { epoch, number, time: Timestamp(time_ms), clock: ClockTime(clock_ms), archived, has_archives })
+    let packed = match packed_up_to {
+        _ if is_packed => PackCursor::Done,
+        Some(jid) => PackCursor::UpTo(BareJid::from_stored(&jid)),
+        None => PackCursor::NotBegun,
+    };
+    Ok(ShardHeader { epoch, number, time: Timestamp(time_ms), clock: ClockTime(clock_ms), archived, has_archives, packed })
 }
 
 /// Encodes the numbers of a session's logged requests, which the shard keeps to detect retries.

@@ -40,7 +40,9 @@ fn records_of_a_room_that_an_earlier_level_made_have_no_field_that_came_later() 
             bench.commit_all();
         }
         let records: Vec<_> = bench.replica.freeze().collect();
-        let parts = [("head", ".Head"), ("occupant/", ".Occupant"), ("affiliate/", ".Affiliate"), ("history/", ".Message")];
+        let is_packed = Feature::PackedLists.exists_at(level);
+        let affiliations = if is_packed { ("affiliates", ".Affiliates") } else { ("affiliate/", ".Affiliate") };
+        let parts = [("head", ".Head"), ("occupant/", ".Occupant"), affiliations, ("history/", ".Message")];
         for (part, message) in parts {
             let prefix = format!("room/r@c\0{part}");
             let of_part: Vec<_> = records.iter().filter(|(key, _)| key.starts_with(prefix.as_bytes())).collect();

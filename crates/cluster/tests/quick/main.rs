@@ -30,6 +30,7 @@ mod occupant_ids;
 mod order;
 mod overtaken;
 mod pace;
+mod packing;
 mod phones;
 mod purity;
 mod released_log;

@@ -49,7 +49,7 @@ impl Logged {
         self.apply(
             day,
             notes_use,
-            ShardChange::Activate { home: Incarnation { node: 1, number: 1 }, rewinds: false, activation: day },
+            ShardChange::Activate { home: Incarnation { node: 1, number: 1 }, rewinds: false, packs: false, activation: day },
         );
     }
 

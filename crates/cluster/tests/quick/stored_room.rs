@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use conclave_cluster::shard::packing::Layout;
 use conclave_cluster::shard::stored_room::{changes, read, records};
 use conclave_muc::{Change, ClockTime, Context, Entry, Origin, Outcome, RequestBody, Room, RoomRequest, Service};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Stanza, Timestamp};
@@ -26,12 +27,13 @@ struct Kept {
     jid: BareJid,
     room: Room,
     records: Records,
+    layout: Layout,
     index: u64,
 }
 
 impl Kept {
     fn new(jid: &str) -> Kept {
-        Kept { jid: bare(jid), room: Room::absent(bare(jid)), records: Records::new(), index: 0 }
+        Kept { jid: bare(jid), room: Room::absent(bare(jid)), records: Records::new(), layout: Layout::Single, index: 0 }
     }
 
     fn reread(&self) -> Room {
@@ -75,16 +77,16 @@ impl Kept {
         let effects = self.room.apply(&entry);
         let loaded = reread.clone();
         assert_eq!(reread.apply(&entry), effects);
-        assert_eq!(changes(Some(&loaded), Some(&reread)), changes(Some(&before), Some(&self.room)));
-        for (key, value) in changes(Some(&before), Some(&self.room)) {
+        assert_eq!(changes(Some(&loaded), Some(&reread), self.layout), changes(Some(&before), Some(&self.room), self.layout));
+        for (key, value) in changes(Some(&before), Some(&self.room), self.layout) {
             assert!(key.len() <= 1024 && key.starts_with(b"room/"));
             match value {
                 Some(value) => drop(self.records.insert(key, value)),
                 None => assert!(self.records.remove(&key).is_some(), "a record is removed that was never stored"),
             }
         }
-        assert_eq!(self.records, records(&self.room).into_iter().collect());
-        assert_eq!(self.records, records(&reread).into_iter().collect());
+        assert_eq!(self.records, records(&self.room, self.layout).into_iter().collect());
+        assert_eq!(self.records, records(&reread, self.layout).into_iter().collect());
     }
 }
 
@@ -256,9 +258,13 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
+fn layout() -> impl Strategy<Value = Layout> {
+    prop::sample::select(vec![Layout::Single, Layout::Packed])
+}
+
 /// An open room, because a locked room refuses nearly everything.
-fn opened() -> Kept {
-    let mut kept = Kept::new(ROOM);
+fn opened(layout: Layout) -> Kept {
+    let mut kept = Kept { layout, ..Kept::new(ROOM) };
     says(&mut kept, "a@h/1", &format!("<presence to='{ROOM}/Ann'>{JOIN}</presence>"));
     says(&mut kept, "a@h/1", &field("roomname", "Burrow"));
     kept
@@ -296,23 +302,27 @@ fn play(kept: &mut Kept, steps: Vec<Step>) {
 
 proptest! {
     #[test]
-    fn a_room_is_what_its_records_say(steps in prop::collection::vec(step(), 1..60)) {
-        play(&mut opened(), steps);
+    fn a_room_is_what_its_records_say(steps in prop::collection::vec(step(), 1..60), layout in layout()) {
+        play(&mut opened(layout), steps);
     }
 
     #[test]
-    fn changes_over_many_entries_are_enough(steps in prop::collection::vec(step(), 2..60), cut: prop::sample::Index) {
-        let (mut kept, cut) = (opened(), cut.index(steps.len()));
+    fn changes_over_many_entries_are_enough(
+        steps in prop::collection::vec(step(), 2..60),
+        layout in layout(),
+        cut: prop::sample::Index
+    ) {
+        let (mut kept, cut) = (opened(layout), cut.index(steps.len()));
         play(&mut kept, steps[..cut].to_vec());
         let (before, mut stored) = (kept.room.clone(), kept.records.clone());
         play(&mut kept, steps[cut..].to_vec());
-        checkpoint(&mut stored, changes(Some(&before), Some(&kept.room)));
+        checkpoint(&mut stored, changes(Some(&before), Some(&kept.room), kept.layout));
         prop_assert_eq!(stored, kept.records);
     }
 
     #[test]
     fn no_bytes_make_it_panic(
-        part in "(head|grave|subject|affiliate/x|occupant/x|history/x|vcard|hat/x|moderated/x|invited/x|other)",
+        part in "(head|grave|subject|vcard|affiliates|moderations|(affiliate|occupant|history|hat|moderated|invited)/x|other)",
         value: Vec<u8>,
     ) {
         let key = format!("room/{ROOM}\0{part}");
@@ -335,9 +345,9 @@ fn a_message_rewrites_nothing_but_itself() {
         says(&mut kept, "a@h/1", &hi);
     }
     let before = kept.room.clone();
-    assert_eq!(changes(Some(&before), Some(&kept.room)), []);
+    assert_eq!(changes(Some(&before), Some(&kept.room), kept.layout), []);
     says(&mut kept, "a@h/1", &hi);
-    let keys: Vec<(String, bool)> = changes(Some(&before), Some(&kept.room))
+    let keys: Vec<(String, bool)> = changes(Some(&before), Some(&kept.room), kept.layout)
         .into_iter()
         .map(|(key, value)| (String::from_utf8(key).unwrap(), value.is_some()))
         .collect();

@@ -143,6 +143,7 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
         streams: EdgeStreams::default(),
         barrier: None,
         early_checkpoint: None,
+        is_packing: false,
         proposed_at: VecDeque::new(),
         bounced: VecDeque::new(),
         rests: false,
@@ -182,6 +183,8 @@ struct ShardTask {
     barrier: Option<BarrierRound>,
     /// The last checkpoint that this task has asked for.
     early_checkpoint: Option<JoinHandle<Option<u64>>>,
+    /// Whether the packing of the shard was under way at the last tick.
+    is_packing: bool,
     /// The time at which each uncommitted entry was proposed, oldest first.
     proposed_at: VecDeque<Instant>,
     /// Undelivered stanzas wait here while the queue of the bounce task is full. A node's crash can cause many bounces at once.
@@ -342,6 +345,7 @@ impl ShardTask {
         self.note_figures();
         self.release_saved();
         self.checkpoint_early();
+        self.log_packing();
         if Instant::now() >= self.tend_at {
             self.tend_at = Instant::now() + TEND;
             self.shared.archives.tend(self.shard, self.forgotten_before());

@@ -143,6 +143,7 @@ fn changes_of(change: &ShardChange, room: &Room) -> Vec<Change> {
             seats.map(|(_, seat)| Change::Reattach { session: seat.session.clone(), attachment: *to }).collect()
         }
         ShardChange::Activate { .. }
+        | ShardChange::Pack { .. }
         | ShardChange::Room { .. }
         | ShardChange::Resumed { .. }
         | ShardChange::Session { .. }

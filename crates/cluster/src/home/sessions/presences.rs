@@ -54,7 +54,11 @@ impl Sessions {
                 self.presences.before = home.shard.sessions.clone();
                 return;
             }
-            ShardChange::Activate { .. } | ShardChange::Room { .. } | ShardChange::Lost(_) | ShardChange::User { .. } => return,
+            ShardChange::Activate { .. }
+            | ShardChange::Pack { .. }
+            | ShardChange::Room { .. }
+            | ShardChange::Lost(_)
+            | ShardChange::User { .. } => return,
         };
 
         let before = std::mem::replace(&mut self.presences.before, home.shard.sessions.clone());

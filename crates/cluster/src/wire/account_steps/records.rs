@@ -37,7 +37,9 @@ pub(super) fn encode_record(change: &DataChange) -> proto::Record {
     let (single, text) = (|kind, value| record(kind, "", "", value), |text: &str| Value::Text(text.to_owned()));
     match change {
         DataChange::VCard(vcard) => single(Kind::Vcard, vcard.as_ref().map(Fragment::as_str).map(text)),
-        DataChange::Contact(jid, contact) => record(Kind::Contact, "", jid.as_str(), contact.as_ref().map(encode_contact)),
+        DataChange::Contact(jid, contact) => {
+            record(Kind::Contact, "", jid.as_str(), contact.as_ref().map(encode_contact).map(Value::Contact))
+        }
         DataChange::RosterVersion(version) => single(Kind::RosterVersion, version.as_deref().map(text)),
         DataChange::Request(jid, request) => {
             record(Kind::Request, "", jid.as_str(), request.as_ref().map(|request| Value::Presence(request.rest.clone())))
@@ -108,19 +110,12 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
     })
 }
 
-fn encode_contact(Contact { name, groups, subscription }: &Contact) -> Value {
+pub(super) fn encode_contact(Contact { name, groups, subscription }: &Contact) -> proto::Contact {
     let Subscription { to, from, is_asked, is_approved } = *subscription;
-    Value::Contact(proto::Contact {
-        name: name.as_deref().map(str::to_owned),
-        groups: texts(groups),
-        to,
-        from,
-        is_asked,
-        is_approved,
-    })
+    proto::Contact { name: name.as_deref().map(str::to_owned), groups: texts(groups), to, from, is_asked, is_approved }
 }
 
-fn decode_contact(proto::Contact { name, groups, to, from, is_asked, is_approved }: proto::Contact) -> Contact {
+pub(super) fn decode_contact(proto::Contact { name, groups, to, from, is_asked, is_approved }: proto::Contact) -> Contact {
     let groups = decode_groups(groups);
     Contact { name: name.map(Arc::from), groups, subscription: Subscription { to, from, is_asked, is_approved } }
 }

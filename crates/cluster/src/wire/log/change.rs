@@ -211,6 +211,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
         From::Expire(gone) => Change::Expire { session: read_session(gone.session)?, since: gone.since },
         From::LostSeats(attachment) => Change::Lost { attachment: Attachment(attachment) },
         From::Activate(_)
+        | From::Pack(_)
         | From::Ended(_)
         | From::Lost(_)
         | From::Moved(_)

@@ -2,7 +2,7 @@
 
 use conclave_raft::{Applied, Step};
 use tokio::task::JoinHandle;
-use tracing::error;
+use tracing::{error, info};
 
 use super::{EVENTS_AT_ONCE, ShardTask};
 use crate::planted::{self, Bug};
@@ -95,11 +95,23 @@ impl ShardTask {
         }
     }
 
-    /// Begins a checkpoint if the home needs one. Otherwise writers would wait for the periodic one while the store is idle.
+    /// Begins a checkpoint if the replica needs one. Otherwise writers would wait for the periodic one while the store is idle.
     pub(super) fn checkpoint_early(&mut self) {
         if self.driver.replica().needs_checkpoint() && self.early_checkpoint.as_ref().is_none_or(JoinHandle::is_finished) {
             let group = self.group.clone();
             self.early_checkpoint = Some(tasks::spawn(async move { group.checkpoint().await }));
+        }
+    }
+
+    /// A shard that is packed at once logs nothing.
+    pub(super) fn log_packing(&mut self) {
+        let was_packing = self.is_packing;
+        self.is_packing = self.driver.replica().shard().pack_cursor().jid().is_some();
+
+        if self.is_packing && !was_packing {
+            info!(name: "packing_began", shard = self.shard, "packing the shard's lists into fewer records");
+        } else if was_packing && !self.is_packing {
+            info!(name: "packing_ended", shard = self.shard, "the shard's lists are packed");
         }
     }
 

@@ -1,0 +1,62 @@
+//! A roster as records of the state store: one for the whole list, or one for each contact.
+
+use std::sync::Arc;
+
+use conclave_accounts::features::roster::Contact;
+use conclave_accounts::{BoundSessions, DataChange, SharedMap};
+use conclave_xmpp::BareJid;
+
+use super::interner::Interner;
+use super::packing::{Layout, StoredList};
+use super::stored::RecordChange;
+use super::stored_accounts::{data_key, data_record};
+use crate::wire::account_steps::roster::{self, StoredRoster};
+use crate::wire::{Decoded, Undecodable};
+
+/// Ends the key of a packed roster. It is shorter than the hash that ends the account's other keys.
+pub(super) const PART: &[u8] = b"/roster";
+
+type Roster = SharedMap<BareJid, Contact>;
+
+/// The records that differ between two versions of a roster, each in its layout.
+pub(super) fn changes(account: &BareJid, [before, after]: [&Roster; 2], [old, new]: [Layout; 2]) -> Vec<RecordChange> {
+    if old == new && std::ptr::eq(before.entries(), after.entries()) {
+        return Vec::new();
+    }
+
+    let pack = |contacts: &Roster| roster::pack(account, contacts.entries());
+    let before = StoredList::new(Some(before), old, pack);
+    let after = StoredList::new(Some(after), new, pack);
+
+    let empty = Roster::default();
+    let mut changes = Vec::new();
+    for (jid, contact) in before.single.unwrap_or(&empty).changes_to(after.single.unwrap_or(&empty)) {
+        changes.push(data_record((account.clone(), DataChange::Contact(jid, contact))));
+    }
+
+    if before.packed != after.packed {
+        changes.push((data_key(account, PART), after.packed));
+    }
+    changes
+}
+
+/// Adds a packed roster to `all`.
+pub(super) fn read(
+    all: &mut BoundSessions,
+    record: &[u8],
+    jids: &mut Interner<BareJid>,
+    names: &mut Interner<Arc<str>>,
+) -> Decoded<()> {
+    let StoredRoster { account, mut contacts } = roster::unpack(record)?;
+
+    let mut groups = Interner::new(contacts.len());
+    for (jid, contact) in &mut contacts {
+        jids.intern(jid);
+        contact.name.iter_mut().for_each(|name| names.intern(name));
+        groups.intern(&mut contact.groups);
+    }
+
+    let contacts = Roster::from_sorted(contacts).ok_or_else(|| Undecodable::lacks("a sorted roster"))?;
+    all.restore_roster(&account, contacts);
+    Ok(())
+}
