@@ -127,6 +127,12 @@ impl ReplicaTask {
         self.carry_out(net, log);
     }
 
+    /// Replaces the settings.
+    pub fn set(&mut self, home: HomeSettings, service: Arc<Service>, net: &mut SimulatedNet, log: &mut SimulatedLog) {
+        self.driver.set(home, service);
+        self.carry_out(net, log);
+    }
+
     /// Tells the replica the leader, and its term.
     pub fn note_leader(&mut self, (node, term): (u32, u64), net: &mut SimulatedNet, log: &mut SimulatedLog) {
         let leader = if node == self.node { KnownLeader::Us(term) } else { KnownLeader::Other(node) };

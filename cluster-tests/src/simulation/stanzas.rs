@@ -74,8 +74,13 @@ pub fn configure(room: &str, id: &str, fields: &[(&str, &str)]) -> Element {
 
 /// Changes an affiliation.
 pub fn affiliate(room: &str, id: &str, jid: &str, affiliation: &str) -> Element {
-    let item = Element::new("item", ns::MUC_ADMIN).with("jid", jid).with("affiliation", affiliation);
-    iq(room, id, Element::new("query", ns::MUC_ADMIN).with_child(item))
+    affiliate_all(room, id, &[jid.to_owned()], affiliation)
+}
+
+/// Gives several JIDs the same affiliation.
+pub fn affiliate_all(room: &str, id: &str, jids: &[String], affiliation: &str) -> Element {
+    let item = |jid: &str| Element::new("item", ns::MUC_ADMIN).with("jid", jid).with("affiliation", affiliation);
+    iq(room, id, Element::new("query", ns::MUC_ADMIN).with_children(jids.iter().map(String::as_str).map(item)))
 }
 
 /// Removes an occupant.

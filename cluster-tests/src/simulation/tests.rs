@@ -29,6 +29,7 @@ trials! {
     a_crowd_talks_on_one_node_and_on_five
     replicas_agree_byte_by_byte_whatever_they_were_restored_from
     a_crowd_talks_while_a_writer_outruns_the_store
+    a_crowd_talks_while_its_shard_is_packed
     of_two_that_want_a_nick_one_gets_it
     of_two_that_make_a_room_one_does
     whoever_is_banned_says_nothing_and_hears_nothing_from_then_on

@@ -38,6 +38,8 @@ pub struct WorldSettings {
     pub directory: Directory,
     /// The limit of each home's writes that no checkpoint has stored.
     pub unsaved_bytes_max: usize,
+    /// The feature level of the homes at the beginning.
+    pub feature_level: u32,
 }
 
 impl Default for WorldSettings {
@@ -48,6 +50,7 @@ impl Default for WorldSettings {
             judged: false,
             directory: Directory::default(),
             unsaved_bytes_max: UNSAVED_BYTES_MAX,
+            feature_level: FEATURE_LEVEL,
         }
     }
 }
@@ -126,7 +129,11 @@ impl World {
             net,
             log: SimulatedLog::default(),
             nodes: BTreeMap::new(),
-            home: HomeSettings { grace_ms: settings.grace_ms, sessions_per_account_max: 100, feature_level: FEATURE_LEVEL },
+            home: HomeSettings {
+                grace_ms: settings.grace_ms,
+                sessions_per_account_max: 100,
+                feature_level: settings.feature_level,
+            },
             accounts: vec![KnownAccounts { directory: settings.directory.clone(), deleted: Default::default() }],
             settings,
             service: Arc::new(service),

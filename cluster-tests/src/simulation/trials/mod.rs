@@ -6,6 +6,7 @@ mod answers;
 mod backpressure;
 mod blocking;
 mod gateway;
+mod packing;
 mod reach;
 mod resuming;
 mod rivals;
@@ -52,6 +53,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(talk::a_crowd_talks_on_one_node_and_on_five, 100),
     trial!(talk::replicas_agree_byte_by_byte_whatever_they_were_restored_from, 100),
     trial!(backpressure::a_crowd_talks_while_a_writer_outruns_the_store, 20),
+    trial!(packing::a_crowd_talks_while_its_shard_is_packed, 6),
     trial!(rivals::of_two_that_want_a_nick_one_gets_it, 100),
     trial!(rivals::of_two_that_make_a_room_one_does, 100),
     trial!(rivals::whoever_is_banned_says_nothing_and_hears_nothing_from_then_on, 100),

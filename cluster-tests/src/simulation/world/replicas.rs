@@ -41,6 +41,14 @@ impl World {
         }
     }
 
+    /// Tells one replica of a higher feature level. Replicas that start later know it too.
+    pub fn raise_level(&mut self, id: u32, level: u32) {
+        self.home.feature_level = level;
+        let home = self.home;
+        let service = self.service.clone();
+        self.with_replica(id, |task, net, log| task.set(home, service, net, log));
+    }
+
     /// The differences between replicas, if the play went on.
     pub fn disagreements(&self) -> &[String] {
         &self.disagreements
