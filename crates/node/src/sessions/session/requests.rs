@@ -85,18 +85,25 @@ impl Requests {
     }
 
     async fn turn(&self) -> Turn {
+        self.turn_of_weight(1).await
+    }
+
+    async fn turn_of_weight(&self, weight: u32) -> Turn {
+        debug_assert!(weight as usize <= UNANSWERED_MAX, "the request would wait for ever");
+
         // Acquiring cannot fail, because the semaphore is never closed.
-        let (permit, stanza) = (self.handle.unanswered.clone().acquire_owned().await.ok(), self.routed.upgrade());
+        let permit = self.handle.unanswered.clone().acquire_many_owned(weight).await.ok();
+        let stanza = self.routed.upgrade();
         Turn { permit, reply: None, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza }
     }
 
     /// Like `turn`, and reserves a part of the account's memory for a long reply.
-    async fn turn_for(&self, has_long_reply: bool) -> Turn {
+    async fn turn_for(&self, has_long_reply: bool, weight: u32) -> Turn {
         let reply = match self.handle.budget.get().filter(|_| has_long_reply) {
             Some(budget) => budget.reserve_reply().await,
             None => None,
         };
-        Turn { reply, ..self.turn().await }
+        Turn { reply, ..self.turn_of_weight(weight).await }
     }
 
     /// Sends a stanza to a room or its occupants. The home's answer, if any, arrives in the session's queue. A join is refused if
@@ -125,7 +132,7 @@ impl Requests {
             return self
                 .reply(stanza.error_reply(&StanzaError::wait("the other nodes cannot be reached at the moment; try again")));
         }
-        let turn = self.turn_for(rooms::may_get_long_reply(&stanza)).await;
+        let turn = self.turn_for(rooms::may_get_long_reply(&stanza), rooms::weight(&stanza)).await;
         let answer = self.hub.ask(&self.handle, shard, RequestKind::Room(room, stanza.into()), turn);
         self.entering.extend(enters.then_some(answer));
     }
@@ -199,7 +206,7 @@ impl Requests {
             self.hub.metrics.refused.count(Refused::NoHome);
             return self.reply(stanza.error_reply(&StanzaError::wait("the account's nodes cannot be reached; try again later")));
         }
-        let turn = self.turn_for(is_query).await;
+        let turn = self.turn_for(is_query, 1).await;
         drop(self.hub.ask(&self.handle, shard, RequestKind::AccountStanza(stanza), turn));
     }
 
