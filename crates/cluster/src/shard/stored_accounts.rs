@@ -81,7 +81,7 @@ pub(crate) fn read<'a>(
     records: impl Iterator<Item = (&'a [u8], &'a [u8])> + Clone,
     jids: &mut Interner<BareJid>,
 ) -> Decoded<()> {
-    let mut names = Interner::for_records(records.clone());
+    let mut names = Interner::for_records(records.clone().filter(|(key, _)| key.starts_with(DATA)));
     let mut run = AccountRun::default();
 
     for (key, value) in records {

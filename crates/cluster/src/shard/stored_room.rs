@@ -376,14 +376,15 @@ impl<'a> Parts<'a> {
             let (jid, tombstone) = room::decode_room_tombstone(tombstone)?;
             return Ok((jid.clone(), Room::with_tombstone(jid, tombstone.into())));
         }
-        let head = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the room header"))?)?;
-        let jid = head.jid.clone();
-        let address = jid.clone();
+
         let moderated = match self.packed_moderations.map(<[u8]>::to_vec) {
             Some(record) => LazyQueue::encoded(move || room::unpack_moderations(&record))?,
             None => lazy_queue(&self.moderated, room::decode_moderated)?,
         };
 
+        let head = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the room header"))?)?;
+        let jid = head.jid.clone();
+        let address = jid.clone();
         let state = RoomState {
             invitations: self.invitations,
             moderated,
