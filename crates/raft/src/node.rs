@@ -169,7 +169,7 @@ impl RaftNode {
         self.0.disk.log.sync_timer().age()
     }
 
-    /// For how long the oldest unfinished checkpoint has been at the state store; zero if there is none.
+    /// The age of the oldest checkpoint that the state store has not finished; zero if there is none.
     pub fn checkpoint_age(&self) -> Duration {
         self.0.disk.state.unfinished_since().map_or(Duration::ZERO, |since| since.elapsed())
     }

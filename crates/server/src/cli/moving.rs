@@ -29,7 +29,7 @@ use crate::args::WhichNode;
 /// How many requests are under way. That is half of the connections of the admin socket, so other commands still work.
 const WORKERS: usize = 4;
 
-/// The pause before a request is repeated for a busy home. It is long, because the node plans each attempt anew.
+/// The retry delay after a home has answered busy. It is long, because each retry repeats all of the node's work.
 const BUSY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Why one file, room or account has failed.
