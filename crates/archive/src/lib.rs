@@ -45,6 +45,7 @@ mod sync_mark;
 mod tests;
 mod ties;
 mod truncation;
+mod unwiped;
 mod usage;
 mod verification;
 mod wipe;

@@ -7,6 +7,7 @@
 //! 00000000000000000017.old     a segment whose records are being appended again
 //! missing                      the index up to which records must be fetched from another replica
 //! synced                       the list of segments, and the synced length of the open one
+//! unwiped                      exists from before an adoption until the wipes have been repeated
 //! verified                     the name of the segment that was verified last
 //! *.new                        a temporary file, renamed when it is complete
 //! ```

@@ -158,6 +158,22 @@ impl Files {
 
     /// Installs a segment that was fetched from another replica.
     pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
+        let bytes = std::fs::metadata(file).map_or(0, |file| file.len());
+        self.mark_and_adopt(shard, name, file)?;
+
+        // The fetched segment may hold messages that the peer had not wiped yet, so repeat the wipes. Skip this for a segment in
+        // a gap. Nothing reads it there, and `Files::narrow_gap` will repeat the wipes.
+        if is_after_gap(self.of(shard).1, name) {
+            self.repeat_wipes(shard);
+            self.measure(shard);
+        } else {
+            self.freeing.count_added(shard, bytes);
+        }
+        Ok(())
+    }
+
+    /// The part of [`Files::adopt`] before the wipes. After a crash, either the gap or the marker has them repeated.
+    pub fn mark_and_adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
         // Opening the archive again would make one of this segment alone, without a record of its gap.
         let archive = self.shards.get_mut(&shard).ok_or("the replica has moved to another node")?;
 
@@ -168,18 +184,10 @@ impl Files {
         *repeat_from = changed_from.min(*repeat_from);
         self.tombstones.remove(&shard);
 
-        let bytes = std::fs::metadata(file).map_or(0, |file| file.len());
-        archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;
-
-        // The fetched segment may hold messages that the peer had not wiped yet, so repeat the wipes. Skip this for a segment in
-        // a gap. Nothing reads it there, and `Files::narrow_gap` will repeat the wipes.
-        if archive.missing() < Some(first_of(name)) {
-            self.repeat_wipes(shard);
-            self.measure(shard);
-        } else {
-            self.freeing.count_added(shard, bytes);
+        if is_after_gap(archive, name) {
+            archive.mark_unwiped().map_err(|cause| cause.to_string())?;
         }
-        Ok(())
+        archive.adopt_segment(name, file).map_err(|damage| damage.to_string())
     }
 
     /// Lets the archive's gap end at the log index `rest`, or closes it, if it still ends at `upto`. The fetched segments may contain
@@ -207,7 +215,11 @@ impl Files {
     pub fn of(&mut self, shard: u16) -> (&Path, &mut Archive) {
         let archive = self.shards.entry(shard).or_insert_with(|| {
             let dir = self.dir.join(shard.to_string());
-            let archive = Archive::open(&dir).unwrap_or_else(|cause| stop(&dir, "open the archive in", &cause));
+            let mut archive = Archive::open(&dir).unwrap_or_else(|cause| stop(&dir, "open the archive in", &cause));
+            if archive.is_unwiped() {
+                repeat_wipes_from(&mut archive, 0).unwrap_or_else(|cause| stop(&dir, "wipe messages in", &cause));
+            }
+
             for damage in archive.damaged() {
                 if damage.is_gap() {
                     info!(name: "archive_lacks", shard, "the fetch of the archive goes on: {damage}");
@@ -219,4 +231,9 @@ impl Files {
         });
         (&self.dir, archive)
     }
+}
+
+/// Also true if the archive has no gap.
+fn is_after_gap(archive: &Archive, segment: &str) -> bool {
+    archive.missing() < Some(first_of(segment))
 }

@@ -57,7 +57,7 @@ pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
 }
 
 /// Repeats the erasures that were recorded from the log index `from` on. A `Wipe` follows what it erases, so no earlier one
-/// concerns a record in that range.
+/// concerns a record in that range. The range must cover all segments that were adopted since the last call.
 pub(super) fn repeat_wipes_from(archive: &mut Archive, from: u64) -> io::Result<()> {
     let mut tombstones = TombstoneCache::default();
     for records in archive.records_of_owners(WIPES..=u64::MAX, from..=u64::MAX) {
@@ -65,7 +65,7 @@ pub(super) fn repeat_wipes_from(archive: &mut Archive, from: u64) -> io::Result<
             while !archive.wipe_slice(&mut room)? {}
         }
     }
-    Ok(())
+    archive.clear_unwiped()
 }
 
 /// Erases retracted messages at once. For an ended room, it erases only the message tombstones and returns an `OwnerWipe`. The

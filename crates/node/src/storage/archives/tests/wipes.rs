@@ -39,12 +39,16 @@ fn aged(retractions: u64) -> TempDir {
 
 /// Adopts a segment with this entry from a peer that has wiped nothing.
 fn adopt(files: &mut Files, entry: Archived) {
+    fetch(entry, |name, file| files.adopt(SHARD, name, file).unwrap());
+}
+
+fn fetch(entry: Archived, receive: impl FnOnce(&str, &Path)) {
     let dir = tempdir().unwrap();
     let mut peer = start(dir.path(), 0);
     peer.keep(SHARD, &records_of(&[entry]), Vec::new());
 
     let name = peer.reader(SHARD).segments().remove(0).name;
-    files.adopt(SHARD, &name, &dir.path().join(SHARD.to_string()).join(&name)).unwrap();
+    receive(&name, &dir.path().join(SHARD.to_string()).join(&name));
 }
 
 fn ended(archive: u64, index: u64) -> Archived {
@@ -90,6 +94,22 @@ fn a_fetched_old_segment_brings_no_text_back_even_across_a_restart() {
         files.narrow_gap(SHARD, 101, None);
         assert!(is_wiped(&mut files, ROOM, 10), "restarts: {restarts}");
     }
+}
+
+#[test]
+fn a_start_wipes_a_segment_that_was_adopted_just_before_a_crash() {
+    let dir = aged(1);
+    let mut files = start(dir.path(), 99);
+    fetch(kept(10, "old"), |name, file| files.mark_and_adopt(SHARD, name, file).unwrap());
+    assert!(!is_wiped(&mut files, ROOM, 10));
+    drop(files);
+
+    // The report of the disk reads a stopped node's archive, with the marker in it.
+    conclave_archive::usage_by_owner(&dir.path().join(SHARD.to_string())).unwrap();
+
+    let mut files = start(dir.path(), 99);
+    assert!(is_wiped(&mut files, ROOM, 10));
+    assert!(!files.of(SHARD).1.is_unwiped());
 }
 
 #[test]
