@@ -43,6 +43,7 @@ impl GroupState {
 
 impl RaftNode {
     /// Rises while a call of [`RaftNode::acknowledged_state`] makes progress. All calls share it: they wait for each other.
+    /// It also rises while their results are read.
     pub fn backup_progress(&self) -> &ProgressCounter {
         &self.0.backup_progress
     }
@@ -77,7 +78,7 @@ impl RaftNode {
                 () = stalled => Err(recovery::STALLED.to_owned()),
             };
             match written {
-                Ok(file) => return Ok(GroupState { file, from: self.id() }),
+                Ok(file) => return Ok(GroupState { file: file.with_progress(self.backup_progress()), from: self.id() }),
                 Err(why) => said.push(format!("node {}: {why}", self.id())),
             }
             leader = replica.heard_leader();

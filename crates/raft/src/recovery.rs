@@ -108,7 +108,8 @@ pub(crate) async fn fetch_from(
         let before = part.received();
         let (part, received) = blocking(move || part.write(offset, &bytes).map(|received| (part, received))).await?;
         if received >= size {
-            return blocking(move || part.finish()).await;
+            let progress = progress.clone();
+            return blocking(move || part.finish(&progress)).await;
         }
         if received == before && offset == before {
             return Err("the peer sent no data".to_owned());

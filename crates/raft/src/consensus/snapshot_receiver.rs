@@ -15,6 +15,7 @@ use super::types::{RaftSnapshot, Vote};
 use crate::directory::{FREE_MIN, Volume};
 use crate::log::Log;
 use crate::node::{blocking, held};
+use crate::stall::ProgressCounter;
 use crate::state::Incoming;
 use crate::tasks;
 use crate::wire::{SnapshotChunk, SnapshotReply};
@@ -114,7 +115,7 @@ impl SnapshotReceiver {
             return Ok(SnapshotReply { received: incoming.received(), ..Default::default() });
         }
 
-        let file = blocking(move || incoming.finish()).await?;
+        let file = blocking(move || incoming.finish(&ProgressCounter::default())).await?;
         let meta = codec::decode_applied(file.note.clone()).map_err(|error| error.to_string())?;
         let snapshot = RaftSnapshot { meta, snapshot: Snapshot::Received(file) };
         let response = replica.raft.install_full_snapshot(vote, snapshot).await.map_err(|fatal| fatal.to_string())?;

@@ -11,6 +11,7 @@ use super::block::{Subject, Whole};
 use super::snapshot::{self, INSTALL, Name, PART, create_directory};
 use super::{SnapshotFile, StateError};
 use crate::directory::check_room;
+use crate::stall::ProgressCounter;
 
 /// The maximum size of a snapshot in bytes. It bounds the disk space that a peer can take. Large values make up most of a
 /// big snapshot.
@@ -85,16 +86,17 @@ impl Incoming {
         let _ = std::fs::remove_file(&self.path);
     }
 
-    /// Verifies and syncs the received file, and renames it to mark it as ready to install.
+    /// Verifies and syncs the received file, and renames it to mark it as ready to install. Each pair that is read from the
+    /// file, now or later, advances `progress`.
     ///
     /// # Errors
     /// [`StateError::Refused`] if the file is incomplete; the transfer can be resumed. [`StateError::Damaged`] if it is corrupt
     /// or does not match its name; it is then deleted and must be sent again.
-    pub fn finish(self) -> Result<SnapshotFile, StateError> {
+    pub fn finish(self, progress: &ProgressCounter) -> Result<SnapshotFile, StateError> {
         if self.received < self.size {
             return Err(StateError::refused(format!("only {} of its {} bytes were received", self.received, self.size)));
         }
-        let whole = self.verify().inspect_err(|error| {
+        let whole = self.verify(progress).inspect_err(|error| {
             if !matches!(error, StateError::Io { .. }) {
                 let _ = std::fs::remove_file(&self.path);
             }
@@ -103,11 +105,11 @@ impl Incoming {
         let install = self.path.with_extension(INSTALL);
         let placed = self.file.sync_all().and_then(|()| std::fs::rename(&self.path, &install));
         placed.and_then(|()| File::open(&self.directory)?.sync_all()).map_err(StateError::io(&install, "write"))?;
-        Ok(SnapshotFile::of(install, self.file, subject, whole))
+        Ok(SnapshotFile::of(install, self.file, subject, whole).with_progress(progress))
     }
 
-    fn verify(&self) -> Result<(Subject, Whole), StateError> {
-        let (subject, whole) = snapshot::verify(&self.path, &self.file)?;
+    fn verify(&self, progress: &ProgressCounter) -> Result<(Subject, Whole), StateError> {
+        let (subject, whole) = snapshot::verify(&self.path, &self.file, progress)?;
         if (subject.group, subject.index) != (self.name.group, self.name.index) {
             let reason = format!("it contains group {} at index {}, which does not match its name", subject.group, subject.index);
             return Err(StateError::damaged(&self.path, reason));

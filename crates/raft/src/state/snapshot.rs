@@ -12,6 +12,7 @@ use super::block::{self, Subject, Whole};
 use super::pairs::Pairs;
 use super::{Pair, StateError, StateHash};
 use crate::directory::check_room;
+use crate::stall::ProgressCounter;
 
 /// The snapshot writer checks the free space each time it has written this many bytes.
 const CHECK_ROOM_BYTES: u64 = 256 * 1024;
@@ -40,6 +41,7 @@ pub(crate) struct SnapshotFile {
     pub(crate) count: u64,
     pub(crate) hash: StateHash,
     name: String,
+    progress: ProgressCounter,
     kept: Arc<Kept>,
 }
 
@@ -88,7 +90,7 @@ impl SnapshotFile {
     pub fn open(path: &Path) -> Result<SnapshotFile, StateError> {
         let file = File::open(path).map_err(StateError::io(path, "open"))?;
         let file = Arc::new(file);
-        let (subject, whole) = verify(path, &file)?;
+        let (subject, whole) = verify(path, &file, &ProgressCounter::default())?;
         Ok(SnapshotFile::of(path.to_owned(), file, subject, whole))
     }
 
@@ -97,7 +99,12 @@ impl SnapshotFile {
         let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let (Subject { group, index, note }, Whole { count, hash, size }) = (subject, whole);
         let kept = Arc::new(Kept { file, path: path.clone() });
-        SnapshotFile { path, group, index, note, size, count, hash, name, kept }
+        SnapshotFile { path, group, index, note, size, count, hash, name, progress: ProgressCounter::default(), kept }
+    }
+
+    /// Lets [`SnapshotFile::pairs`] advance `progress` with each pair.
+    pub fn with_progress(self, progress: &ProgressCounter) -> SnapshotFile {
+        SnapshotFile { progress: progress.clone(), ..self }
     }
 
     /// The snapshot's unique name: group, index, and 16 random hexadecimal digits. An interrupted transfer resumes by this name.
@@ -119,14 +126,16 @@ impl SnapshotFile {
             Ok((_, pairs)) => (Some(pairs.with_known_hash(self.hash)), None),
             Err(error) => (None, Some(Err(error))),
         };
-        pairs.into_iter().flatten().chain(error)
+
+        let progress = self.progress.clone();
+        pairs.into_iter().flatten().inspect(move |_| progress.advance()).chain(error)
     }
 }
 
 /// Reads and verifies a whole file. `path` is only for error messages.
-pub(super) fn verify(path: &Path, file: &Arc<File>) -> Result<(Subject, Whole), StateError> {
+pub(super) fn verify(path: &Path, file: &Arc<File>, progress: &ProgressCounter) -> Result<(Subject, Whole), StateError> {
     let (subject, mut pairs) = Pairs::open(path, file)?;
-    pairs.by_ref().try_for_each(|pair| pair.map(drop))?;
+    pairs.by_ref().try_for_each(|pair| pair.map(|_| progress.advance()))?;
     let whole = pairs.whole.ok_or_else(|| StateError::damaged(path, "its trailer is missing"))?;
     Ok((subject, whole))
 }

@@ -63,7 +63,9 @@ pub async fn collect<W: Write + Send + 'static>(
 
         match obtained {
             Ok((state, archive)) => {
-                let written = write(writer, shard, state, archive).await.map_err(|cause| unwritten(group, &cause))?;
+                let written = write(writer, shard, state, archive, raft.backup_progress())
+                    .await
+                    .map_err(|cause| unwritten(group, &cause))?;
                 writer = written.0;
                 blobs.extend(written.1);
             }
@@ -137,7 +139,14 @@ async fn obtain<'a>(
     if !voters.contains(&state.from()) {
         voters.insert(0, state.from());
     }
-    let archived = state.pairs().find_map(|pair| pair.ok().and_then(|(key, value)| archived_in(&key, &value))).unwrap_or(0);
+
+    // On this task, a long scan would hold up the keepalives.
+    let scan = blocking(move || {
+        let archived = state.pairs().find_map(|pair| pair.ok().and_then(|(key, value)| archived_in(&key, &value))).unwrap_or(0);
+        Ok((state, archived))
+    });
+    let (state, archived) = scan.await.map_err(|cause| unwritten(group, &cause))?;
+
     let copying = archives.copy(raft, shard, &voters, (state.index(), archived)).await;
     let copying = copying
         .map_err(|said| format!("cannot read the archive of {} from any node: {said}. Retry the backup", name_of(group)))?;
@@ -150,8 +159,10 @@ async fn write<W: Write + Send + 'static>(
     shard: u16,
     state: GroupState,
     archive: Option<Copying<'_>>,
+    progress: &ProgressCounter,
 ) -> io::Result<(Writer<W>, Vec<Blob>)> {
     let group = group_of(shard);
+    let has_archive = archive.is_some();
     if let Some(mut archive) = archive {
         let lacks = archive.lacks();
         writer = blocking(move || writer.archive(group, Vec::new(), lacks).map(|()| writer)).await?;
@@ -159,10 +170,13 @@ async fn write<W: Write + Send + 'static>(
             writer = blocking(move || writer.archive(group, records, lacks).map(|()| writer)).await?;
         }
     }
-    blocking(move || {
-        writer.group(group, state.index(), state.pairs()).and_then(|()| Ok((writer, files::blobs_in(shard, &state)?)))
-    })
-    .await
+
+    // Keepalives are parts of the archive, so they must precede the state.
+    let scan = blocking(move || files::blobs_in(shard, &state).map(|blobs| (state, blobs)));
+    let (mut writer, scanned) = if has_archive { keep_alive(writer, group, progress, scan).await? } else { (writer, scan.await) };
+    let (state, blobs) = scanned?;
+
+    blocking(move || writer.group(group, state.index(), state.pairs()).map(|()| (writer, blobs))).await
 }
 
 fn leaderless(group: GroupId, said: &str) -> String {

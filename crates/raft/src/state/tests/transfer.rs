@@ -1,4 +1,5 @@
 use super::*;
+use crate::ProgressCounter;
 
 const INDEX: u64 = 42;
 
@@ -14,7 +15,7 @@ fn receive(dir: &Path, name: &str, bytes: &[u8]) -> Result<SnapshotFile, StateEr
     let mut incoming = Incoming::begin(dir, GROUP, name, bytes.len() as u64)?;
     let from = incoming.received();
     incoming.write(from, &bytes[from as usize..])?;
-    incoming.finish()
+    incoming.finish(&ProgressCounter::default())
 }
 
 fn files(dir: &Path) -> Vec<String> {
@@ -39,7 +40,7 @@ fn a_snapshot_arrives_as_it_was_sent() {
             incoming.write(incoming.received(), &chunk).unwrap();
         }
         assert!(sent.chunk(sent.size, 1).unwrap().is_empty());
-        let received = incoming.finish().unwrap();
+        let received = incoming.finish(&ProgressCounter::default()).unwrap();
         assert_eq!((received.group, received.index, &received.note), (GROUP, INDEX, &note(INDEX)));
         assert_eq!(
             (received.size, received.count, received.hash, received.name()),
@@ -101,8 +102,27 @@ fn a_transfer_goes_on_wherever_it_broke_off() {
         let mut incoming = Incoming::begin(to.path(), GROUP, sent.name(), sent.size).unwrap();
         assert_eq!(incoming.received(), cut as u64);
         incoming.write(cut as u64, &bytes[cut..]).unwrap();
-        assert_eq!(incoming.finish().unwrap().pairs().collect::<Result<Pairs, _>>().unwrap(), pairs, "{cut}");
+        assert_eq!(
+            incoming.finish(&ProgressCounter::default()).unwrap().pairs().collect::<Result<Pairs, _>>().unwrap(),
+            pairs,
+            "{cut}"
+        );
     }
+}
+
+#[test]
+fn verifying_and_reading_a_received_snapshot_are_progress() {
+    let dir = tempfile::tempdir().unwrap();
+    let sent = snapshot(dir.path(), &some_pairs(5, 5));
+    let mut incoming = Incoming::begin(dir.path(), GROUP, sent.name(), sent.size).unwrap();
+    incoming.write(0, &contents(&sent)).unwrap();
+
+    let progress = ProgressCounter::default();
+    let received = incoming.finish(&progress).unwrap();
+    assert_eq!(progress.get(), sent.count);
+
+    received.pairs().next().unwrap().unwrap();
+    assert_eq!(progress.get(), sent.count + 1);
 }
 
 #[test]
@@ -118,11 +138,11 @@ fn bytes_for_another_place_change_nothing() {
     assert_eq!(incoming.write(10, b"").unwrap(), 10);
     assert!(matches!(incoming.write(10, &vec![0; bytes.len()]), Err(StateError::Refused { .. })));
     assert_eq!(incoming.write(10, &bytes[10..]).unwrap(), sent.size);
-    incoming.finish().unwrap();
+    incoming.finish(&ProgressCounter::default()).unwrap();
 
     let mut incoming = Incoming::begin(to.path(), GROUP, sent.name(), sent.size).unwrap();
     incoming.write(0, &bytes[..10]).unwrap();
-    let error = incoming.finish().unwrap_err().to_string();
+    let error = incoming.finish(&ProgressCounter::default()).unwrap_err().to_string();
     assert_eq!(error, format!("snapshot rejected: only 10 of its {} bytes were received", sent.size));
     assert_eq!(Incoming::begin(to.path(), GROUP, sent.name(), sent.size).unwrap().received(), 10);
     // As many as before, or more than are announced now: that is another file.
