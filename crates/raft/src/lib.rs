@@ -48,6 +48,7 @@ mod refused;
 mod repair;
 mod restore;
 mod settings;
+mod snapshot_progress;
 mod stall;
 mod starts;
 mod state;

@@ -8,6 +8,7 @@ use tonic::Request;
 
 use crate::consensus::{CHUNK_BYTES, DELIVERY_MAX};
 use crate::node::blocking;
+use crate::snapshot_progress::IncomingProgress;
 use crate::stall::ProgressCounter;
 use crate::state::{Incoming, SnapshotFile};
 use crate::transport::Transport;
@@ -32,13 +33,19 @@ pub(crate) const NOT_HERE: &str = "this node does not run the group";
 ///
 /// Any peer's snapshot will do, since it holds only committed entries. There is no timeout, because this replica cannot run
 /// without a state.
-pub(crate) async fn fetch(transport: &Transport, dir: &Path, group: GroupId, at_least: u64) -> Option<SnapshotFile> {
+pub(crate) async fn fetch(
+    transport: &Transport,
+    dir: &Path,
+    group: GroupId,
+    at_least: u64,
+    progress: &IncomingProgress,
+) -> Option<SnapshotFile> {
     let (mut rounds, mut strange) = (0_u32, 0);
     while strange < STRANGE_ROUNDS_MAX {
         let mut all_strange = true;
         let mut failures = Vec::new();
         for node in transport.peers().into_keys() {
-            match fetch_from(transport, dir, group, node, Some(at_least), &ProgressCounter::default()).await {
+            match fetch_from(transport, dir, group, node, Some(at_least), &progress.count_from(group, 0)).await {
                 Ok(file) if file.index >= at_least => return Some(file),
                 Ok(file) => {
                     all_strange = false;

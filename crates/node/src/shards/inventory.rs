@@ -24,7 +24,7 @@ mod wire {
 
 use wire::inventory_client::InventoryClient;
 pub use wire::inventory_server::InventoryServer;
-pub use wire::{Gaps, NodeInventory, ReplicaInventory};
+pub use wire::{Gaps, NodeInventory, ReplicaInventory, SnapshotProgress};
 
 /// The timeout for a node's inventory. The status waits as long for a frozen node anyway.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
@@ -94,7 +94,15 @@ impl Inventories {
             bytes_per_second: self.archives.refill.bytes_per_second(),
             failure: self.archives.fetch_failure(),
             leftovers: self.archives.leftovers().union(&self.files.leftovers()).copied().map(u32::from).collect(),
+            snapshots: self.snapshots(),
         }
+    }
+
+    /// A starting node reports none.
+    fn snapshots(&self) -> Vec<SnapshotProgress> {
+        let Ok(files) = self.files.files() else { return Vec::new() };
+        let progress = files.cluster.raft().snapshot_progress();
+        progress.into_iter().map(|(group, steps)| SnapshotProgress { group: group.0, steps }).collect()
     }
 }
 

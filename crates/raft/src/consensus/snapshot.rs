@@ -105,6 +105,8 @@ pub(crate) struct LastOutgoing {
 struct Cached {
     outgoing: Outgoing,
     used: Instant,
+    /// The count of [`LastOutgoing::written`] when this snapshot was made.
+    written_before: u64,
 }
 
 impl LastOutgoing {
@@ -147,8 +149,13 @@ impl LastOutgoing {
         file.filter(|file| file.name() == name)
     }
 
+    /// How many pairs have been written since the latest snapshot was made; `None` if there is none.
+    pub fn written_to_last(&self) -> Option<u64> {
+        held(&self.last).as_ref().map(|cached| self.written.get() - cached.written_before)
+    }
+
     pub fn put(&self, outgoing: Outgoing) {
-        *held(&self.last) = Some(Cached { outgoing, used: Instant::now() });
+        *held(&self.last) = Some(Cached { outgoing, used: Instant::now(), written_before: self.written.get() });
     }
 
     pub fn clear(&self) {

@@ -15,7 +15,7 @@ use super::types::{RaftSnapshot, Vote};
 use crate::directory::{FREE_MIN, Volume};
 use crate::log::Log;
 use crate::node::{blocking, held};
-use crate::stall::ProgressCounter;
+use crate::snapshot_progress::IncomingProgress;
 use crate::state::Incoming;
 use crate::tasks;
 use crate::wire::{SnapshotChunk, SnapshotReply};
@@ -51,6 +51,7 @@ pub(crate) struct SnapshotReceiver {
     meta_turn: SnapshotTurn,
     shard_turn: SnapshotTurn,
     refusals: Mutex<BTreeMap<u32, Refusal>>,
+    pub progress: IncomingProgress,
 }
 
 impl SnapshotReceiver {
@@ -61,6 +62,7 @@ impl SnapshotReceiver {
             meta_turn: SnapshotTurn::default(),
             shard_turn: SnapshotTurn::default(),
             refusals: Mutex::default(),
+            progress: IncomingProgress::default(),
         })
     }
 
@@ -109,16 +111,20 @@ impl SnapshotReceiver {
     ) -> Result<SnapshotReply, String> {
         let name = chunk.name.clone();
         let size = chunk.size;
-        let incoming = blocking(move || self.write(&chunk)).await?;
+        let receiver = self.clone();
+        let incoming = blocking(move || receiver.write(&chunk)).await?;
+
+        let progress = self.progress.count_from(replica.group, incoming.received());
         if incoming.received() < size {
             guard.keep_turn(Instant::now());
             return Ok(SnapshotReply { received: incoming.received(), ..Default::default() });
         }
 
-        let file = blocking(move || incoming.finish(&ProgressCounter::default())).await?;
+        let file = blocking(move || incoming.finish(&progress)).await?;
         let meta = codec::decode_applied(file.note.clone()).map_err(|error| error.to_string())?;
         let snapshot = RaftSnapshot { meta, snapshot: Snapshot::Received(file) };
         let response = replica.raft.install_full_snapshot(vote, snapshot).await.map_err(|fatal| fatal.to_string())?;
+        self.progress.end(replica.group);
         if response.vote > vote {
             return Ok(outvoted(response.vote));
         }

@@ -159,9 +159,10 @@ async fn state(node: &Opaque<Inner>, group: GroupId, log: &GroupLog) -> Result<(
     let purged = log.purged().map_err(|error| failed(error.to_string()))?;
     let mut stored = load(node, group).await?;
     if let Some(purged) = purged.filter(|purged| stored.as_ref().is_none_or(|stored| stored.index < purged.index)) {
+        let progress = &node.snapshot_receiver.progress;
         let fetched = match node.transport.peers().is_empty() {
             true => None,
-            false => recovery::fetch(&node.transport, &node.settings.dir, group, purged.index).await,
+            false => recovery::fetch(&node.transport, &node.settings.dir, group, purged.index, progress).await,
         };
         let Some(file) = fetched else {
             let advice = advice(node.disk.alone(), &node.settings.accept_loss);
@@ -170,6 +171,7 @@ async fn state(node: &Opaque<Inner>, group: GroupId, log: &GroupLog) -> Result<(
         let state = node.disk.state.clone();
         blocking(move || crate::disk::install(&state, file)).await.map_err(failed)?;
         stored = load(node, group).await?;
+        progress.end(group);
     }
     let Some(stored) = stored else { return Ok((SnapshotMeta::default(), Vec::new())) };
     let position = codec::decode_applied(stored.note).map_err(|error| failed(error.to_string()))?;

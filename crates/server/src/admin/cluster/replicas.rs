@@ -10,7 +10,9 @@ use super::{ClusterStatus, GroupLine, NodeLine, named};
 
 pub struct NodeProgress {
     pub node: u32,
-    /// It rises with each installed snapshot, and with each fetched segment or file.
+    /// The group whose snapshot `steps` counts; `None` for the count of the whole node.
+    pub snapshot_of: Option<u32>,
+    /// The count of a node rises with each installed snapshot, and with each fetched segment or file.
     pub steps: u64,
     /// When the process began that has fetched those. Each counts from zero; one that has fetched nothing is no progress.
     pub fetching_since_ms: Option<u64>,
@@ -66,9 +68,9 @@ impl ClusterStatus {
         let of_node = |line: &NodeLine| {
             let with_state = self.groups_where(line.node, |replica| matches!(replica, Wholeness::Whole | Wholeness::Fetching));
             let steps = line.inventory.as_ref()?.fetched_bytes + with_state.len() as u64;
-            Some(NodeProgress { node: line.node, steps, fetching_since_ms: line.fetching_since_ms() })
+            Some(NodeProgress { node: line.node, snapshot_of: None, steps, fetching_since_ms: line.fetching_since_ms() })
         };
-        self.nodes.iter().filter_map(of_node).collect()
+        self.nodes.iter().filter_map(of_node).chain(self.nodes.iter().flat_map(NodeLine::snapshot_progress)).collect()
     }
 
     /// Names the shards of which `node` may have the only whole replica; `None` if there are none.
@@ -128,6 +130,17 @@ impl ClusterStatus {
 }
 
 impl NodeLine {
+    /// It names no process, so a node that crashes in each install makes no progress.
+    fn snapshot_progress(&self) -> impl Iterator<Item = NodeProgress> {
+        let snapshots = self.inventory.iter().flat_map(|inventory| &inventory.snapshots);
+        snapshots.map(move |snapshot| NodeProgress {
+            node: self.node,
+            snapshot_of: Some(snapshot.group),
+            steps: snapshot.steps,
+            fetching_since_ms: None,
+        })
+    }
+
     fn fetching_since_ms(&self) -> Option<u64> {
         (self.inventory.as_ref()?.fetched_bytes > 0).then_some(self.figures.as_ref()?.began_ms)
     }

@@ -52,12 +52,20 @@ impl Pending {
     }
 }
 
+/// Identifies a count of [`NodeProgress`].
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct CountKey {
+    node: u32,
+    snapshot_of: Option<u32>,
+    fetching_since_ms: Option<u64>,
+}
+
 /// The state of one wait.
 pub(super) struct Waiting {
     timeout: Timeout,
     since: Instant,
-    /// The highest count so far, by node and process. A node that was silent for a moment makes no progress by its return.
-    steps: BTreeMap<(u32, Option<u64>), u64>,
+    /// The highest value of each count so far. A node that was silent for a moment makes no progress by its return.
+    steps: BTreeMap<CountKey, u64>,
     /// The last printed line.
     said: String,
     said_at: Instant,
@@ -74,7 +82,8 @@ impl Waiting {
     }
 
     fn note_progress(&mut self, progress: &NodeProgress) {
-        let highest = self.steps.entry((progress.node, progress.fetching_since_ms)).or_default();
+        let NodeProgress { node, snapshot_of, fetching_since_ms, .. } = *progress;
+        let highest = self.steps.entry(CountKey { node, snapshot_of, fetching_since_ms }).or_default();
         if self.timeout.follows_progress && progress.steps > *highest {
             *highest = progress.steps;
             self.since = Instant::now();
@@ -117,7 +126,26 @@ pub(super) fn poll<T>(timeout: Timeout, out: &mut impl Write, look: impl Fn() ->
 
 #[cfg(test)]
 mod tests {
+    use conclave_node::shards::inventory::{NodeInventory, SnapshotProgress};
+
     use super::*;
+    use crate::admin::cluster::NodeStands;
+
+    #[test]
+    fn an_unfinished_snapshot_restarts_the_timeout_but_its_repetition_does_not() {
+        let mut status = ClusterStatus::for_tests(&[NodeStands::Serving; 3]);
+        let mut waiting = Waiting::begin(Timeout::of(None));
+
+        for (group, steps, restarts) in [(1, 5, true), (1, 9, true), (1, 2, false), (1, 9, false), (2, 3, true)] {
+            let snapshots = vec![SnapshotProgress { group, steps }];
+            status.nodes[2].inventory = Some(NodeInventory { snapshots, ..Default::default() });
+            waiting.since -= AGAIN;
+            let before = waiting.since;
+
+            status.progress().iter().for_each(|progress| waiting.note_progress(progress));
+            assert_eq!(waiting.since > before, restarts, "group {group}, {steps} steps");
+        }
+    }
 
     #[test]
     fn progress_restarts_only_the_default_timeout() {
@@ -125,11 +153,11 @@ mod tests {
             [(None, 6, 1, true), (None, 5, 1, false), (None, 1, 2, true), (Some(600), 6, 1, false)]
         {
             let mut waiting = Waiting::begin(Timeout::of(flag));
-            waiting.note_progress(&NodeProgress { node: 1, steps: 5, fetching_since_ms: Some(1) });
+            waiting.note_progress(&NodeProgress { node: 1, snapshot_of: None, steps: 5, fetching_since_ms: Some(1) });
             waiting.since -= AGAIN;
             let before = waiting.since;
 
-            waiting.note_progress(&NodeProgress { node: 1, steps, fetching_since_ms: Some(began_ms) });
+            waiting.note_progress(&NodeProgress { node: 1, snapshot_of: None, steps, fetching_since_ms: Some(began_ms) });
             assert_eq!(waiting.since > before, restarts, "{flag:?}, {steps}, {began_ms}");
         }
     }
