@@ -148,7 +148,7 @@ impl SnapshotReceiver {
     fn check_space(&self, chunk: &SnapshotChunk, received: u64) -> Result<(), String> {
         // Meta may use the reserve: the commands that free space reach this node through it.
         let reserve = if chunk.group == META { 0 } else { self.log.reserve() };
-        let needed_bytes = reserve.max(FREE_MIN).saturating_add(chunk.size * SPACE_FACTOR);
+        let needed_bytes = reserve.max(FREE_MIN).saturating_add(chunk.size.saturating_mul(SPACE_FACTOR));
         let free = Volume::free_at(&self.dir).saturating_add(received);
         if free >= needed_bytes {
             held(&self.refusals).remove(&chunk.group);

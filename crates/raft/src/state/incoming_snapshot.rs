@@ -13,10 +13,6 @@ use super::{SnapshotFile, StateError};
 use crate::directory::check_room;
 use crate::stall::ProgressCounter;
 
-/// The maximum size of a snapshot in bytes. It bounds the disk space that a peer can take. Large values make up most of a
-/// big snapshot.
-pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
-
 /// A partial file that has not grown for this long is abandoned. This is twice the timeout of a chunk.
 const ABANDONED_AFTER: Duration = Duration::from_secs(120);
 
@@ -36,21 +32,20 @@ impl Incoming {
     pub fn begin(dir: &Path, group: u32, name: &str, size: u64) -> Result<Incoming, StateError> {
         let incoming = Incoming::open(dir, group, name, size)?;
         // The disk needs space for the rest of the file, plus 1.5 times the file's size to install it in the state store.
-        check_room(dir, size - incoming.received + size * 3 / 2).map_err(StateError::io(&incoming.path, "receive"))?;
+        let needed_bytes = (size - incoming.received).saturating_add(size).saturating_add(size / 2);
+        check_room(dir, needed_bytes).map_err(StateError::io(&incoming.path, "receive"))?;
         Ok(incoming)
     }
 
     /// Begins a transfer, or resumes the one with this name. Deletes the group's other partial files, and all abandoned ones.
+    /// Only the free space limits `size`, and the caller must check that.
     ///
     /// # Errors
-    /// [`StateError::Refused`] if the snapshot is too large, or if `name` is not a valid snapshot name for this group. The name
-    /// is checked because it comes from a peer and becomes part of a path.
+    /// [`StateError::Refused`] if `name` is not a valid snapshot name for this group. The name is checked because it comes from
+    /// a peer and becomes part of a path.
     pub fn open(dir: &Path, group: u32, name: &str, size: u64) -> Result<Incoming, StateError> {
         let name = Name::parse(name).filter(|name| name.group == group);
         let name = name.ok_or_else(|| StateError::refused(format!("its name is not a valid snapshot name for group {group}")))?;
-        if size > SNAPSHOT_BYTES_MAX {
-            return Err(StateError::refused(format!("it has {size} bytes; the maximum is {SNAPSHOT_BYTES_MAX}")));
-        }
         let directory = create_directory(dir).map_err(StateError::io(dir, "create a directory for snapshots in"))?;
         let path = directory.join(name.to_string()).with_extension(PART);
         delete_others(&directory, group, &path).map_err(StateError::io(&directory, "clear"))?;

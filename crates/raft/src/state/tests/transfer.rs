@@ -189,9 +189,18 @@ fn only_our_own_names_become_paths() {
     for name in names {
         assert!(matches!(Incoming::begin(dir.path(), 7, name, 10), Err(StateError::Refused { .. })), "{name}");
     }
-    assert!(matches!(Incoming::begin(dir.path(), 7, "7-1-00000000000000aa", u64::MAX), Err(StateError::Refused { .. })));
     assert!(std::fs::read_dir(dir.path()).unwrap().next().is_none());
     Incoming::begin(dir.path(), 7, "7-1-00000000000000aa", 10).unwrap();
+}
+
+#[test]
+fn only_the_free_space_limits_the_size_of_a_snapshot() {
+    let dir = tempfile::tempdir().unwrap();
+    let name = "7-1-00000000000000aa";
+    Incoming::open(dir.path(), 7, name, 5 << 30).unwrap();
+
+    let error = Incoming::begin(dir.path(), 7, name, u64::MAX).unwrap_err();
+    assert!(format!("{error:?}").contains("free some space"), "{error:?}");
 }
 
 #[test]
