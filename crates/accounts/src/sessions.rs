@@ -4,6 +4,7 @@
 //! Rooms cannot see the log of the account's shard, so they compare ids to find the newer session. A session can therefore
 //! replace another only if its id is higher.
 
+mod account_data;
 mod presences;
 mod receivers;
 mod state;
@@ -11,15 +12,13 @@ mod state;
 mod tests;
 
 use std::collections::BTreeSet;
-use std::ops::Bound;
 use std::sync::Arc;
 
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session};
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
-use crate::features::roster::Contact;
+use crate::AccountData;
 use crate::outbox::Outbox;
-use crate::{AccountData, DataChange, SharedMap};
 
 pub use presences::Unannounced;
 pub use receivers::relayed;
@@ -337,47 +336,6 @@ impl BoundSessions {
         &self.generations
     }
 
-    /// The data of an account; empty if it has stored nothing or does not exist.
-    pub fn data(&self, account: &BareJid) -> AccountData {
-        self.data.get(account).cloned().unwrap_or_default()
-    }
-
-    pub(crate) fn stored_data(&self, account: &BareJid) -> Option<&AccountData> {
-        self.data.get(account)
-    }
-
-    /// Each account that has stored something, with its data.
-    pub fn all_data(&self) -> impl Iterator<Item = (&BareJid, &AccountData)> {
-        self.data.iter()
-    }
-
-    /// The part of [`BoundSessions::all_data`] that begins at `start`, sorted by account.
-    pub fn data_from(&self, start: Bound<BareJid>) -> impl Iterator<Item = (&BareJid, &AccountData)> {
-        self.data.range::<BareJid, _>((start, Bound::Unbounded))
-    }
-
-    /// Gives an account its stored roster.
-    pub fn restore_roster(&mut self, account: &BareJid, contacts: SharedMap<BareJid, Contact>) {
-        self.change_data(account, |data| data.contacts = contacts);
-    }
-
-    pub(crate) fn change_data(&mut self, account: &BareJid, change: impl FnOnce(&mut AccountData)) {
-        if !self.data.contains_key(account) {
-            self.data.insert_mut(account.clone(), AccountData::default());
-        }
-        let Some(data) = self.data.get_mut(account) else { return };
-
-        change(data);
-        if *data == AccountData::default() {
-            self.data.remove_mut(account);
-        }
-    }
-
-    /// Applies several changes of one account with one lookup.
-    pub fn apply_data(&mut self, account: &BareJid, changes: &[DataChange]) {
-        self.change_data(account, |data| changes.iter().for_each(|change| data.apply(change)));
-    }
-
     /// The envelopes on their way to other shards.
     pub fn outbox(&self) -> &Outbox {
         &self.outbox
@@ -390,15 +348,6 @@ impl BoundSessions {
             SessionChange::Unbound { session } => self.get(session),
             _ => None,
         }
-    }
-
-    /// The changes that turn the data of `accounts` in `self` into their data in `target`.
-    pub fn data_changes_to(&self, target: &BoundSessions, accounts: &BTreeSet<BareJid>) -> Vec<(BareJid, DataChange)> {
-        // Compare pointers first. Account data includes vCards, so comparing contents would read avatars.
-        let place = |all: &BoundSessions, account: &BareJid| all.data.get(account).map(std::ptr::from_ref);
-        let changed = accounts.iter().filter(|account| place(self, account) != place(target, account));
-        let changes = |account| self.data(account).changes_to(&target.data(account));
-        changed.flat_map(|account| changes(account).into_iter().map(|change| (account.clone(), change))).collect()
     }
 
     /// The accounts whose sessions or data `change` may alter.
