@@ -112,7 +112,7 @@ impl Group {
 
     /// Reads a value of this replica's last checkpoint; `None` if it has no such key, or the node has shut down. Blocks.
     pub fn read(&self, key: &[u8]) -> Option<Bytes> {
-        self.0.store.read(self.id().0, key).ok().flatten()
+        self.0.store.read_expected(self.id().0, key).ok().flatten()
     }
 
     /// Returns the replica's current status.

@@ -102,6 +102,16 @@ impl StateStore {
         self.shared.live("read a value from", |writer| writer.read(group, key))
     }
 
+    /// Like [`StateStore::read`] for a value that the state refers to. A miss starts the verification early, because only the sum
+    /// of all values tells a deleted value from a lost one.
+    pub fn read_expected(&self, group: u32, key: &[u8]) -> Result<Option<Bytes>, StateError> {
+        let value = self.read(group, key)?;
+        if value.is_none() {
+            self.shared.value_missed.notify_one();
+        }
+        Ok(value)
+    }
+
     /// Queues a checkpoint at `index` with all changes since the previous one. `note` is opaque metadata to store with it.
     ///
     /// `done` receives the new hash after the sync, and must not block. It is never called if [`StateStore::replace`] or

@@ -17,6 +17,8 @@ use crate::node::blocking;
 pub(super) const FIRST_PASS_AFTER: Duration = Duration::from_secs(10 * 60);
 /// Damage is rare, and a pass displaces useful pages from the caches.
 pub(super) const PASS_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
+/// A missed value shortens the pause to this. A read that races with a deletion misses too, and must not keep the passes running.
+pub(super) const PASS_PAUSE_MIN: Duration = Duration::from_secs(60 * 60);
 
 /// A step ends with the value that reaches this size. Checkpoints wait for it.
 pub(super) const STEP_BYTES: usize = 256 * 1024;
@@ -27,7 +29,8 @@ pub(super) const STEP_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) async fn verify_values(store: StateStore) {
     let _ = timeout(FIRST_PASS_AFTER, store.shared.value_missed.notified()).await;
     while pass(&store).await.is_ok() {
-        let _ = timeout(PASS_PAUSE, store.shared.value_missed.notified()).await;
+        sleep(PASS_PAUSE_MIN).await;
+        let _ = timeout(PASS_PAUSE - PASS_PAUSE_MIN, store.shared.value_missed.notified()).await;
     }
 }
 

@@ -5,7 +5,7 @@ use tokio::time::sleep;
 use super::damage::with_sled;
 use super::*;
 use crate::state::sum::Sum;
-use crate::state::verification::{FIRST_PASS_AFTER, PASS_PAUSE, STEP_BYTES, STEP_PAUSE};
+use crate::state::verification::{FIRST_PASS_AFTER, PASS_PAUSE, PASS_PAUSE_MIN, STEP_BYTES, STEP_PAUSE};
 
 /// A closed store with a small pair, a value of one chunk (1), and a value of three chunks (2).
 fn filled() -> tempfile::TempDir {
@@ -148,4 +148,19 @@ async fn the_pass_begins_late_pauses_between_steps_and_repeats() {
         positions.push(header(&store).verified.next);
     }
     assert_eq!(positions, [0, 11, 0, 0, 11]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missed_value_starts_a_pass_but_not_within_the_minimum_pause() {
+    let (_dir, store) = create();
+    save(&store, GROUP, 1, vec![set_value(10, STEP_BYTES)]);
+    crate::tasks::spawn(verify_values(store.clone()));
+
+    let mut positions = Vec::new();
+    for pause in [STEP_PAUSE / 2, STEP_PAUSE, STEP_PAUSE, PASS_PAUSE_MIN] {
+        assert_eq!(store.read_expected(GROUP, &value_key(9)).unwrap(), None);
+        sleep(pause).await;
+        positions.push(header(&store).verified.next);
+    }
+    assert_eq!(positions, [11, 0, 0, 11]);
 }
