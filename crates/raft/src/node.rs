@@ -103,7 +103,10 @@ impl RaftNode {
             tasks::spawn(consensus::purge(node.0.clone()));
             tasks::spawn(node.clone().deaths());
             tasks::spawn(node.clone().unfit());
-            tasks::spawn(node.0.stop.clone().run_until_cancelled_owned(verify_values(node.0.disk.state.clone())));
+
+            let inner = node.0.clone();
+            let verification = verify_values(node.0.disk.state.clone(), move || inner.disk.alone());
+            tasks::spawn(node.0.stop.clone().run_until_cancelled_owned(verification));
             Ok(node)
         })
     }

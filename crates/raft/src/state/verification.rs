@@ -25,16 +25,17 @@ pub(super) const STEP_BYTES: usize = 256 * 1024;
 /// Limits a pass to about 2.5 MiB a second.
 pub(super) const STEP_PAUSE: Duration = Duration::from_millis(100);
 
-/// Repeats the pass until the store is closed. Corruption exits the process.
-pub(crate) async fn verify_values(store: StateStore) {
+/// Repeats the pass until the store is closed. Corruption exits the process, unless the node is alone.
+pub(crate) async fn verify_values(store: StateStore, is_alone: impl Fn() -> bool) {
     let _ = timeout(FIRST_PASS_AFTER, store.shared.value_missed.notified()).await;
-    while pass(&store).await.is_ok() {
+    while pass(&store, is_alone()).await.is_ok() {
         sleep(PASS_PAUSE_MIN).await;
         let _ = timeout(PASS_PAUSE - PASS_PAUSE_MIN, store.shared.value_missed.notified()).await;
     }
 }
 
-async fn pass(store: &StateStore) -> Result<(), String> {
+async fn pass(store: &StateStore, is_alone: bool) -> Result<(), String> {
+    let step = if is_alone { step_alone } else { step };
     let groups: Vec<u32> = store.shared.summaries().keys().copied().collect();
     for group in groups {
         let mut has_more = true;
@@ -52,6 +53,19 @@ pub(super) fn step(writer: &mut Writer, group: u32) -> Result<bool, StateError> 
     let progress = verify_next(writer, group)?;
     writer.set_verified(group, progress.unwrap_or_default());
     Ok(progress.is_some())
+}
+
+/// Like [`step`], but only logs damage, and skips the rest of the group. A lone node may have nothing to rebuild from, so an exit
+/// could cost its whole state for a value that nobody reads.
+pub(super) fn step_alone(writer: &mut Writer, group: u32) -> Result<bool, StateError> {
+    match step(writer, group) {
+        Err(error @ (StateError::Damaged { .. } | StateError::Io { what: "read", .. })) => {
+            tracing::error!(name: "value_damaged", %error, "a stored value is damaged, and no peer has a copy; restore a backup");
+            writer.set_verified(group, Verified::default());
+            Ok(false)
+        }
+        outcome => outcome,
+    }
 }
 
 fn verify_next(writer: &Writer, group: u32) -> Result<Option<Verified>, StateError> {

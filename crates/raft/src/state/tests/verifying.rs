@@ -60,6 +60,16 @@ fn a_start_skips_a_damaged_value_until_the_damage_is_found() {
 }
 
 #[test]
+fn damage_that_the_pass_of_a_lone_node_finds_stops_neither_it_nor_its_next_start() {
+    let dir = filled();
+    remove_chunk(dir.path(), &value_key(2), 1);
+
+    let has_more = attempt(&open(dir.path()), |writer| verification::step_alone(writer, GROUP)).unwrap();
+    assert!(!has_more);
+    start(dir.path()).unwrap();
+}
+
+#[test]
 fn a_start_finds_that_a_small_pair_is_missing() {
     let dir = filled();
     remove_chunk(dir.path(), b"small", 0);
@@ -140,7 +150,7 @@ fn checkpoints_and_replacements_during_a_pass_are_no_damage() {
 async fn the_pass_begins_late_pauses_between_steps_and_repeats() {
     let (_dir, store) = create();
     save(&store, GROUP, 1, vec![set_value(10, STEP_BYTES)]);
-    crate::tasks::spawn(verify_values(store.clone()));
+    crate::tasks::spawn(verify_values(store.clone(), || false));
 
     let mut positions = Vec::new();
     for pause in [FIRST_PASS_AFTER - STEP_PAUSE / 2, STEP_PAUSE, STEP_PAUSE, PASS_PAUSE, STEP_PAUSE] {
@@ -154,7 +164,7 @@ async fn the_pass_begins_late_pauses_between_steps_and_repeats() {
 async fn a_missed_value_starts_a_pass_but_not_within_the_minimum_pause() {
     let (_dir, store) = create();
     save(&store, GROUP, 1, vec![set_value(10, STEP_BYTES)]);
-    crate::tasks::spawn(verify_values(store.clone()));
+    crate::tasks::spawn(verify_values(store.clone(), || false));
 
     let mut positions = Vec::new();
     for pause in [STEP_PAUSE / 2, STEP_PAUSE, STEP_PAUSE, PASS_PAUSE_MIN] {
