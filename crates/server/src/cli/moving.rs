@@ -15,7 +15,7 @@ pub mod room_file;
 mod room_import;
 pub mod user_import;
 
-use std::sync::Mutex;
+use std::sync::{Mutex, Once};
 use std::time::Duration;
 
 use conclave_cluster::unsaved::BUSY_TEXT;
@@ -25,12 +25,17 @@ use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::operations::room_moves::ImportTerms;
 use crate::admin::{AdminRequest, AdminResponse, Reason};
 use crate::args::WhichNode;
+use crate::complaint::complain;
 
 /// How many requests are under way. That is half of the connections of the admin socket, so other commands still work.
 const WORKERS: usize = 4;
 
 /// The retry delay after a home has answered busy. It is long, because each retry repeats all of the node's work.
 const BUSY_PAUSE: Duration = Duration::from_millis(500);
+
+/// After this wait for one request, the operator is told why. A stalled store has raised its alarm by then.
+const BUSY_NOTICE_AFTER: Duration = Duration::from_secs(30);
+const BUSY_NOTICE: &str = "still waiting for a state store; look for the alarm `checkpoint_slow` on the nodes";
 
 /// Why one file, room or account has failed.
 #[derive(Debug)]
@@ -55,11 +60,29 @@ impl From<CliError> for Failure {
 
 /// Repeats the request for as long as its home is busy, so a slow state store only slows an import down.
 fn ask(node: &WhichNode, request: &AdminRequest) -> Result<AdminResponse, Failure> {
+    // All workers share one notice.
+    static NOTICE: Once = Once::new();
+
+    ask_with(node, request, std::thread::sleep, || NOTICE.call_once(|| complain(&BUSY_NOTICE)))
+}
+
+/// Calls `notify` before each retry once the pauses add up to [`BUSY_NOTICE_AFTER`].
+fn ask_with(
+    node: &WhichNode,
+    request: &AdminRequest,
+    sleep: fn(Duration),
+    mut notify: impl FnMut(),
+) -> Result<AdminResponse, Failure> {
+    let mut waited = Duration::ZERO;
     loop {
         let response = connect(node)?.ask(request).map_err(CliError::from)?;
         match response {
             AdminResponse::Refused { reason: Reason::Unavailable, text } if text.ends_with(BUSY_TEXT) => {
-                std::thread::sleep(BUSY_PAUSE)
+                sleep(BUSY_PAUSE);
+                waited += BUSY_PAUSE;
+                if waited >= BUSY_NOTICE_AFTER {
+                    notify();
+                }
             }
             AdminResponse::Refused { reason: Reason::Unavailable, text } => return Err(CliError::Refused(text).into()),
             AdminResponse::Refused { text, .. } => return Err(text.into()),
@@ -94,10 +117,10 @@ mod tests {
     use crate::admin::{AdminError, scripted_node};
 
     #[test]
-    fn a_request_is_repeated_only_while_its_home_is_busy() {
-        let busy = NotDone::Refused { condition: Condition::ResourceConstraint, text: BUSY_TEXT.to_owned() };
-        let errors = [busy.refusal(&BareJid::parse("r@c").unwrap()), AdminError::unavailable("no home")];
-        let errors = Mutex::new(errors.into_iter());
+    fn a_request_is_repeated_only_while_its_home_is_busy_and_a_long_wait_is_reported() {
+        let busy = || NotDone::Refused { condition: Condition::ResourceConstraint, text: BUSY_TEXT.to_owned() };
+        let errors = (0..60).map(move |_| busy().refusal(&BareJid::parse("r@c").unwrap()));
+        let errors = Mutex::new(errors.chain([AdminError::unavailable("no home")]));
         let dir = tempfile::tempdir().unwrap();
         scripted_node::serve(dir.path(), move |_| {
             let response = AdminResponse::from(errors.locked().next().unwrap());
@@ -105,7 +128,9 @@ mod tests {
         });
 
         let node = WhichNode { dir: Some(dir.path().to_owned()), config: None };
-        let answer = ask(&node, &AdminRequest::ImportTerms);
+        let mut notices = 0;
+        let answer = ask_with(&node, &AdminRequest::ImportTerms, |_| {}, || notices += 1);
+        assert_eq!(notices, 1);
         assert!(matches!(answer, Err(Failure::Fatal(CliError::Refused(text))) if text == "no home"));
     }
 }
