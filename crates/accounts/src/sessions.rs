@@ -12,6 +12,7 @@ mod state;
 mod tests;
 
 use std::collections::BTreeSet;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session};
@@ -383,6 +384,12 @@ impl BoundSessions {
     /// All bound sessions, sorted by account and then by resource.
     pub fn iter(&self) -> impl Iterator<Item = &BoundSession> {
         self.accounts.values().flat_map(|sessions| sessions.values())
+    }
+
+    /// Like [`BoundSessions::iter`], but skips the accounts that sort before `first`.
+    pub fn iter_from(&self, first: Option<BareJid>) -> impl Iterator<Item = &BoundSession> {
+        let start = first.map_or(Bound::Unbounded, Bound::Included);
+        self.accounts.range::<BareJid, _>((start, Bound::Unbounded)).flat_map(|(_, sessions)| sessions.values())
     }
 
     /// The sessions of an attachment, sorted by full JID.

@@ -58,7 +58,8 @@ impl Shard {
         let order = |jid: &FullJid| (jid.to_bare(), jid.clone());
         let (account, after) = (of.as_ref().map(Jid::to_bare), after.as_ref().map(order));
         let of_account = account.iter().flat_map(|account| self.sessions.of(account));
-        let all = self.sessions.iter().take_while(|_| of.is_none());
+        let first = which.after.as_ref().map(|jid| jid.to_bare());
+        let all = self.sessions.iter_from(first).take_while(|_| of.is_none());
         let is_meant = |bound: &&BoundSession| {
             let jid = &bound.session.jid;
             // An orphaned session is probably gone. But its node may come back, so whoever ends an account's sessions needs it.

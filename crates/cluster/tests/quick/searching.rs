@@ -102,6 +102,7 @@ fn sessions_come_in_pages_by_account_and_resource() {
     };
     assert_eq!(bound(None, None, 2), "ann-b@h/1 ann@h/1");
     assert_eq!(bound(None, Some("ann@h/1"), 9), "ann@h/2 bob@h/1");
+    assert_eq!(bound(None, Some("ava@h/1"), 9), "bob@h/1");
     assert_eq!(bound(Some("ann@h"), None, 9), "ann@h/1 ann@h/2");
     assert_eq!(bound(Some("ann@h/2"), None, 9), "ann@h/2");
     assert_eq!(bound(Some("ann@h/3"), None, 9), "");
