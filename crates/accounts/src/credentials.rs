@@ -1,12 +1,11 @@
 //! The credentials of all accounts. Meta's leader decides each request once and logs the decision; every replica applies it.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Credentials};
-use rpds::RedBlackTreeMapSync;
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use sha2::{Digest, Sha256};
 
 /// The committed state of all accounts. Clones are cheap, because they share unchanged data.
@@ -15,8 +14,11 @@ pub struct Accounts {
     secret: Option<Secret>,
     accounts: RedBlackTreeMapSync<BareJid, Account>,
     /// An index into `accounts`.
-    suspended: Arc<BTreeSet<BareJid>>,
+    suspended: AccountSet,
 }
+
+/// A set of accounts whose clones share unchanged data.
+pub type AccountSet = RedBlackTreeSetSync<BareJid>;
 
 /// One account.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -189,17 +191,17 @@ impl Accounts {
         }
     }
 
-    /// Copies the shared index only if it changes.
+    /// Touches the index only if it changes, because an untouched clone compares in constant time.
     fn index_suspension(&mut self, jid: &BareJid, is_suspended: bool) {
         match (self.suspended.contains(jid), is_suspended) {
-            (false, true) => _ = Arc::make_mut(&mut self.suspended).insert(jid.clone()),
-            (true, false) => _ = Arc::make_mut(&mut self.suspended).remove(jid),
+            (false, true) => self.suspended.insert_mut(jid.clone()),
+            (true, false) => _ = self.suspended.remove_mut(jid),
             _ => {}
         }
     }
 
     /// The suspended accounts.
-    pub fn suspended(&self) -> Arc<BTreeSet<BareJid>> {
+    pub fn suspended(&self) -> AccountSet {
         self.suspended.clone()
     }
 

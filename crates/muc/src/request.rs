@@ -1,9 +1,9 @@
 //! Requests to a room, and the context in which the room decides them.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use conclave_xmpp::{Attachment, Condition, Element, Feature, Iq, Session, Stanza, Timestamp};
+use rpds::RedBlackTreeSetSync;
 
 use crate::archive::Revision;
 use crate::budgets::Budgets;
@@ -121,7 +121,7 @@ pub struct Service {
     /// Whether the service admins have owner rights in every room.
     pub admins_own_rooms: bool,
     /// The suspended accounts. They keep their affiliations, but their invite tokens admit nobody.
-    pub suspended: Arc<BTreeSet<conclave_xmpp::BareJid>>,
+    pub suspended: RedBlackTreeSetSync<conclave_xmpp::BareJid>,
     /// The setting `guests`. See [`Service::has_guests`].
     pub guests: bool,
     /// The SASL mechanisms that the operator allows.
@@ -182,7 +182,7 @@ impl Default for Service {
             foreigners_create: false,
             admins: Vec::new(),
             admins_own_rooms: true,
-            suspended: Arc::default(),
+            suspended: RedBlackTreeSetSync::new_sync(),
             guests: false,
             sasl_mechanisms: conclave_xmpp::Mechanism::selectable().collect(),
             creation_restricted: false,

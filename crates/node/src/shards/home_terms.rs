@@ -1,14 +1,14 @@
 //! The settings that the homes of this node use. They follow the cluster-wide service settings in meta.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use conclave_accounts::credentials::AccountSet;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, ServiceSettings};
 use conclave_muc::{Budgets, ClockGaps, OwnDomains, Service};
+use conclave_xmpp::Feature;
 use conclave_xmpp::upload::UploadTerms;
-use conclave_xmpp::{BareJid, Feature};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -61,7 +61,7 @@ struct Inputs {
     feature_level: u32,
     gaps: ClockGaps,
     upload_key: [u8; 32],
-    suspended: Arc<BTreeSet<BareJid>>,
+    suspended: AccountSet,
 }
 
 impl Inputs {
