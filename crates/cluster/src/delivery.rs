@@ -5,6 +5,7 @@
 pub mod answer;
 pub mod frame;
 pub mod request;
+pub mod room_list;
 pub mod view_set;
 
 use std::sync::{Arc, OnceLock};

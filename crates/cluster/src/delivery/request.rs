@@ -13,6 +13,8 @@ use conclave_accounts::{AccountIq, Envelope, RemoteStanza, SessionRequest};
 use conclave_muc::{RequestBody, RoomQuery};
 use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
 
+use super::room_list::WhichRooms;
+
 /// A numbered request of a session. The home recognises a retry by its session and number.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Request {
@@ -53,6 +55,8 @@ pub enum RequestKind {
     RoomPage(RoomQuery),
     /// Describes one room, or all rooms if `None`, for administrators.
     DescribeRooms(Option<BareJid>),
+    /// Describes one page of the rooms, for administrators. An older home describes all rooms.
+    DescribeRoomPage(WhichRooms),
     /// Searches the rooms, for administrators.
     Search(Search),
     /// Lists bound sessions, for administrators.
@@ -148,6 +152,7 @@ impl RequestKind {
             | RequestKind::LegacyRoomList
             | RequestKind::RoomPage(_)
             | RequestKind::DescribeRooms(_)
+            | RequestKind::DescribeRoomPage(_)
             | RequestKind::Search(_)
             | RequestKind::Sessions(_)
             | RequestKind::LegacyVCardIq(_)

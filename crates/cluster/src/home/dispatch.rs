@@ -127,6 +127,9 @@ impl Parts {
             RequestKind::DescribeRooms(one) => {
                 home.tell(asking, Verdict::Rooms(home.shard.room_lines_at(one.as_ref(), context.now)))
             }
+            RequestKind::DescribeRoomPage(which) => {
+                home.tell(asking, Verdict::Rooms(home.shard.room_line_page(which, context.now)))
+            }
             RequestKind::Search(search) => {
                 home.tell(asking, Verdict::Found(home.shard.found(search, context.now, &context.service.clock_gaps)))
             }

@@ -1,5 +1,7 @@
 //! What clients and administrators see of the rooms and sessions of a shard, without entering a room.
 
+use std::ops::Bound;
+
 use conclave_accounts::sessions::BoundSession;
 use conclave_muc::{ClockGaps, Listing, Room, RoomPage, RoomQuery};
 use conclave_xmpp::{BareJid, FullJid, Jid, Nick, Timestamp};
@@ -7,6 +9,7 @@ use conclave_xmpp::{BareJid, FullJid, Jid, Nick, Timestamp};
 use super::Shard;
 use crate::delivery::answer::{BoundAt, FoundRoom, RoomLine};
 use crate::delivery::request::{Search, WhichSessions};
+use crate::delivery::room_list::WhichRooms;
 
 impl Shard {
     /// Lists the shard's public rooms, sorted by JID (XEP-0045 §6.3).
@@ -33,6 +36,12 @@ impl Shard {
             Some(jid) => self.rooms.get(jid).map(line).into_iter().collect(),
             None => self.rooms.values().map(line).collect(),
         }
+    }
+
+    /// Like [`Shard::room_lines_at`] for one page, sorted by JID.
+    pub fn room_line_page(&self, which: &WhichRooms, now: Timestamp) -> Vec<RoomLine> {
+        let rooms = self.rooms.range::<str, _>((Bound::Excluded(which.after.as_str()), Bound::Unbounded));
+        rooms.take(which.max as usize).map(|(_, room)| room_line(room, now.max(self.time))).collect()
     }
 
     /// The rooms that match `search`, sorted by JID. `now` is the current time.

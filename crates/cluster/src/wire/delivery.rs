@@ -21,6 +21,7 @@ use prost::encoding::{WireType, encode_key, encode_varint};
 use self::blocking::PreviousBlocklist;
 use crate::delivery::frame::Direct;
 use crate::delivery::request::{Request, RequestKind, Resume, Search, WhichSessions};
+use crate::delivery::room_list::WhichRooms;
 use crate::delivery::{EncodedFrame, RoomEvent, SharedFrame};
 use crate::incarnation::Incarnation;
 use crate::wire::sessions::to_priority;
@@ -361,6 +362,7 @@ fn encode_request(request: &Request) -> proto::Request {
         // No edge sends `Unreadable`; only the decoder produces it. The value here is just a placeholder.
         RequestKind::Unreadable => To::User(Default::default()),
         RequestKind::DescribeRooms(room) => To::Rooms(room.as_ref().map(ToString::to_string).unwrap_or_default()),
+        RequestKind::DescribeRoomPage(_) => To::Rooms(String::new()),
         RequestKind::Search(Search::Of(account)) => To::RoomsOf(account.to_string()),
         RequestKind::Search(Search::IdleFor(days)) => To::IdleRooms(*days),
         RequestKind::Search(Search::CreatedBy(account)) => To::RoomsCreatedBy(account.to_string()),
@@ -376,8 +378,14 @@ fn encode_request(request: &Request) -> proto::Request {
         number: request.number,
         floor: request.floor,
         generation: request.generation,
+        which_rooms: which_rooms(&request.kind),
         ask: Some(kind),
     }
+}
+
+fn which_rooms(kind: &RequestKind) -> Option<proto::WhichRooms> {
+    let RequestKind::DescribeRoomPage(which) = kind else { return None };
+    Some(proto::WhichRooms { after: which.after.clone(), max: which.max })
 }
 
 /// Decodes a request. An undecodable one becomes [`RequestKind::Unreadable`], which the home answers. Returning `Err` instead
@@ -385,6 +393,12 @@ fn encode_request(request: &Request) -> proto::Request {
 fn decode_request(request: proto::Request) -> Decoded<Request> {
     let session = read_session(request.session)?;
     let kind = request.ask.and_then(|kind| decode_kind(kind, &session).ok()).unwrap_or(RequestKind::Unreadable);
+    let kind = match (kind, request.which_rooms) {
+        (RequestKind::DescribeRooms(None), Some(proto::WhichRooms { after, max })) => {
+            RequestKind::DescribeRoomPage(WhichRooms { after, max })
+        }
+        (kind, _) => kind,
+    };
     Ok(Request { session, generation: request.generation, number: request.number, floor: request.floor, kind })
 }
 

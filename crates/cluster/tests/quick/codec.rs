@@ -3,6 +3,7 @@
 use conclave_cluster::delivery::SharedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind, Resume, Search, WhichSessions};
+use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
@@ -119,6 +120,7 @@ fn a_request_to_all_shards_survives_its_encoding() {
         RequestKind::RoomPage(RoomQuery { order: RoomOrder::Address, ..room_query(PageAnchor::Before("b@c".into())) }),
         RequestKind::RoomPage(RoomQuery::all(PageRequest { place: PageAnchor::Last, max: 0 })),
         RequestKind::DescribeRooms(None),
+        RequestKind::DescribeRoomPage(WhichRooms { after: "r@c".to_owned(), max: 201 }),
         RequestKind::DescribeRooms(Some(bare("r@c"))),
         RequestKind::Search(Search::Of(bare("a@h"))),
         RequestKind::Search(Search::IdleFor(30)),

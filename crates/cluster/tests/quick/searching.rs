@@ -2,6 +2,7 @@
 
 use conclave_accounts::SessionChange;
 use conclave_cluster::delivery::request::{Search, WhichSessions};
+use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::{Incarnation, Shard};
 use conclave_muc::change::WholeRoom;
@@ -53,6 +54,18 @@ impl Logged {
         );
     }
 
+    fn create(&mut self, room: &str) {
+        let config = RoomConfig { persistent: true, ..RoomConfig::default() };
+        let whole = Change::Create(Box::new(WholeRoom {
+            config,
+            occupant_key: [1; 32],
+            items: Vec::new(),
+            notes_time: false,
+            is_imported: false,
+        }));
+        self.apply(1, false, ShardChange::Room { room: bare(room), origin: None, change: whole });
+    }
+
     fn idle(&self, day: u64) -> Vec<String> {
         let found = self.shard.found(&Search::IdleFor(30), Timestamp(day * DAY_MS + HOUR_MS), &Default::default());
         found.into_iter().map(|room| room.jid).collect()
@@ -63,15 +76,7 @@ impl Logged {
 fn a_room_without_a_time_counts_as_used_when_a_home_of_level_3_begins() {
     let mut logged = Logged::default();
     logged.activate(0, false);
-    let config = RoomConfig { persistent: true, ..RoomConfig::default() };
-    let whole = Change::Create(Box::new(WholeRoom {
-        config,
-        occupant_key: [1; 32],
-        items: Vec::new(),
-        notes_time: false,
-        is_imported: false,
-    }));
-    logged.apply(1, false, ShardChange::Room { room: bare("r@c"), origin: None, change: whole });
+    logged.create("r@c");
     logged.shard.changes();
     logged.activate(2, false);
     assert_eq!(logged.idle(1000), Vec::<String>::new(), "nobody knows since when");
@@ -106,4 +111,24 @@ fn sessions_come_in_pages_by_account_and_resource() {
     assert_eq!(bound(Some("ann@h"), None, 9), "ann@h/1 ann@h/2");
     assert_eq!(bound(Some("ann@h/2"), None, 9), "ann@h/2");
     assert_eq!(bound(Some("ann@h/3"), None, 9), "");
+}
+
+#[test]
+fn rooms_come_in_pages_without_gaps_also_from_an_older_home() {
+    let [newer, older] = [["a@c", "c@c", "d@c", "e@c"], ["b@c", "f@c", "g@c", "h@c"]].map(|rooms| {
+        let mut logged = Logged::default();
+        logged.activate(0, false);
+        for room in rooms {
+            logged.create(room);
+        }
+        logged.shard
+    });
+
+    for (after, expected, has_more) in [("", "a@c b@c c@c", true), ("c@c", "d@c e@c f@c g@c", true), ("g@c", "h@c", false)] {
+        let which = WhichRooms { after: after.to_owned(), max: 3 };
+        let (page, more) = which.merge(vec![newer.room_line_page(&which, Timestamp(0)), older.room_lines(None)]);
+
+        let jids: Vec<_> = page.into_iter().map(|room| room.jid).collect();
+        assert_eq!((jids.join(" ").as_str(), more), (expected, has_more));
+    }
 }

@@ -15,6 +15,7 @@ use conclave_accounts::features::import::ImportRequest;
 use conclave_cluster::ShardMap;
 use conclave_cluster::delivery::answer::{BoundAt, FoundRoom, RoomLine, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind, Search, WhichSessions};
+use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::edge::{Bounce, PATIENCE_MS};
 use conclave_muc::{RoomPage, RoomQuery, Service};
 use conclave_xmpp::{BareJid, Feature, FullJid, Session};
@@ -258,15 +259,14 @@ impl Hub {
         self.ask_all(request, pages).await
     }
 
-    /// All rooms, sorted by JID, for administrators. The error lists the unreachable shards.
-    pub async fn rooms(&self) -> Result<Vec<RoomLine>, Vec<u16>> {
+    /// One page of the rooms for administrators, and whether more follow. The error lists the unreachable shards.
+    pub async fn rooms(&self, which: &WhichRooms) -> Result<(Vec<RoomLine>, bool), Vec<u16>> {
         let rooms = |verdict| match verdict {
-            Verdict::Rooms(rooms) => Some(rooms),
+            Verdict::Rooms(rooms) => Some(vec![rooms]),
             _ => None,
         };
-        let mut all = self.ask_all(|| RequestKind::DescribeRooms(None), rooms).await?;
-        all.sort_by(|one, other| one.jid.cmp(&other.jid));
-        Ok(all)
+        let answers = self.ask_all(|| RequestKind::DescribeRoomPage(which.clone()), rooms).await?;
+        Ok(which.merge(answers))
     }
 
     /// Looks up one room. The flag says whether the room's shard answered. `(None, true)` means that the room does not exist.

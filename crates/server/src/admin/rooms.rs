@@ -2,6 +2,7 @@
 
 use conclave_cluster::delivery::answer::FoundRoom;
 use conclave_cluster::delivery::request::Search;
+use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_xmpp::{BareJid, Element};
 use schemars::JsonSchema;
@@ -19,7 +20,8 @@ pub trait Rooms: Send + Sync {
     fn domains(&self) -> Domains;
     /// Whether the account exists here, or belongs to another server.
     fn may_exist(&self, account: &BareJid) -> bool;
-    async fn list(&self) -> Result<Vec<RoomRow>, String>;
+    /// One page of the rooms, and whether more follow.
+    async fn list(&self, which: WhichRooms) -> Result<(Vec<RoomRow>, bool), String>;
     /// Describes a room and its home. The result names the shard's home even if the room does not exist.
     async fn show(&self, room: BareJid) -> Result<RoomShown, String>;
     /// Sends an operator's request to a room's home, in the name of the MUC service. Returns the response's payload, if any.

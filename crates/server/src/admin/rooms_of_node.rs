@@ -2,6 +2,7 @@
 
 use conclave_cluster::delivery::answer::{self, FoundRoom};
 use conclave_cluster::delivery::request::Search;
+use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
@@ -26,11 +27,11 @@ impl Rooms for Node {
         self.accounts.exists(account) || self.hub.service().domains.is_remote(account)
     }
 
-    async fn list(&self) -> Result<Vec<RoomRow>, String> {
-        let rooms = self.hub.rooms().await.map_err(|shards| {
+    async fn list(&self, which: WhichRooms) -> Result<(Vec<RoomRow>, bool), String> {
+        let (rooms, more) = self.hub.rooms(&which).await.map_err(|shards| {
             format!("cannot list all rooms: no response from the homes of shards {}; retry", ranges(&shards))
         })?;
-        Ok(rooms.into_iter().map(room_line).collect())
+        Ok((rooms.into_iter().map(room_line).collect(), more))
     }
 
     async fn show(&self, room: BareJid) -> Result<RoomShown, String> {

@@ -1,5 +1,6 @@
 //! The node's part of `conclave import` and `conclave export` for rooms. Every request may be repeated.
 
+use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_config::ServiceTerms;
 use conclave_muc::Context;
 use conclave_muc::moving::{ArchivePage, ImportMark, ImportPlan, RoomHead};
@@ -91,6 +92,7 @@ pub(crate) async fn terms(node: &Node) -> AdminResult {
             "the cluster's feature level is too low for this; upgrade all nodes to this version, then run `conclave cluster upgrade`",
         ));
     }
+    let (rooms, _) = in_time(node.list(WhichRooms { after: String::new(), max: u32::MAX })).await?;
     let limits = ServiceTerms::read(meta.service(), &node.settings.of_the_service()).0.limits;
     let left_here = limits.archive_bytes_max.saturating_sub(node.archives.disk_bytes());
     let replicas = meta.shard_replicas();
@@ -98,7 +100,7 @@ pub(crate) async fn terms(node: &Node) -> AdminResult {
     Ok(AdminResponse::ImportTerms(ImportTerms {
         domain: node.settings.domain.to_string(),
         service_domain: node.settings.service_domain.to_string(),
-        rooms_left: limits.rooms_max.saturating_sub(in_time(node.list()).await?.len()) as u64,
+        rooms_left: limits.rooms_max.saturating_sub(rooms.len()) as u64,
         archive_bytes_left: (limits.archive_bytes_max > 0).then_some(left_here * nodes / replicas as u64),
         archive_days: service.archive_days,
         archives_since: service.archives_since(ticks::wall_clock()).unwrap_or_default().0,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use conclave_cluster::delivery::request::Search;
+use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::meta::ApiRight;
 use conclave_muc::change::Destruction;
 use conclave_muc::service_request::{ServiceRequest, ShownOption};
@@ -14,7 +15,7 @@ use serde_json::json;
 use super::{in_time, unix_seconds};
 use crate::admin::pages::page;
 use crate::admin::rooms::{IdleRoomLine, OptionLine, Rooms};
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::reply::{Destroyed, ListedRoom, RoomCreated, RoomDetails};
 use crate::http::api::schema::{Address, Affiliations, FormOptions, ReasonText, RoomName};
@@ -32,8 +33,12 @@ pub struct RoomList {
 
 impl RoomList {
     pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        let (rooms, more) = page(in_time(rooms.list()).await?, self.after.as_deref());
-        Ok(AdminResponse::Rooms { rooms, more })
+        // One shard alone must be able to fill the largest page of the HTTP API.
+        let which = WhichRooms { after: self.after.clone().unwrap_or_default(), max: LIST_MAX as u32 + 1 };
+        let (fetched, homes_have_more) = in_time(rooms.list(which)).await?;
+
+        let (rooms, is_cut) = page(fetched, self.after.as_deref());
+        Ok(AdminResponse::Rooms { rooms, more: is_cut || homes_have_more })
     }
 }
 

@@ -2,6 +2,7 @@ use std::path::Path;
 
 use conclave_cluster::delivery::answer::FoundRoom;
 use conclave_cluster::delivery::request::Search;
+use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_muc::change::Destruction;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_xmpp::{BareJid, Element};
@@ -47,8 +48,8 @@ impl Rooms for House {
         true
     }
 
-    async fn list(&self) -> Result<Vec<RoomRow>, String> {
-        Ok((0..self.0).rev().map(room).collect())
+    async fn list(&self, _: WhichRooms) -> Result<(Vec<RoomRow>, bool), String> {
+        Ok(((0..self.0).rev().map(room).collect(), false))
     }
 
     async fn show(&self, asked: BareJid) -> Result<RoomShown, String> {

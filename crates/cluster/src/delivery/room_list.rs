@@ -1,0 +1,33 @@
+//! The pages of an administrator's list of rooms, which a node merges from the answers of all homes.
+
+use super::answer::RoomLine;
+
+/// The rooms that each home describes.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct WhichRooms {
+    /// The page cursor, which need not be a JID. It is empty for the first page.
+    pub after: String,
+    /// The most rooms of one shard. The last of them only shows that more follow, so a page needs at least 2.
+    pub max: u32,
+}
+
+impl WhichRooms {
+    /// Merges the sorted answers of the homes into a sorted page without gaps. Also returns whether more rooms follow.
+    pub fn merge(&self, mut answers: Vec<Vec<RoomLine>>) -> (Vec<RoomLine>, bool) {
+        debug_assert!(self.max >= 2, "a page must advance the cursor");
+
+        // An older home answers with all its rooms.
+        for rooms in &mut answers {
+            rooms.retain(|room| room.jid > self.after);
+        }
+
+        // Beyond the end of a full answer, rooms of that shard may be missing.
+        let full = answers.iter().filter(|rooms| rooms.len() == self.max as usize);
+        let end = full.filter_map(|rooms| rooms.last()).map(|room| room.jid.clone()).min();
+
+        let mut page: Vec<_> = answers.into_iter().flatten().collect();
+        page.retain(|room| end.as_ref().is_none_or(|end| room.jid < *end));
+        page.sort_by(|one, other| one.jid.cmp(&other.jid));
+        (page, end.is_some())
+    }
+}
