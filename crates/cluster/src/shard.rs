@@ -248,9 +248,14 @@ impl Shard {
         applied
     }
 
+    /// The rooms that have a seat, in the order of their JIDs. Most rooms of an old site have none.
+    fn occupied_rooms(&self) -> impl Iterator<Item = &Room> {
+        self.seating.keys().filter_map(|jid| self.rooms.get(jid))
+    }
+
     /// The attachments of all seated or bound sessions. Detached seats do not count.
     pub fn attachments(&self) -> BTreeSet<Attachment> {
-        let seats = self.rooms.values().flat_map(Room::seats).filter(|(_, seat)| seat.detached.is_none());
+        let seats = self.occupied_rooms().flat_map(Room::seats).filter(|(_, seat)| seat.detached.is_none());
         let sessions = self.sessions.attachments().into_iter();
         seats.map(|(_, seat)| seat.attachment).chain(sessions).collect()
     }
@@ -258,7 +263,7 @@ impl Shard {
     /// Whether any session on `node` has a seat in the shard.
     fn has_seats_of(&self, node: u32) -> bool {
         let of_node = |attachment: Attachment| Incarnation::of(attachment).node == node;
-        self.rooms.values().any(|room| room.seats().any(|(_, seat)| of_node(seat.attachment)))
+        self.occupied_rooms().any(|room| room.seats().any(|(_, seat)| of_node(seat.attachment)))
     }
 
     /// Whether any session on `node` has a seat in the shard, or is bound to one of the shard's accounts.
@@ -373,7 +378,7 @@ impl Shard {
     /// The rooms that have seats with this attachment.
     pub(crate) fn rooms_of(&self, attachment: Attachment) -> Vec<BareJid> {
         let sits = |room: &&Room| room.seats().any(|(_, seat)| seat.attachment == attachment);
-        self.rooms.values().filter(sits).map(|room| room.jid().clone()).collect()
+        self.occupied_rooms().filter(sits).map(|room| room.jid().clone()).collect()
     }
 
     /// Answers the request `origin`, which caused the entry at `index`. Adds the answer to `frame`, and remembers the request to

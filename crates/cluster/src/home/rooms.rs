@@ -45,7 +45,7 @@ pub(super) struct Rooms {
 impl Rooms {
     /// Starts the timers that the committed rooms need.
     pub fn activated(&mut self, home: &mut HomeContext, now: u64) {
-        self.begin_graces(home, home.shard.rooms.keys(), 0, now);
+        self.begin_graces(home, home.shard.seating.keys(), 0, now);
         home.shard.rooms.values().for_each(|room| self.endings.note(room));
     }
 
