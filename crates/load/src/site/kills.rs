@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::import;
 use super::nodes::{ABSENT, NODES, SiteCluster};
 use super::status::ensure_balanced;
-use super::table::Table;
+use super::table::{Figure, Table};
 use super::talk::{SPEAKER, Talk};
 use crate::Result;
 
@@ -24,7 +24,11 @@ pub async fn measure(cluster: &mut SiteCluster, table: &mut Table) -> Result<()>
     let talk = Talk::in_each_shard(cluster, EVERY).await?;
     sleep(BEFORE).await;
 
+    // Linux frees a process's memory before it closes its sockets, and the peers notice nothing until then.
+    let killed = Instant::now();
     cluster.kill(&[ABSENT]).await?;
+    table.add("kill: time until the process is gone", Figure::delay(killed.elapsed()));
+
     sleep(AFTER).await;
     talk.end().await?.report("kill", table);
     Ok(())
