@@ -5,7 +5,7 @@ mod dependencies;
 pub mod drain;
 mod error;
 pub mod health;
-mod memory;
+pub(crate) mod memory;
 pub mod notify;
 pub mod open_files;
 mod parts;

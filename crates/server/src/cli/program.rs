@@ -68,9 +68,8 @@ fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
     // Fail if the data directory is empty and the settings forbid creating a new node. If `seeds` is not set, no later step of
     // the startup checks this.
     conclave_node::membership::member(&settings)?;
-    // The allocator uses its address space sparsely, so huge pages would waste memory. A failure costs only that memory.
-    #[cfg(target_os = "linux")]
-    let _ = rustix::thread::disable_transparent_huge_pages(true);
+
+    run::memory::configure();
     let runtime = Runtime::new()?;
     let served = runtime.block_on(run::serve(settings, serve.end_with_stdin));
     // Do not wait for the remaining tasks: the graceful shutdown is over.
