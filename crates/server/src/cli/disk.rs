@@ -88,7 +88,7 @@ fn for_people(usage: &DiskUsage) -> String {
     }
     if usage.reclaimable_bytes > 0 {
         lines.push(format!(
-            "\nAbout {} of the state are unused. To free them, stop the node and run `conclave disk --compact`.",
+            "\nAbout {} or more of the state are unused. To free them, stop the node and run `conclave disk --compact`.",
             megabytes(usage.reclaimable_bytes).trim_start()
         ));
     }
