@@ -17,8 +17,8 @@ use crate::{directory, fatal};
 /// The size of sled's page cache. After startup only large values are read, so the cache mainly serves writes. With a smaller
 /// cache, a checkpoint of a thousand keys takes twice as long. A larger cache hardly helps.
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
-/// A scan accesses the cache once for this many bytes, so that at most about 32 MiB of pages await eviction.
-const BYTES_PER_ACCESS: usize = 2048;
+/// A scan accesses the cache once for this many bytes, so that at most about 8 MiB of pages await eviction.
+const BYTES_PER_ACCESS: usize = 512;
 /// About what a record takes in a cached page, besides its value: its key, two handles and two allocations.
 const RECORD_OVERHEAD_BYTES: usize = 160;
 
