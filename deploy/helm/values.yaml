@@ -136,6 +136,13 @@ backup:
     storageClass: ""
     accessMode: ReadWriteOnce
 
+# These values follow from the measured sizes in docs/performance.md. Add the archives and uploaded files to the volume.
+#
+#   accounts    rooms   memory: request, limit   persistence.size   restart on two cores
+#     10,000    5,000   512Mi, 2Gi               10Gi               2 s
+#    100,000   50,000   2Gi, 4Gi                 20Gi               14 s
+#
+# Request 250m of CPU for each 500,000 messages a day. A limit on CPU prolongs a restart.
 resources:
   requests: {cpu: 250m, memory: 512Mi}
   limits: {memory: 2Gi}
