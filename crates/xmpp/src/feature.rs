@@ -193,6 +193,23 @@ features! {
 
     /// Rosters, affiliation lists and moderation logs that are packed into one record each.
     PackedLists = 17,
+
+    /// Ids of posted messages that last two minutes, and slow mode for a whole crowd.
+    LastingPostIds = 18,
+    /// The time at which an account from a token was deleted.
+    TokenDeletionTimes = 18,
+    /// First logins in batches.
+    BatchedLogins = 18,
+    /// The token permissions `archive`, `moderate` and `events`.
+    ApplicationRights = 18,
+    /// Searches, retractions, mutes and richer posts by the service.
+    MessageCalls = 18,
+    /// The feed of events.
+    EventFeed = 18,
+    /// Guarded joins and messages.
+    Guards = 18,
+    /// `direct_messages`.
+    DirectMessageSwitch = 18,
 }
 
 impl Feature {
