@@ -60,6 +60,9 @@ pub(super) async fn follow(node: &Node, ended: &Ended) {
                 whys.insert(one.from, why);
                 moved.entry((one.from, why)).or_default().push(one);
             }
+
+            // A node can crash right after a handover.
+            whys.retain(|_, why| *why != Why::HandedOver);
             match timeout(TOGETHER.saturating_sub(began.elapsed()), homes.next_moves()).await {
                 Ok(more) => next = more,
                 Err(_) => break,
