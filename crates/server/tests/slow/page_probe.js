@@ -12,6 +12,8 @@ window.mute = (url) => sockets.filter((socket) => socket.url === url).forEach((s
 
 const sockets = [];
 const fired = new Set();
+/** All faults hit one socket. Elsewhere than the drop, a duplicate would make a client acknowledge more than was sent. */
+let victim;
 
 window.WebSocket = class extends WebSocket {
   constructor(...parameters) {
@@ -25,11 +27,13 @@ window.WebSocket = class extends WebSocket {
     });
   }
 
-  /** A message such as "fault:drop" triggers its fault at the first client that receives it. */
+  /** A message such as "fault:drop" triggers its fault once. */
   tamper(frame) {
     const fault = /<body>fault:(\w+)</.exec(frame)?.[1];
     if (this.held && frame.includes("<body>")) return [frame, ...this.held.splice(0)];
     if (!fault || fired.has(fault)) return [frame];
+    victim ??= this;
+    if (victim !== this) return [frame];
     fired.add(fault);
     if (fault === "delay") this.held = [frame];
     return fault === "double" ? [frame, frame] : [];
