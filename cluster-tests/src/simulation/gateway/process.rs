@@ -276,7 +276,7 @@ impl Gateway {
         match (self.preparing.take(), verdict) {
             (Some(Preparation::Locate), Some(Verdict::Sessions(holders))) => self.gaps.located(holders.first(), 0..1, now),
             (Some(Preparation::Clear(_)), Some(Verdict::Done)) => self.gaps.cleared(),
-            (Some(Preparation::Report(reports)), Some(verdict @ Verdict::Notified(_))) => {
+            (Some(Preparation::Report(reports)), Some(verdict @ Verdict::Notified { .. })) => {
                 self.gaps.answered(&reports[0], Some(&verdict));
                 remote.losses.note_reported();
             }

@@ -102,8 +102,13 @@ pub enum Verdict {
     Exported(ExportPage),
     /// A page of the shard's remote sessions.
     RemoteSessions(Box<RemotePage>),
-    /// The home has given this many notices of a gap. More may be due, unless it has given none.
-    Notified(u32),
+    /// The home has given notices of a gap.
+    Notified {
+        /// The number of notices.
+        count: u32,
+        /// Whether no more are due.
+        is_complete: bool,
+    },
 }
 
 /// A room as administrators see it.

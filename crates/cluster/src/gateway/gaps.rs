@@ -108,12 +108,12 @@ impl Gaps {
         self.unreported.values().cloned()
     }
 
-    /// Takes the home's answer, and returns how many notices it has given. A report is complete when the home finds no seat.
+    /// Takes the home's answer, and returns how many notices it has given.
     pub fn answered(&mut self, report: &Report, verdict: Option<&Verdict>) -> u32 {
-        let Some(&Verdict::Notified(count)) = verdict else { return 0 };
+        let Some(&Verdict::Notified { count, is_complete }) = verdict else { return 0 };
 
         let key = (report.domain.clone(), report.shard);
-        if count == 0 && self.unreported.get(&key) == Some(report) {
+        if is_complete && self.unreported.get(&key) == Some(report) {
             self.unreported.remove(&key);
         }
         count

@@ -124,10 +124,12 @@ impl Gateway {
         loop {
             let verdict = self.hub.report_gap(report).await;
             let notices = self.gaps.locked().answered(report, verdict.as_ref());
-            if notices == 0 {
+            self.hub.metrics.remote_gap_notices.inc_by(notices.into());
+
+            // A request's delay makes the gap look newer, so a needless repeat could hit a client that has just rejoined.
+            if !matches!(verdict, Some(Verdict::Notified { is_complete: false, .. })) {
                 return;
             }
-            self.hub.metrics.remote_gap_notices.inc_by(notices.into());
         }
     }
 

@@ -15,9 +15,12 @@ impl Accounts {
         home.advance_time(context.now);
         let mut decision = self.decision(home, false);
         let count = decision.notify_of_gap(gap, BATCH_BYTES);
+        let is_complete = decision.weight() < BATCH_BYTES;
 
         let is_logged = self.log_decision(home, decision, None);
         debug_assert!(is_logged, "a batch and the state of one session fit into an entry");
-        home.tell(asking, Verdict::Notified(if is_logged { count } else { 0 }));
+
+        let count = if is_logged { count } else { 0 };
+        home.tell(asking, Verdict::Notified { count, is_complete: is_complete || count == 0 });
     }
 }

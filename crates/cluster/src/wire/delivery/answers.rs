@@ -37,7 +37,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::File(record) => Some(To::File(file_records::encode_answer(record.as_deref()))),
         Verdict::Exported(page) => Some(To::Exported(accounts::encode_export(page))),
         Verdict::RemoteSessions(page) => Some(To::RemoteSessions(encode_remote(page))),
-        Verdict::Notified(count) => Some(To::Notified(*count)),
+        Verdict::Notified { count, .. } => Some(To::Notified(*count)),
         Verdict::Missed => Some(To::Missed(proto::Nothing {})),
         Verdict::Moved => Some(To::Moved(proto::Nothing {})),
         Verdict::RoomPage(page) => Some(To::RoomPage(listings::encode_page(page))),
@@ -64,7 +64,13 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
             Some(To::Sessions(proto::BoundSessions { sessions: sessions.iter().map(encode_bound).collect() }))
         }
     };
-    proto::Answer { session: answer.session, number: answer.number, verdict, busy: matches!(answer.verdict, Verdict::Busy) }
+    proto::Answer {
+        session: answer.session,
+        number: answer.number,
+        verdict,
+        busy: matches!(answer.verdict, Verdict::Busy),
+        notified_all: matches!(answer.verdict, Verdict::Notified { is_complete: true, .. }),
+    }
 }
 
 pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
@@ -96,7 +102,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::RemoteSessions(page)) => {
             decode_remote(page).map(Box::new).map_or(Verdict::Unreadable, Verdict::RemoteSessions)
         }
-        Some(From::Notified(count)) => Verdict::Notified(count),
+        Some(From::Notified(count)) => Verdict::Notified { count, is_complete: count == 0 || answer.notified_all },
         Some(From::Missed(_)) => Verdict::Missed,
         Some(From::Moved(_)) => Verdict::Moved,
         Some(From::RoomPage(page)) => Verdict::RoomPage(listings::decode_page(page)),
