@@ -31,6 +31,12 @@ pub enum ApiRight {
     Accounts,
     /// Allows viewing the state of the cluster.
     Cluster,
+    /// Allows reading and searching the messages of rooms.
+    Archive,
+    /// Allows retracting the messages of rooms.
+    Moderate,
+    /// Allows reading the feed of events.
+    Events,
 }
 
 /// An API token as meta stores it, without its secret.
@@ -46,16 +52,27 @@ pub struct ApiToken {
 
 impl ApiRight {
     /// All permissions, each with its name.
-    pub const ALL: [(&'static str, ApiRight); 4] = [
+    pub const ALL: [(&'static str, ApiRight); 7] = [
         ("rooms", ApiRight::Rooms),
         ("messages", ApiRight::Messages),
         ("accounts", ApiRight::Accounts),
         ("cluster", ApiRight::Cluster),
+        ("archive", ApiRight::Archive),
+        ("moderate", ApiRight::Moderate),
+        ("events", ApiRight::Events),
     ];
 
     /// The name of this permission, such as `rooms`.
     pub fn name(self) -> &'static str {
         ApiRight::ALL.iter().find(|(_, right)| *right == self).map_or("", |(name, _)| name)
+    }
+
+    /// The feature that a cluster needs for a token with this permission.
+    pub fn feature(self) -> Feature {
+        match self {
+            ApiRight::Rooms | ApiRight::Messages | ApiRight::Accounts | ApiRight::Cluster => Feature::ApiTokens,
+            ApiRight::Archive | ApiRight::Moderate | ApiRight::Events => Feature::ApplicationRights,
+        }
     }
 }
 
@@ -118,6 +135,7 @@ impl Meta {
 
     pub(super) fn add_api_token(&self, name: &str, token: &ApiToken) -> Decided {
         self.check_level(Feature::ApiTokens)?;
+        token.may.iter().try_for_each(|right| self.check_level(right.feature()))?;
 
         match self.api_tokens.get(name) {
             // An identical token exists, so this is the retry of a request whose answer was lost.
@@ -197,6 +215,25 @@ mod tests {
     }
 
     #[test]
+    fn the_rights_of_applications_need_their_level_and_no_older_token_gains_them() {
+        let needs = Feature::ApplicationRights.level();
+        for right in [ApiRight::Archive, ApiRight::Moderate, ApiRight::Events] {
+            let mut meta = begun();
+            let token = ApiToken::new("two", &[right.name().to_owned()], 1, NOW).unwrap();
+            let add_new = MetaRequest::AddApiToken { name: "new".to_owned(), token };
+
+            meta.apply(&MetaChange::FeatureLevel(needs - 1));
+            ask(&mut meta, &add("old", "one")).unwrap();
+            assert_eq!(ask(&mut meta, &add_new), Err(MetaRefusal::LevelTooLow { is: needs - 1, needs }));
+
+            meta.apply(&MetaChange::FeatureLevel(needs));
+            ask(&mut meta, &add_new).unwrap();
+            assert_eq!(meta.api_tokens()["new"].may, BTreeSet::from([right]));
+            assert_eq!(meta.api_tokens()["old"].may, BTreeSet::from([ApiRight::Rooms]));
+        }
+    }
+
+    #[test]
     fn a_token_runs_out_at_the_end_of_its_last_day() {
         let token = token("one");
         assert!(!token.has_run_out(NOW + DAY_SECONDS - 1));
@@ -211,9 +248,12 @@ mod tests {
         };
         assert_eq!(
             new(&["rooms", "all"], 1),
-            "unknown permission \"all\"; valid permissions are rooms, messages, accounts, cluster"
+            "unknown permission \"all\"; valid permissions are rooms, messages, accounts, cluster, archive, moderate, events"
         );
-        assert_eq!(new(&[], 1), "a token needs at least one of these permissions: rooms, messages, accounts, cluster");
+        assert_eq!(
+            new(&[], 1),
+            "a token needs at least one of these permissions: rooms, messages, accounts, cluster, archive, moderate, events"
+        );
         assert_eq!(new(&["rooms"], 0), "a token must be valid for 1 to 3650 days, not 0");
         assert_eq!(new(&["rooms"], 3_651), "a token must be valid for 1 to 3650 days, not 3651");
         for name in ["a", "billing-2", "7.x_y", &"a".repeat(64)] {

@@ -229,6 +229,9 @@ fn encode_right(right: ApiRight) -> proto::ApiRight {
         ApiRight::Messages => proto::ApiRight::Messages,
         ApiRight::Accounts => proto::ApiRight::Accounts,
         ApiRight::Cluster => proto::ApiRight::Cluster,
+        ApiRight::Archive => proto::ApiRight::Archive,
+        ApiRight::Moderate => proto::ApiRight::Moderate,
+        ApiRight::Events => proto::ApiRight::Events,
     }
 }
 
@@ -238,6 +241,9 @@ fn decode_right(right: i32) -> Decoded<ApiRight> {
         Ok(proto::ApiRight::Messages) => Ok(ApiRight::Messages),
         Ok(proto::ApiRight::Accounts) => Ok(ApiRight::Accounts),
         Ok(proto::ApiRight::Cluster) => Ok(ApiRight::Cluster),
+        Ok(proto::ApiRight::Archive) => Ok(ApiRight::Archive),
+        Ok(proto::ApiRight::Moderate) => Ok(ApiRight::Moderate),
+        Ok(proto::ApiRight::Events) => Ok(ApiRight::Events),
         Ok(proto::ApiRight::Unspecified) | Err(_) => Err(Undecodable::lacks("a known right")),
     }
 }

@@ -30,7 +30,7 @@ pub struct TokenLine {
 pub struct TokenAdd {
     /// A name for the program that will use it, such as billing
     pub name: String,
-    /// Comma-separated permissions: rooms, messages, accounts, cluster
+    /// Comma-separated permissions: rooms, messages, accounts, cluster, archive, moderate, events
     #[arg(long, value_name = "RIGHTS", required = true, value_delimiter = ',')]
     pub may: Vec<String>,
     /// The number of days until the token expires
