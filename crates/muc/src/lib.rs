@@ -30,6 +30,7 @@ mod features;
 mod lazy_queue;
 pub mod letter;
 pub mod listing;
+pub mod message_view;
 pub mod moving;
 pub mod occupant;
 mod occupant_list;

@@ -13,6 +13,7 @@ mod error;
 pub mod events;
 pub mod identity;
 pub mod listener;
+pub mod message_json;
 pub mod node_states;
 pub mod operations;
 pub(crate) mod pages;

@@ -161,6 +161,8 @@ namespaces! {
     RECEIPTS = "urn:xmpp:receipts";
     /// XEP-0334 processing hints.
     HINTS = "urn:xmpp:hints";
+    /// XEP-0335 JSON containers.
+    JSON = "urn:xmpp:json:0";
     /// XEP-0359 stanza ids.
     STANZA_ID = "urn:xmpp:sid:0";
     /// XEP-0372 references, among them mentions.

@@ -12,6 +12,7 @@ use conclave_xmpp::{BareJid, Fragment, ns};
 use super::{ArchivedMessage, LOOKED_AT_MAX, MessageSource, Wanted, place_of};
 use crate::change::Retracted;
 use crate::effect::GroupchatMessage;
+use crate::message_view::is_tombstone;
 
 /// The search limit for a retraction that names its target by a client-assigned id. It counts messages, newest first. The limit
 /// is low because any occupant can force a full search with an unknown id.
@@ -131,7 +132,7 @@ impl Revision {
             message: Retracted { stanza_id, nick, occupant_id, id, ..Retracted::default() },
             origin_id: id_of("origin-id", ns::STANZA_ID),
             corrects: id_of("replace", ns::CORRECT),
-            is_wiped: message.content.is_empty() || has("retracted", ns::RETRACT),
+            is_wiped: is_tombstone(&message.content),
             is_retraction: has("retract", ns::RETRACT) || has("apply-to", ns::FASTEN),
             mentioning: has("reference", ns::REFERENCE).then(|| message.content.clone()),
         }
