@@ -5,6 +5,7 @@
 mod bearer;
 mod body;
 pub(crate) mod calls;
+mod components;
 mod openapi;
 mod percent;
 mod problem;

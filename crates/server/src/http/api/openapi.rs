@@ -4,6 +4,7 @@ use hyper::StatusCode;
 use serde_json::{Map, Value, json};
 
 use super::calls::{Call, CallPart, Gives, all};
+use super::components;
 use super::routes::BASE;
 use super::schema::{CallField, remove, type_of};
 
@@ -22,6 +23,10 @@ pub fn document() -> Value {
         let path = paths.entry(call.path).or_insert_with(|| json!({}));
         path[call.verb.name().to_lowercase()] = operation(call);
     }
+
+    let mut schemas = Map::from_iter([("Problem".to_owned(), problem())]);
+    paths.values_mut().for_each(|path| components::extract(path, &mut schemas));
+
     json!({
         "openapi": "3.1.0",
         "info": {
@@ -35,7 +40,7 @@ pub fn document() -> Value {
         "paths": paths,
         "components": {
             "securitySchemes": {"token": {"type": "http", "scheme": "bearer", "description": "From `conclave token add`"}},
-            "schemas": {"Problem": problem()},
+            "schemas": schemas,
             "responses": FAILURES.iter().map(|status| (name_of(*status), failure(*status))).collect::<Map<_, _>>(),
         },
     })

@@ -144,11 +144,15 @@ fn adapt(schema: &mut Value) {
         remove(items, "description");
         adapt(items);
     }
+    for keyword in ["anyOf", "oneOf"] {
+        schema.get_mut(keyword).and_then(Value::as_array_mut).into_iter().flatten().for_each(adapt);
+    }
     let required = schema["required"].as_array().cloned().unwrap_or_default();
     let Some(Value::Object(properties)) = schema.get_mut("properties") else { return };
     for (name, field) in properties {
         remove(field, "default");
-        if !required.contains(&json!(name)) {
+        // A field without a type takes any value, also null.
+        if !required.contains(&json!(name)) && field.get("type").is_some() {
             field["type"] = json!([type_of(field), "null"]);
         }
         if type_of(field) == "integer" {
