@@ -88,6 +88,9 @@ pub struct Addresses {
     pub s2s_tls: Vec<SocketAddr>,
     /// The listening addresses for metrics and health checks.
     pub http: Vec<SocketAddr>,
+    /// For the HTTP API.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub api: Vec<SocketAddr>,
     /// The listening address for connections from other nodes.
     pub peer: Option<SocketAddr>,
 }

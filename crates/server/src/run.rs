@@ -185,7 +185,8 @@ impl Running {
             parts = parts::start(&settings, &addresses, metrics, &health) => parts.map_err(StartError::Cluster)?,
             never = early.serve(bound.as_ref().map(|(listener, _)| listener)) => match never {},
         };
-        let addresses = Addresses { peer: Some(parts.cluster.peer_address()), ..addresses };
+        let for_api = listen(&settings.api).await?;
+        let addresses = Addresses { api: of(&for_api), peer: Some(parts.cluster.peer_address()), ..addresses };
         let (admin, socket) = match bound.filter(|(_, file)| file.is_in_place()) {
             Some(bound) => bound,
             // Replacing the socket is safe now: this process holds the directory's lock, so no other node uses the directory.
@@ -222,7 +223,7 @@ impl Running {
         };
         let running = Running { node: Arc::new(node), _socket: socket };
         tasks::spawn(admin::listener::serve(admin, running.node.clone()));
-        for listener in listen(&running.node.settings.api).await? {
+        for listener in for_api {
             api::start(listener, &running.node, tls.as_ref());
         }
         vital::spawn("the account deletion watcher", clients::end_deleted(running.node.clone()));

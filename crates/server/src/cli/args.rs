@@ -110,6 +110,7 @@ listens on 127.0.0.1 at PORT + 500, or on a free port if that is taken. Its addr
 start. No node restarts automatically.
 
 Add an account:          conclave user --dir DIR/node1 add NAME
+Add an API token:        conclave token --dir DIR/node1 add NAME --may rooms,messages
 Show the cluster status: conclave cluster --dir DIR/node1 status
 Show the home of a room: conclave room --dir DIR/node1 show ROOM
 Restart a stopped node:  conclave serve --config DIR/node2/conclave.toml

@@ -17,6 +17,7 @@ const PEER_OFFSET: u16 = 300;
 const WEBSOCKET_OFFSET: u16 = 400;
 pub(super) const PAGE_OFFSET: u16 = 500;
 pub(super) const FILES_OFFSET: u16 = 501;
+const API_OFFSET: u16 = 510;
 
 /// The file that stores the peer addresses of the nodes.
 pub(super) const PEERS: &str = "peers.json";
@@ -30,6 +31,7 @@ pub(super) struct NodeLayout {
     pub c2s_tls: u16,
     pub websocket: u16,
     pub http: u16,
+    pub api: u16,
     /// The node's address for peers. It is always chosen before the node starts, because the other nodes must know it.
     pub peer: SocketAddr,
 }
@@ -60,6 +62,7 @@ pub(super) fn places(
         c2s_tls: port(number, TLS_OFFSET),
         websocket: port(number, WEBSOCKET_OFFSET),
         http: port(number, HTTP_OFFSET),
+        api: port(number, API_OFFSET),
         peer,
     };
     let places: Vec<NodeLayout> = (1..=dev.nodes).zip(peers.iter().copied()).map(place).collect();

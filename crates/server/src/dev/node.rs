@@ -192,6 +192,7 @@ fn settings_text(place: &NodeLayout, dev: &DevArgs, certificates: &CertificateFi
         set("websocket", loopback(place.websocket));
     }
     set("http", loopback(place.http));
+    set("api", loopback(place.api));
     set("certificate", text(&certificates.certificate));
     set("key", text(&certificates.key));
     set("plain_without_tls", "\"loopback\"".to_owned());

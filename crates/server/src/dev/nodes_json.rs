@@ -21,6 +21,8 @@ pub struct DevNodeLine {
     pub c2s_tls: Option<SocketAddr>,
     /// The address for metrics and health checks.
     pub http: Option<SocketAddr>,
+    /// The address of the HTTP API.
+    pub api: Option<SocketAddr>,
     /// The URL for WebSocket clients. The same port accepts `wss`.
     pub websocket: Option<String>,
     /// The address on which the node listens for other nodes.
@@ -36,6 +38,7 @@ impl DevNodeLine {
             c2s: status.addresses.c2s.first().copied(),
             c2s_tls: status.addresses.c2s_tls.first().copied(),
             http: status.addresses.http.first().copied(),
+            api: status.addresses.api.first().copied(),
             websocket: status.addresses.websocket.first().map(|address| format!("ws://{address}/xmpp-websocket")),
             peer: Some(place.peer),
         }

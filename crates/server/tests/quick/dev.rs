@@ -13,7 +13,7 @@ fn accounts_are_managed_beside_it_and_it_ends_with_its_node() {
     let dev = CONCLAVE.dev(&["--user", "romeo:montague"]);
     let node = &dev.nodes()[0];
     assert!(node["node"].is_number(), "{node}");
-    for field in ["c2s", "c2s_tls", "http", "websocket", "peer"] {
+    for field in ["c2s", "c2s_tls", "http", "api", "websocket", "peer"] {
         assert!(node[field].is_string(), "{field} in {node}");
     }
     assert!(dev.watched(0, "/readyz").starts_with("HTTP/1.1 200 OK\r\n"));
