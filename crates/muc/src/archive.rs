@@ -3,6 +3,7 @@
 
 mod kept;
 mod revisions;
+mod search;
 
 use std::sync::Arc;
 
@@ -10,13 +11,14 @@ use conclave_xmpp::archive::{self, ArchiveQuery};
 pub use conclave_xmpp::archive::{
     ArchiveRequest, Extent, InMemory, MessagePage, MessageSource, PagePosition, Retention, Selection, Wanted,
 };
-use conclave_xmpp::{BareJid, Element, Encoded, Iq, ns};
+use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, ns};
 
 use crate::moving;
 use crate::render::occupant_id;
 pub use crate::stanza_id::place_of;
 pub use kept::{Archived, ArchivedMessage, Sender, Tombstone};
 pub use revisions::{Lookup, Revision, look_up};
+pub use search::{MessageSearch, SearchPage};
 
 /// The maximum number of messages to scan in one search, for example when filtering by sender. Scanning 10,000 takes some tens of
 /// milliseconds.
@@ -63,13 +65,13 @@ impl ArchiveQuery for Query {
         &self.iq
     }
 
-    /// XEP-0313 §4.1.1: the room's bare JID matches all messages.
     fn filters(&self, selection: &Selection) -> bool {
-        selection.with.as_ref().is_some_and(|with| self.room != *with)
+        wanted_sender(self, selection).is_some() || selection.contains.is_some()
     }
 
     fn matches(&self, selection: &Selection, kept: &ArchivedMessage) -> bool {
         is_of(self, selection, kept)
+            && selection.contains.as_deref().is_none_or(|text| search::contains(&kept.message.content, text))
     }
 
     fn write(&self, kept: &ArchivedMessage, out: &mut String) {
@@ -81,10 +83,15 @@ impl ArchiveQuery for Query {
     }
 }
 
+/// The `with` filter. XEP-0313 §4.1.1: the room's bare JID matches all messages.
+fn wanted_sender<'a>(query: &Query, selection: &'a Selection) -> Option<&'a Jid> {
+    selection.with.as_ref().filter(|with| query.room != **with)
+}
+
 /// Whether the message passes the `with` filter. An occupant JID matches by nick. Any other JID matches the sender's account or
 /// session, but only if the requester may see the sender's real JID.
 fn is_of(query: &Query, selection: &Selection, kept: &ArchivedMessage) -> bool {
-    let Some(with) = selection.with.as_ref().filter(|_| query.filters(selection)) else { return true };
+    let Some(with) = wanted_sender(query, selection) else { return true };
     if with.to_bare() == query.room {
         return kept.message.nick.as_ref().is_some_and(|nick| query.room.with_nick(nick).as_str() == with.as_str());
     }

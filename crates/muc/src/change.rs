@@ -272,8 +272,8 @@ pub struct Said {
 pub struct Retraction {
     /// The stanza id of the retracted message.
     pub id: CompactString,
-    /// The nick of the moderator who retracts the message.
-    pub by: Nick,
+    /// The nick of the moderator who retracts the message; `None` for the service, since feature level 18.
+    pub by: Option<Nick>,
     /// The moderator's reason for the retraction.
     pub reason: Option<String>,
     /// The retracted message and its corrections, as far as the home found them. Since feature level 6.
@@ -294,6 +294,7 @@ pub struct Retracted {
     /// The absent members that the message has mentioned. They get a copy of the retraction. Since feature level 15.
     pub mentioned: Vec<BareJid>,
     /// A digest of the sender with each id by which a correction could name the message. Since feature level 16.
+    /// The service adds one of the stanza id alone, to recognise a retry.
     pub id_digests: Vec<u64>,
 }
 

@@ -9,6 +9,7 @@ use conclave_xmpp::{
     ns,
 };
 
+use crate::archive::MessageSearch;
 use crate::change::Destruction;
 use crate::config::short_name;
 pub use crate::features::admin::REASON;
@@ -50,6 +51,15 @@ pub enum ServiceRequest {
     ReadHead,
     /// Return the first page of the archive, or the page after this stanza id.
     ReadArchive(Option<String>),
+    /// Return a page of the archived messages that pass some filters.
+    Search(Box<MessageSearch>),
+    /// Retract a message and its corrections, unless they are retracted already.
+    Retract {
+        /// The stanza id of the message.
+        id: String,
+        /// The reason shown to the occupants.
+        reason: Option<String>,
+    },
     /// Set several affiliations, given as `<item/>` elements of §9.
     SetItems(Vec<Element>),
     /// Replace the vCard.
@@ -174,6 +184,10 @@ impl ServiceRequest {
                     IqKind::Set,
                     Element::new("query", ns::MAM).with_child(set.with_children(after.as_ref().map(|id| text("after", id)))),
                 )
+            }
+            ServiceRequest::Search(search) => (IqKind::Set, search.to_element()),
+            ServiceRequest::Retract { id, reason } => {
+                (IqKind::Set, own("retract").with("id", id).with_some("reason", reason.as_deref()))
             }
             ServiceRequest::SetItems(items) => {
                 (IqKind::Set, Element::new("query", ns::MUC_ADMIN).with_children(items.iter().cloned()))

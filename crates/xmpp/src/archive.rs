@@ -45,7 +45,7 @@ pub trait ArchiveQuery {
     fn iq(&self) -> &Iq;
     /// Whether `matches` can reject a message.
     fn filters(&self, selection: &Selection) -> bool;
-    /// Whether a message passes the `with` filter.
+    /// Whether a message passes the filters `with` and `contains`.
     fn matches(&self, selection: &Selection, record: &Self::Record) -> bool;
     /// Writes the `<message/>` inside `<forwarded/>`.
     fn write(&self, record: &Self::Record, out: &mut String);

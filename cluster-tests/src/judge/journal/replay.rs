@@ -157,7 +157,7 @@ fn deed_in_room(stanza_id: &str, iq: Option<&str>, change: &Change) -> Deed {
         Change::Retract(retraction) => Deed::Retract {
             stanza_id: stanza_id.to_owned(),
             send: iq.map(str::to_owned),
-            nick: retraction.by.to_string(),
+            nick: retraction.by.as_ref().map(ToString::to_string).unwrap_or_default(),
             id: retraction.id.to_string(),
         },
         // No traffic of the runs invites by tokens.

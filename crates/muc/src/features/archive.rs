@@ -9,6 +9,7 @@ use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
 use crate::features::access::{self, Viewer};
 use crate::features::{retention, retraction};
+use crate::listing::searchable;
 use crate::moving::ImportedMessage;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
@@ -32,6 +33,26 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let Some(asked) = ArchiveRequest::parse(iq.stanza.kind, payload, |id| existing.has_sealed(id))? else {
         return Ok(iq.result(Some(&form())));
     };
+    Ok(read(iq, asked))
+}
+
+/// Decides the service's [`archive::MessageSearch`]. A room without an archive answers with an empty page.
+pub(super) fn decide_search(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    iq.context.check_level(Feature::MessageCalls)?;
+
+    let query = iq.payload.child("query", ns::MAM);
+    let asked = query.map(|query| ArchiveRequest::parse(iq.stanza.kind, query, |id| iq.existing.has_sealed(id))).transpose()?;
+    let Some(ArchiveRequest::Messages(mut selection)) = asked.flatten() else {
+        return Err(Refusal::bad_request("a search must be an IQ set with a query"));
+    };
+
+    selection.contains = iq.payload.attribute("contains").map(searchable);
+    Ok(read(iq, ArchiveRequest::Messages(selection)))
+}
+
+/// Answers an authorized request, or has the home's node read the archive for it.
+fn read(iq: &RoomIq, asked: ArchiveRequest) -> Outcome {
+    let RoomIq { room, existing, request, context, .. } = *iq;
     let jid = request.session.jid.to_bare();
     let is_admin = existing.authority(&jid, &context.service) >= Affiliation::Admin;
     let is_moderator = room.occupant_of(&request.session).is_some_and(|(_, occupant)| occupant.role == Role::Moderator);
@@ -50,11 +71,11 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         asked,
     };
     if existing.archive.is_some() {
-        return Ok(Outcome::Archive(Box::new(query)));
+        return Outcome::Archive(Box::new(query));
     }
     // The room has archived no message yet.
     let Ok(stanzas) = archive::answer(&query, &InMemory(&[]));
-    Ok(Outcome::Send(stanzas.into_iter().map(|stanza| Effect::answer(&request.session, stanza)).collect()))
+    Outcome::Send(stanzas.into_iter().map(|stanza| Effect::answer(&request.session, stanza)).collect())
 }
 
 /// Whether a change produces a message for the archive.

@@ -6,7 +6,9 @@ use std::ops::Bound;
 use conclave_xmpp::{BareJid, Element, Feature, Iq, ns};
 
 use crate::affiliation::Affiliation;
-use crate::features::{affiliation_change, announcement, create, idle, import, invitation, occupant_avatar, role_change};
+use crate::features::{
+    affiliation_change, announcement, archive, create, idle, import, invitation, occupant_avatar, role_change, service_retraction,
+};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
 use crate::role::Role;
@@ -30,6 +32,8 @@ pub(crate) fn decide(
     let iq = &RoomIq { room, existing, stanza: iq, payload: asked, request, context };
     match asked.name() {
         "affiliations" | "occupants" => Ok(iq.result(Some(&Element::new("query", ns::MUC_ADMIN).with_children(list(iq)?)))),
+        "search" => archive::decide_search(iq),
+        "retract" => service_retraction::decide(iq),
         "head" => Ok(import::head(iq)),
         "import" => import::decide_messages(iq),
         "import-subject" => import::decide_subject(iq),

@@ -11,7 +11,7 @@ use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Room};
 
-/// How many digests a room keeps: those of 300 messages or more, in 7 KiB of its header record. Replicas apply this limit, so
+/// How many digests a room keeps: those of 225 messages or more, in 7 KiB of its header record. Replicas apply this limit, so
 /// changing it needs a feature level.
 const DIGESTS_MAX: usize = 900;
 
@@ -74,7 +74,7 @@ pub(super) fn note_retracted(existing: &mut Existing, revisions: &[Retracted]) {
     }
 }
 
-fn digest(existing: &Existing, sender: &str, id: &str) -> u64 {
+pub(super) fn digest(existing: &Existing, sender: &str, id: &str) -> u64 {
     let hash = keyed_hash(&existing.occupant_key, &format!("retracted {sender} {id}"));
     u64::from_be_bytes(std::array::from_fn(|place| hash[place]))
 }

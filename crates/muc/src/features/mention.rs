@@ -55,7 +55,8 @@ impl Room {
     /// Whether a moderator retracts the message of somebody else. A member who blocks the moderator has still got that message.
     pub fn is_moderation_of_another(&self, change: &Change) -> bool {
         let (Change::Retract(moderation), Some(existing)) = (change, self.existing.as_deref()) else { return false };
-        let moderator = existing.occupants.get(&moderation.by).map(|occupant| &occupant.id);
+        let Some(nick) = &moderation.by else { return true };
+        let moderator = existing.occupants.get(nick).map(|occupant| &occupant.id);
         moderation.revisions.iter().all(|revision| revision.occupant_id.as_ref() != moderator)
     }
 

@@ -39,7 +39,7 @@
 //! | none | timed bans and mutes | `timed` |
 //! | none | the moderation log | `audit` |
 //! | none | accounts that were deleted | `deleted_account` |
-//! | none | requests that only the service can make | `by_service` |
+//! | none | requests that only the service can make | `by_service`, `service_retraction` |
 //! | none | messages of the room itself | `announcement` |
 //! | XEP-0249 | invitations of the room itself | `invitation` |
 //! | none | idle rooms | `idle` |
@@ -110,6 +110,7 @@ pub(crate) mod retraction;
 pub(crate) mod role_change;
 pub(crate) mod room_info;
 pub mod room_tombstone;
+mod service_retraction;
 pub(crate) mod slow_mode;
 pub(crate) mod subject;
 pub(crate) mod timed;

@@ -93,7 +93,7 @@ pub(super) fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequ
 /// The maximum number of absent members who get a copy of one retraction. Their JIDs must fit into its log entry.
 const MENTIONED_MAX: usize = 50;
 
-fn to_wipe(room: &BareJid, existing: &Existing, revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
+pub(super) fn to_wipe(room: &BareJid, existing: &Existing, revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
     let mut told = BTreeSet::new();
     let to_log = |revision: Revision| {
         let id_digests = correction::id_digests(existing, &revision, context);
@@ -202,16 +202,9 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         return Err(Refusal::forbidden("only moderators can retract the messages of others"));
     }
     let id = payload.attribute("id").unwrap_or_default();
-    // Stanza ids from before feature level 4 cannot be verified. A room without a `created` time is older than that level, so it
-    // accepts any id in an old format.
-    let may_be_old = existing.created.is_none() && stanza_id::is_unsealed(id);
-    if shown(existing, id).is_none() && !existing.has_sealed(id) && !may_be_old {
-        return Err(Refusal::item_not_found("this room has no message with this id; use the stanza-id that the room assigned"));
-    }
     let reason = asked.children().find(|child| child.name() == "reason").map(Element::text).filter(|reason| !reason.is_empty());
-    admin::REASON.check(reason.as_deref().unwrap_or_default())?;
-    let retraction = Retraction { id: id.into(), by: occupant.nick.clone(), reason, revisions: Vec::new() };
-    message::check_size(&announcement(room, existing, &retraction), context)?;
+    let retraction = Retraction { id: id.into(), by: Some(occupant.nick.clone()), reason, revisions: Vec::new() };
+    check(iq, &retraction)?;
     let lookup = lookup(room, existing, id);
     Ok(match revisions(existing, &lookup, request) {
         Some(revisions) => {
@@ -225,10 +218,26 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     })
 }
 
+/// Refuses an id that the room has not issued, and a reason that is too long.
+pub(super) fn check(iq: &RoomIq, retraction: &Retraction) -> Result<(), Refusal> {
+    let existing = iq.existing;
+    let id = retraction.id.as_str();
+    // Stanza ids from before feature level 4 cannot be verified. A room without a `created` time is older than that level, so it
+    // accepts any id in an old format.
+    let may_be_old = existing.created.is_none() && stanza_id::is_unsealed(id);
+    if shown(existing, id).is_none() && !existing.has_sealed(id) && !may_be_old {
+        return Err(Refusal::item_not_found("this room has no message with this id; use the stanza-id that the room assigned"));
+    }
+
+    admin::REASON.check(retraction.reason.as_deref().unwrap_or_default())?;
+    message::check_size(&announcement(iq.room, existing, retraction), iq.context)
+}
+
 /// Adds the moderator and the reason to two elements: `new` in the current format of XEP-0425, and `old` in the earlier one.
 fn moderated(room: &Room, existing: &Existing, retraction: &Retraction, [new, old]: [Element; 2]) -> [Element; 2] {
-    let by = room.jid().with_nick(&retraction.by).to_string();
-    let moderator = existing.occupants.get(&retraction.by).map(|occupant| occupant_id(&occupant.id));
+    let by = retraction.by.as_ref().map_or_else(|| room.jid().to_string(), |nick| room.jid().with_nick(nick).to_string());
+    let moderator =
+        retraction.by.as_ref().and_then(|nick| existing.occupants.get(nick)).map(|occupant| occupant_id(&occupant.id));
     let reason = |namespace| retraction.reason.as_deref().map(|reason| Element::new("reason", namespace).with_text(reason));
     let moderated = |namespace| Element::new("moderated", namespace).with("by", &by);
     [
@@ -318,7 +327,7 @@ pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
 /// without these fields. The sender is known only if the message is recent or the sender is in the room.
 ///
 /// The archive cannot be used here: all replicas must build the same tombstone, and some may lack part of the archive.
-fn as_remembered(existing: &Existing, id: &str) -> Retracted {
+pub(super) fn as_remembered(existing: &Existing, id: &str) -> Retracted {
     if let Some(message) = shown(existing, id) {
         let GroupchatMessage { stanza_id, nick, occupant_id, id, .. } = GroupchatMessage::clone(message);
         return Retracted { stanza_id, nick, occupant_id, id, ..Retracted::default() };

@@ -13,7 +13,7 @@ use conclave_xmpp::{Head, Iq, IqKind, Jid, Nick};
 use crate::stage::Stage;
 
 /// The owner has said this so many times.
-fn with_messages(count: u64, body: &str) -> Stage {
+pub fn with_messages(count: u64, body: &str) -> Stage {
     let mut stage = Stage::opened();
     stage.service.groupchat_bytes_max = 65_536;
     stage.play(&format!("owner: <message to='r@c' type='groupchat'><body>{body}</body></message>"));

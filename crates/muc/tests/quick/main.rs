@@ -31,6 +31,7 @@ mod refused_items;
 mod retracting;
 mod returning;
 mod running;
+mod service_archive;
 mod service_commands;
 mod slow_mode;
 mod spellings;

@@ -101,7 +101,12 @@ impl AdminClient {
         line.push('\n');
         self.stream.get_mut().write_all(line.as_bytes())?;
         line.clear();
-        let bytes_max = if let AdminRequest::UserExport(_) | AdminRequest::ExportAccount(_) | AdminRequest::ExportRoom(_) = ask {
+        let bytes_max = if let AdminRequest::RoomMessages(_)
+        | AdminRequest::RoomMessage(_)
+        | AdminRequest::UserExport(_)
+        | AdminRequest::ExportAccount(_)
+        | AdminRequest::ExportRoom(_) = ask
+        {
             UserExport::ANSWER_BYTES_MAX
         } else {
             ANSWER_BYTES_MAX

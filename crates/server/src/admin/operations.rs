@@ -9,6 +9,7 @@
 pub mod account_moves;
 pub mod accounts;
 pub mod affiliations;
+pub mod archive;
 pub mod cluster;
 pub mod files;
 pub mod invitations;

@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 use super::backup::BackupSpace;
 use super::cluster::{ClusterStatus, Membership, Upgraded};
 use super::events::NodeEvent;
+use super::message_json::MessageJson;
 use super::operations::files::FileDelete;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
-    account_moves, accounts, affiliations, cluster, in_time, invitations, logins, messages, occupants, room_moves, rooms,
-    sessions, settings, suspensions, tokens, undrain, upkeep,
+    account_moves, accounts, affiliations, archive, cluster, in_time, invitations, logins, messages, occupants, room_moves,
+    rooms, sessions, settings, suspensions, tokens, undrain, upkeep,
 };
 use super::rooms::{
     AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomRow, RoomShown, Rooms, UserRoomLine,
@@ -76,6 +77,9 @@ pub enum AdminRequest {
     RoomKick(occupants::RoomKick),
     RoomSay(messages::RoomSay),
     RoomInvite(messages::RoomInvite),
+    RoomMessages(archive::RoomMessages),
+    RoomMessage(archive::RoomMessage),
+    RoomRetract(archive::RoomRetract),
     RoomIdle(rooms::RoomIdle),
     UserCheck(accounts::UserPassword),
     UserRooms(accounts::UserRooms),
@@ -158,6 +162,10 @@ pub enum AdminResponse {
     Occupants { occupants: Vec<OccupantLine>, more: bool },
     /// A page of a room's moderation actions, oldest first.
     Moderations { moderations: Vec<ModerationLine>, more: bool },
+    /// A page of a room's messages.
+    Messages(archive::MessagePage),
+    /// The response to `RoomMessage`.
+    Message(Box<MessageJson>),
     /// A page of idle rooms, sorted by JID.
     IdleRooms { rooms: Vec<IdleRoomLine>, more: bool },
     /// A page of one user's rooms, sorted by JID.
@@ -290,6 +298,9 @@ impl AdminRequest {
             Self::RoomKick(request) => request.run(target.rooms()).await,
             Self::RoomSay(request) => request.run(target.rooms()).await,
             Self::RoomInvite(request) => request.run(target.rooms()).await,
+            Self::RoomMessages(request) => request.run(target.node()).await,
+            Self::RoomMessage(request) => request.run(target.node()).await,
+            Self::RoomRetract(request) => request.run(target.rooms()).await,
             Self::RoomIdle(request) => request.run(target.rooms()).await,
             Self::UserCheck(request) => request.check(target.node()).await,
             Self::UserRooms(request) => request.run(target.node()).await,
@@ -332,6 +343,7 @@ impl AdminRequest {
             Self::RoomKick(kick) => format!("kick {:?} from the room {}", kick.nick, kick.room),
             Self::RoomSay(say) => format!("send a message to the room {}", say.room),
             Self::RoomInvite(invite) => format!("invite {} into the room {}", invite.jid, invite.room),
+            Self::RoomRetract(retract) => format!("retract the message {:?} in the room {}", retract.id, retract.room),
             Self::RoomDestroy(destroy) => format!("destroy the room {}", destroy.room),
             Self::ImportRoom(import) if import.step == room_moves::ImportStep::Finish => {
                 format!("import the room {}", import.room)

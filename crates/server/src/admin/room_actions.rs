@@ -71,13 +71,15 @@ impl NotDone {
 
 /// Sends a request to the home of a room. Returns the response once the request is committed.
 pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Option<Element>, NotDone> {
-    retry_while_busy(|| ask_once(hub, room, request)).await
+    let payloads = retry_while_busy(|| ask_once(hub, room, request)).await?;
+    Ok(payloads.into_iter().next())
 }
 
-async fn ask_once(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Option<Element>, NotDone> {
+/// Returns the payloads of all stanzas of the response.
+pub(super) async fn ask_once(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Vec<Element>, NotDone> {
     let ask = |stanza| RequestKind::Room(room.clone(), Arc::new(stanza));
     let answer = exchange(hub, &hub.service_domain, room, request.stanza_with_id(room, COMMAND_ID), ask).await?;
-    Ok(payloads(&answer, room)?.into_iter().next())
+    payloads(&answer, room)
 }
 
 /// Slows a command down to the speed of the state store. A busy home has changed nothing, so any request may be repeated.

@@ -2,6 +2,7 @@
 
 mod idle;
 mod lists;
+mod messages;
 #[cfg(test)]
 mod tests;
 
@@ -11,6 +12,7 @@ use clap::{Args, Subcommand};
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::affiliations::{RoomAffiliate, RoomAffiliations, RoomModerations};
+use crate::admin::operations::archive::{RoomMessage, RoomMessages, RoomRetract};
 use crate::admin::operations::messages::{RoomInvite, RoomSay};
 use crate::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
 use crate::admin::operations::rooms::{OptionValues, RoomCreate, RoomDestroy, RoomIdle, RoomSet, RoomShow};
@@ -73,6 +75,12 @@ pub enum RoomCommand {
     Kick(RoomKick),
     /// Send a message from the room to all occupants
     Say(RoomSay),
+    /// List or search the archived messages of a room
+    Messages(WithJson<RoomMessages>),
+    /// Show one archived message
+    Message(WithJson<RoomMessage>),
+    /// Retract a message and its corrections; the occupants are notified
+    Retract(RoomRetract),
     /// Invite a user; in a members-only room the user becomes a member
     Invite(RoomInvite),
     /// List empty persistent rooms that have had no activity for a number of days
@@ -137,6 +145,9 @@ pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Resul
         RoomCommand::Kick(kick) => change(&format!(": {} was kicked", kick.nick), AdminRequest::RoomKick(kick)),
         RoomCommand::Say(say) => change(": message sent", AdminRequest::RoomSay(say)),
         RoomCommand::Invite(invite) => change(&format!(": {} is invited", invite.jid), AdminRequest::RoomInvite(invite)),
+        RoomCommand::Messages(WithJson { request, form }) => messages::list(request, node, &form),
+        RoomCommand::Message(WithJson { request, form }) => messages::show(request, node, &form),
+        RoomCommand::Retract(retract) => change(": message retracted", AdminRequest::RoomRetract(retract)),
         RoomCommand::Idle { request, destroy: false, form } => idle::list(request.days, node, &form),
         RoomCommand::Idle { request, destroy: true, form } => idle::destroy(request.days, node, &form, out),
         RoomCommand::Destroy(destroy) => change(" destroyed", AdminRequest::RoomDestroy(destroy)),

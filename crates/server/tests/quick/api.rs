@@ -1,5 +1,7 @@
 //! The HTTP API as programs use it.
 
+mod archive;
+
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;

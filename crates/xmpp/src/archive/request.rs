@@ -46,6 +46,8 @@ pub struct Selection {
     pub ids: Vec<String>,
     /// Selects only the messages from this sender in a room, or those exchanged with this JID in an account.
     pub with: Option<Jid>,
+    /// Selects only the messages with this text, in lower case and NFC. Only the service can ask a room for it.
+    pub contains: Option<String>,
     /// The maximum number of messages on the page.
     pub max: usize,
     /// Which page of the results to return.
@@ -58,7 +60,7 @@ impl Selection {
     /// Whether the query has no filters. Paging does not count as a filter.
     pub(super) fn takes_all(&self) -> bool {
         let bounds = self.since.is_some() || self.until.is_some() || self.after_id.is_some() || self.before_id.is_some();
-        !bounds && self.ids.is_empty() && self.with.is_none()
+        !bounds && self.ids.is_empty() && self.with.is_none() && self.contains.is_none()
     }
 }
 
@@ -196,6 +198,7 @@ fn selection(query: &Element, is_issued: impl Fn(&str) -> bool) -> Result<Select
         before_id,
         ids,
         with,
+        contains: None,
         max,
         page,
         flipped: query.child("flip-page", ns::MAM).is_some(),

@@ -50,7 +50,7 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
         // No check of `level` is needed: homes propose `Retract` only from feature level 4 on.
         Change::Retract(retraction) => To::Retract(proto::Retraction {
             id: retraction.id.to_string(),
-            by: retraction.by.to_string(),
+            by: retraction.by.as_ref().map(Nick::to_string),
             reason: retraction.reason.clone(),
             revisions: encode_revisions(&retraction.revisions, level),
         }),
@@ -153,7 +153,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
         }),
         From::Retract(retraction) => Change::Retract(change::Retraction {
             id: retraction.id.into(),
-            by: Nick::from_stored(&retraction.by),
+            by: retraction.by.as_deref().map(Nick::from_stored),
             reason: retraction.reason,
             revisions: retraction.revisions.into_iter().map(decode_revision).collect(),
         }),

@@ -235,7 +235,12 @@ pub fn changes_of_level_3() -> Vec<Change> {
 /// their defaults.
 pub fn changes_of_level_4() -> Vec<Change> {
     let retraction = |reason| {
-        Change::Retract(Retraction { id: "000000000000000712345678".into(), by: nick("Ann"), reason, revisions: revisions() })
+        Change::Retract(Retraction {
+            id: "000000000000000712345678".into(),
+            by: Some(nick("Ann")),
+            reason,
+            revisions: revisions(),
+        })
     };
     let config = RoomConfig {
         forward_mentions: true,

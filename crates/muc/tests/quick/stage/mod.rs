@@ -117,9 +117,14 @@ impl Stage {
 
     /// The answer to a question of the service, as bytes on the wire.
     pub fn answers_to_service(&mut self, request: &ServiceRequest) -> String {
+        self.all_answers_to_service(request).pop().unwrap()
+    }
+
+    /// Like `answers_to_service`, for an answer of several stanzas.
+    pub fn all_answers_to_service(&mut self, request: &ServiceRequest) -> Vec<String> {
         self.wire.clear();
         self.serve(request);
-        self.wire.pop().unwrap().1
+        self.wire.drain(..).map(|(_, stanza)| stanza).collect()
     }
 
     /// Applies a change that no session asked for.

@@ -141,6 +141,8 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
             Ok(done("rooms", &room, RoomCreated { room: room.clone() }, gives))
         }
         AdminResponse::Exported { xml, next } => Ok(Reply::json(json!(Exported { xml, next }))),
+        AdminResponse::Messages(page) => Ok(Reply::json(json!(page))),
+        AdminResponse::Message(message) => Ok(Reply::json(json!(message))),
         AdminResponse::AccountLine(line) => Ok(Reply::json(json!(line))),
         AdminResponse::Source(shown) => Ok(Reply::json(json!(shown))),
         AdminResponse::Invitation(made) => Ok(Reply::json(json!(made))),

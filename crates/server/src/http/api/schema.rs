@@ -16,6 +16,9 @@ const JID_CHARS_MAX: usize = 1_023;
 /// The maximum length of a message, in characters. It is ample for chat, and fits the size limit of a request.
 const BODY_CHARS_MAX: usize = 20_000;
 
+/// The maximum length of the text to search for, in characters. Even percent-encoded, it fits the request line.
+const SEARCH_CHARS_MAX: usize = 1_000;
+
 /// A regular expression for the characters that XML allows (XML 1.0 §2.2), because every string ends up in a stanza.
 const PATTERN: &str = r"^[^\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]*$";
 
@@ -59,6 +62,10 @@ schemas! {
     MessageId = text(SAY_ID.max()), {"example": "closing-2026-12-24"};
     /// A duration in seconds, of at most a year.
     Seconds = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": 366 * 86_400};
+    StanzaId = address(), {"example": "000000000000002a5f1c0a7be2d94e63"};
+    SearchText = text(SEARCH_CHARS_MAX), {"example": "garden"};
+    Time = json_schema!({"type": "string"}), {"format": "date-time", "example": "2026-01-31T14:05:09Z"};
+    DirectionName = one_of(&["forward", "backward"]), {"example": "backward"};
     IdleDays = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": 36_500};
     Role = one_of(&["moderator", "participant", "visitor"]), {"example": "visitor"};
     Health = one_of(&["healthy", "degraded", "unavailable"]), {};

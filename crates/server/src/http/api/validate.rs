@@ -2,6 +2,7 @@
 //!
 //! An error message has no subject, as in "must be a JSON object": it is shown after the argument's name.
 
+use conclave_xmpp::Timestamp;
 use serde_json::{Map, Value};
 
 use super::calls::{Call, CallPart};
@@ -103,6 +104,9 @@ fn form_values(value: &Value) -> Result<Value, String> {
 fn check_text(schema: &Value, text: &str) -> Result<(), String> {
     if let Some(words) = schema["enum"].as_array().filter(|words| words.iter().all(|word| word != text)) {
         return Err(format!("must be one of {}", words.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(", ")));
+    }
+    if schema["format"] == "date-time" && Timestamp::parse(text).is_none() {
+        return Err("must be a time such as 2026-01-31T14:05:09Z; write a + as %2B".to_owned());
     }
     if text.is_empty() && schema["minLength"] == 1 {
         return Err("is empty".to_owned());

@@ -10,6 +10,7 @@ use super::calls::Gives;
 use super::problem::Problem;
 use super::reply::{Cursor, Destroyed, Reply, reply, room, shorten};
 use super::schema::{After, IdleDays, ReasonText};
+use crate::admin::operations::archive::RoomMessages;
 use crate::admin::operations::rooms::{RoomDestroy, RoomIdle, RoomList, RoomShow};
 use crate::admin::{AdminError, AdminRequest, AdminResponse, Reason};
 
@@ -17,6 +18,8 @@ use crate::admin::{AdminError, AdminRequest, AdminResponse, Reason};
 pub enum Work {
     /// Run one admin request.
     Request(AdminRequest),
+    /// List messages. The home cuts the page, because its cursor need not be the last row.
+    ListMessages(RoomMessages),
     /// Show a room together with its configuration options.
     ShowRoom(RoomShow),
     DestroyIdle(DestroyIdle),
@@ -63,6 +66,7 @@ pub struct DestroyIdle {
 pub async fn carry_out(work: Work, gives: &Gives, limit: usize, token: &str, node: &Node) -> Result<Reply, Problem> {
     match work {
         Work::Request(request) => reply(request.run(node).await?, gives, limit),
+        Work::ListMessages(request) => reply(RoomMessages { limit, ..request }.run(node).await?, gives, limit),
         Work::ShowRoom(request) => show_room(request, node).await,
         Work::DestroyIdle(request) => destroy_idle(request, limit, token, node).await,
     }

@@ -1,0 +1,174 @@
+//! Operations that read, search and retract the messages of a room.
+
+use clap::{Args, ValueEnum};
+use conclave_cluster::meta::ApiRight;
+use conclave_muc::archive::MessageSearch;
+use conclave_muc::service_request::ServiceRequest;
+use conclave_node::Node;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::in_time;
+use crate::admin::message_json::MessageJson;
+use crate::admin::rooms::Rooms;
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, room_actions};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::{Address, DirectionName, ReasonText, RoomName, SearchText, StanzaId, Time};
+use crate::http::api::work::Work;
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomMessages {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    /// Only messages after the one with this id
+    #[arg(long, value_name = "ID")]
+    #[schemars(with = "Option<Address>")]
+    pub after: Option<String>,
+    /// Only messages before the one with this id
+    #[arg(long, value_name = "ID")]
+    #[schemars(with = "Option<Address>")]
+    pub before: Option<String>,
+    /// No messages before this time, such as 2026-01-31T14:05:09Z
+    #[arg(long, value_name = "TIME")]
+    #[schemars(with = "Option<Time>")]
+    pub start: Option<String>,
+    /// No messages after this time
+    #[arg(long, value_name = "TIME")]
+    #[schemars(with = "Option<Time>", extend("example" = "2036-01-31T14:05:09Z"))]
+    pub end: Option<String>,
+    /// Only messages of this account
+    #[arg(long, value_name = "JID")]
+    #[schemars(with = "Option<Address>")]
+    pub sender: Option<String>,
+    /// Only messages with this text in a body, a subject or JSON, ignoring case
+    #[arg(long, value_name = "TEXT")]
+    #[schemars(with = "Option<SearchText>")]
+    pub contains: Option<String>,
+    /// `forward`, the default, takes the oldest matches, and `backward` the newest. Both list them oldest first
+    #[arg(long)]
+    #[schemars(with = "Option<DirectionName>")]
+    pub direction: Option<Direction>,
+    /// The maximum number of messages
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..))]
+    #[serde(default)]
+    #[schemars(skip)]
+    pub limit: usize,
+}
+
+#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Direction {
+    Forward,
+    Backward,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+#[schemars(title = "MessagePage")]
+pub struct MessagePage {
+    /// The messages, oldest first. With `sender` or `contains`, a page can be empty although more follow
+    pub messages: Vec<MessageJson>,
+    /// Pass this as `after` to get the next page, or as `before` if the direction is `backward`. Null on the last page
+    pub next: Option<String>,
+}
+
+impl RoomMessages {
+    pub(crate) fn is_backward(&self) -> bool {
+        self.direction == Some(Direction::Backward)
+    }
+
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let search = MessageSearch {
+            id: None,
+            backward: self.is_backward(),
+            after: self.after,
+            before: self.before,
+            start: self.start,
+            end: self.end,
+            sender: self.sender.map(|sender| node.domains().account(&sender)).transpose()?,
+            contains: self.contains,
+            max: self.limit.clamp(1, LIST_MAX),
+        };
+        find(node, &self.room, search).await.map(AdminResponse::Messages)
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomMessage {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    /// The id that the room gave the message
+    #[schemars(with = "StanzaId")]
+    pub id: String,
+}
+
+impl RoomMessage {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let search = MessageSearch { id: Some(self.id), max: 1, ..MessageSearch::default() };
+        let message = find(node, &self.room, search).await?.messages.pop().ok_or_else(incomplete)?;
+        Ok(AdminResponse::Message(Box::new(message)))
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomRetract {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    /// The id that the room gave the message, or one of its corrections
+    #[schemars(with = "StanzaId")]
+    pub id: String,
+    /// The reason shown to the occupants
+    #[arg(long, value_name = "TEXT")]
+    #[schemars(with = "Option<ReasonText>", extend("example" = "spam"))]
+    pub reason: Option<String>,
+}
+
+impl RoomRetract {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+        rooms.change(&self.room, ServiceRequest::Retract { id: self.id, reason: self.reason }).await
+    }
+}
+
+async fn find(node: &Node, room: &str, search: MessageSearch) -> Result<MessagePage, AdminError> {
+    let room = node.domains().room(room)?;
+    let request = ServiceRequest::Search(Box::new(search.clone()));
+    let answer = in_time(async { Ok(room_actions::ask_once(&node.hub, &room, &request).await) }).await?;
+    let payloads = answer.map_err(|why| why.refusal(&room))?;
+
+    let page = search.read_page(&payloads).ok_or_else(incomplete)?;
+    Ok(MessagePage { messages: page.messages.into_iter().map(MessageJson::from).collect(), next: page.next })
+}
+
+fn incomplete() -> AdminError {
+    AdminError::unavailable("the room's home sent an incomplete page; retry")
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    let message = json!({
+        "id": "000000000000002a5f1c0a7be2d94e63",
+        "client_id": "m1",
+        "time": "2026-01-31T14:05:09.120Z",
+        "nick": "Romeo",
+        "jid": "romeo@example.org",
+        "body": "Is the garden open?",
+    });
+    vec![
+        Call::new(Verb::Get, "/rooms/{room}/messages", ApiRight::Archive, Work::ListMessages)
+            .named("list_messages", "room messages", "List or search the archived messages of a room")
+            .gives::<MessagePage>(json!({"messages": [message], "next": null})),
+        Call::new(Verb::Get, "/rooms/{room}/messages/{id}", ApiRight::Archive, AdminRequest::RoomMessage)
+            .named("show_message", "room message", "Show one archived message")
+            .gives::<MessageJson>(message),
+        Call::new(Verb::Delete, "/rooms/{room}/messages/{id}", ApiRight::Moderate, AdminRequest::RoomRetract).named(
+            "retract_message",
+            "room retract",
+            "Retract a message and its corrections; a retry changes nothing",
+        ),
+    ]
+}

@@ -1,0 +1,65 @@
+//! `conclave room messages` and `conclave room message`.
+
+use crate::admin::call::{CliError, connect, obtain};
+use crate::admin::message_json::MessageJson;
+use crate::admin::operations::archive::{RoomMessage, RoomMessages};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::args::{AsJson, WhichNode};
+use crate::cli::listing;
+use crate::complaint::complain;
+use crate::terminal;
+
+pub(super) fn list(request: RoomMessages, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
+    listing::print(&fetch(request, node)?, form, "this room has no such messages", for_people)
+}
+
+pub(super) fn show(request: RoomMessage, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
+    let AdminResponse::Message(message) = obtain(node, &AdminRequest::RoomMessage(request))? else {
+        return Err(CliError::strange());
+    };
+    if form.json { listing::json(&message) } else { Ok(terminal::line(&for_people(&message))) }
+}
+
+/// Fetches pages until the request's limit is reached. Returns the messages oldest first.
+fn fetch(mut request: RoomMessages, node: &WhichNode) -> Result<Vec<MessageJson>, CliError> {
+    let mut client = connect(node)?;
+    let mut pages = Vec::new();
+    while request.limit > 0 {
+        let response = client.obtain(&AdminRequest::RoomMessages(request.clone()))?;
+        let AdminResponse::Messages(page) = response else { return Err(CliError::strange()) };
+        request.limit = request.limit.saturating_sub(page.messages.len());
+        pages.push(page.messages);
+
+        let Some(next) = page.next else { break };
+        let (flag, bound) =
+            if request.is_backward() { ("--before", &mut request.before) } else { ("--after", &mut request.after) };
+        if request.limit == 0 {
+            complain(&format!("there may be more messages; continue with {flag} {}", terminal::escaped(&next)));
+        }
+        *bound = Some(next);
+    }
+
+    if request.is_backward() {
+        pages.reverse();
+    }
+    Ok(pages.into_iter().flatten().collect())
+}
+
+/// As in `2026-01-31T14:05:09.120Z  000000000000002a5f1c0a7be2d94e63  Romeo (romeo@example.org): Hello`.
+fn for_people(message: &MessageJson) -> String {
+    let id = message.id.as_deref().unwrap_or_default();
+    let nick = message.nick.as_deref().unwrap_or("the room");
+    let jid = message.jid.as_ref().map(|jid| format!(" ({jid})")).unwrap_or_default();
+    format!("{}  {id}  {nick}{jid}: {}", message.time, text(message))
+}
+
+fn text(message: &MessageJson) -> String {
+    if message.retracted {
+        return "[retracted]".to_owned();
+    }
+
+    let subject = message.subject.as_ref().map(|subject| format!("[subject: {subject}]"));
+    let json = message.json.as_ref().map(ToString::to_string);
+    let parts: Vec<String> = [subject, message.body.clone(), json].into_iter().flatten().collect();
+    if parts.is_empty() { message.xml.clone().unwrap_or_default() } else { parts.join(" ") }
+}

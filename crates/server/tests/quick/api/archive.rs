@@ -1,0 +1,80 @@
+//! Reading and retracting messages, by the API and by commands.
+
+use conclave_testkit::Execute;
+use serde_json::json;
+
+use super::{Api, JSON};
+use crate::common::CONCLAVE;
+
+const MESSAGES: &str = "/v1/rooms/garden/messages";
+
+/// Creates the rooms `hall` and `garden`, and posts three messages to the second. Returns a token, and the messages' ids.
+fn post(api: &Api) -> (String, [String; 3]) {
+    let token = api.token("backend", "rooms,messages,archive,moderate");
+    for name in ["hall", "garden"] {
+        assert_eq!(api.ask("POST /v1/rooms", &[&token, JSON], json!({"name": name}).to_string().as_bytes()).status, 201);
+    }
+    for body in ["Roses", "buy\nnow\u{9b}", "more roses"] {
+        let post = json!({"body": body, "nick": "Gardener"}).to_string();
+        assert_eq!(api.ask(&format!("POST {MESSAGES}"), &[&token, JSON], post.as_bytes()).status, 204);
+    }
+
+    let page = api.ask(&format!("GET {MESSAGES}"), &[&token], b"").json();
+    (token, [0, 1, 2].map(|place: usize| page["messages"][place]["id"].as_str().unwrap().to_owned()))
+}
+
+#[test]
+fn a_backend_reads_searches_and_retracts() {
+    let api = Api::start();
+    let (token, [first, spam, last]) = post(&api);
+    let get = |rest: &str| api.ask(&format!("GET {MESSAGES}{rest}"), &[&token], b"").json();
+    let [oldest, newest] = [&first, &last].map(|id| get(&format!("/{id}")));
+    assert_eq!(oldest["body"], "Roses");
+
+    assert_eq!(get("?limit=1"), json!({"messages": [oldest], "next": first}));
+    assert_eq!(get("?limit=1&direction=backward"), json!({"messages": [newest], "next": last}));
+    assert_eq!(get(&format!("?after={spam}")), json!({"messages": [newest], "next": null}));
+    assert_eq!(get(&format!("?before={spam}")), json!({"messages": [oldest], "next": null}));
+    assert_eq!(get("?contains=ROSES"), json!({"messages": [oldest, newest], "next": null}));
+    for query in ["?sender=romeo", "?start=2999-01-01T00:00:00Z", "?end=2001-01-01T00:00:00Z"] {
+        assert_eq!(get(query), json!({"messages": [], "next": null}), "{query}");
+    }
+
+    for (request, status, part) in [
+        ("GET /v1/rooms/hall/messages".to_owned(), 200, "[]"),
+        ("GET /v1/rooms/cellar/messages".to_owned(), 404, "there is no room"),
+        (format!("GET /v1/rooms/hall/messages/{spam}"), 404, "no message"),
+        (format!("DELETE /v1/rooms/hall/messages/{spam}"), 404, "no message"),
+        (format!("GET {MESSAGES}?after=nothing"), 404, "no message"),
+        (format!("GET {MESSAGES}?start=yesterday"), 400, "start must be a time"),
+        (format!("GET {MESSAGES}?contains=%00"), 400, "U+0000"),
+        (format!("DELETE {MESSAGES}/{spam}?reason=%01"), 400, "U+0001"),
+        (format!("DELETE {MESSAGES}/{spam}?reason=spam"), 204, ""),
+        (format!("DELETE {MESSAGES}/{spam}"), 204, ""),
+        (format!("GET {MESSAGES}/{spam}"), 200, r#""retracted":true"#),
+        (format!("GET {MESSAGES}?contains=buy"), 200, "[]"),
+    ] {
+        let said = api.ask(&request, &[&token], b"");
+        assert!(said.status == status && said.body.contains(part), "{request}: {said:?}");
+    }
+    assert_eq!(get("")["messages"].as_array().unwrap().len(), 4, "three posts and one notice");
+}
+
+#[test]
+fn the_commands_print_each_message_on_one_line() {
+    let api = Api::start();
+    let (_, [_, spam, _]) = post(&api);
+    let room = |words: &[&str]| CONCLAVE.at(&api.node.dir, &[&["room"], words].concat()).execute();
+
+    let newest = room(&["messages", "garden", "--direction", "backward", "--limit", "2"]);
+    let texts: Vec<&str> = newest.stdout.lines().map(|line| line.split_once("Gardener: ").unwrap().1).collect();
+    assert_eq!(texts, [r"buy\nnow\u{9b}", "more roses"]);
+    assert!(newest.stderr.contains(&format!("continue with --before {spam}")), "{}", newest.stderr);
+
+    assert!(room(&["messages", "garden", "--start", "yesterday"]).stderr.contains("must be a timestamp"));
+    assert!(room(&["messages", "garden", "--contains", "\u{1}"]).stderr.contains("XML does not allow"));
+    assert!(room(&["message", "garden", ""]).stderr.contains("no message"));
+
+    assert!(room(&["retract", "garden", &spam]).status.success());
+    assert!(room(&["message", "garden", &spam]).stdout.ends_with("Gardener: [retracted]\n"));
+}
