@@ -22,6 +22,7 @@ mod channel_search;
 pub mod clock;
 mod clock_gaps;
 pub mod config;
+pub mod consent;
 mod directory;
 pub mod discovery;
 mod domains;

@@ -1,5 +1,6 @@
 //! The replicas of shards on this node, and the streams between them and the edges.
 
+pub mod backend;
 pub mod delivery;
 pub mod home_terms;
 pub mod inventory;

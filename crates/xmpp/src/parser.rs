@@ -34,6 +34,7 @@ use crate::element::Element;
 use crate::stream_error::{StreamCondition, StreamError};
 use buffer::Buffer;
 use characters::blanks_len;
+pub use characters::is_char;
 pub use document::{Document, DocumentError};
 use fault::Fault;
 use namespaces::Namespaces;

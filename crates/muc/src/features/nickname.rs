@@ -58,6 +58,14 @@ pub(crate) fn check_new(existing: Option<&Existing>, jid: &BareJid, nick: &Nick)
     check_not_dots(&nick.as_read())
 }
 
+/// Parses and normalizes a nick that the backend assigns.
+pub(crate) fn assignable(text: &str) -> Result<Nick, Refusal> {
+    let nick = Nick::parse(text).map_err(refusal)?.as_read();
+    NICK.check(nick.as_str())?;
+    check_not_dots(&nick)?;
+    Ok(nick)
+}
+
 fn check_not_dots(nick: &Nick) -> Result<(), Refusal> {
     if is_dot_segment(nick.as_str()) {
         return Err(Refusal::not_acceptable("a nickname cannot be one or two dots; choose another one").kind(ErrorKind::Modify));

@@ -30,6 +30,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
+use crate::shards::backend::Asker;
 use crate::shards::delivery::announcements;
 use crate::shards::home_terms::HomeTerms;
 use crate::shards::letters;
@@ -117,6 +118,7 @@ pub struct ShardContext {
     pub archives: Archives,
     pub files: Arc<Files>,
     pub probes: Probes,
+    pub asker: Option<Arc<dyn Asker>>,
 }
 
 /// Starts the task of a replica. The task ends when the group is stopped on this node.

@@ -134,6 +134,7 @@ pub(super) async fn start(
         archives: archives.clone(),
         files: files.clone(),
         probes: probes.clone(),
+        asker: None,
     };
     vital::spawn("the archive repair task", archives.clone().fetch_missing(cluster.clone(), metrics.alarms.clone()));
     vital::spawn("the deletion of moved archives", archives.clone().delete_leftovers(cluster.clone()));

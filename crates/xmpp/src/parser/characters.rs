@@ -1,7 +1,7 @@
 //! The characters of XML (XML 1.0, fifth edition, §2.2 and §2.3) and of names with a prefix (Namespaces in XML 1.0, §4).
 
 /// The production `Char`: whether a document may contain this character, literally or as a reference.
-pub(super) fn is_char(c: char) -> bool {
+pub fn is_char(c: char) -> bool {
     matches!(c, '\t' | '\n' | '\r' | ' '..='\u{D7FF}' | '\u{E000}'..='\u{FFFD}' | '\u{10000}'..)
 }
 

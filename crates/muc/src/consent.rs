@@ -1,0 +1,102 @@
+//! What a guarded room asks the backend, and what the backend may answer. The rules are in `features::guard`.
+
+use conclave_xmpp::parser::is_char;
+use conclave_xmpp::{BareJid, Nick, Timestamp};
+
+use crate::affiliation::Affiliation;
+use crate::features::nickname;
+use crate::message_view::MessageView;
+use crate::role::Role;
+
+/// The length at which the reason of a denial is cut, in characters. A client shows it as one error.
+const REASON_CHARS_MAX: usize = 1000;
+
+/// A question to the backend.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Question {
+    /// The guarded room.
+    pub room: BareJid,
+    /// When the room asked.
+    pub time: Timestamp,
+    /// What needs the backend's consent.
+    pub requested: Requested,
+}
+
+/// What a user wants to do in a guarded room.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Requested {
+    /// To join, to change the nick, or to register one.
+    Join {
+        /// The account.
+        jid: BareJid,
+        /// The nick that it gets, unless the backend assigns another.
+        nick: Nick,
+        /// Its affiliation before the request.
+        affiliation: Affiliation,
+    },
+    /// To send a message.
+    Message {
+        /// The message. It has no stanza id yet.
+        message: Box<MessageView>,
+        /// What the message does.
+        kind: Purpose,
+    },
+}
+
+/// What a message in a question does.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Purpose {
+    /// It goes to all occupants.
+    Groupchat,
+    /// It sets this subject.
+    Subject(String),
+    /// It goes to the occupant with this nick.
+    Private(Nick),
+}
+
+/// The backend's answer.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Verdict {
+    /// The request may pass. A message ignores the assignment.
+    Allow(Assignment),
+    /// The user gets `forbidden`, with this reason.
+    Deny(Option<String>),
+}
+
+/// What the backend gives a user who joins.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Assignment {
+    /// Replaces the nick of the question.
+    pub nick: Option<Nick>,
+    /// Replaces the role that the affiliation gives. Never [`Role::None`].
+    pub role: Option<Role>,
+}
+
+/// Why a question has no verdict.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum NoVerdict {
+    /// The node did not try to send the question, for example because it lacks a setting. This is never waived.
+    NotAsked,
+    /// The backend is down, too slow, or answered nonsense. `backend_unreachable` may waive this for a message.
+    Failed,
+}
+
+impl Verdict {
+    /// A yes, with the fields `nick` and `role` of the answer. The error names the invalid field.
+    pub fn allow(nick: Option<&str>, role: Option<&str>) -> Result<Verdict, String> {
+        let nick = nick.map(nickname::assignable).transpose().map_err(|refusal| format!("`nick` is invalid: {refusal}"))?;
+        let role = role.map(assignable_role).transpose()?;
+        Ok(Verdict::Allow(Assignment { nick, role }))
+    }
+
+    /// A no, with the field `reason` of the answer. Cuts a long reason, and drops the characters that XML forbids.
+    pub fn deny(reason: Option<&str>) -> Verdict {
+        let reason: String = reason.unwrap_or_default().chars().filter(|c| is_char(*c)).take(REASON_CHARS_MAX).collect();
+        Verdict::Deny(Some(reason).filter(|reason| !reason.is_empty()))
+    }
+}
+
+fn assignable_role(name: &str) -> Result<Role, String> {
+    let role = [Role::Visitor, Role::Participant, Role::Moderator].into_iter().find(|role| role.as_str() == name);
+    role.ok_or_else(|| "`role` must be visitor, participant or moderator".to_owned())
+}
