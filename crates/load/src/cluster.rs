@@ -59,6 +59,7 @@ pub struct MeasuredNode {
     pub pid: i32,
     pub c2s: SocketAddr,
     http: Option<SocketAddr>,
+    pub api: Option<SocketAddr>,
 }
 
 /// Where a Raft group is, from `conclave cluster status`.

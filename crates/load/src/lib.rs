@@ -6,6 +6,7 @@
 
 mod account_memory;
 mod accounts;
+mod backend;
 mod chat;
 mod client;
 mod cluster;
@@ -110,6 +111,9 @@ enum What {
     /// A working day on Conclave and on ejabberd: TLS, two devices a person, small rooms, direct messages, markers, logins and
     /// resumptions. Fails if a message is lost, duplicated or refused
     Day(day::Day),
+    /// An application's backend on three nodes: the speed, delay and disk space of events, and the delay of guarded messages.
+    /// Fails if an event is missing, duplicated or out of order.
+    Backend(backend::Backend),
     /// Memory per idle session
     Idle,
     /// CPU time per delivery, 100 occupants, 10 senders with 4 messages in flight each: one node and three in turn
@@ -162,6 +166,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Import { sizes } => import::measure(&clusters, &sizes).await,
             What::Site(site) => site.measure(&clusters, rounds(1)).await,
             What::Day(day) => day.measure(&clusters, rounds(1)).await,
+            What::Backend(backend) => backend.measure(&clusters).await,
             What::Idle => idle::measure(&clusters, arguments.resumable).await,
             What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
             What::Against { other } => {
