@@ -41,8 +41,8 @@ pub struct Chromium {
     _profile: tempfile::TempDir,
 }
 
-/// Kills the browser and its helper processes when dropped.
-struct ProcessGroup(Child);
+/// Kills the leader of a process group and its children when dropped.
+pub struct ProcessGroup(pub Child);
 
 impl Chromium {
     pub fn start() -> Chromium {

@@ -21,6 +21,7 @@ mod greedy;
 mod hostile;
 mod import;
 mod ldap;
+mod live_chat;
 mod manual;
 mod oidc;
 mod old_disks;
