@@ -65,6 +65,9 @@ struct SeriesArguments {
     /// Injects one lasting fault on three, five or six nodes, and demands service while it lasts.
     #[arg(long, conflicts_with = "aged")]
     outage: bool,
+    /// Adds a backend that reads the events, guards rooms, and fails.
+    #[arg(long, conflicts_with_all = ["aged", "outage"])]
+    backend: bool,
 }
 
 #[derive(Args, Debug)]
@@ -234,6 +237,8 @@ impl SeriesArguments {
     fn series(&self, faults: &[Class]) -> Series {
         if self.aged {
             Series::Aged
+        } else if self.backend {
+            Series::Backend
         } else if self.outage || faults.iter().any(|class| class.is_outage()) {
             Series::Outages
         } else {

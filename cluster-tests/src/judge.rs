@@ -6,6 +6,7 @@
 
 mod account_event;
 mod act;
+mod backend_event;
 pub mod checkers;
 pub(crate) mod columns;
 mod committed;
@@ -34,6 +35,7 @@ use crate::judge::sums::Sums;
 
 pub use account_event::{AccountEvent, List, Request, Via};
 pub use act::{Act, ActResult};
+pub use backend_event::{BackendAnswer, BackendEvent, ListedOccupant, Payload};
 pub use committed::{Committed, CommittedMessage};
 pub use history::{Event, FaultLine, FaultStage, History, HistoryError, HistoryLine, Phase, ResumeOutcome, by_session};
 pub use journal::{Deed, FinalReplica, LoggedEntry, NewRank};
@@ -98,6 +100,8 @@ pub(crate) const PROMISES: &[Promise] = &[
     promise("I31", "sleeping phones", i31_sleeping_phones::check).without_journal(),
     promise("I32", "spent tokens", i32_spent_tokens::check).without_journal(),
     promise("I33", "ready nodes serve", i33_ready_serves::check).without_journal(),
+    promise("I35", "events", i35_events::check),
+    promise("I36", "consent", i36_consent::check),
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

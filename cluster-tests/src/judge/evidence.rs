@@ -16,8 +16,8 @@ mod whois;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::judge::{
-    Act, ActResult, Committed, CommittedMessage, Deed, Event, FaultLine, Findings, HistoryLine, LoggedEntry, Phase, PhoneEvent,
-    Run,
+    Act, ActResult, BackendEvent, Committed, CommittedMessage, Deed, Event, FaultLine, Findings, HistoryLine, LoggedEntry, Phase,
+    PhoneEvent, Run,
 };
 
 pub(crate) use accounts::{Accounts, Call, DeviceSession, FinalArchive, Life};
@@ -52,6 +52,8 @@ pub(crate) struct Evidence<'a> {
     pub accounts: Accounts<'a>,
     /// The lines of the traffic `phones`, in the order of time.
     pub phones: Vec<(&'a HistoryLine, &'a PhoneEvent)>,
+    /// The lines of the backend, in the order of time.
+    pub backend: Vec<(&'a HistoryLine, &'a BackendEvent)>,
 }
 
 /// A request of a session.
@@ -102,7 +104,20 @@ impl<'a> Evidence<'a> {
         let faults = faults(run);
         let troubles = trouble::troubles(&faults);
         let (naps, stalls, accounts) = (Naps::of(run), Stalls::of(run), Accounts::of(run));
-        Evidence { run, rooms, asked, orders, phases, faults, troubles, naps, stalls, accounts, phones: phones(run) }
+        Evidence {
+            run,
+            rooms,
+            asked,
+            orders,
+            phases,
+            faults,
+            troubles,
+            naps,
+            stalls,
+            accounts,
+            phones: phones(run),
+            backend: backend(run),
+        }
     }
 
     /// When a phase began; none if the run never reached it.
@@ -234,6 +249,11 @@ fn faults(run: &Run) -> Vec<(&HistoryLine, &FaultLine)> {
 fn phones(run: &Run) -> Vec<(&HistoryLine, &PhoneEvent)> {
     let lines = run.history.lines.iter();
     lines.filter_map(|line| if let Event::Phone(event) = &line.event { Some((line, event)) } else { None }).collect()
+}
+
+fn backend(run: &Run) -> Vec<(&HistoryLine, &BackendEvent)> {
+    let lines = run.history.lines.iter();
+    lines.filter_map(|line| if let Event::Backend(event) = &line.event { Some((line, event)) } else { None }).collect()
 }
 
 /// The shards that have replicas but no entry in the journal. The journal must be incomplete then, because the home of every

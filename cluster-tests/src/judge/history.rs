@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::judge::{AccountEvent, Act, ActResult, PhoneEvent};
+use crate::judge::{AccountEvent, Act, ActResult, BackendEvent, PhoneEvent};
 
 /// One thing that one session did or saw.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -136,6 +136,8 @@ pub enum Event {
     Account(AccountEvent),
     /// An event of the traffic `phones`. The line names no room.
     Phone(PhoneEvent),
+    /// An event of the application's backend. The line names no room.
+    Backend(BackendEvent),
 }
 
 /// What came of a client's wish to go on with its session.

@@ -13,6 +13,7 @@
 //! ```
 
 mod accounts;
+mod backend;
 mod phones;
 
 use std::collections::BTreeMap;
@@ -74,6 +75,7 @@ fn event(time: u64, words: &[&str]) -> Event {
     match words[0] {
         "." => Event::Account(accounts::event(&words[1..])),
         "*" => Event::Phone(phones::event(time, &words[1..])),
+        ">" => Event::Backend(backend::event(time, &words[1..])),
         "joined" => Event::Joined,
         "left" => Event::Left { why: must(1) },
         "invoke" => Event::say(&must(1)),
@@ -233,12 +235,32 @@ fn deed(words: &[&str]) -> (Option<String>, Deed) {
         "activate" => (None, Deed::Activate { node: node(1), incarnation: 1 }),
         "create" => {
             let (jid, nick, role) = (must(1), must(2), "moderator".to_owned());
-            (word(1), Deed::Join { jid, nick, role, creates: true, replaces: None })
+            (word(1), Deed::Join { jid, nick, role, creates: true, fields: BTreeMap::new(), replaces: None })
         }
-        "join" => (word(1), Deed::Join { jid: must(1), nick: must(2), role: participant(), creates: false, replaces: None }),
+        "join" => (
+            word(1),
+            Deed::Join {
+                jid: must(1),
+                nick: must(2),
+                role: participant(),
+                creates: false,
+                fields: BTreeMap::new(),
+                replaces: None,
+            },
+        ),
         "return" => {
             let replaces = word(3).or(word(1));
-            (word(1), Deed::Join { jid: must(1), nick: must(2), role: "participant".to_owned(), creates: false, replaces })
+            (
+                word(1),
+                Deed::Join {
+                    jid: must(1),
+                    nick: must(2),
+                    role: "participant".to_owned(),
+                    creates: false,
+                    fields: BTreeMap::new(),
+                    replaces,
+                },
+            )
         }
         "leave" => (word(1), Deed::Leave { jid: must(1), expired: false, since: None }),
         "expire" => {

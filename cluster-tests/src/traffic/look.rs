@@ -49,8 +49,8 @@ pub(super) async fn look(stage: &Arc<Stage>) -> Result<(), String> {
     while let Some(one) = looks.join_next().await {
         looked = looked.and(one.unwrap_or_else(|error| Err(error.to_string())));
     }
-    for (node, address) in stage.doors.beginning_with(1) {
-        let visited = visit_through((node, &address), stage).await;
+    for (place, (node, address)) in stage.doors.beginning_with(1).into_iter().enumerate() {
+        let visited = visit_through((node, &address), (place, nodes), stage).await;
         looked = looked.and(visited.map_err(|error| format!("node {node}: {error}")));
     }
     looked
@@ -98,7 +98,7 @@ async fn read(session: &mut Session<'_>, room: usize, name: &str) -> Result<(), 
 }
 
 /// Enters all rooms that exist during the whole play, is shown their history, and leaves.
-async fn visit_through(door: (u32, &str), stage: &Stage) -> Result<(), String> {
+async fn visit_through(door: (u32, &str), (place, nodes): (usize, usize), stage: &Stage) -> Result<(), String> {
     let mut session = open("visit", door, stage).await?;
     // The session of each node has a nick of its own, so that no two sessions want the same one.
     let nick = format!("{LOOKER}{}", door.0);
@@ -109,6 +109,10 @@ async fn visit_through(door: (u32, &str), stage: &Stage) -> Result<(), String> {
     ask_in_all(&mut session, &kept, &format!("enter{}", door.0), &enter).await?;
     if let Some((_, room)) = kept.iter().find(|(at, _)| session.seats[*at].place < SeatState::Arriving) {
         return Err(format!("its owner is not let into {room}"));
+    }
+    // Where joins are guarded, only occupants may read the archive.
+    for (at, room) in kept.iter().filter(|(at, _)| stage.guard(*at).joins && at % nodes == place) {
+        read(&mut session, *at, &format!("read-inside-{room}")).await?;
     }
     // A room shows a newcomer everything before it answers the newcomer's next request.
     ask_in_all(&mut session, &kept, &format!("leave{}", door.0), &Act::Leave).await?;

@@ -19,6 +19,7 @@
 //! session that leaves without being in. After these two acts the client sends a ping, which the room answers in its turn.
 
 mod answers;
+pub(crate) mod backend;
 pub mod cast;
 pub mod client;
 pub mod contacts;
@@ -66,6 +67,8 @@ pub struct Manner {
     pub has_archives: bool,
     /// Whether some people resume their sessions. The cluster must have the feature level for that.
     pub resumes: bool,
+    /// Whether a backend guards some rooms. Where it guards messages, people ping instead of setting a status and retracting.
+    pub has_backend: bool,
     /// All chance of the traffic comes from this seed.
     pub seed: u64,
     /// How many things all people together ask for in a second.

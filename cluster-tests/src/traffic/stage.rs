@@ -6,6 +6,7 @@ use tokio::sync::watch;
 use tokio::time::Duration;
 
 use super::Manner;
+use super::backend::Guard;
 use super::cast::Cast;
 use crate::arena::doors::Doors;
 use crate::judge::{Act, Phase};
@@ -52,6 +53,10 @@ impl Stage {
     pub fn allows(&self, act: &Act) -> bool {
         self.manner.has_archives
             || !matches!(act, Act::Archive { .. } | Act::Retract { .. } | Act::Moderate { .. } | Act::Invite { .. })
+    }
+
+    pub fn guard(&self, room: usize) -> Guard {
+        if self.manner.has_backend { Guard::of(&self.cast, room, self.manner.seed) } else { Guard::default() }
     }
 
     pub fn phase(&self) -> Phase {

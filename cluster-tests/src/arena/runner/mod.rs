@@ -3,6 +3,7 @@
 
 mod accounts;
 mod aged;
+mod backend;
 mod order;
 mod outage;
 mod phones;
@@ -34,6 +35,7 @@ pub use upgrade::upgrade_and_judge;
 
 use self::accounts::Devices;
 use self::aged::Past;
+use self::backend::{Backend, BackendSite};
 use self::samples::Sampling;
 use self::stalls::Stalls;
 use crate::arena::faults::{Class, Injector, Schedule};
@@ -58,6 +60,9 @@ const RATE_OF_UPGRADES: u32 = 120;
 
 /// The same for the rooms of the traffic `contacts`. Its devices make most of the load, but I20 needs messages in rooms.
 const RATE_BESIDE_CONTACTS: u32 = 25;
+
+/// The same with a backend, whose questions and reads add to the load.
+const RATE_BESIDE_BACKEND: u32 = 40;
 
 /// The same for the traffics `phones` and `light`, so that more runs fit side by side.
 const RATE_LIGHT: u32 = 4;
@@ -133,7 +138,8 @@ pub(crate) fn run(
     }
     fs::create_dir_all(&dir).map_err(io)?;
     let recorder = Recorder::to(&dir.join("history.jsonl")).map_err(io)?;
-    let mut arena = Arena::start(ground(order, programs, &dir)?)?;
+    let backend = order.backend.then(BackendSite::new).transpose().map_err(io)?;
+    let mut arena = Arena::start(ground(order, programs, backend.as_ref(), &dir)?)?;
     let past = order.aged.then(|| Past::create(&mut arena)).transpose()?;
     let arena = Arc::new(arena);
     let level = if order.needs_two_versions() { upgrade::status(&arena)?.feature_level } else { FEATURE_LEVEL };
@@ -146,7 +152,7 @@ pub(crate) fn run(
     let stalls = Stalls::begin(recorder.clone(), arena.dir()).map_err(io)?;
     let runtime = Runtime::new().map_err(io)?;
     let mut findings = Vec::new();
-    let lived = runtime.block_on(live(order, level, &arena, &recorder, &mut findings));
+    let lived = runtime.block_on(live(order, level, &arena, backend.as_ref(), &recorder, &mut findings));
     findings.extend(lived.err());
     // Some tasks of clients may still wait for something. Nothing comes any more.
     runtime.shutdown_timeout(Duration::from_secs(1));
@@ -175,6 +181,7 @@ async fn live(
     order: &Order,
     level: u32,
     arena: &Arc<Arena>,
+    backend: Option<&BackendSite>,
     recorder: &Recorder,
     findings: &mut Vec<String>,
 ) -> Result<(), String> {
@@ -184,9 +191,18 @@ async fn live(
         phase.send_replace(next);
     };
     enter(Phase::Setting);
+    let mut backend = Backend::begin(backend, order, arena, recorder, phase.subscribe()).await?;
     let has_archives = Feature::Archives.exists_at(level);
     let (resumes, kept) = (order.resumes(), Some(HISTORY_MAX as usize));
-    let manner = Manner { profile: order.traffic, seed: order.seed, rate: rate(order), kept, has_archives, resumes };
+    let manner = Manner {
+        profile: order.traffic,
+        seed: order.seed,
+        rate: rate(order),
+        kept,
+        has_archives,
+        resumes,
+        has_backend: order.backend,
+    };
     let traffic = Traffic::begin(manner, arena.doors(), recorder.clone(), phase.subscribe());
     traffic.arrived(ARRIVED_MAX).await?;
     let mut devices = Devices::begin(order, arena, recorder, phase.subscribe()).await?;
@@ -218,6 +234,7 @@ async fn live(
     let (on, recorded, rooms) = (arena.clone(), recorder.clone(), traffic.rooms());
     let counted = spawn_blocking(move || count(&on, &recorded, &rooms));
     findings.extend(counted.await.map_err(|error| error.to_string())?.err());
+    findings.extend(backend.list(traffic.rooms()).await.err());
 
     enter(Phase::Over);
     findings.extend(traffic.ended(QUIET_MAX).await.err());
@@ -225,7 +242,7 @@ async fn live(
         findings.extend(pinned.ended(QUIET_MAX).await.err());
     }
     tokio::time::sleep(CHECKPOINTED).await;
-    Ok(())
+    backend.end().await
 }
 
 /// Does to the cluster what the order says.
@@ -242,6 +259,7 @@ fn rate(order: &Order) -> u32 {
         _ if order.upgrades > 0 => RATE_OF_UPGRADES,
         Profile::Contacts => RATE_BESIDE_CONTACTS,
         Profile::Phones | Profile::Light => RATE_LIGHT,
+        _ if order.backend => RATE_BESIDE_BACKEND,
         _ => RATE,
     }
 }
@@ -250,7 +268,7 @@ fn grace(order: &Order) -> Duration {
     if order.upgrades > 0 { GRACE_OF_UPGRADES } else { order.outage().map_or(GRACE, outage::grace) }
 }
 
-fn ground(order: &Order, programs: &Programs, said: &Path) -> Result<Ground, String> {
+fn ground(order: &Order, programs: &Programs, backend: Option<&BackendSite>, said: &Path) -> Result<Ground, String> {
     let ground = programs
         .ground(order)?
         .said_in(said)
@@ -264,6 +282,7 @@ fn ground(order: &Order, programs: &Programs, said: &Path) -> Result<Ground, Str
     let ground = if order.traffic == Profile::Phones { ground.with_side_ports() } else { ground };
     let ground = if order.aged { aged::ground(ground) } else { ground };
     let ground = outage::ground(order, ground);
+    let ground = if let Some(site) = backend { site.ground(ground) } else { ground };
     Ok(match &order.planted {
         Some(bug) => ground.with("CONCLAVE_PLANTED", bug),
         None => ground,

@@ -19,6 +19,8 @@ pub struct Order {
     pub nodes: u32,
     /// Whether the cluster begins with archives, files, accounts and purged logs.
     pub aged: bool,
+    /// Whether a backend reads the events and guards rooms.
+    pub backend: bool,
     /// How many times all nodes change their program, one after the other. If they do, there are no other faults.
     pub upgrades: u32,
     /// How long faults come and go.
@@ -55,6 +57,8 @@ pub enum Series {
     Ordinary,
     Aged,
     Outages,
+    /// The ordinary runs, with a backend.
+    Backend,
 }
 
 impl Series {
@@ -63,6 +67,7 @@ impl Series {
             Series::Ordinary => Order::choosing(seed, two_versions),
             Series::Aged => Order::aged(seed),
             Series::Outages => Order::with_outage(seed),
+            Series::Backend => Order { backend: true, ..Order::of(seed) },
         }
     }
 }
@@ -107,7 +112,7 @@ impl Order {
         let round = usize::try_from(seed / classes.len() as u64).unwrap_or_default();
         let traffic = profiles[(turn(profiles.len()) + round) % profiles.len()];
         let nodes = nodes_for(&faults);
-        Order { seed, traffic, faults, nodes, aged: false, upgrades: 0, safety: SAFETY, planted: None }
+        Order { seed, traffic, faults, nodes, aged: false, backend: false, upgrades: 0, safety: SAFETY, planted: None }
     }
 
     /// The order for a seed on an aged cluster. Each class comes once. The traffic is light, and adds messages, files and accounts.
@@ -161,12 +166,17 @@ impl Order {
             .copied()
             .chain(self.resumes().then_some("I17"))
             .chain((self.upgrades > 0).then_some("I25"))
+            .chain(["I35", "I36"].into_iter().filter(|_| self.backend))
             .collect()
     }
 
     /// The name of the run's directory.
     pub fn name(&self) -> String {
-        let kind = if self.aged { "aged" } else { self.outage().map_or("seed", Class::name) };
+        let kind = match self.outage() {
+            _ if self.aged => "aged",
+            _ if self.backend => "backend",
+            outage => outage.map_or("seed", Class::name),
+        };
         match &self.planted {
             None if self.upgrades > 0 => format!("upgrade-{}", self.seed),
             Some(bug) => format!("{bug}-{kind}-{}", self.seed),
@@ -189,6 +199,9 @@ impl std::fmt::Display for Order {
             write!(f, " on {} nodes", self.nodes)?;
         } else {
             write!(f, " for {} s", self.safety.as_secs())?;
+        }
+        if self.backend {
+            write!(f, ", with a backend")?;
         }
         self.planted.iter().try_for_each(|bug| write!(f, ", with the bug {bug}"))
     }

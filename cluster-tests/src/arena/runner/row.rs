@@ -11,8 +11,8 @@ use crate::judge::{InvariantVerdict, Judgement, PROMISES, RunJudgement, RunPlan}
 /// This many runs together put every invariant to the test. The rarest invariant is tested in one run of ten or fifteen.
 const ALL_TESTED_IN: usize = 100;
 
-/// Only the traffic `phones` and the outages test these, and no ordinary seed chooses them.
-const OF_OTHER_RUNS: [&str; 4] = ["I30", "I31", "I32", "I33"];
+/// Only the traffic `phones`, the outages and a backend test these, and no ordinary seed chooses them.
+const OF_OTHER_RUNS: [&str; 6] = ["I30", "I31", "I32", "I33", "I35", "I36"];
 
 /// The result of one run.
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
@@ -183,7 +183,7 @@ mod tests {
             all runs               2          20      1     0             1
             messages: sent 8, acknowledged 6, delivered 24, lost 0, doubled 0, out of order 0
             sessions: resumed 0, of these at another node 0; not resumed 0
-            put to the test in so many runs: I1 2, I2 1, I3 0, I4 1, I5 0, I6 0, I7 0, I8 0, I9 0, I10 0, I11 0, I12 0, I13 0, I14 0, I15 0, I16 0, I17 0, I18 0, I19 0, I20 0, I21 0, I23 0, I24 0, I25 0, I26 0, I27 0, I28 0, I29 0, I30 0, I31 0, I32 0, I33 0
+            put to the test in so many runs: I1 2, I2 1, I3 0, I4 1, I5 0, I6 0, I7 0, I8 0, I9 0, I10 0, I11 0, I12 0, I13 0, I14 0, I15 0, I16 0, I17 0, I18 0, I19 0, I20 0, I21 0, I23 0, I24 0, I25 0, I26 0, I27 0, I28 0, I29 0, I30 0, I31 0, I32 0, I33 0, I35 0, I36 0
         "#]]
         .assert_eq(&table(&rows));
     }

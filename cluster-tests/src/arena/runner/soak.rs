@@ -18,7 +18,7 @@ const ROWS: &str = "soak.jsonl";
 /// Runs the orders of the seeds, `abreast` of them at a time, until the time is over. Runs that are under way
 /// then come to their end. Each run's line is printed, and added to `dir/soak.jsonl`. At the end the table of all runs is
 /// printed, and written to `dir/soak.html`. Returns whether all runs passed, and together put every invariant to the test.
-/// With a `traffic`, all runs have that one, and need to test only its invariants. The same holds for aged and outage runs.
+/// With a `traffic`, all runs have that one, and need to test only its invariants. The same holds for all series but the ordinary one.
 pub fn soak(
     long: Duration,
     seeds: Range<u64>,

@@ -4,8 +4,8 @@
 //! Clients and nodes share a machine that does other things as well. So two times are added to each limit: ten times what the
 //! slowest of a hundred sends took in the same run without faults, and the time for which the machine itself was late just then.
 
-use crate::judge::evidence::{Asked, Evidence, Trouble};
-use crate::judge::{Act, Breach, Event, Findings, HistoryLine, InvariantVerdict, Phase};
+use crate::judge::evidence::{Asked, Evidence, Trouble, bare};
+use crate::judge::{Act, BackendEvent, Breach, Event, Findings, HistoryLine, InvariantVerdict, Phase};
 
 /// The limit after a node has failed, in microseconds.
 const KILL_MAX: u64 = 3_000_000;
@@ -55,10 +55,19 @@ fn is_message(asked: &Asked<'_>) -> bool {
     matches!(asked.act, Act::Say { .. })
 }
 
-/// Whether the client waited for the answer. It did not if its connection ended or if it did not read.
+/// Whether the client waited for the cluster. It did not if its connection ended, if it did not read, or if the backend failed it.
 fn waits(evidence: &Evidence<'_>, asked: &Asked<'_>, limit: u64) -> bool {
     let broke_off = asked.end.is_some_and(|end| matches!(end.event, Event::Unknown { .. }) && end.at < asked.line.at + limit);
-    !broke_off && !evidence.naps.are_in(asked, limit)
+    !broke_off && !evidence.naps.are_in(asked, limit) && !is_failed_by_backend(evidence, asked)
+}
+
+/// Whether the backend failed a question about the sender while the send was open. A session's requests wait for each other.
+fn is_failed_by_backend(evidence: &Evidence<'_>, asked: &Asked<'_>) -> bool {
+    evidence.backend.iter().any(|(line, event)| {
+        let BackendEvent::Answered { question, since, answer } = event else { return false };
+        let overlaps = asked.line.at <= line.at && asked.end.is_some_and(|end| *since <= end.at);
+        overlaps && answer.is_failure() && question.data["jid"] == bare(&asked.line.session)
+    })
 }
 
 fn is_alone(evidence: &Evidence<'_>, trouble: &Trouble<'_>, from: u64, to: u64) -> bool {
@@ -143,6 +152,17 @@ mod tests {
         let next = "@ 3\n- fault 1 drain felt 2\n- fault 2 freeze begun 3";
         assert_eq!(under("drain", &format!("A invoke s1\nA ok s1 1\n{next}")), InvariantVerdict::Pass { checked: 1 });
         assert!(breach(under("drain", &format!("A invoke s1\n{next}"))).contains("not acknowledged"));
+    }
+
+    #[test]
+    fn a_failed_question_excuses_only_the_open_sends_of_its_account() {
+        let slow = |answer, jid| kill(&format!("A invoke s1\nb > {answer} message.requested jid:{jid}\n@ 9\nA ok s1 1"));
+        assert!(matches!(slow("late", "A"), InvariantVerdict::Untested(_)));
+
+        let earlier = kill("b > late message.requested jid:A\nA invoke s1\n@ 9\nA ok s1 1");
+        for verdict in [slow("late", "B"), slow("yes", "A"), earlier] {
+            assert!(breach(verdict).contains("not answered"));
+        }
     }
 
     #[test]

@@ -29,6 +29,8 @@ pub(crate) mod i30_files;
 pub(crate) mod i31_sleeping_phones;
 pub(crate) mod i32_spent_tokens;
 pub(crate) mod i33_ready_serves;
+pub(crate) mod i35_events;
+pub(crate) mod i36_consent;
 pub mod i3_durable;
 pub mod i4_at_most_once;
 pub(crate) mod i5_no_phantom;

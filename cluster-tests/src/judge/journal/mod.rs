@@ -64,6 +64,9 @@ pub enum Deed {
         #[serde(default, skip_serializing_if = "String::is_empty")]
         role: String,
         creates: bool,
+        /// The configuration of the room that this creates, as in [`Deed::Configure`].
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        fields: BTreeMap<String, String>,
         /// The full JID of the detached session that comes back by this entry.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         replaces: Option<String>,

@@ -138,6 +138,7 @@ fn deed_in_room(stanza_id: &str, iq: Option<&str>, change: &Change) -> Deed {
             nick: join.nick.to_string(),
             role: join.role.as_str().to_owned(),
             creates: join.creation.is_some(),
+            fields: join.creation.as_ref().map(|creation| fields(&creation.config)).unwrap_or_default(),
             replaces: join.replaces.as_ref().map(ToString::to_string),
         },
         Change::Leave(leave) => Deed::Leave { jid: leave.session.jid.to_string(), expired: false, since: None },

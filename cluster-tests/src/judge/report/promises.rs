@@ -12,7 +12,7 @@ const BREACHES_MAX: usize = 10;
 const LINES_MAX: usize = 20;
 
 /// The text of each invariant, by its number.
-const WORDS: [(&str, &str); 30] = [
+const WORDS: [(&str, &str); 32] = [
     ("I1", "All occupants of a room see its messages in the same order."),
     ("I2", "A client that stays in a room sees every message once, with no gap and no duplicate."),
     ("I3", "An acknowledged message is never lost."),
@@ -53,6 +53,17 @@ const WORDS: [(&str, &str); 30] = [
          person addresses to an account reaches it, also not through a room.",
     ),
     ("I33", "During a lasting fault, some node is ready, and a ready node serves every room that has a majority."),
+    (
+        "I35",
+        "A backend that stores its cursor together with its own work handles every committed event of a chosen kind once, \
+         in its room's order. It gets no uncommitted event. If events are lost or history goes back, the feed says so at \
+         that place.",
+    ),
+    (
+        "I36",
+        "Where joins are guarded, no account enters without the backend's yes. Where messages are guarded, no message, \
+         subject or private message passes without it.",
+    ),
 ];
 
 /// A table of the verdicts, the worst first.

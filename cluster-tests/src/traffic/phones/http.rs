@@ -62,7 +62,7 @@ pub fn sha256(content: &[u8]) -> String {
     Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-async fn exchange(node: SocketAddr, head: &str, body: &[u8]) -> io::Result<Response> {
+pub(crate) async fn exchange(node: SocketAddr, head: &str, body: &[u8]) -> io::Result<Response> {
     let mut socket = TcpStream::connect(node).await?;
     socket.write_all(format!("{head}\r\nHost: localhost\r\nConnection: close\r\n\r\n").as_bytes()).await?;
     socket.write_all(body).await?;

@@ -83,7 +83,7 @@ impl<'a> Room<'a> {
     }
 
     fn join(&mut self, entry: &'a LoggedEntry) {
-        let Deed::Join { jid, nick, role, creates, replaces } = &entry.deed else { return };
+        let Deed::Join { jid, nick, role, creates, replaces, .. } = &entry.deed else { return };
         if *creates {
             self.clear(entry);
         }
