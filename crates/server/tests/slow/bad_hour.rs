@@ -21,7 +21,7 @@ pub fn expect(node: &Serving, words: &str, succeeds: bool, part: &str) -> String
     said
 }
 
-fn await_status(node: &Serving, what: &str, is_so: impl Fn(&ClusterStatus) -> bool) -> ClusterStatus {
+pub fn await_status(node: &Serving, what: &str, is_so: impl Fn(&ClusterStatus) -> bool) -> ClusterStatus {
     within(LIMIT, what, || serde_json::from_str(&typed(node, "cluster status --json").1).ok().filter(&is_so))
 }
 

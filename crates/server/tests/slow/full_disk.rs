@@ -10,17 +10,17 @@ use rustix::process::Signal;
 
 use crate::common::{CONCLAVE, RawClient, Reach};
 
-const MIB: u64 = 1024 * 1024;
+pub const MIB: u64 = 1024 * 1024;
 
 /// A machine whose volume has this size.
-struct Machine {
+pub struct Machine {
     root: tempfile::TempDir,
     disk: Disk,
     size: u64,
 }
 
 impl Machine {
-    fn new(size: u64) -> Machine {
+    pub fn new(size: u64) -> Machine {
         let root = tempfile::tempdir().unwrap();
         std::fs::create_dir(root.path().join("data")).unwrap();
         let disk = Disk::new(&root.path().join("data"), &root.path().join("journal")).unwrap();
@@ -31,8 +31,13 @@ impl Machine {
         Orders { volume: Some(LimitedVolume { size: self.size, taken }), ..Orders::default() }
     }
 
+    /// Other programs take all of the volume but `free` bytes.
+    pub fn leave_free(&self, node: &Serving, free: u64) {
+        self.disk.order(&self.orders(self.size - free - bytes_below(&node.dir))).unwrap();
+    }
+
     /// Starts the node, while other programs have `taken` bytes of the volume.
-    fn start(&self, taken: u64) -> Serving {
+    pub fn start(&self, taken: u64) -> Serving {
         self.spawn(taken).listening()
     }
 
@@ -40,7 +45,7 @@ impl Machine {
         let mut command = Command::new("conclave");
         self.disk.preload(&mut command, &self.orders(taken)).unwrap();
         let settings = format!(
-            "{WITHOUT_TLS}shards = 2\n[limits]\nsession_stanzas_per_second = 0\nroom_messages_per_second = 0\n\
+            "{WITHOUT_TLS}api = ['127.0.0.1:0']\nshards = 2\n[limits]\nsession_stanzas_per_second = 0\nroom_messages_per_second = 0\n\
              account_bytes_per_minute = 0\n"
         );
         CONCLAVE.spawn_serve(self.root.path(), &settings, &variables(&command))
@@ -57,7 +62,7 @@ fn done(words: &[&str], dir: &Path) {
     CONCLAVE.at(dir, words).env("CONCLAVE_PASSWORD", "password").execute().success();
 }
 
-fn is_full(node: &Serving) -> bool {
+pub fn is_full(node: &Serving) -> bool {
     let status = CONCLAVE.run(&node.dir, &["cluster", "status", "--json"]);
     assert!(!status.stdout.is_empty(), "{status:?} {}", node.said());
     status.stdout.contains("\"disk_full\"")

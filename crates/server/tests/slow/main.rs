@@ -15,6 +15,7 @@ mod calls;
 mod certificate;
 mod chromium;
 mod dependencies;
+mod feed;
 mod files;
 mod full_disk;
 mod greedy;

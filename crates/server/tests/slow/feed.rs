@@ -1,0 +1,204 @@
+//! The feed of events tells what the room has, whatever happens to the nodes and their disks. Where it cannot, it says so.
+
+mod reader;
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use conclave_preload::Clock;
+use conclave_server::admin::cluster::ClusterStatus;
+use conclave_testkit::fixtures::unpack_all;
+use conclave_testkit::{Execute, Serving, WITHOUT_TLS, within};
+use rustix::process::Signal;
+
+use self::reader::Reader;
+use crate::archive::{log_in, make_room, synced_segment, texts};
+use crate::bad_hour::{await_status, expect};
+use crate::common::{CONCLAVE, RawClient, Reach};
+use crate::full_disk::{MIB, Machine, is_full, variables};
+use crate::rolling::{LIMIT, Machines};
+
+const API: &str = "api = ['127.0.0.1:0']\n";
+
+/// The last release without events.
+const LEVEL_17: &str = "eca980ed";
+
+const THREE_DAYS_MS: i64 = 3 * 24 * 3_600_000;
+
+fn serve(machine: &Path, environment: &[(&str, &str)]) -> Serving {
+    CONCLAVE.spawn_serve(machine, &format!("{WITHOUT_TLS}{API}shards = 1\n"), environment).listening()
+}
+
+fn restore(backup: &Path, machine: &Path) {
+    CONCLAVE.at(&machine.join("data"), &["backup", "restore"]).arg(backup).execute().success();
+}
+
+/// Enters the room in a new session, and sends each word as a message.
+fn speak(node: &Serving, nick: &str, words: &str) -> RawClient {
+    let mut client = node.bind("user", nick);
+    client.enter("annals", nick);
+    words.split_whitespace().for_each(|word| client.say("annals", word));
+    client
+}
+
+fn is_home(status: &ClusterStatus) -> bool {
+    status.groups[1].leader == Some(status.told_by)
+}
+
+fn healthy(node: &Serving) -> ClusterStatus {
+    await_status(node, "three healthy nodes", |status| status.nodes.len() == 3 && status.may_stop.len() == 3)
+}
+
+#[test]
+fn the_feed_outlives_a_killed_home_and_its_disk() {
+    let machines = Machines::new(3);
+    let start = |machine| machines.start_with(machine, 3, &format!("{API}shards = 1\n[limits]\nlog_entries_kept = 0\n"));
+    let mut nodes = [0, 1, 2].map(start).map(Serving::listening);
+    expect(&nodes[0], "cluster wait --timeout 90", true, "");
+    let home = within(LIMIT, "a home", || nodes.iter().position(|node| is_home(&healthy(node))));
+    let home_number = healthy(&nodes[home]).told_by;
+    let [second, third] = [1, 2].map(|step| (home + step) % 3);
+
+    let mut reader = Reader::begin(&nodes[home]);
+    let mut absent = reader.clone();
+    let mut owner = make_room(&nodes[second]);
+    let _guest = speak(&nodes[home], "Bruno", "night");
+    reader.expect(&nodes[home], "night");
+
+    owner.say("annals", "rain");
+    nodes[home].end(Signal::KILL);
+    reader.expect(&nodes[third], "rain");
+    owner.say("annals", "door");
+
+    // After a checkpoint, the new replica gets a snapshot. It must fetch the events, and count on from the right number.
+    for survivor in [second, third] {
+        synced_segment(&nodes[survivor]);
+    }
+    expect(&nodes[second], &format!("cluster remove {home_number}"), true, "");
+    fs::remove_dir_all(&nodes[home].dir).unwrap();
+    nodes[home] = start(home).listening();
+    nodes[home].await_said("the archive is complete again");
+    healthy(&nodes[home]);
+    for survivor in [second, third] {
+        expect(&nodes[survivor], "cluster drain --self", true, "");
+    }
+    await_status(&nodes[home], "the home on the new disk", is_home);
+
+    let _newcomer = speak(&nodes[home], "Cleo", "dawn");
+    reader.expect(&nodes[home], "door dawn");
+    absent.expect(&nodes[home], "night rain door dawn");
+}
+
+#[test]
+fn a_restore_resets_only_later_cursors_and_expiry_is_reported() {
+    let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let backup = old.path().join("backup");
+    let node = serve(old.path(), &[]);
+    let mut early = Reader::begin(&node);
+    let mut owner = make_room(&node);
+    owner.say("annals", "night");
+    early.expect(&node, "night");
+
+    owner.say("annals", "rain");
+    CONCLAVE.at(&node.dir, &["backup", "create"]).arg(&backup).execute().success();
+    owner.say("annals", "unsaved");
+    let mut late = early.clone();
+    late.expect(&node, "rain unsaved");
+    drop(node);
+
+    // A restored node trusts its clock, so the events of the backup are three days old.
+    let clock = Clock::new(&new.path().join("clock")).unwrap();
+    let mut command = Command::new("conclave");
+    clock.preload(&mut command);
+    clock.set(THREE_DAYS_MS, 0).unwrap();
+    restore(&backup, new.path());
+    let node = serve(new.path(), &variables(&command));
+
+    // The cursor is ahead of the shard's counter at first, and then names the number of another event.
+    let mut prompt = late.clone();
+    prompt.expect(&node, "events.reset");
+    let mut guest = speak(&node, "Bruno", "door dawn");
+    prompt.expect(&node, "door dawn");
+    late.expect(&node, "events.reset door dawn");
+    early.clone().expect(&node, "rain door dawn");
+
+    expect(&node, "settings set archive_days 1", true, "");
+    node.await_said("archive files older than");
+    guest.say("annals", "noon");
+    early.expect(&node, "events.lost door dawn noon");
+    assert_eq!(late.read(&node), "noon");
+}
+
+#[test]
+fn an_accepted_loss_resets_the_feed() {
+    // A checkpoint between the message and the kill saves the message. Then the test begins again.
+    within(LIMIT, "the loss of a message", || {
+        let machine = tempfile::tempdir().unwrap();
+        let mut node = serve(machine.path(), &[]);
+        let mut early = Reader::begin(&node);
+        let _owner = make_room(&node);
+        let _guest = speak(&node, "Bruno", "night damaged rain");
+        let mut late = early.clone();
+        late.expect(&node, "night damaged rain");
+        node.end(Signal::KILL);
+
+        let segment = node.dir.join("raft/log/0000000000000001.segment");
+        let mut bytes = fs::read(&segment).unwrap();
+        let position = bytes.windows(7).position(|part| part == b"damaged").unwrap();
+        bytes[position] ^= 1;
+        fs::write(&segment, bytes).unwrap();
+        expect(&node, "cluster accept-loss", true, "Discarded:");
+
+        let node = serve(machine.path(), &[]);
+        if texts(&mut log_in(&node)) != "night" {
+            return None;
+        }
+        let _newcomer = speak(&node, "Cleo", "door dawn");
+        late.expect(&node, "events.reset door dawn");
+        early.expect(&node, "night door dawn");
+        Some(())
+    });
+}
+
+#[test]
+fn the_feed_reports_the_joins_that_a_full_disk_did_not_store() {
+    let machine = Machine::new(1024 * MIB);
+    let node = machine.start(0);
+    let mut reader = Reader::begin(&node);
+    let mut absent = reader.clone();
+    let mut owner = make_room(&node);
+    owner.say("annals", "night");
+
+    machine.leave_free(&node, 16 * MIB);
+    within(LIMIT, "the alarm", || is_full(&node).then_some(()));
+    let _guest = speak(&node, "Bruno", "");
+    reader.expect(&node, "night events.lost");
+
+    machine.leave_free(&node, 900 * MIB);
+    within(LIMIT, "the end of the alarm", || (!is_full(&node)).then_some(()));
+    owner.say("annals", "rain");
+    reader.expect(&node, "rain");
+    absent.expect(&node, "night events.lost rain");
+}
+
+#[test]
+fn events_and_guards_need_the_upgrade_from_level_17() {
+    let mut releases = unpack_all(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released"));
+    let release = releases.find(|release| release.commit == LEVEL_17).unwrap();
+    let machine = tempfile::tempdir().unwrap();
+    restore(&release.path().join("nodes1.backup"), machine.path());
+    let node = CONCLAVE.serve(machine.path(), &format!("{WITHOUT_TLS}{API}"));
+
+    for setting in ["events", "guarded_joins", "guarded_messages"] {
+        expect(&node, &format!("settings set {setting} *"), false, "conclave cluster upgrade");
+    }
+    expect(&node, "token add backend --may events", false, "conclave cluster upgrade");
+
+    expect(&node, "cluster upgrade", true, "");
+    let mut reader = Reader::begin(&node);
+    let mut owner = log_in(&node);
+    owner.create_room("annals", "Ada");
+    owner.say("annals", "night");
+    reader.expect(&node, "night");
+}
