@@ -133,9 +133,14 @@ impl Meta {
         &self.api_tokens
     }
 
+    /// Fails unless the cluster's feature level has all permissions of the token.
+    pub fn check_level_of_rights(&self, token: &ApiToken) -> Result<(), MetaRefusal> {
+        token.may.iter().try_for_each(|right| self.check_level(right.feature()))
+    }
+
     pub(super) fn add_api_token(&self, name: &str, token: &ApiToken) -> Decided {
         self.check_level(Feature::ApiTokens)?;
-        token.may.iter().try_for_each(|right| self.check_level(right.feature()))?;
+        self.check_level_of_rights(token)?;
 
         match self.api_tokens.get(name) {
             // An identical token exists, so this is the retry of a request whose answer was lost.

@@ -44,6 +44,11 @@ impl TokenAdd {
         let secret = format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(seed::fresh()));
         let token =
             ApiToken::check_name(&name).and_then(|()| ApiToken::new(&secret, &may, days, now())).map_err(AdminError::invalid)?;
+
+        // An older leader could not decode the request.
+        let checked = node.cluster.meta().borrow().check_level_of_rights(&token);
+        checked.map_err(|refusal| AdminError::invalid(refusal.to_string()))?;
+
         in_time(ask(node, MetaRequest::AddApiToken { name: name.clone(), token })).await?;
         info!(token = name, may = may.join(","), days, "API token created");
         Ok(AdminResponse::TokenMade { token: secret })
