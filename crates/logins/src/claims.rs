@@ -20,6 +20,8 @@ pub struct Bearer {
     pub subject: String,
     /// The time until the token expires, if the issuer has said so.
     pub valid_for: Option<Duration>,
+    /// The claim `iat`, in seconds since 1970; `None` unless it is a number.
+    pub issued: Option<u64>,
 }
 
 pub(crate) struct Expected {
@@ -86,7 +88,8 @@ impl Expected {
         }
         let name = self.name(claims)?.to_owned();
         let subject = self.subject(text(claims, "sub")?);
-        Ok(Bearer { name, subject, valid_for: remaining_time(claims, now)? })
+        let issued = claims["iat"].as_f64().map(|seconds| seconds as u64);
+        Ok(Bearer { name, subject, issued, valid_for: remaining_time(claims, now)? })
     }
 
     /// With `token_name_domain`, no other form passes: at the issuer, `romeo` and `romeo@example.org` can be two people.

@@ -13,6 +13,7 @@ pub mod decide;
 mod deleted_accounts;
 mod drain;
 mod feature_level;
+mod first_logins;
 mod formation;
 mod introductions;
 mod invitations;
@@ -30,6 +31,7 @@ mod succession;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod token_deletions;
 mod zones;
 
 use std::collections::BTreeMap;
@@ -41,6 +43,7 @@ use conclave_xmpp::BareJid;
 
 use crate::incarnation::Incarnation;
 use crate::meta::lives::Lives;
+use crate::meta::token_deletions::TokenDeletions;
 
 pub use absence::{Absence, AbsenceTimers, DueAbsences};
 pub use account_invitations::{AccountInvitation, InvitationDigest, InvitationId, InvitationUse, PendingInvitation};
@@ -48,6 +51,7 @@ pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use deleted_accounts::{Deletion, OpenDeletions};
 pub use drain::StopWishes;
 pub use feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST};
+pub use first_logins::FirstLogin;
 pub use formation::{FormationStep, Forming, Newcomer, SeedReply};
 pub use introductions::Acquaintance;
 pub use invitations::OpenInvitations;
@@ -81,6 +85,7 @@ pub struct Meta {
     pub(crate) deletions: u64,
     /// Deleted accounts that some shard has yet to remove from its rooms.
     pub(crate) deleted_accounts: OpenDeletions,
+    pub(crate) token_deletions: TokenDeletions,
     pub(crate) service: ServiceSettings,
     /// The tokens for the HTTP API, by name.
     pub(crate) api_tokens: BTreeMap<String, ApiToken>,
@@ -155,6 +160,8 @@ pub enum MetaChange {
     BackedUp(u64),
     /// Adds an invitation to create an account; `None` removes it. Since feature level 12.
     Invitation(InvitationDigest, Option<AccountInvitation>),
+    /// Records when the account of a token was deleted, in seconds since 1970; `None` removes the record. Since feature level 18.
+    TokenDeletion(BareJid, Option<u64>),
 }
 
 impl Meta {
@@ -254,6 +261,7 @@ impl Meta {
             MetaChange::ApiToken(name, Some(token)) => drop(self.api_tokens.insert(name.clone(), token.clone())),
             MetaChange::ApiToken(name, None) => drop(self.api_tokens.remove(name)),
             MetaChange::BackedUp(seconds) => self.last_backup = *seconds,
+            MetaChange::TokenDeletion(account, time) => self.token_deletions.set(account, *time),
             MetaChange::Invitation(digest, Some(new)) => drop(Arc::make_mut(&mut self.invitations).insert(*digest, new.clone())),
             MetaChange::Invitation(digest, None) => drop(Arc::make_mut(&mut self.invitations).remove(digest)),
         }

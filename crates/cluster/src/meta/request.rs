@@ -6,7 +6,7 @@ use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::BareJid;
 
 use super::{
-    AccountInvitation, ApiToken, Authority, Deletion, InvitationDigest, InvitationId, InvitationUse, Location, Move,
+    AccountInvitation, ApiToken, Authority, Deletion, FirstLogin, InvitationDigest, InvitationId, InvitationUse, Location, Move,
     ServiceSettings,
 };
 use crate::incarnation::Incarnation;
@@ -114,6 +114,20 @@ pub enum MetaRequest {
     },
     /// A request that concerns user accounts.
     Account(AccountRequest),
+    /// Creates the accounts of first logins, and skips the refused ones. The asking node finds the results in its replica.
+    AdmitAll {
+        /// The logins, in the order of their arrival.
+        logins: Vec<FirstLogin>,
+        /// The asking node's time, in seconds since 1970.
+        now: u64,
+    },
+    /// Deletes an account. If its source is tokens, meta keeps the time.
+    DeleteAccount {
+        /// The account to delete.
+        account: BareJid,
+        /// The asking node's time, in seconds since 1970.
+        now: u64,
+    },
     /// Adds an invitation to create an account.
     AddInvitation(InvitationDigest, AccountInvitation),
     /// Checks such an invitation, or uses it.

@@ -17,6 +17,7 @@ const ACCOUNT: &[u8] = b"account/";
 const DEPARTED: &[u8] = b"departed/";
 const API_TOKEN: &[u8] = b"token/";
 const INVITATION: &[u8] = b"invitation/";
+const TOKEN_DELETION: &[u8] = b"token-deletion/";
 
 impl Meta {
     /// The whole state, as key-value pairs for a checkpoint.
@@ -24,7 +25,13 @@ impl Meta {
         let mut records = self.records_but_accounts();
         let of_accounts = self.accounts.changes().filter(|change| !matches!(change, AccountChange::Begin(_)));
         records.extend(of_accounts.map(|change| account_record(&change)));
+        records.extend(self.token_deletions.accounts().filter_map(|account| self.token_deletion_record(account)));
         records
+    }
+
+    fn token_deletion_record(&self, account: &BareJid) -> Option<StoredPair> {
+        let time = self.token_deletions.get(account)?;
+        Some((key(TOKEN_DELETION, account.as_str().as_bytes()), wire::meta::encode_token_deletion_record(account, time)))
     }
 
     fn records_but_accounts(&self) -> Vec<StoredPair> {
@@ -75,6 +82,8 @@ impl Meta {
             } else if key.starts_with(INVITATION) {
                 let (digest, invitation) = wire::meta::decode_invitation_record(value)?;
                 meta.apply(&MetaChange::Invitation(digest, Some(invitation)));
+            } else if key.starts_with(TOKEN_DELETION) {
+                meta.apply(&wire::meta::decode_token_deletion_record(value)?);
             } else if key == SECRET || key.starts_with(ACCOUNT) {
                 meta.accounts.apply(&accounts::decode_change(value).map_err(Undecodable::garbled)?);
             } else {
@@ -107,7 +116,9 @@ impl StoredMeta {
 
     /// Applies a change.
     pub fn apply(&mut self, change: &MetaChange) {
-        if let MetaChange::Account(AccountChange::Put(account, _) | AccountChange::Delete(account)) = change {
+        if let MetaChange::Account(AccountChange::Put(account, _) | AccountChange::Delete(account))
+        | MetaChange::TokenDeletion(account, _) = change
+        {
             self.accounts.insert(account.clone());
         }
         self.meta.apply(change);
@@ -118,7 +129,9 @@ impl StoredMeta {
         let (stored, accounts) = (std::mem::replace(&mut self.stored, self.meta.clone()), std::mem::take(&mut self.accounts));
         let records = |meta: &Meta| -> BTreeMap<_, _> {
             let put = |jid: &BareJid| Some(AccountChange::Put(jid.clone(), meta.accounts.get(jid)?.clone()));
-            accounts.iter().filter_map(put).map(|put| account_record(&put)).chain(meta.records_but_accounts()).collect()
+            let existing = accounts.iter().filter_map(put).map(|put| account_record(&put));
+            let deleted = accounts.iter().filter_map(|account| meta.token_deletion_record(account));
+            existing.chain(deleted).chain(meta.records_but_accounts()).collect()
         };
         let (before, after) = (records(&stored), records(&self.meta));
         let gone = before.keys().filter(|key| !after.contains_key(*key)).map(|key| (key.clone(), None)).collect::<Vec<_>>();

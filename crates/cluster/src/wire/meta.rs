@@ -12,7 +12,9 @@ use crate::meta::{
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
-pub(crate) use logins::{decode_invitation_record, encode_invitation_record};
+pub(crate) use logins::{
+    decode_invitation_record, decode_token_deletion_record, encode_invitation_record, encode_token_deletion_record,
+};
 pub use requests::{decode_outcome, decode_request, encode_outcome, encode_request};
 
 #[allow(missing_docs, clippy::all)]
@@ -49,6 +51,7 @@ fn encode_change(change: &MetaChange) -> proto::change::Change {
         MetaChange::ApiToken(name, Some(token)) => To::ApiToken(encode_api_token(name, token)),
         MetaChange::ApiToken(name, None) => To::ApiTokenGone(name.clone()),
         MetaChange::BackedUp(seconds) => To::BackedUp(*seconds),
+        MetaChange::TokenDeletion(account, time) => To::TokenDeletion(logins::encode_token_deletion(account, *time)),
         MetaChange::Invitation(digest, Some(invitation)) => To::AccountInvitation(logins::encode_invitation(digest, invitation)),
         MetaChange::Invitation(digest, None) => To::AccountInvitationGone(digest.to_vec()),
     }
@@ -81,6 +84,7 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         }
         From::ApiTokenGone(name) => MetaChange::ApiToken(name, None),
         From::BackedUp(seconds) => MetaChange::BackedUp(seconds),
+        From::TokenDeletion(deletion) => logins::decode_token_deletion(deletion),
         From::AccountInvitation(invitation) => {
             let (digest, invitation) = logins::decode_invitation(invitation)?;
             MetaChange::Invitation(digest, Some(invitation))

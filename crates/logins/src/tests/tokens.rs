@@ -86,7 +86,7 @@ async fn the_claims_are_checked() {
         assert_verdict(with(PUBLIC, changes).await, expected);
     }
     let by_email = format!("{PUBLIC}\ntoken_name_claim = 'email'");
-    let Bearer { name, subject, valid_for } = with(&by_email, json!({"email": "a@localhost"})).await.unwrap();
+    let Bearer { name, subject, valid_for, .. } = with(&by_email, json!({"email": "a@localhost"})).await.unwrap();
     assert_eq!((&*name, &*subject, valid_for.unwrap().as_secs()), ("a@localhost", "app ann", 300));
     assert_verdict(with(&by_email, json!({"email": "a@localhost", "email_verified": false})).await, "refused: not verified");
 }

@@ -8,11 +8,12 @@ use std::time::Duration;
 use conclave_accounts::{Account, AccountRefusal, AccountRequest, Source};
 use conclave_cluster::meta::{Meta, MetaRefusal, MetaRequest};
 use conclave_xmpp::sasl::{Decoy, SALT_BYTES};
-use conclave_xmpp::{BareJid, Credentials, CredentialsError};
+use conclave_xmpp::{BareJid, Credentials, CredentialsError, Feature};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tracing::info;
 
+use crate::membership::account_invitations::now;
 use crate::membership::{Cluster, MetaError};
 use crate::seed;
 
@@ -177,7 +178,13 @@ impl AccountStore {
     /// Deletes an account. Every node ends the account's sessions when it learns of the deletion.
     pub async fn delete(&self, name: &str) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
-        self.change(AccountRequest::Delete(account.clone())).await?;
+        let request = match self.meta().has(Feature::TokenDeletionTimes) {
+            true => MetaRequest::DeleteAccount { account: account.clone(), now: now() },
+            false => MetaRequest::Account(AccountRequest::Delete(account.clone())),
+        };
+
+        // This waits for no peer: a user who deletes the account must get the result before the session ends.
+        self.ask(request).await?;
         info!(name: "account_deleted", %account, "account deleted");
         Ok(account)
     }
@@ -219,13 +226,8 @@ impl AccountStore {
     async fn change(&self, request: AccountRequest) -> Result<(), AccountError> {
         // An older leader could not decode the request.
         self.meta().check_level_of_account(&request).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
-        let is_deletion = matches!(request, AccountRequest::Delete(_));
         self.ask(MetaRequest::Account(request)).await?;
-
-        // A user who deletes the account must get the result before the session ends. A late node ends its sessions by itself.
-        if !is_deletion {
-            self.cluster.wait_for_peers().await;
-        }
+        self.cluster.wait_for_peers().await;
         Ok(())
     }
 

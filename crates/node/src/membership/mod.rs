@@ -23,6 +23,7 @@ mod calls;
 pub(crate) mod creation;
 mod decisions;
 pub(crate) mod error;
+mod first_logins;
 pub(crate) mod identity;
 mod introductions;
 mod invitations;

@@ -3,16 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_accounts::{Account, AccountRefusal, AccountRequest, Source};
-use conclave_cluster::meta::MetaRequest;
+use conclave_accounts::{Account, AccountRefusal, Source};
+use conclave_cluster::meta::{FirstLogin, Meta, MetaRefusal, MetaRequest};
 use conclave_logins::{Directory, Issuer, Sources, is_jwt};
 use conclave_xmpp::BareJid;
-use tokio::sync::Semaphore;
-use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
 use super::account_invitations::now;
 use super::accounts::{AccountError, AccountStore};
+use super::first_logins::FirstLogins;
 use crate::tasks;
 use crate::telemetry::alarms::Alarm;
 use crate::telemetry::dependencies::Dependency;
@@ -21,15 +20,11 @@ use crate::telemetry::metrics::Metrics;
 
 pub use conclave_logins::LoginError;
 
-/// How long a first login waits for those before it. This outlasts an election of meta's leader.
-const TURN_MAX: Duration = Duration::from_secs(5);
-
 pub struct OutsideLogins {
     sources: Sources,
     accounts: Arc<AccountStore>,
     metrics: Arc<Metrics>,
-    /// First logins take turns, so that a crowd does not delay meta's decisions about nodes.
-    turn: Semaphore,
+    first_logins: FirstLogins,
     refused: Seldom<String>,
     unavailable: Seldom<String>,
 }
@@ -64,7 +59,8 @@ impl OutsideLogins {
             warn!("logins by LDAP and by tokens are off: {cause}");
         }
         let (refused, unavailable) = Default::default();
-        let logins = Arc::new(OutsideLogins { sources, accounts, metrics, turn: Semaphore::new(1), refused, unavailable });
+        let first_logins = FirstLogins::start(accounts.clone());
+        let logins = Arc::new(OutsideLogins { sources, accounts, metrics, first_logins, refused, unavailable });
         let probing = logins.clone();
         tasks::spawn(async move {
             for finding in probing.sources.probe().await {
@@ -155,7 +151,7 @@ impl OutsideLogins {
         let jid = self.accounts.account(jid.as_str()).map_err(failure)?;
         let subject = directory.verify(&jid, password).await.inspect_err(|error| self.count(Dependency::Ldap, error))?;
         let source = Source::Ldap(subject);
-        Ok(Verified { account: self.admit(&jid, source).await.map_err(failure)?, jid, valid_for: None })
+        Ok(Verified { account: self.admit(&jid, source, None).await?, jid, valid_for: None })
     }
 
     async fn by_token(&self, claimed: Option<&BareJid>, token: &str) -> Result<Verified, LoginError> {
@@ -173,26 +169,34 @@ impl OutsideLogins {
         if claimed.is_some_and(|claimed| *claimed != jid) {
             return Err(LoginError::Refused(format!("the token is for {jid}, but the client names another account")));
         }
-        let account = self.admit(&jid, Source::Token(bearer.subject)).await.map_err(failure)?;
+        let account = self.admit(&jid, Source::Token(bearer.subject), bearer.issued).await?;
         Ok(Verified { jid, account, valid_for: bearer.valid_for })
     }
 
     /// Finds or creates the account of a verified person. Only the first login needs meta's leader.
-    async fn admit(&self, jid: &BareJid, source: Source) -> Result<Account, AccountError> {
-        let before = self.accounts.get(jid);
-        if before.as_ref().is_none_or(|account| account.source != source && account.source.admits(&source)) {
-            self.accounts.wait_until_forgotten(jid).await;
-            let late = |_| AccountError::Unreachable("timed out behind other first logins".to_owned());
-            let _turn = timeout(TURN_MAX, self.turn.acquire()).await.map_err(late)?;
-            let request = AccountRequest::Admit(jid.clone(), self.accounts.without_password(jid), source.clone());
-            self.accounts.ask(MetaRequest::Account(request)).await?;
-            match before {
-                None => info!(name: "account_added", account = %jid, ?source, "account added at its first login"),
-                Some(_) => info!(name: "account_source_set", account = %jid, ?source, "subject set by a login"),
-            }
+    async fn admit(&self, jid: &BareJid, source: Source, issued: Option<u64>) -> Result<Account, LoginError> {
+        let is_new = match self.accounts.get(jid) {
+            Some(account) if account.source == source => return Ok(account),
+            Some(account) if account.source.admits(&source) => false,
+            Some(_) => return Err(failure(AccountError::Refused(AccountRefusal::OtherSource(jid.clone())))),
+            None => true,
+        };
+
+        self.accounts.wait_until_forgotten(jid).await;
+        let login = FirstLogin { account: jid.clone(), credentials: self.accounts.without_password(jid), source, issued };
+        self.first_logins.submit(login.clone()).await.map_err(failure)?;
+
+        let meta = self.accounts.meta();
+        let source = &login.source;
+        let account = meta.accounts().get(jid).filter(|account| account.source == *source);
+        let account = account.ok_or_else(|| why_skipped(&meta, &login))?;
+
+        if is_new {
+            info!(name: "account_added", account = %jid, ?source, "account added at its first login");
+        } else {
+            info!(name: "account_source_set", account = %jid, ?source, "subject set by a login");
         }
-        let account = self.accounts.get(jid).filter(|account| account.source == source);
-        account.ok_or_else(|| AccountError::Refused(AccountRefusal::OtherSource(jid.clone())))
+        Ok(account.clone())
     }
 
     fn directory(&self) -> Option<&Directory> {
@@ -224,6 +228,19 @@ impl OutsideLogins {
 /// `number` counts the logins that were told to try later.
 fn log_unavailable(reason: &str, number: u64) {
     warn!(name: "login_source_unavailable", number, "cannot verify outside logins: {reason}");
+}
+
+/// Why meta's leader has not admitted a login. `meta` has all that the leader knew, so it gives the same refusal.
+fn why_skipped(meta: &Meta, login: &FirstLogin) -> LoginError {
+    let jid = &login.account;
+    if meta.predates_deletion(login, now()) {
+        return LoginError::Refused(format!("{jid} was deleted, and the token's `iat` is earlier or missing; get a new token"));
+    }
+
+    match meta.decide(&MetaRequest::Account(login.request())) {
+        Err(MetaRefusal::Account(refusal)) => failure(AccountError::Refused(refusal)),
+        _ => LoginError::TryLater(format!("{jid} has changed during its first login")),
+    }
 }
 
 fn failure(error: AccountError) -> LoginError {

@@ -12,7 +12,8 @@ use crate::common::{DevServer, HEADER, RawClient};
 const KEY_FILE: &str = "token_issuer = 'app'\ntoken_audience = 'chat'\ntoken_name_claim = 'name'\ntoken_key_file = 'keys.pem'";
 
 fn claims(name: &str, sub: &str) -> Value {
-    json!({"iss": "app", "aud": "chat", "exp": 4_000_000_000_u64, "name": name, "sub": sub})
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    json!({"iss": "app", "aud": "chat", "iat": now, "exp": 4_000_000_000_u64, "name": name, "sub": sub})
 }
 
 fn with_key_file() -> (tempfile::TempDir, Site, TokenKey) {
@@ -83,6 +84,35 @@ fn an_account_belongs_to_its_subject_until_the_operator_changes_that() {
     assert_eq!([site.plain("local", "password"), log_in("local", "3")], [REFUSED; 2]);
     site.user("passwd local").success();
     assert_eq!(site.plain("local", "password"), "local");
+}
+
+#[test]
+fn a_token_from_before_a_deletion_does_not_create_the_account_again_even_after_a_crash() {
+    let (dir, mut site, key) = with_key_file();
+    let mut old = claims("ann", "1");
+    old["iat"] = json!(1_000);
+    assert_eq!(site.bearer(&key.sign(&old)), "ann");
+    site.user("del ann").success();
+    site.node.end(Signal::KILL);
+
+    let site = Site::start(dir.path(), KEY_FILE);
+    assert_eq!(site.bearer(&key.sign(&old)), REFUSED);
+    site.node.await_said("ann@localhost was deleted, and the token's `iat` is earlier or missing");
+    assert_eq!(site.bearer(&key.sign(&claims("ann", "1"))), "ann");
+}
+
+#[test]
+fn each_of_many_first_logins_at_once_gets_its_own_answer() {
+    let (_dir, site, key) = with_key_file();
+    let names: [String; 40] = std::array::from_fn(|number| if number == 20 { "root".to_owned() } else { format!("fan{number}") });
+    let messages = names.each_ref().map(|name| format!("\0{name}\0{}", key.sign(&claims(name, name))));
+
+    let c2s = site.c2s;
+    let answers = std::thread::scope(|scope| {
+        let logins = messages.map(|message| scope.spawn(move || attempt(c2s, "PLAIN", &message)));
+        logins.map(|login| login.join().unwrap())
+    });
+    assert_eq!(answers, names.map(|name| name.replace("root", REFUSED)));
 }
 
 #[test]

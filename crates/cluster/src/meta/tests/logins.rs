@@ -1,5 +1,7 @@
 //! The sources of accounts, and the invitations that create accounts.
 
+mod first_logins;
+
 use conclave_accounts::AccountRefusal::{self, *};
 use conclave_accounts::AccountRequest::{Add, Admit, Delete, Import, SetPassword, SetSource};
 use conclave_accounts::{Account, Source};

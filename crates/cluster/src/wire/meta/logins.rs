@@ -5,7 +5,7 @@ use conclave_xmpp::{BareJid, Credentials};
 use prost::Message;
 
 use super::{decode_digest, proto};
-use crate::meta::{AccountInvitation, InvitationDigest, InvitationUse};
+use crate::meta::{AccountInvitation, FirstLogin, InvitationDigest, InvitationUse, MetaChange};
 use crate::wire::{Decoded, Undecodable, accounts};
 
 pub(super) fn encode_account(request: &AccountRequest) -> proto::request::Request {
@@ -91,4 +91,29 @@ pub(crate) fn encode_invitation_record(digest: &InvitationDigest, invitation: &A
 
 pub(crate) fn decode_invitation_record(bytes: &[u8]) -> Decoded<(InvitationDigest, AccountInvitation)> {
     decode_invitation(proto::AccountInvitation::decode(bytes).map_err(Undecodable::garbled)?)
+}
+
+pub(super) fn encode_first_login(login: &FirstLogin) -> proto::FirstLogin {
+    proto::FirstLogin { put: encode_put(&login.account, &login.credentials, &login.source), issued: login.issued }
+}
+
+pub(super) fn decode_first_login(login: &proto::FirstLogin) -> Decoded<FirstLogin> {
+    let (account, put) = read_put(&login.put)?;
+    Ok(FirstLogin { account, credentials: (*put.credentials).clone(), source: put.source, issued: login.issued })
+}
+
+pub(super) fn encode_token_deletion(account: &BareJid, time: Option<u64>) -> proto::TokenDeletion {
+    proto::TokenDeletion { account: account.to_string(), time }
+}
+
+pub(super) fn decode_token_deletion(deletion: proto::TokenDeletion) -> MetaChange {
+    MetaChange::TokenDeletion(BareJid::from_stored(&deletion.account), deletion.time)
+}
+
+pub(crate) fn encode_token_deletion_record(account: &BareJid, time: u64) -> Vec<u8> {
+    encode_token_deletion(account, Some(time)).encode_to_vec()
+}
+
+pub(crate) fn decode_token_deletion_record(bytes: &[u8]) -> Decoded<MetaChange> {
+    proto::TokenDeletion::decode(bytes).map(decode_token_deletion).map_err(Undecodable::garbled)
 }

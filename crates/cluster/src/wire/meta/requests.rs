@@ -62,6 +62,12 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::Remove { node } => To::Remove(*node),
         MetaRequest::Made { shard, voters } => To::Made(proto::Made { shard: (*shard).into(), voters: voters.clone() }),
         MetaRequest::Account(request) => logins::encode_account(request),
+        MetaRequest::AdmitAll { logins, now } => {
+            To::AdmitAll(proto::AdmitAll { logins: logins.iter().map(logins::encode_first_login).collect(), now: *now })
+        }
+        MetaRequest::DeleteAccount { account, now } => {
+            To::DeleteAccount(proto::DeleteAccount { account: account.to_string(), now: *now })
+        }
         MetaRequest::AddInvitation(digest, invitation) => To::AddInvitation(logins::encode_invitation(digest, invitation)),
         MetaRequest::UseInvitation(used) => To::UseInvitation(logins::encode_use(used)),
         MetaRequest::WithdrawInvitation(id) => To::WithdrawInvitation(id.0),
@@ -124,6 +130,12 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::Remove(node) => MetaRequest::Remove { node },
         From::Made(made) => MetaRequest::Made { shard: shard(made.shard)?, voters: made.voters },
         From::Account(account) => MetaRequest::Account(logins::decode_account(&account)?),
+        From::AdmitAll(proto::AdmitAll { logins, now }) => {
+            MetaRequest::AdmitAll { logins: logins.iter().map(logins::decode_first_login).collect::<Decoded<_>>()?, now }
+        }
+        From::DeleteAccount(proto::DeleteAccount { account, now }) => {
+            MetaRequest::DeleteAccount { account: BareJid::from_stored(&account), now }
+        }
         From::Suspend(jid) => MetaRequest::Account(AccountRequest::SetSuspended(BareJid::from_stored(&jid), true)),
         From::Unsuspend(jid) => MetaRequest::Account(AccountRequest::SetSuspended(BareJid::from_stored(&jid), false)),
         From::ImportAccount(request) => MetaRequest::Account(logins::decode_import(&request)?),

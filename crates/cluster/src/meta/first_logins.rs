@@ -1,0 +1,43 @@
+//! Creates the accounts of many first logins with one log entry.
+
+use conclave_accounts::{AccountRequest, Source};
+use conclave_xmpp::{BareJid, Credentials, Feature};
+
+use super::decide::Decided;
+use super::{Meta, MetaDone};
+
+/// A login that an outside source has verified, and whose account is missing or has no subject yet.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FirstLogin {
+    /// The account to create.
+    pub account: BareJid,
+    /// Random keys, which no password matches.
+    pub credentials: Credentials,
+    /// Who has verified the login.
+    pub source: Source,
+    /// The token's claim `iat`, in seconds since 1970.
+    pub issued: Option<u64>,
+}
+
+impl FirstLogin {
+    /// The request for this login alone.
+    pub fn request(&self) -> AccountRequest {
+        AccountRequest::Admit(self.account.clone(), self.credentials.clone(), self.source.clone())
+    }
+}
+
+impl Meta {
+    pub(super) fn admit_all(&self, logins: &[FirstLogin], now: u64) -> Decided {
+        self.check_level(Feature::BatchedLogins)?;
+        let mut changes = self.token_deletions.expire(now);
+
+        // Each login sees those before it, because two people may claim one name.
+        let mut after = self.clone();
+        for login in logins.iter().filter(|login| !self.predates_deletion(login, now)) {
+            let Ok((admitted, _)) = after.decide_account(&login.request()) else { continue };
+            admitted.iter().for_each(|change| after.apply(change));
+            changes.extend(admitted);
+        }
+        Ok((changes, MetaDone::Done))
+    }
+}

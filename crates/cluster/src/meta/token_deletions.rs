@@ -1,0 +1,76 @@
+//! When the accounts of tokens were deleted. A web client reconnects with the token that it has. That login would create the account
+//! again, without its bans.
+
+use conclave_accounts::{AccountRequest, Source};
+use conclave_xmpp::{BareJid, Feature};
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
+
+use super::decide::Decided;
+use super::{FirstLogin, Meta, MetaChange};
+
+/// How long a deletion holds against older tokens: a week. Access tokens expire much sooner.
+const KEPT_SECONDS: u64 = 7 * 24 * 60 * 60;
+
+/// The maximum number of expired deletions that one entry removes. It keeps the entry small.
+const REMOVED_MAX: usize = 256;
+
+/// Times are in seconds since 1970. Clones share their memory, because each entry clones meta.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TokenDeletions {
+    by_account: RedBlackTreeMapSync<BareJid, u64>,
+    by_time: RedBlackTreeSetSync<(u64, BareJid)>,
+}
+
+impl TokenDeletions {
+    pub(super) fn set(&mut self, account: &BareJid, time: Option<u64>) {
+        if let Some(former) = self.get(account) {
+            self.by_account.remove_mut(account);
+            self.by_time.remove_mut(&(former, account.clone()));
+        }
+
+        if let Some(time) = time {
+            self.by_account.insert_mut(account.clone(), time);
+            self.by_time.insert_mut((time, account.clone()));
+        }
+        debug_assert_eq!(self.by_account.size(), self.by_time.size());
+    }
+
+    pub(super) fn get(&self, account: &BareJid) -> Option<u64> {
+        self.by_account.get(account).copied()
+    }
+
+    pub(super) fn accounts(&self) -> impl Iterator<Item = &BareJid> {
+        self.by_account.keys()
+    }
+
+    /// The changes that remove the oldest expired deletions.
+    pub(super) fn expire(&self, now: u64) -> Vec<MetaChange> {
+        let expired = self.by_time.iter().take_while(|(time, _)| has_expired(*time, now));
+        expired.take(REMOVED_MAX).map(|(_, account)| MetaChange::TokenDeletion(account.clone(), None)).collect()
+    }
+}
+
+fn has_expired(deleted: u64, now: u64) -> bool {
+    now.saturating_sub(deleted) >= KEPT_SECONDS
+}
+
+impl Meta {
+    /// Whether the login would create a deleted account again, with a token that may be older than the deletion.
+    pub fn predates_deletion(&self, login: &FirstLogin, now: u64) -> bool {
+        let Some(deleted) = self.token_deletions.get(&login.account) else { return false };
+        let creates = matches!(login.source, Source::Token(_)) && self.accounts.get(&login.account).is_none();
+        creates && !has_expired(deleted, now) && login.issued.is_none_or(|issued| issued < deleted)
+    }
+
+    pub(super) fn delete_account(&self, account: &BareJid, now: u64) -> Decided {
+        self.check_level(Feature::TokenDeletionTimes)?;
+        let (mut changes, done) = self.decide_account(&AccountRequest::Delete(account.clone()))?;
+
+        // The expiry comes first, because it may name the same account.
+        changes.extend(self.token_deletions.expire(now));
+        if self.accounts.get(account).is_some_and(|deleted| matches!(deleted.source, Source::Token(_))) {
+            changes.push(MetaChange::TokenDeletion(account.clone(), Some(now)));
+        }
+        Ok((changes, done))
+    }
+}
