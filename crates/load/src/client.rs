@@ -59,7 +59,10 @@ pub enum Mark<'a> {
 
 impl LoadClient {
     pub async fn connect(address: SocketAddr) -> Result<LoadClient> {
-        let tcp = TcpStream::connect(address).await?;
+        LoadClient::over(TcpStream::connect(address).await?)
+    }
+
+    pub fn over(tcp: TcpStream) -> Result<LoadClient> {
         tcp.set_nodelay(true)?;
         let (tcp, mouth) = tcp.into_split();
         Ok(LoadClient { ear: Ear { tcp, received: Vec::with_capacity(READ_BYTES) }, mouth, counted: None })

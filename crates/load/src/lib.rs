@@ -16,6 +16,7 @@ mod crowd;
 mod day;
 mod etcd;
 mod figures;
+mod first_logins;
 mod gap;
 mod growth;
 mod heard;
@@ -90,7 +91,7 @@ enum What {
         only: Vec<growth::Thing>,
     },
     /// Accounts with contacts: a node with thousands of sessions is killed; and the CPU time of a login and of a direct message,
-    /// beside ejabberd and Prosody with their archives on
+    /// beside ejabberd and Prosody with their archives on. Also thousands of first logins at once
     Logins(logins::Logins),
     /// Memory per account with 50 contacts, OMEMO keys and an avatar, on one node. Each account stores 50 KB in TMPDIR
     Accounts {

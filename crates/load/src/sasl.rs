@@ -97,6 +97,6 @@ fn client_first(jid: &FullJid) -> String {
     format!("n={},r=load", jid.local().unwrap_or_default())
 }
 
-fn hmac(key: &[u8], text: &str) -> Result<[u8; 32]> {
+pub fn hmac(key: &[u8], text: &str) -> Result<[u8; 32]> {
     Ok(Hmac::<Sha256>::new_from_slice(key)?.chain_update(text).finalize().into_bytes().into())
 }
