@@ -102,6 +102,7 @@ impl Draft {
             url: settings.websocket_url.clone(),
             origins: settings.websocket_origins.clone(),
             is_behind_proxy: settings.websocket_behind_proxy,
+            forwarded_from: settings.websocket_forwarded_from.clone(),
         };
     }
 

@@ -105,6 +105,15 @@ pub struct WebSocket {
     pub origins: Vec<String>,
     /// Whether a proxy terminates TLS, so that the node serves plain HTTP.
     pub is_behind_proxy: bool,
+    /// The proxies that name their clients in `X-Forwarded-For`.
+    pub forwarded_from: Vec<Network>,
+}
+
+impl WebSocket {
+    /// Whether `address` is in `websocket_forwarded_from`.
+    pub fn is_listed_proxy(&self, address: std::net::IpAddr) -> bool {
+        self.forwarded_from.iter().any(|network| network.contains(address))
+    }
 }
 
 /// The node that a data directory belongs to.

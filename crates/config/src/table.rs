@@ -76,6 +76,9 @@ settings! {
     /// Serve `websocket` without TLS, because a reverse proxy terminates it. Make sure that only the proxy can reach these
     /// addresses
     pub(crate) websocket_behind_proxy: bool = false, switch(), Node, Web;
+    /// Reverse proxies that append the client's address to the header X-Forwarded-For. Limits and logs then use the last address
+    /// in it that is not listed here. The node ignores this header from all others [default: none]
+    pub(crate) websocket_forwarded_from: Vec<Network> = vec![], list(network, NETWORKS), Node, Web;
     /// The public URL of the path /files on the `websocket` port. It turns uploads on (XEP-0363). Its host should reach every
     /// node, and serve no other site [default: none; no uploads]
     pub files_url: String = String::new(),

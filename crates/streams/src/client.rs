@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 #[derive(Clone, Copy, Debug)]
 pub enum RemoteEnd {
-    /// The client's own address, from the socket or from a PROXY header.
+    /// The client's own address, from the socket, a PROXY header or `X-Forwarded-For`.
     At(SocketAddr),
     /// The address of a proxy that hides the client. All its clients share this address, so no limit per address applies.
     Behind(SocketAddr),

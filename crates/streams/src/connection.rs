@@ -38,6 +38,7 @@ use tracing::debug;
 
 use crate::client::RemoteEnd;
 use crate::router;
+use crate::slots::ConnectionSlot;
 use handshake::accept_tls;
 use refusals::{ping_unanswered, resumed_elsewhere, session_ended, stranger_ended};
 use silence::{Measure, Silence};
@@ -52,24 +53,27 @@ const WRITE_MAX: Duration = Duration::from_secs(10);
 /// A client's socket, in plaintext or with TLS. The TLS stream is boxed, so that an idle plaintext connection stays small.
 pub(crate) type Io = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
-pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, terms: Arc<Terms>) {
-    let client: RemoteEnd = client.into();
+/// Serves a client. If its proxy names it in the HTTP request, `slot` counts for that address from then on.
+pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, slot: Option<&mut ConnectionSlot>, terms: Arc<Terms>) {
+    let mut client: RemoteEnd = client.into();
+    let outcome = served(tcp, &mut client, slot, terms).await;
+
     let peer = client.socket();
-    match served(tcp, client, terms).await {
+    match outcome {
         Ok(()) => debug!(%peer, "closed"),
         Err(error) => debug!(%peer, %error, "lost"),
     }
 }
 
-async fn served(tcp: TcpStream, client: RemoteEnd, terms: Arc<Terms>) -> io::Result<()> {
+async fn served(tcp: TcpStream, client: &mut RemoteEnd, slot: Option<&mut ConnectionSlot>, terms: Arc<Terms>) -> io::Result<()> {
     let mut deadline = Instant::now() + terms.unauthenticated_max;
     // The connection batches its writes itself, so Nagle's algorithm would gain nothing.
     tcp.set_nodelay(true)?;
     silence::bound_it(&tcp)?;
     let mut early = Vec::new();
     // Boxed, so that the future of each connection stays small.
-    Box::pin(handshake::warn_of_proxy_header(&tcp, client, deadline, &terms)).await;
-    let (io, stream) = match Box::pin(handshake::begin(tcp, deadline, &terms, &mut early)).await? {
+    Box::pin(handshake::warn_of_proxy_header(&tcp, *client, deadline, &terms)).await;
+    let (io, stream) = match Box::pin(handshake::begin_within_limit(tcp, client, slot, deadline, &terms, &mut early)).await? {
         ControlFlow::Continue(begun) => begun,
         ControlFlow::Break(call) => {
             let Some(upgraded) = Box::pin(handshake::serve_files(call, &terms, &mut early)).await? else { return Ok(()) };
@@ -81,7 +85,7 @@ async fn served(tcp: TcpStream, client: RemoteEnd, terms: Arc<Terms>) -> io::Res
     let farewell = SessionEnd::Error;
     let mut connection = Connection {
         io,
-        client,
+        client: *client,
         stream,
         terms,
         account: None,

@@ -8,6 +8,7 @@ pub mod client;
 pub mod clients;
 pub mod connection;
 mod files;
+mod forwarded;
 pub mod gateway;
 pub mod listener;
 pub mod logins;

@@ -38,6 +38,11 @@ pub trait Service: Send + Sync + 'static {
         false
     }
 
+    /// Whether `peer` is a client, or a proxy that names its client only in the HTTP request.
+    fn remote_end(&self, peer: SocketAddr) -> RemoteEnd {
+        RemoteEnd::At(peer)
+    }
+
     fn serve(self: Arc<Self>, tcp: TcpStream, client: RemoteEnd, slot: ConnectionSlot) -> impl Future<Output = ()> + Send;
 
     /// Rejects a connection. `limit` says which limit is reached, and has its value.
@@ -88,7 +93,7 @@ fn admit(tcp: TcpStream, peer: SocketAddr, door: &Arc<Door<impl Service>>, conne
         connections.spawn(async move { door.admit_from_balancer(tcp, peer, of_all).await });
         return;
     }
-    let client = if door.service.is_behind_proxy() { RemoteEnd::Behind(peer) } else { RemoteEnd::At(peer) };
+    let client = if door.service.is_behind_proxy() { RemoteEnd::Behind(peer) } else { door.service.remote_end(peer) };
     match door.places.take_for(of_all, client.address()) {
         Ok(place) => drop(connections.spawn(door.service.clone().serve(tcp, client, place))),
         Err(why) => door.turn_away(tcp, client, why),
@@ -108,13 +113,19 @@ impl Service for Terms {
         matches!(&self.entrance, Entrance::Web(web) if web.is_behind_proxy)
     }
 
-    async fn serve(self: Arc<Self>, tcp: TcpStream, client: RemoteEnd, slot: ConnectionSlot) {
-        connection::serve(tcp, client, self).await;
-        drop(slot);
+    fn remote_end(&self, peer: SocketAddr) -> RemoteEnd {
+        match &self.entrance {
+            Entrance::Web(web) if web.is_listed_proxy(peer.ip()) => RemoteEnd::Behind(peer),
+            _ => RemoteEnd::At(peer),
+        }
+    }
+
+    async fn serve(self: Arc<Self>, tcp: TcpStream, client: RemoteEnd, mut slot: ConnectionSlot) {
+        connection::serve(tcp, client, Some(&mut slot), self).await;
     }
 
     fn turn_away(self: &Arc<Self>, tcp: TcpStream, client: RemoteEnd, limit: (TurnedAway, usize), farewells: &Farewells) {
-        farewells.without_place(tcp, client.peer(), limit, self);
+        farewells.without_place(tcp, client, limit, self);
     }
 }
 
@@ -125,7 +136,7 @@ impl<S: Service> Door<S> {
         let header = timeout(HEADER_MAX, proxy_protocol::client(&mut tcp));
         let Some(header) = self.service.stopped().run_until_cancelled(header).await else { return };
         let client = match header.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
-            Ok(client) => client.map_or(RemoteEnd::Behind(balancer), RemoteEnd::At),
+            Ok(client) => client.map_or(RemoteEnd::Behind(balancer), |named| self.service.remote_end(named)),
             // Health checks of load balancers open a connection and close it again.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return debug!(%balancer, "closed"),
             Err(error) => return self.farewells.without_header(balancer, &error),

@@ -89,7 +89,7 @@ impl Logins {
         }
     }
 
-    /// Whether the address may begin another guest session. The guests behind a proxy share its limit, as nothing else bounds them.
+    /// Whether the address may begin another guest session. Guests that a proxy hides share its limit: nothing else bounds them.
     pub(crate) fn admit_guest(&self, client: RemoteEnd) -> bool {
         let (mut guests, source, now) = (self.guests.locked(), LoginSource::of(client.peer()), self.began.elapsed());
         let is_admitted = guests.level(source, now) + self.guest_interval <= MINUTE;

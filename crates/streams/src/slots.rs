@@ -24,6 +24,7 @@ pub struct ConnectionSlot {
     _of_all: OfAll,
     by_source: Arc<Mutex<HashMap<LoginSource, usize>>>,
     source: Option<LoginSource>,
+    pub(crate) per_address_max: usize,
 }
 
 /// A permit that counts one connection against the total limit. The per-address limit is checked later, when the client's address
@@ -70,16 +71,27 @@ impl ConnectionSlots {
     /// Counts a connection against the limit per address; `of_all` already counts it against the total limit. `address` is `None`
     /// if a proxy hides the client.
     pub fn take_for(&self, of_all: OfAll, address: impl Into<Option<IpAddr>>) -> Result<ConnectionSlot, TurnedAway> {
-        let source = address.into().map(LoginSource::of);
-        if let Some(source) = source {
-            let mut by_source = self.by_source.locked();
-            let here = by_source.entry(source).or_default();
-            if self.per_address_max > 0 && *here >= self.per_address_max {
-                return Err(TurnedAway::AddressMax);
-            }
-            *here += 1;
+        let by_source = self.by_source.clone();
+        let mut slot = ConnectionSlot { _of_all: of_all, by_source, source: None, per_address_max: self.per_address_max };
+        slot.count_for(address.into())?;
+        Ok(slot)
+    }
+}
+
+impl ConnectionSlot {
+    /// Counts the connection against the limit of its address, unless that is unknown or has been done.
+    pub(crate) fn count_for(&mut self, address: Option<IpAddr>) -> Result<(), TurnedAway> {
+        let Some(source) = address.filter(|_| self.source.is_none()).map(LoginSource::of) else { return Ok(()) };
+
+        let mut by_source = self.by_source.locked();
+        let here = by_source.entry(source).or_default();
+        if self.per_address_max > 0 && *here >= self.per_address_max {
+            return Err(TurnedAway::AddressMax);
         }
-        Ok(ConnectionSlot { _of_all: of_all, by_source: self.by_source.clone(), source })
+
+        *here += 1;
+        self.source = Some(source);
+        Ok(())
     }
 }
 

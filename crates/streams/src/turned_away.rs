@@ -19,6 +19,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
+use crate::client::RemoteEnd;
 use crate::connection::{Terms, handshake};
 use crate::files::Failure;
 
@@ -60,9 +61,26 @@ impl Farewells {
         Farewells(Arc::new(Inner { metrics, told, full, address_full, no_header, unexpected_header: Seldom::default() }))
     }
 
-    /// Rejects a connection because a limit is reached. `why` names the limit: total connections, connections per address, or
-    /// file descriptors. `max` is the connection limit, and is only used in the log message.
-    pub(crate) fn without_place(&self, tcp: TcpStream, client: IpAddr, (why, max): (TurnedAway, usize), terms: &Arc<Terms>) {
+    /// Rejects a connection because a limit is reached.
+    pub(crate) fn without_place(&self, tcp: TcpStream, mut client: RemoteEnd, limit: (TurnedAway, usize), terms: &Arc<Terms>) {
+        let error = self.note(client.peer(), limit);
+        let Some(descriptor) = Descriptor::take(Purpose::Farewell) else { return };
+        let Ok(permit) = self.0.told.clone().try_acquire_owned() else { return };
+
+        let terms = terms.clone();
+        tasks::spawn(async move {
+            let begun = handshake::begin(tcp, &mut client, Instant::now() + HANDSHAKE_MAX, &terms, &mut Vec::new()).await;
+            if let Ok(begun) = begun {
+                // The client may be gone already.
+                let _ = tell(begun, error).await;
+            }
+            drop((permit, descriptor));
+        });
+    }
+
+    /// Counts and logs a rejection, and returns the error for the client. `why` names the limit: total connections, connections per
+    /// address, or file descriptors. `max` is the connection limit, and is only used in the log message.
+    pub(crate) fn note(&self, client: IpAddr, (why, max): (TurnedAway, usize)) -> StreamError {
         self.0.metrics.turned_away.count(why);
         let full =
             (StreamCondition::ResourceConstraint, "the server has reached its maximum number of connections; try again later");
@@ -80,14 +98,7 @@ impl Farewells {
                 full
             }
         };
-        let Some(descriptor) = Descriptor::take(Purpose::Farewell) else { return };
-        let Ok(permit) = self.0.told.clone().try_acquire_owned() else { return };
-        let (error, terms) = (StreamError::new(error.0).text(error.1), terms.clone());
-        tasks::spawn(async move {
-            // The client may be gone already.
-            let _ = tell(tcp, error, &terms).await;
-            drop((permit, descriptor));
-        });
+        StreamError::new(error.0).text(error.1)
     }
 
     /// Counts and logs a load balancer's connection that does not start with a valid PROXY header.
@@ -102,8 +113,9 @@ impl Farewells {
     }
 }
 
-async fn tell(tcp: TcpStream, error: StreamError, terms: &Terms) -> io::Result<()> {
-    let (mut io, mut stream) = match handshake::begin(tcp, Instant::now() + HANDSHAKE_MAX, terms, &mut Vec::new()).await? {
+/// Tells a client why it is rejected, and closes the connection.
+pub(crate) async fn tell(begun: handshake::Begun, error: StreamError) -> io::Result<()> {
+    let (mut io, mut stream) = match begun {
         ControlFlow::Continue(begun) => begun,
         ControlFlow::Break(call) => {
             return timeout(FAREWELL_MAX, call.close(Err(Failure::unavailable("too many connections; try again")))).await?;
@@ -155,7 +167,8 @@ fn log_address_full((address, max): &(IpAddr, usize), number: u64) {
         setting = "connections_per_address_max",
         number,
         "connection rejected: this address has reached `connections_per_address_max` ({max}). If it is a load balancer, enable \
-         the PROXY protocol on it and add it to `proxy_protocol_from`"
+         the PROXY protocol on it and add it to `proxy_protocol_from`. If it is a web server, add it to \
+         `websocket_forwarded_from`"
     );
 }
 

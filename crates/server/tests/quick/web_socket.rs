@@ -2,6 +2,7 @@
 
 use std::net::TcpStream;
 
+use conclave_testkit::within;
 use tungstenite::{ClientRequestBuilder, Message, WebSocket};
 
 use crate::common::{DevServer, LIMIT};
@@ -13,10 +14,18 @@ struct Page(WebSocket<TcpStream>);
 
 impl Page {
     fn open(server: &DevServer, origin: &str) -> Result<Page, String> {
+        Page::with_header(server, "Origin", origin)
+    }
+
+    fn forwarded_for(server: &DevServer, addresses: &str) -> Page {
+        Page::with_header(server, "X-Forwarded-For", addresses).unwrap()
+    }
+
+    fn with_header(server: &DevServer, name: &str, value: &str) -> Result<Page, String> {
         let uri: tungstenite::http::Uri = server.websocket.parse().unwrap();
         let tcp = TcpStream::connect(uri.authority().unwrap().as_str()).unwrap();
         tcp.set_read_timeout(Some(LIMIT)).unwrap();
-        let request = ClientRequestBuilder::new(uri).with_sub_protocol("xmpp").with_header("Origin", origin);
+        let request = ClientRequestBuilder::new(uri).with_sub_protocol("xmpp").with_header(name, value);
         tungstenite::client(request, tcp).map(|(socket, _)| Page(socket)).map_err(|error| error.to_string())
     }
 
@@ -95,4 +104,54 @@ fn a_web_server_is_not_counted_as_one_client_when_a_balancer_serves_the_other_po
     page.ask(&PLAIN.replace("cGFzc3dvcmQ=", "d3Jvbmc="), "<not-authorized/>");
     let said = server.dev.said();
     assert!(said.contains("login failed proxy=127.0.0.1 account="), "{said}");
+}
+
+/// A server that takes one guest a minute, and two connections, from each address.
+fn server_behind(proxy: &str) -> DevServer {
+    DevServer::start_with(&[
+        ("CONCLAVE_WEBSOCKET_FORWARDED_FROM", proxy),
+        ("CONCLAVE_GUESTS", "true"),
+        ("CONCLAVE_GUEST_LOGINS_PER_MINUTE", "1"),
+        ("CONCLAVE_CONNECTIONS_PER_ADDRESS_MAX", "2"),
+        ("CONCLAVE_LOG", "info"),
+    ])
+}
+
+fn guest(server: &DevServer, addresses: &str, expected: &str) -> Page {
+    let mut page = Page::forwarded_for(server, addresses);
+    page.ask(OPEN, "ANONYMOUS");
+    page.ask("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='ANONYMOUS'>=</auth>", "<success");
+    page.ask(OPEN, "<bind");
+
+    let answer =
+        page.ask("<iq xmlns='jabber:client' type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>", "</iq>");
+    assert!(answer.contains(expected), "{addresses}: {answer}");
+    page
+}
+
+#[test]
+fn limits_and_logs_use_the_address_that_a_listed_proxy_forwards() {
+    let server = server_behind("127.0.0.1");
+    let _open = [
+        guest(&server, "192.0.2.1", "</jid>"),
+        guest(&server, "192.0.2.2", "</jid>"),
+        guest(&server, "192.0.2.9, 192.0.2.1", "guest_logins_per_minute"),
+    ];
+    Page::forwarded_for(&server, "192.0.2.1").until("too many connections from your address");
+
+    let mut guesser = Page::forwarded_for(&server, "192.0.2.3");
+    guesser.ask(OPEN, "PLAIN");
+    guesser.ask(&PLAIN.replace("cGFz", "cGFy"), "<not-authorized");
+
+    for (event, address) in [("connection rejected", "address=192.0.2.1"), ("login failed", "address=192.0.2.3")] {
+        let line = within(LIMIT, event, || server.dev.said().lines().find(|line| line.contains(event)).map(str::to_owned));
+        assert!(line.contains(address), "{line}");
+    }
+}
+
+#[test]
+fn an_unlisted_peer_forwards_no_address() {
+    let server = server_behind("10.0.0.10");
+    guest(&server, "192.0.2.1", "</jid>");
+    guest(&server, "192.0.2.2", "guest_logins_per_minute");
 }

@@ -43,7 +43,9 @@ impl Connection {
         }
         if self.stream.is_guest() && !self.terms.logins.admit_guest(self.client) {
             self.terms.hub.metrics.refused.count(Refused::Budget);
-            let refusal = StanzaError::wait("too many guests have logged in from this address; try again in a minute");
+            let refusal = StanzaError::wait(
+                "too many guests have logged in from this address (`guest_logins_per_minute`); try again in a minute",
+            );
             return self.answer(|stream, out| stream.bound(Err(refusal), out));
         }
         let Terms { hub, parking, shutdown, .. } = &*self.terms;

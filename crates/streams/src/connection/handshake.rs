@@ -17,15 +17,16 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use super::{Entrance, Io, Terms};
 use crate::client::RemoteEnd;
 use crate::files::{FileCall, FileRequest};
+use crate::slots::ConnectionSlot;
 use crate::tls::Acceptor;
 use crate::web::WebConnection;
-use crate::{proxy_protocol, web};
+use crate::{forwarded, proxy_protocol, turned_away, web};
 
 /// The first byte of a TLS handshake. No HTTP request begins with it.
 const TLS_HANDSHAKE: u8 = 22;
 
 /// A connection goes on with an XML stream, unless it asks for a file.
-type Begun = ControlFlow<FileCall, (Io, Stream)>;
+pub(crate) type Begun = ControlFlow<FileCall, (Io, Stream)>;
 
 /// Warns if the connection begins with a PROXY header. The handshake or the stream then fails, without knowing why.
 pub(super) async fn warn_of_proxy_header(tcp: &TcpStream, client: RemoteEnd, deadline: Instant, terms: &Terms) {
@@ -35,12 +36,37 @@ pub(super) async fn warn_of_proxy_header(tcp: &TcpStream, client: RemoteEnd, dea
     }
 }
 
+/// Like [`begin`], but turns the client away if its proxy names an address that has too many connections.
+pub(super) async fn begin_within_limit(
+    tcp: TcpStream,
+    client: &mut RemoteEnd,
+    slot: Option<&mut ConnectionSlot>,
+    deadline: Instant,
+    terms: &Terms,
+    out: &mut Vec<Action>,
+) -> io::Result<Begun> {
+    let begun = begin(tcp, client, deadline, terms, out).await?;
+    let Some(slot) = slot else { return Ok(begun) };
+    let Err(why) = slot.count_for(client.address()) else { return Ok(begun) };
+
+    let error = terms.farewells.note(client.peer(), (why, slot.per_address_max));
+    turned_away::tell(begun, error).await?;
+    Err(io::ErrorKind::ConnectionRefused.into())
+}
+
 /// Performs the handshakes that precede the XML stream: direct TLS or the WebSocket upgrade. If XML arrives together with a
-/// handshake, the stream parses it and adds the resulting actions to `out`.
-pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Begun> {
+/// handshake, the stream parses it and adds the resulting actions to `out`. If `client` is a listed proxy, it becomes the client
+/// that the request names.
+pub(crate) async fn begin(
+    tcp: TcpStream,
+    client: &mut RemoteEnd,
+    deadline: Instant,
+    terms: &Terms,
+    out: &mut Vec<Action>,
+) -> io::Result<Begun> {
     let (io, binding) = match (&terms.entrance, &terms.tls) {
         (Entrance::Web(web), _) => {
-            let upgraded = timeout_at(deadline, upgrade(tcp, web, deadline, terms, out));
+            let upgraded = timeout_at(deadline, upgrade(tcp, client, web, deadline, terms, out));
             return terms.shutdown.run_until_cancelled(upgraded).await.ok_or(io::ErrorKind::ConnectionAborted)??;
         }
         (Entrance::DirectTls, Some(tls)) => {
@@ -74,7 +100,14 @@ fn configured(stream: Stream, terms: &Terms) -> Stream {
     stream.with_brake().idle_after(idle_seconds).with_account_features(routing::caps(&terms.hub.service()))
 }
 
-async fn upgrade(tcp: TcpStream, web: &WebSocket, deadline: Instant, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Begun> {
+async fn upgrade(
+    tcp: TcpStream,
+    client: &mut RemoteEnd,
+    web: &WebSocket,
+    deadline: Instant,
+    terms: &Terms,
+    out: &mut Vec<Action>,
+) -> io::Result<Begun> {
     let mut first = [0];
     tcp.peek(&mut first).await?;
     let has_proxy_header = proxy_protocol::is_next(&tcp).await;
@@ -86,30 +119,50 @@ async fn upgrade(tcp: TcpStream, web: &WebSocket, deadline: Instant, terms: &Ter
     // Browsers cannot use channel binding, but other WebSocket clients can. Behind a proxy there is no channel binding data,
     // because the client's TLS ends at the proxy.
     let binding = if web.is_behind_proxy { Some(ChannelBinding::default()) } else { binding };
-    let mut connection =
-        WebConnection { io, input: BytesMut::with_capacity(1024), binding, requests: 0, is_of_proxy: web.is_behind_proxy };
+    let is_forwarded = web.is_listed_proxy(client.peer());
+    let is_of_proxy = web.is_behind_proxy || is_forwarded;
+    let mut connection = WebConnection { io, input: BytesMut::with_capacity(1024), binding, requests: 0, is_of_proxy };
 
     if has_proxy_header {
         connection.io.read_buf(&mut connection.input).await?;
         let refusal = web::refusal("400 Bad Request", "", "unexpected PROXY header; check `proxy_protocol_from`");
         return send_last(connection, refusal, terms, out).await;
     }
-    next_request(connection, web, terms, out).await
+
+    // A proxy's connection serves only one request, so it has only one client.
+    let response = read_head(&mut connection, web).await?;
+    if is_forwarded && let Some(named) = forwarded::client(&connection.input, web) {
+        *client = RemoteEnd::At(named);
+    }
+    answer(connection, response, terms, out).await
 }
 
-/// Reads the head of a request, and answers it unless it is for a file.
 async fn next_request(mut connection: WebConnection, web: &WebSocket, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Begun> {
-    let is_secure = connection.binding.is_some();
-    let response = loop {
-        if let Some(response) = web::respond(&connection.input, web, is_secure) {
-            break response;
+    let response = read_head(&mut connection, web).await?;
+    answer(connection, response, terms, out).await
+}
+
+/// Reads until the input has the head of a request, and returns the response to it.
+async fn read_head(connection: &mut WebConnection, web: &WebSocket) -> io::Result<web::Response> {
+    loop {
+        if let Some(response) = web::respond(&connection.input, web, connection.binding.is_some()) {
+            connection.requests += 1;
+            return Ok(response);
         }
         if connection.io.read_buf(&mut connection.input).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-    };
-    connection.requests += 1;
+    }
+}
 
+/// Sends the response, unless the request is for a file.
+async fn answer(
+    mut connection: WebConnection,
+    response: web::Response,
+    terms: &Terms,
+    out: &mut Vec<Action>,
+) -> io::Result<Begun> {
+    let is_secure = connection.binding.is_some();
     if !is_secure && !terms.stream.plain_without_tls {
         let refusal = web::refusal("400 Bad Request", "", "this port needs TLS: use wss://, or set `websocket_behind_proxy`");
         return send_last(connection, refusal, terms, out).await;

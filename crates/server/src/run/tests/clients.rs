@@ -37,7 +37,7 @@ async fn a_client_that_is_gone_is_noticed() {
         blank_after: Duration::from_millis(50),
         ..terms(&running.node, None, Entrance::StartTls, true, running.node.new_parking())
     };
-    let served = tokio::spawn(connection::serve(TcpStream::from_std(accepted).unwrap(), peer, Arc::new(terms)));
+    let served = tokio::spawn(connection::serve(TcpStream::from_std(accepted).unwrap(), peer, None, Arc::new(terms)));
 
     for step in login::steps(&FullJid::parse("romeo@localhost/garden").unwrap(), "password") {
         talk(&mut client, &step.say, step.mark).await;
@@ -61,7 +61,7 @@ async fn a_login_does_not_outlast_its_account() {
     let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     let (accepted, peer) = listener.accept().await.unwrap();
     let terms = terms(&running.node, None, Entrance::StartTls, true, running.node.new_parking());
-    tokio::spawn(connection::serve(accepted, peer, Arc::new(terms)));
+    tokio::spawn(connection::serve(accepted, peer, None, Arc::new(terms)));
 
     let steps = login::steps(&FullJid::parse("romeo@localhost/garden").unwrap(), "password");
     let (bind, login) = steps.split_last().unwrap();
