@@ -3,6 +3,7 @@
 mod accounts;
 pub mod addresses;
 pub mod bounce;
+mod direct_messages;
 mod domain;
 mod guests;
 mod remote;
@@ -90,6 +91,10 @@ pub fn route(sender: &FullJid, mut stanza: Stanza, context: &RoutingContext) -> 
     if let Some(reply) = guests::intercept(sender, &stanza, context) {
         return reply;
     }
+    if let Err(error) = direct_messages::check_sent(sender, &mut stanza, context) {
+        return Destination::Reply(stanza.error_reply(&error));
+    }
+
     if context.has_account_features {
         if let Stanza::Iq(iq) = &stanza
             && let Some(destination) = accounts::registration(sender, iq, context).or_else(|| accounts::invitation(iq, context))

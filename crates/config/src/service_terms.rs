@@ -75,6 +75,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         ("room_defaults" | "files_url", "") => None,
         ("files_url", _) => Some(Feature::Files),
         ("shard_replicas", "5") => Some(Feature::ReplicaCount),
+        ("direct_messages", "false") => Some(Feature::DirectMessageSwitch),
         ("guests", "true") => Some(Feature::Guests),
         ("sasl_mechanisms", _) => Some(Feature::MechanismChoice),
         ("room_defaults", _) | ("room_lock_seconds_max", "0") => Some(Feature::RoomDefaults),

@@ -321,6 +321,9 @@ settings! {
     pub public_rooms: WhoMay = WhoMay::Anyone, choice(WHO_MAY), Service, Permissions;
     /// Whether users may delete their own accounts from their clients (XEP-0077). That also deletes their contacts and archives
     pub users_delete_accounts: bool = false, switch(), Service, Permissions;
+    /// Whether users may reach each other outside rooms: by messages, subscriptions, directed presences and calls. If not, they
+    /// cannot use other servers either. Components and invitations from rooms still work
+    pub direct_messages: bool = true, switch(), Service, Permissions;
     /// The options that new rooms start with. Their owners can change them, and existing rooms are not affected.
     /// `persistent_rooms` and `public_rooms` take precedence [default: none; new rooms are temporary, hidden and semi-anonymous]
     pub room_defaults: RoomDefaults = RoomDefaults::default(),

@@ -134,6 +134,8 @@ pub struct Service {
     pub publicity_restricted: bool,
     /// Whether users may delete their own accounts.
     pub users_delete_accounts: bool,
+    /// Whether users may reach each other outside rooms.
+    pub direct_messages: bool,
     /// The maximum number of occupants per room. A room may set a lower limit.
     pub occupants_max: u32,
     /// The maximum number of history messages that a room may keep.
@@ -189,6 +191,7 @@ impl Default for Service {
             persistence_restricted: false,
             publicity_restricted: false,
             users_delete_accounts: false,
+            direct_messages: true,
             occupants_max: u32::MAX,
             history_max: u32::MAX,
             archive_days: 0,

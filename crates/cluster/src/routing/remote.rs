@@ -3,7 +3,7 @@
 use conclave_accounts::{RemoteStanza, features};
 use conclave_xmpp::{BareJid, Condition, Encoded, Feature, Iq, Stanza, StanzaError};
 
-use super::{RoutingContext, accounts, domain, uploads};
+use super::{RoutingContext, accounts, direct_messages, domain, uploads};
 
 /// What the caller does with the stanza of a remote address.
 #[derive(Debug)]
@@ -26,12 +26,17 @@ pub fn route_component(remote: &RemoteStanza, context: &RoutingContext) -> Remot
         Stanza::Iq(iq) if *context.domain == remote.to && domain::gives_external_services(iq, context) => {
             RemoteDestination::ExternalServices(iq.clone())
         }
-        _ => route_remote(remote, context),
+        _ => to_accounts(remote, context),
     }
 }
 
-/// Routes a stanza to what every remote address may reach: the accounts and their domain.
+/// Routes a stanza of another server.
 pub fn route_remote(remote: &RemoteStanza, context: &RoutingContext) -> RemoteDestination {
+    direct_messages::intercept_received(remote, context).unwrap_or_else(|| to_accounts(remote, context))
+}
+
+/// Routes a stanza to what every remote address may reach: the accounts and their domain.
+fn to_accounts(remote: &RemoteStanza, context: &RoutingContext) -> RemoteDestination {
     let RemoteStanza { to, stanza, .. } = remote;
     let checked = match stanza {
         _ if to.domain() != context.domain.as_str() => {

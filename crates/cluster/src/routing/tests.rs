@@ -1,3 +1,5 @@
+mod direct_messages;
+
 use conclave_xmpp::Feature;
 
 use super::*;

@@ -6,7 +6,7 @@ use conclave_xmpp::{
     keyed_hash, ns,
 };
 
-use crate::features::{disco, remote_replies};
+use crate::features::{disco, private_message, remote_replies};
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
@@ -37,6 +37,10 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &RoomRequest, c
     if is_for_account(iq) && !(iq.kind == IqKind::Get && context.service.domains.is_remote(&target.jid)) {
         // The home answers permitted vCard requests to local accounts itself (`Room::account_asked`).
         return Err(Refusal::new(Condition::ServiceUnavailable, "this account does not support the request"));
+    }
+    // An IQ can carry text, a call or a file.
+    if !context.service.direct_messages && !is_for_account(iq) && !private_message::may_send(existing, &sender.jid, sender.role) {
+        return Err(Refusal::not_allowed("this room allows you no private messages, and `direct_messages` is off"));
     }
     // Skip detached sessions: they cannot answer until they reconnect, which may never happen.
     let Some(seat) = target.seats.iter().rfind(|seat| seat.detached.is_none()) else {

@@ -90,6 +90,11 @@ fn read<'a>(invite: &'a Element, request: &RoomRequest, context: &Context) -> Re
     if to.local().is_none() || !is_reachable {
         return Err(Refusal::new(Condition::ItemNotFound, format!("\"{to}\" is not an account on this server")));
     }
+    if !service.direct_messages {
+        // The inviter's text would be a direct message.
+        return Ok(Invitation { to, reason: String::new(), continued: None });
+    }
+
     let reason = invite.child("reason", ns::MUC_USER).map(Element::text).unwrap_or_default();
     admin::REASON.check(&reason)?;
     let continued = invite.child("continue", ns::MUC_USER);

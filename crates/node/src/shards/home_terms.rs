@@ -106,6 +106,7 @@ impl HomeTerms {
             persistence_restricted: terms.persistent_rooms == WhoMay::Admins,
             publicity_restricted: terms.public_rooms == WhoMay::Admins,
             users_delete_accounts: terms.users_delete_accounts,
+            direct_messages: terms.direct_messages,
             occupants_max: limits.occupants_per_room_max,
             history_max: limits.history_max,
             archive_days: limits.archive_days,

@@ -18,6 +18,7 @@ mod demo;
 mod destroying;
 mod dev;
 mod dev_page;
+mod direct_messages;
 mod disk;
 mod ending;
 mod export;
