@@ -237,6 +237,15 @@ pub struct Rename {
     pub renamed: bool,
 }
 
+/// A message begins its sender's wait in slow mode.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Slowed {
+    /// When the wait begins.
+    pub spoke: ClockTime,
+    /// How many waiting senders the room remembers. `None` in entries from before feature level 18.
+    pub speakers_max: Option<u32>,
+}
+
 /// A groupchat message, or a message that sets the subject.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Said {
@@ -256,7 +265,7 @@ pub struct Said {
     /// just the log index, so different clusters issue the same ids.
     pub keyed_id: bool,
     /// When the message was sent; set only if slow mode (XEP-0500) applies to the sender. Since feature level 4.
-    pub slowed: Option<ClockTime>,
+    pub slowed: Option<Slowed>,
     /// The stanza id of the message that this one retracts (XEP-0424). Since feature level 4.
     pub retracts: Option<CompactString>,
     /// The retracted message and its corrections, as far as the home found them. Since feature level 6.

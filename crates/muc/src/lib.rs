@@ -42,6 +42,7 @@ mod percent;
 mod planted;
 #[cfg(debug_assertions)]
 pub mod planted;
+mod recent;
 pub mod refusal;
 mod render;
 pub mod request;
@@ -86,6 +87,7 @@ pub use listing::{Listing, ListingDetails, RoomOrder, RoomPage, RoomQuery, WordP
 pub use occupant::{Detached, Occupant, Seat};
 pub use occupant_list::OccupantList;
 pub use past_seats::Seated;
+pub use recent::{Keyed, Numbered, Recent};
 pub use refusal::Refusal;
 pub use render::{removed_by_shutdown, removed_untold};
 pub use request::{Context, RequestBody, RoomRequest, Service};

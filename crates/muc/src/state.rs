@@ -23,6 +23,7 @@ use crate::lazy_queue::LazyQueue;
 use crate::moving::ImportMark;
 use crate::occupant::Occupant;
 use crate::occupants::{IrregularNicks, Occupants};
+use crate::recent::Recent;
 use crate::request::Context;
 use crate::role::Role;
 use crate::room::{Generations, Room};
@@ -75,7 +76,9 @@ pub struct RoomState {
     /// The room's hats (XEP-0317), and the users to whom they are assigned.
     pub hats: Hats,
     /// In slow mode, the senders who must wait before their next message, oldest first.
-    pub speakers: QueueSync<SlowedSender>,
+    pub speakers: Recent<SlowedSender>,
+    /// The waiting senders of messages from before feature level 18.
+    pub legacy_speakers: QueueSync<SlowedSender>,
     /// The accounts that are under a timed mute.
     pub muted: RedBlackTreeMapSync<BareJid, Muted>,
     /// The moderation log, oldest first.
@@ -119,6 +122,7 @@ impl Room {
             vcard: existing.vcard.clone(),
             hats: existing.hats.clone(),
             speakers: existing.speakers.clone(),
+            legacy_speakers: existing.legacy_speakers.clone(),
             muted: existing.muted.clone(),
             moderated: existing.moderated.clone(),
             versions: existing.versions.clone(),
@@ -158,6 +162,7 @@ impl From<RoomState> for Room {
             vcard: state.vcard,
             hats: state.hats,
             speakers: state.speakers,
+            legacy_speakers: state.legacy_speakers,
             muted: state.muted,
             moderated: state.moderated,
             versions: state.versions,
@@ -216,7 +221,9 @@ pub(crate) struct Existing {
     pub vcard: Option<Arc<VCard>>,
     pub hats: Hats,
     /// In slow mode, the senders who must wait before their next message, oldest first.
-    pub speakers: QueueSync<SlowedSender>,
+    pub speakers: Recent<SlowedSender>,
+    /// The waiting senders of messages from before feature level 18.
+    pub legacy_speakers: QueueSync<SlowedSender>,
     /// The accounts that are under a timed mute.
     pub muted: RedBlackTreeMapSync<BareJid, Muted>,
     /// The moderation log, oldest first.

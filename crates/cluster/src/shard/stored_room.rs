@@ -6,7 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use conclave_muc::versions::Versions;
-use conclave_muc::{Affiliate, Hat, LazyQueue, Moderated, Occupant, QueueItem, Remembered, Room, RoomState, Subject, VCard};
+use conclave_muc::{
+    Affiliate, Hat, LazyQueue, Moderated, Numbered, Occupant, QueueItem, Recent, Remembered, Room, RoomState, SlowedSender,
+    Subject, VCard,
+};
 use conclave_xmpp::{BareJid, Nick};
 use sha2::{Digest, Sha256};
 
@@ -29,6 +32,7 @@ const HAT: &str = "hat/";
 const MODERATED: &str = "moderated/";
 const PACKED_MODERATIONS: &str = "moderations";
 const INVITED: &str = "invited/";
+const SPEAKER: &str = "speaker/";
 
 /// The maximum length of a JID, nick or URI in a key, in bytes. A key contains up to two such names, and must fit the state
 /// store's limit of 1024 bytes.
@@ -62,7 +66,10 @@ pub(crate) fn changes_among(
     difference.of_part(VERSIONS, [&before, &after].map(|state| state.as_ref()?.versions.as_ref()), room::encode_versions);
     difference.of_hats(before.as_ref(), after.as_ref());
     difference.of_moderations(before.as_ref(), after.as_ref());
-    difference.of_invitations([&before, &after].map(|state| state.as_ref().map(|state| &state.invitations)));
+
+    let states = [before.as_ref(), after.as_ref()];
+    difference.of_numbered(INVITED, states.map(|state| Some(&state?.invitations)), room::encode_invited);
+    difference.of_numbered(SPEAKER, states.map(|state| Some(state?.speakers.items())), room::encode_speaker);
     difference.changes
 }
 
@@ -119,7 +126,7 @@ impl Difference {
                 && before.announced == after.announced
                 && before.retracted == after.retracted
                 && before.invite_tokens == after.invite_tokens
-                && before.speakers == after.speakers
+                && before.legacy_speakers == after.legacy_speakers
                 && before.muted == after.muted
         };
         let unchanged = match (before, after) {
@@ -218,12 +225,13 @@ impl Difference {
         }
     }
 
-    fn of_invitations(&mut self, [before, after]: [Option<&Remembered>; 2]) {
+    /// Compares two versions of a list whose items are stored under their numbers.
+    fn of_numbered<T>(&mut self, part: &str, [before, after]: [Option<&Numbered<T>>; 2], encode: fn(&T) -> Vec<u8>) {
         if before.zip(after).is_some_and(|(before, after)| before.ptr_eq(after)) {
             return;
         }
-        for (number, invited) in differing(before.into_iter().flatten(), after.into_iter().flatten()) {
-            self.put(INVITED, &format!("{number:016x}"), invited.map(|invited| room::encode_invited(invited)));
+        for (number, item) in differing(before.into_iter().flatten(), after.into_iter().flatten()) {
+            self.put(part, &format!("{number:016x}"), item.map(|item| encode(item)));
         }
     }
 
@@ -294,6 +302,11 @@ fn named(name: &str) -> Cow<'_, str> {
     Cow::Owned(format!("\0{digits}"))
 }
 
+fn number_of(digits: &[u8]) -> Result<u64, Undecodable> {
+    let number = std::str::from_utf8(digits).ok().and_then(|digits| u64::from_str_radix(digits, 16).ok());
+    number.ok_or_else(|| Undecodable::lacks("a hexadecimal number in a key"))
+}
+
 fn is_of_occupant(key: &[u8]) -> bool {
     let part = key.strip_prefix(ROOM).and_then(split).map(|(_, part)| part);
     part.is_some_and(|part| part.starts_with(OCCUPANT.as_bytes()))
@@ -324,6 +337,7 @@ struct Parts<'a> {
     moderated: BTreeMap<&'a [u8], &'a [u8]>,
     packed_moderations: Option<&'a [u8]>,
     invitations: Remembered,
+    speakers: Recent<SlowedSender>,
 }
 
 impl<'a> Parts<'a> {
@@ -360,6 +374,8 @@ impl<'a> Parts<'a> {
         } else if part.starts_with(INVITED.as_bytes()) {
             let invited = room::decode_invited(value)?;
             self.invitations.insert_mut(invited.number, invited.into());
+        } else if let Some(digits) = part.strip_prefix(SPEAKER.as_bytes()) {
+            self.speakers.insert(number_of(digits)?, room::decode_speaker(value)?);
         } else {
             return Err(Undecodable::lacks("a known room record type"));
         }
@@ -387,6 +403,7 @@ impl<'a> Parts<'a> {
         let address = jid.clone();
         let state = RoomState {
             invitations: self.invitations,
+            speakers: self.speakers,
             moderated,
             affiliates: self.affiliates.into_iter().collect(),
             occupants: self.occupants.into_iter().collect(),

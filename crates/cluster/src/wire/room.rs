@@ -38,7 +38,7 @@ pub(crate) fn encode_head(state: &RoomState) -> Vec<u8> {
         created_ms: state.created.map(|created| created.0),
         creator: state.creator.as_ref().map(BareJid::to_string),
         muted: state.muted.iter().map(wire_muted).collect(),
-        speakers: state.speakers.iter().map(|one| proto::Speaker { id: one.id.to_string(), spoke_ms: one.spoke.0 }).collect(),
+        speakers: state.legacy_speakers.iter().map(wire_speaker).collect(),
     }
     .encode_to_vec()
 }
@@ -46,7 +46,6 @@ pub(crate) fn encode_head(state: &RoomState) -> Vec<u8> {
 /// Decodes a room's header record. Parts that are stored in separate records, such as the occupants, are left empty.
 pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<RoomState> {
     let head = proto::Head::decode(bytes).map_err(Undecodable::garbled)?;
-    let speaker = |one: proto::Speaker| SlowedSender { id: one.id.into(), spoke: ClockTime(one.spoke_ms) };
     Ok(RoomState {
         jid: BareJid::from_stored(&head.jid),
         config: decode_config(Message::decode(&head.config[..]).map_err(Undecodable::garbled)?)?.into(),
@@ -62,7 +61,8 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<RoomState> {
         created: head.created_ms.map(Timestamp),
         creator: head.creator.as_deref().map(BareJid::from_stored),
         muted: head.muted.into_iter().map(read_muted).collect::<Decoded<_>>()?,
-        speakers: head.speakers.into_iter().map(speaker).collect(),
+        legacy_speakers: head.speakers.into_iter().map(read_speaker).collect(),
+        speakers: Default::default(),
         invitations: Default::default(),
         moderated: Default::default(),
         affiliates: Default::default(),
@@ -77,6 +77,22 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<RoomState> {
 
 fn read_key(key: Vec<u8>) -> Decoded<[u8; 32]> {
     key.try_into().map_err(|_| Undecodable::lacks("a 32-byte room key"))
+}
+
+pub(crate) fn encode_speaker(speaker: &SlowedSender) -> Vec<u8> {
+    wire_speaker(speaker).encode_to_vec()
+}
+
+pub(crate) fn decode_speaker(bytes: &[u8]) -> Decoded<SlowedSender> {
+    Message::decode(bytes).map(read_speaker).map_err(Undecodable::garbled)
+}
+
+fn wire_speaker(speaker: &SlowedSender) -> proto::Speaker {
+    proto::Speaker { id: speaker.id.to_string(), spoke_ms: speaker.spoke.0 }
+}
+
+fn read_speaker(speaker: proto::Speaker) -> SlowedSender {
+    SlowedSender { id: speaker.id.into(), spoke: ClockTime(speaker.spoke_ms) }
 }
 
 fn wire_muted((jid, muted): (&BareJid, &Muted)) -> proto::Muted {

@@ -8,7 +8,6 @@ use conclave_xmpp::{Condition, Element, Fragment, Limit, Message as MessageStanz
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Said};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
-use crate::features::slow_mode::SlowedSender;
 use crate::features::{correction, history, retraction, slow_mode, subject};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
@@ -142,8 +141,8 @@ pub(crate) fn apply(room: &mut Room, said: &Said, entry: &Entry) -> Vec<Effect> 
         history::keep(existing, message.clone());
     }
     let speaker = message.occupant_id.clone().zip(said.slowed);
-    if let (Some((id, spoke)), Some(existing)) = (speaker, room.existing.as_deref_mut()) {
-        slow_mode::note(existing, SlowedSender { id, spoke });
+    if let (Some((id, slowed)), Some(existing)) = (speaker, room.existing.as_deref_mut()) {
+        slow_mode::note(existing, id, slowed);
     }
     vec![Effect::Send { to: Audience::Everyone, what: What::Message { message, delayed: false } }]
 }

@@ -10,8 +10,7 @@ use conclave_xmpp::{
 };
 
 use crate::archive::{Lookup, Revision, Tombstone, place_of};
-use crate::change::{Change, Entry, Retracted, Retraction, Said};
-use crate::clock::ClockTime;
+use crate::change::{Change, Entry, Retracted, Retraction, Said, Slowed};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::{admin, correction, history, mention, message};
 use crate::occupant::Occupant;
@@ -119,7 +118,7 @@ pub(crate) fn decide_own(
     existing: &Existing,
     lookup: Lookup,
     said: Said,
-    turn: Result<Option<ClockTime>, Refusal>,
+    turn: Result<Option<Slowed>, Refusal>,
     request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {

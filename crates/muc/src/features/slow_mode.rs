@@ -5,9 +5,11 @@ use std::sync::Arc;
 use conclave_xmpp::{Condition, ErrorKind, Feature, Field, FieldKind, Message as MessageStanza, ns};
 
 use crate::affiliation::Affiliation;
+use crate::change::Slowed;
 use crate::clock::ClockTime;
 use crate::config::{ConfigField, number_of};
 use crate::occupant::Occupant;
+use crate::recent::Keyed;
 use crate::refusal::Refusal;
 use crate::request::Context;
 use crate::room::Existing;
@@ -17,9 +19,12 @@ const VAR: &str = "muc#roomconfig_slow_mode_duration";
 /// The longest slow-mode wait that a room can set: one day. A room that needs more should be moderated instead.
 const SECONDS_MAX: u32 = 86_400;
 
-/// How many senders a room tracks for slow mode. This equals the default occupant limit. If there are more, the room forgets the
-/// earliest sender, who can then send again at once.
-const SPEAKERS_MAX: usize = 1000;
+/// How many senders a room tracks for each occupant that it may have, since those who have left still wait. Beyond that it forgets
+/// the earliest sender. If it refused new ones instead, guests could fill the list and silence the room.
+const SPEAKERS_PER_OCCUPANT: u32 = 2;
+
+/// How many senders a room tracks below feature level 18.
+const LEGACY_SPEAKERS_MAX: usize = 1000;
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: VAR,
@@ -43,6 +48,12 @@ pub struct SlowedSender {
     pub spoke: ClockTime,
 }
 
+impl Keyed for SlowedSender {
+    fn key(&self) -> &Arc<str> {
+        &self.id
+    }
+}
+
 /// Refuses a message if slow mode still makes its sender wait. Otherwise returns the current time, at which the next wait begins.
 /// Returns `None` if slow mode is off, the message has no body, or the sender is an admin or owner.
 pub(crate) fn check(
@@ -50,20 +61,25 @@ pub(crate) fn check(
     occupant: &Occupant,
     stanza: &MessageStanza,
     context: &Context,
-) -> Result<Option<ClockTime>, Refusal> {
+) -> Result<Option<Slowed>, Refusal> {
     let seconds = existing.config.slow_mode_seconds;
     let has_body = stanza.payloads.iter().any(|payload| payload.is("body", ns::CLIENT));
     if seconds == 0 || !has_body || existing.authority(&occupant.jid, &context.service) >= Affiliation::Admin {
         return Ok(None);
     }
-    let last = existing.speakers.iter().filter(|speaker| speaker.id == occupant.id).last();
+
+    let legacy = existing.legacy_speakers.iter().filter(|speaker| speaker.id == occupant.id).last();
+    let last = legacy.or_else(|| existing.speakers.get(&occupant.id).map(Arc::as_ref));
     let wait = last.map_or(0, |last| last.spoke.plus(milliseconds(existing)).0.saturating_sub(context.clock.0));
     if wait > 0 {
         let left = wait.div_ceil(1000);
         let text = format!("this room is in slow mode: wait {seconds} seconds between two messages. Try again in {left} seconds");
         return Err(Refusal::new(Condition::PolicyViolation, text).kind(ErrorKind::Wait));
     }
-    Ok(Some(context.clock))
+
+    let speakers_max = context.service.occupants_max.saturating_mul(SPEAKERS_PER_OCCUPANT);
+    let speakers_max = context.service.has(Feature::LastingPostIds).then_some(speakers_max);
+    Ok(Some(Slowed { spoke: context.clock, speakers_max }))
 }
 
 fn milliseconds(existing: &Existing) -> u64 {
@@ -71,10 +87,27 @@ fn milliseconds(existing: &Existing) -> u64 {
 }
 
 /// Records that a user has sent a message, and forgets the senders whose wait is over.
-pub(crate) fn note(existing: &mut Existing, speaker: SlowedSender) {
-    let (now, wait) = (speaker.spoke, milliseconds(existing));
-    existing.speakers.enqueue_mut(speaker);
-    while existing.speakers.len() > SPEAKERS_MAX || existing.speakers.peek().is_some_and(|first| first.spoke.plus(wait) <= now) {
-        existing.speakers.dequeue_mut();
+pub(crate) fn note(existing: &mut Existing, id: Arc<str>, slowed: Slowed) {
+    let speaker = SlowedSender { id, spoke: slowed.spoke };
+    let wait = milliseconds(existing);
+    let has_waited = |earlier: &SlowedSender| earlier.spoke.plus(wait) <= slowed.spoke;
+
+    let Some(speakers_max) = slowed.speakers_max else {
+        let speakers = &mut existing.legacy_speakers;
+        speakers.enqueue_mut(speaker);
+        while speakers.len() > LEGACY_SPEAKERS_MAX || speakers.peek().is_some_and(has_waited) {
+            speakers.dequeue_mut();
+        }
+        return;
+    };
+
+    let speakers = &mut existing.speakers;
+    for earlier in &std::mem::take(&mut existing.legacy_speakers) {
+        speakers.push(earlier.clone());
+    }
+
+    speakers.push(speaker);
+    while speakers.size() > speakers_max as usize || speakers.oldest().is_some_and(|oldest| has_waited(oldest)) {
+        speakers.remove_oldest();
     }
 }

@@ -1,6 +1,7 @@
 //! Slow mode (XEP-0500): everybody waits between two messages.
 
 use crate::stage::{Stage, Transcript, admin, configure, join};
+use conclave_xmpp::Feature;
 use expect_test::expect;
 
 const DURATION: &str = "muc#roomconfig_slow_mode_duration";
@@ -132,4 +133,52 @@ fn the_room_says_how_long_people_wait() {
         let sent = stage.play(&configure(&[(DURATION, value)]));
         assert!(sent.contains(&format!("<error type='modify'><{condition}/>")), "{value}: {sent}");
     }
+}
+
+/// Each of these users joins, speaks and leaves.
+fn pass_through(stage: &mut Stage, users: std::ops::Range<usize>) {
+    for user in users.map(|number| format!("u{number}")) {
+        stage.play(&join(&user, &user));
+        assert!(passes(stage, &user), "a full list silences nobody");
+        stage.play(&format!("{user}: GONE"));
+    }
+}
+
+fn with_ann_waiting(feature_level: u32) -> Stage {
+    let mut stage = Stage::opened();
+    stage.service.feature_level = feature_level;
+    stage.play(&configure(&[(DURATION, "20")]));
+    stage.play(&join("ann", "Ann"));
+    assert!(passes(&mut stage, "ann"));
+    stage
+}
+
+#[test]
+fn the_room_remembers_twice_as_many_speakers_as_it_may_have_occupants() {
+    let level = Feature::LastingPostIds.level();
+    for (level, remembered) in [(level - 1, 1000), (level, 1002)] {
+        let mut stage = with_ann_waiting(level);
+        stage.service.occupants_max = 501;
+
+        pass_through(&mut stage, 1..remembered);
+        assert!(!passes(&mut stage, "ann"), "level {level}");
+
+        pass_through(&mut stage, 0..1);
+        assert!(passes(&mut stage, "ann"), "level {level}");
+    }
+}
+
+#[test]
+fn a_wait_outlasts_the_upgrade_and_is_forgotten_when_it_is_over() {
+    let mut stage = with_ann_waiting(Feature::LastingPostIds.level() - 1);
+    stage.service.feature_level += 1;
+    assert!(!passes(&mut stage, "ann"));
+
+    pass_through(&mut stage, 0..3);
+    assert!(!passes(&mut stage, "ann"));
+
+    later(&mut stage, 20_000);
+    assert!(passes(&mut stage, "ann"));
+    let state = stage.room.state().unwrap();
+    assert_eq!((state.legacy_speakers.len(), state.speakers.items().size()), (0, 1));
 }

@@ -49,7 +49,7 @@ pub fn said(historic: bool) -> Said {
         dated: true,
         keyed_id: true,
         retracts: Some("000000000000000712345678".into()),
-        slowed: Some(ClockTime(7)),
+        slowed: Some(Slowed { spoke: ClockTime(7), speakers_max: Some(2000) }),
         revisions: revisions(),
         skips_history: true,
         names_session: true,
