@@ -3,6 +3,7 @@
 mod hats;
 mod moderation;
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use compact_str::CompactString;
@@ -367,15 +368,21 @@ pub struct WholeRoom {
     pub is_imported: bool,
 }
 
-/// A groupchat message from the room itself.
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// A groupchat message that the service posts.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Announcement {
-    /// The nick under which the message appears. No occupant has it.
+    /// The nick under which the message appears. It is reserved for `from`, or else no occupant has it.
     pub nick: Option<Nick>,
     /// The message id that the author assigned. The room remembers recent ids, and does not broadcast a retry with the same id.
     pub id: Option<CompactString>,
     /// The child elements of the message.
     pub content: Fragment,
+    /// The account that counts as the sender. Since feature level 18.
+    pub from: Option<BareJid>,
+    /// The room's new subject, if the message sets it. Since feature level 18.
+    pub subject: Option<String>,
+    /// From the decision until the room may forget `id`. `None` in entries from before feature level 18.
+    pub retry_window: Option<Range<ClockTime>>,
 }
 
 /// An invitation that an occupant has sent through the room.

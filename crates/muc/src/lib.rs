@@ -76,6 +76,7 @@ pub use features::inviters::Remembered;
 pub use features::iq_relay::RelayedIq;
 pub use features::iq_relay::is_for_account;
 pub use features::occupant_avatar::mark_without_avatar;
+pub use features::post_ids::PostId;
 pub use features::private_message::private_undelivered;
 pub use features::room_tombstone::{KeptArchive, RoomTombstone};
 pub use features::slow_mode::SlowedSender;

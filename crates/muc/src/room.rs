@@ -266,7 +266,7 @@ impl Room {
             Change::TrimHistory(before) => history::apply_trim(self, *before),
             Change::Import(message) => import::apply(self, message, entry),
             Change::ImportSubject(subject) => import::apply_subject(self, subject, entry),
-            Change::Announce(announcement) => announcement::apply(self, announcement, entry),
+            Change::Announce(announcement) => return announcement::apply(self, announcement, entry),
             Change::Subject { said, text } => subject::apply(self, said, text, entry),
             Change::Private(private) => private_message::apply(self, private),
             Change::Moderate(moderation) => audit::apply(self, moderation, entry),

@@ -2,6 +2,8 @@
 //!
 //! The room gives the service an owner's rights. Some requests go beyond those rights; `features::by_service` handles them.
 
+pub mod post;
+
 use std::collections::BTreeMap;
 
 use conclave_xmpp::{
@@ -15,6 +17,7 @@ use crate::config::short_name;
 pub use crate::features::admin::REASON;
 pub use crate::features::announcement::ID as SAY_ID;
 pub use crate::features::mediated_invitation::invitation_from;
+pub use crate::features::subject::SUBJECT;
 use crate::moving::BATCH_MESSAGES_MAX;
 use crate::{Context, Outcome, Refusal, RequestBody, Room, RoomRequest};
 
@@ -124,6 +127,8 @@ pub enum ServiceRequest {
         /// The nick under which the message appears.
         nick: Option<String>,
     },
+    /// Like [`ServiceRequest::Say`], with the fields of feature level 18.
+    Post(post::Post),
     /// Build an invitation to the room. If the room is members-only and the invitee is not a member, this takes two requests: the
     /// first grants membership and gets an empty result, and the second gets the invitation.
     Invite {
@@ -219,6 +224,7 @@ impl ServiceRequest {
                 let say = nick.as_ref().map_or_else(|| own("say"), |nick| own("say-as").with("nick", nick));
                 (IqKind::Set, say.with_some("id", id.as_deref()).with_text(body))
             }
+            ServiceRequest::Post(post) => (IqKind::Set, post.to_element()),
             ServiceRequest::Invite { jid, reason } => {
                 (IqKind::Set, own("invite").with("jid", jid.as_str()).with_some("reason", reason.as_deref()))
             }

@@ -24,6 +24,12 @@ impl Existing {
         jid.spellings().find(|spelling| self.affiliates.contains_key(spelling)).unwrap_or_else(|| jid.clone())
     }
 
+    /// `account` as its sessions in the room spell it, if it has any.
+    pub(crate) fn as_seated(&self, account: &BareJid) -> BareJid {
+        let is_seated = |spelling: &BareJid| self.occupants.of_account(spelling).next().is_some();
+        account.spellings().find(is_seated).unwrap_or_else(|| account.clone())
+    }
+
     /// Like [`Existing::occupants_of`], in any spelling.
     pub(crate) fn governed_by(&self, listed: &BareJid) -> Vec<Arc<Occupant>> {
         if !listed.is_internationalised() {

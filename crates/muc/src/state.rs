@@ -16,6 +16,7 @@ use crate::features::audit::Moderated;
 use crate::features::avatar::VCard;
 use crate::features::hats::Hats;
 use crate::features::inviters::Remembered;
+use crate::features::post_ids::PostId;
 use crate::features::slow_mode::SlowedSender;
 use crate::features::timed::Muted;
 use crate::features::versions::Versions;
@@ -51,8 +52,9 @@ pub struct RoomState {
     pub subject: Option<Subject>,
     /// The discussion history that joining sessions receive, oldest message first.
     pub history: LazyQueue<GroupchatMessage>,
-    /// The ids of the latest messages that operators sent in the room's name, oldest first. A request that repeats one of these
-    /// ids is a retry.
+    /// The ids of the latest posted messages. A request that repeats one of them is a retry.
+    pub post_ids: Recent<PostId>,
+    /// The ids of messages that were posted before feature level 18, oldest first.
     pub announced: QueueSync<CompactString>,
     /// The digests of the ids of the latest retracted messages, oldest first.
     pub retracted: QueueSync<u64>,
@@ -110,6 +112,7 @@ impl Room {
             occupants: existing.occupants.to_map(),
             subject: existing.subject.clone(),
             history: existing.history.clone(),
+            post_ids: existing.post_ids.clone(),
             announced: existing.announced.clone(),
             retracted: existing.retracted.clone(),
             used: existing.used,
@@ -150,6 +153,7 @@ impl From<RoomState> for Room {
             occupants,
             subject: state.subject,
             history: state.history,
+            post_ids: state.post_ids,
             announced: state.announced,
             retracted: state.retracted,
             used: state.used,
@@ -200,7 +204,9 @@ pub(crate) struct Existing {
     pub occupant_key: [u8; 32],
     /// `occupant_key`, prepared for the hashes of stanza ids. Unset until the first message, so that a quiet room stays small.
     pub prepared_key: OnceLock<Arc<HashKey>>,
-    /// The ids of the latest messages that operators sent in the room's name. A request that repeats one of these ids is a retry.
+    /// The ids of the latest posted messages. A request that repeats one of them is a retry.
+    pub post_ids: Recent<PostId>,
+    /// The ids of messages that were posted before feature level 18, oldest first.
     pub announced: QueueSync<CompactString>,
     /// The digests of the ids of the latest retracted messages, oldest first.
     pub retracted: QueueSync<u64>,

@@ -10,6 +10,7 @@ mod member_wakes;
 pub(super) mod parked_sessions;
 mod questions;
 mod requests;
+mod retried_posts;
 mod shared_whispers;
 
 use std::collections::BTreeMap;

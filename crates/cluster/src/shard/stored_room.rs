@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use conclave_muc::versions::Versions;
 use conclave_muc::{
-    Affiliate, Hat, LazyQueue, Moderated, Numbered, Occupant, QueueItem, Recent, Remembered, Room, RoomState, SlowedSender,
-    Subject, VCard,
+    Affiliate, Hat, LazyQueue, Moderated, Numbered, Occupant, PostId, QueueItem, Recent, Remembered, Room, RoomState,
+    SlowedSender, Subject, VCard,
 };
 use conclave_xmpp::{BareJid, Nick};
 use sha2::{Digest, Sha256};
@@ -33,6 +33,7 @@ const MODERATED: &str = "moderated/";
 const PACKED_MODERATIONS: &str = "moderations";
 const INVITED: &str = "invited/";
 const SPEAKER: &str = "speaker/";
+const POST_ID: &str = "post/";
 
 /// The maximum length of a JID, nick or URI in a key, in bytes. A key contains up to two such names, and must fit the state
 /// store's limit of 1024 bytes.
@@ -70,6 +71,7 @@ pub(crate) fn changes_among(
     let states = [before.as_ref(), after.as_ref()];
     difference.of_numbered(INVITED, states.map(|state| Some(&state?.invitations)), room::encode_invited);
     difference.of_numbered(SPEAKER, states.map(|state| Some(state?.speakers.items())), room::encode_speaker);
+    difference.of_numbered(POST_ID, states.map(|state| Some(state?.post_ids.items())), room::encode_post_id);
     difference.changes
 }
 
@@ -338,6 +340,7 @@ struct Parts<'a> {
     packed_moderations: Option<&'a [u8]>,
     invitations: Remembered,
     speakers: Recent<SlowedSender>,
+    post_ids: Recent<PostId>,
 }
 
 impl<'a> Parts<'a> {
@@ -376,6 +379,8 @@ impl<'a> Parts<'a> {
             self.invitations.insert_mut(invited.number, invited.into());
         } else if let Some(digits) = part.strip_prefix(SPEAKER.as_bytes()) {
             self.speakers.insert(number_of(digits)?, room::decode_speaker(value)?);
+        } else if let Some(digits) = part.strip_prefix(POST_ID.as_bytes()) {
+            self.post_ids.insert(number_of(digits)?, room::decode_post_id(value)?);
         } else {
             return Err(Undecodable::lacks("a known room record type"));
         }
@@ -404,6 +409,7 @@ impl<'a> Parts<'a> {
         let state = RoomState {
             invitations: self.invitations,
             speakers: self.speakers,
+            post_ids: self.post_ids,
             moderated,
             affiliates: self.affiliates.into_iter().collect(),
             occupants: self.occupants.into_iter().collect(),

@@ -7,8 +7,8 @@ use conclave_muc::versions::{
     AffiliationVersions, Follows, ListVersion, PresenceChange, PresenceVersions, Reaffiliated, Versions,
 };
 use conclave_muc::{
-    Actor, Affiliate, Affiliation, ClockTime, Expiry, Granted, Hat, KeptArchive, Moderated, Muted, Occupant, Role, RoomState,
-    RoomTombstone, Seat, SlowedSender, Subject, VCard,
+    Actor, Affiliate, Affiliation, ClockTime, Expiry, Granted, Hat, KeptArchive, Moderated, Muted, Occupant, PostId, Role,
+    RoomState, RoomTombstone, Seat, SlowedSender, Subject, VCard,
 };
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Nick, Session, Timestamp};
 use prost::Message;
@@ -63,6 +63,7 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<RoomState> {
         muted: head.muted.into_iter().map(read_muted).collect::<Decoded<_>>()?,
         legacy_speakers: head.speakers.into_iter().map(read_speaker).collect(),
         speakers: Default::default(),
+        post_ids: Default::default(),
         invitations: Default::default(),
         moderated: Default::default(),
         affiliates: Default::default(),
@@ -77,6 +78,15 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<RoomState> {
 
 fn read_key(key: Vec<u8>) -> Decoded<[u8; 32]> {
     key.try_into().map_err(|_| Undecodable::lacks("a 32-byte room key"))
+}
+
+pub(crate) fn encode_post_id(id: &PostId) -> Vec<u8> {
+    proto::PostId { hash: id.hash.to_string(), stanza_id: id.stanza_id.to_string(), until_ms: id.until.0 }.encode_to_vec()
+}
+
+pub(crate) fn decode_post_id(bytes: &[u8]) -> Decoded<PostId> {
+    let id = proto::PostId::decode(bytes).map_err(Undecodable::garbled)?;
+    Ok(PostId { hash: id.hash.into(), stanza_id: id.stanza_id.into(), until: ClockTime(id.until_ms) })
 }
 
 pub(crate) fn encode_speaker(speaker: &SlowedSender) -> Vec<u8> {

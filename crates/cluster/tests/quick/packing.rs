@@ -119,7 +119,7 @@ impl Stored {
             Action::Churn(owner) => self.moderate(owner, (0..100).flat_map(|_| [member(9, Some(0)), member(9, None)]).collect()),
             Action::Talk(owner) => {
                 let content = Fragment::from_stored("<body>hi</body>");
-                self.change_room(owner, Change::Announce(Announcement { nick: None, id: None, content }));
+                self.change_room(owner, Change::Announce(Announcement { content, ..Announcement::default() }));
             }
             Action::Destroy { owner, leaves_tombstone } => {
                 let tombstone_until = leaves_tombstone.then_some(Timestamp(2_000_000_000_000));

@@ -18,9 +18,12 @@ impl Room {
             return false;
         }
 
-        let Change::Message(said) = change else { return matches!(change, Change::Announce(_)) };
-        let message = || Outgoing::Stanza(StanzaWriter::new(StanzaName::Message).fragment(&said.content).finish());
-        said.historic && Urgency::Message.is_of(&message())
+        let content = match change {
+            Change::Message(said) if said.historic => &said.content,
+            Change::Announce(announcement) => &announcement.content,
+            _ => return false,
+        };
+        Urgency::Message.is_of(&Outgoing::Stanza(StanzaWriter::new(StanzaName::Message).fragment(content).finish()))
     }
 
     /// The accounts that hear of talk. The home of each decides whether a phone of theirs is absent.

@@ -1,20 +1,20 @@
 //! Announcements: groupchat messages that the service sends on behalf of operators. They come from the room's bare JID, or
-//! from a nick, without which some clients do not show them.
+//! from a nick, without which some clients do not show them. With the reserved nick of an account, they count as its messages.
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, Element, Feature, Fragment, Limit, Nick, ns};
+use conclave_xmpp::{BareJid, Condition, Feature, Fragment, Limit, Nick};
 
+use crate::archive::Sender;
 use crate::change::{Announcement, Change, Entry};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
-use crate::features::{by_service, history, message, nickname};
+use crate::features::{by_service, history, message, nickname, post_ids, subject};
 use crate::refusal::Refusal;
 use crate::request::RoomIq;
-use crate::room::{Outcome, Room};
-
-/// How many ids of recent announcements a room keeps, so that it does not broadcast a retried announcement twice. Senders retry
-/// within seconds or minutes.
-const REMEMBERED_MAX: usize = 64;
+use crate::role::Role;
+use crate::room::{Existing, Outcome, Room};
+use crate::service_request::post::{Post, receipt};
+use crate::state::Subject;
 
 /// The limit for an announcement's id. Even at four bytes per character, the id fits the byte limit of a stanza's `id` attribute.
 pub const ID: Limit = Limit::chars("a message id", 255);
@@ -23,19 +23,60 @@ pub const ID: Limit = Limit::chars("a message id", 255);
 /// it succeeds, but nothing is broadcast.
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     by_service::check_level(iq.context)?;
-    let id = iq.payload.attribute("id").filter(|id| !id.is_empty());
-    ID.check(id.unwrap_or_default())?;
-    if id.is_some_and(|id| iq.existing.announced.iter().any(|said| said == id)) {
-        return Ok(iq.result(None));
+    let post = Post::read(iq.payload);
+    if !post.is_plain() {
+        iq.context.check_level(Feature::MessageCalls)?;
     }
-    let text = iq.payload.text();
-    if text.trim().is_empty() {
+
+    let id = post.id.as_deref().filter(|id| !id.is_empty());
+    if let Some(id) = id {
+        ID.check(id)?;
+        if let Some(original) = post_ids::find(iq.existing, id) {
+            return Ok(iq.result(original.stanza_id.map(receipt).as_ref()));
+        }
+        post_ids::check_capacity(iq.existing, iq.context)?;
+    }
+
+    let content = content(&post)?;
+    message::check_size(&content, iq.context)?;
+
+    Ok(Outcome::Log(Change::Announce(Announcement {
+        nick: nick(iq, &post)?,
+        id: id.map(Into::into),
+        content,
+        from: post.from.as_ref().map(|account| iq.existing.as_seated(account)),
+        // §8.1: a message with a body does not change the subject.
+        subject: post.subject.clone().filter(|_| post.body.is_none()),
+        retry_window: post_ids::retry_window(iq.context),
+    })))
+}
+
+fn content(post: &Post) -> Result<Fragment, Refusal> {
+    if post.body.as_ref().is_some_and(|body| body.trim().is_empty()) {
         return Err(Refusal::bad_request("the message has no text"));
     }
-    let content = Fragment::of([&Element::new("body", ns::CLIENT).with_text(&text)]);
-    message::check_size(&content, iq.context)?;
-    let nick = iq.payload.attribute("nick").map(|asked| free_nick(iq, asked)).transpose()?;
-    Ok(Outcome::Log(Change::Announce(Announcement { nick, id: id.map(Into::into), content })))
+    subject::SUBJECT.check(post.subject.as_deref().unwrap_or_default())?;
+
+    let payloads = post.payloads();
+    if payloads.is_empty() {
+        return Err(Refusal::bad_request("the message needs a body, a JSON payload or a subject"));
+    }
+    Ok(Fragment::of(&payloads))
+}
+
+fn nick(iq: &RoomIq, post: &Post) -> Result<Option<Nick>, Refusal> {
+    match (&post.from, &post.nick) {
+        (None, None) => Ok(None),
+        (None, Some(asked)) => free_nick(iq, asked).map(Some),
+        (Some(account), None) => reserved_nick(iq.existing, account).map(Some),
+        (Some(_), Some(_)) => Err(Refusal::bad_request("a message with `from` has the account's reserved nick; omit `nick`")),
+    }
+}
+
+fn reserved_nick(existing: &Existing, account: &BareJid) -> Result<Nick, Refusal> {
+    nickname::own_reserved(existing, account).cloned().ok_or_else(|| {
+        Refusal::not_acceptable(format!("{account} has no reserved nick in this room; set its affiliation with a nick first"))
+    })
 }
 
 /// Checks the nick like that of a newcomer, so that an announcement cannot pass for a user's message.
@@ -58,25 +99,47 @@ fn free_nick(iq: &RoomIq, asked: &str) -> Result<Nick, Refusal> {
 pub(crate) fn apply(room: &mut Room, announcement: &Announcement, entry: &Entry) -> Vec<Effect> {
     let address = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
+
+    let author = announcement.from.as_ref().map(|account| existing.occupant_id(account));
     // No account has this id, so a user who takes the nick later cannot correct or retract the message.
-    let occupant_id = announcement.nick.as_ref().map(|nick| existing.occupant_id_of(address.with_nick(nick).as_str()));
+    let of_nick = || announcement.nick.as_ref().map(|nick| existing.occupant_id_of(address.with_nick(nick).as_str()));
+    let occupant_id = author.clone().or_else(of_nick);
     let message = Arc::new(GroupchatMessage {
         room: address,
         nick: announcement.nick.clone(),
         occupant_id,
         id: announcement.id.clone(),
-        stanza_id: existing.stanza_id(entry, true, None),
+        stanza_id: existing.stanza_id(entry, true, author.as_deref()),
         lang: None,
         content: announcement.content.clone(),
         time: entry.time,
         dated: false,
     });
-    if let Some(id) = &announcement.id {
-        existing.announced.enqueue_mut(id.clone());
-        if existing.announced.len() > REMEMBERED_MAX {
-            existing.announced.dequeue_mut();
-        }
+
+    post_ids::note(existing, announcement, &message.stanza_id);
+    match announcement.subject.as_deref() {
+        Some(text) => existing.subject = Some(Subject { message: message.clone(), text: text.into() }),
+        None => history::keep(existing, message.clone()),
     }
-    history::keep(existing, message.clone());
-    vec![Effect::Send { to: Audience::Everyone, what: What::Message { message, delayed: false } }]
+
+    let result = match announcement.retry_window {
+        Some(_) => room.result_with(entry, &receipt(&message.stanza_id)),
+        None => room.result(entry),
+    };
+    room.end_if_empty();
+
+    let broadcast = Effect::Send { to: Audience::Everyone, what: What::Message { message, delayed: false } };
+    std::iter::once(broadcast).chain(result).collect()
+}
+
+/// The archive's sender of an announcement from an account, which need not be in the room.
+pub(crate) fn sender(existing: &Existing, change: &Change) -> Option<Sender> {
+    let Change::Announce(Announcement { from: Some(account), .. }) = change else { return None };
+    Some(Sender {
+        jid: account.clone(),
+        session: None,
+        affiliation: existing.literal_affiliation(account),
+        role: existing.occupants.of_account(account).map(|occupant| occupant.role).max().unwrap_or(Role::None),
+        shown: existing.config.non_anonymous,
+    })
 }

@@ -8,7 +8,7 @@ use crate::archive::{self, ArchiveRequest, Archived, ArchivedMessage, InMemory, 
 use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
 use crate::features::access::{self, Viewer};
-use crate::features::{retention, retraction};
+use crate::features::{announcement, retention, retraction};
 use crate::listing::searchable;
 use crate::moving::ImportedMessage;
 use crate::refusal::Refusal;
@@ -136,6 +136,7 @@ impl Room {
             role: occupant.role,
             shown: existing.config.non_anonymous,
         });
+        let sender = announcement::sender(existing, &entry.change).or(sender);
         Some(ArchivedMessage { archive, index: entry.index, message, sender })
     }
 

@@ -37,7 +37,7 @@ pub(crate) fn decide(
         "head" => Ok(import::head(iq)),
         "import" => import::decide_messages(iq),
         "import-subject" => import::decide_subject(iq),
-        "say" | "say-as" => announcement::decide(iq),
+        "say" | "say-as" | "post" => announcement::decide(iq),
         "avatar" => Ok(occupant_avatar::decide(iq)),
         "invite" => invitation::decide(iq),
         "destroy" => idle::destroy(room, asked, context),

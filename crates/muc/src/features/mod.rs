@@ -40,7 +40,7 @@
 //! | none | the moderation log | `audit` |
 //! | none | accounts that were deleted | `deleted_account` |
 //! | none | requests that only the service can make | `by_service`, `service_retraction` |
-//! | none | messages of the room itself | `announcement` |
+//! | none | messages of the room itself | `announcement`, `post_ids` |
 //! | XEP-0249 | invitations of the room itself | `invitation` |
 //! | none | idle rooms | `idle` |
 //! | none | the archive and the subject of another server | `import` |
@@ -99,6 +99,7 @@ pub(crate) mod nickname;
 pub(crate) mod non_groupchat;
 pub(crate) mod occupant_avatar;
 pub(crate) mod password;
+pub(crate) mod post_ids;
 pub(crate) mod presence;
 pub(crate) mod private_message;
 pub(crate) mod probe;

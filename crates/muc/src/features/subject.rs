@@ -14,7 +14,7 @@ use crate::state::Subject;
 
 /// The maximum length of a subject, enough for a page of rules. It is limited because the subject is sent to every newcomer, and
 /// in every disco#info reply of a public room.
-pub(crate) const SUBJECT: Limit = Limit::chars("a subject", 4000);
+pub const SUBJECT: Limit = Limit::chars("a subject", 4000);
 
 const VAR: &str = "muc#roomconfig_changesubject";
 

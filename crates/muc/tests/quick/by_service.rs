@@ -139,11 +139,11 @@ fn the_room_itself_speaks_and_says_nothing_twice() {
     expect![[r#"
         bob < <message from='r@c' id='7' type='groupchat'><body>tea &amp; cake</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99679d55deb41a' by='r@c'/></message>
         owner < <message from='r@c' id='7' type='groupchat'><body>tea &amp; cake</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99679d55deb41a' by='r@c'/></message>
-        SERVICE < <iq from='r@c' id='service' type='result'/>
-        SERVICE < <iq from='r@c' id='service' type='result'/>
+        SERVICE < <iq from='r@c' id='service' type='result'><posted xmlns='urn:conclave:service:1' id='00000000000000047b99679d55deb41a'/></iq>
+        SERVICE < <iq from='r@c' id='service' type='result'><posted xmlns='urn:conclave:service:1' id='00000000000000047b99679d55deb41a'/></iq>
         bob < <message from='r@c' id='000000000000000513fa645b2ee2b4c7' type='groupchat'><body>more</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa645b2ee2b4c7' by='r@c'/></message>
         owner < <message from='r@c' id='000000000000000513fa645b2ee2b4c7' type='groupchat'><body>more</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa645b2ee2b4c7' by='r@c'/></message>
-        SERVICE < <iq from='r@c' id='service' type='result'/>
+        SERVICE < <iq from='r@c' id='service' type='result'><posted xmlns='urn:conclave:service:1' id='000000000000000513fa645b2ee2b4c7'/></iq>
         SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>the message has no text</text></error></iq>
     "#]].assert_eq(&said);
     expect![[r#"
@@ -160,6 +160,7 @@ fn the_room_itself_speaks_and_says_nothing_twice() {
     stage.serve(&ServiceRequest::Configure(options(&[("historylength", &["0"])])));
     let counts = |stage: &mut Stage, id: usize| stage.serve(&say("news", Some(&format!("n{id}")))).matches("news").count();
     assert!((0..64).all(|id| counts(&mut stage, id) == 3));
+    stage.now = stage.now.plus(HOUR_MS);
     assert!((0..64).all(|id| counts(&mut stage, id) == 0));
     assert_eq!((counts(&mut stage, 64), counts(&mut stage, 0)), (3, 3));
 }

@@ -171,7 +171,12 @@ pub enum AdminResponse {
     /// A page of one user's rooms, sorted by JID.
     RoomsOfUser { rooms: Vec<UserRoomLine>, more: bool },
     /// A change of the room, or a message to the room, is committed.
-    RoomChanged { room: String },
+    RoomChanged {
+        room: String,
+        /// The stanza id of a posted message.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        stanza_id: Option<String>,
+    },
     /// `fits` is true if the account exists and has this password.
     Checked { fits: bool },
     /// Who verifies the logins of an account.

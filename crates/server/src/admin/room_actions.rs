@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::unsaved::{BUSY_TEXT, COMMAND_ID, IMPORT_ID};
+use conclave_muc::service_request::post::IN_FLIGHT_TEXT;
 use conclave_muc::service_request::{ServiceRequest, invitation_from};
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::session::proxy_requests::ask_as;
@@ -60,7 +61,7 @@ impl NotDone {
     }
 
     fn is_busy(&self) -> bool {
-        matches!(self, NotDone::Refused { text, .. } if text == BUSY_TEXT)
+        matches!(self, NotDone::Refused { text, .. } if text == BUSY_TEXT || text == IN_FLIGHT_TEXT)
     }
 
     /// Whether this refusal may mean that the home runs an older version, which does not know the request.

@@ -42,7 +42,7 @@ impl dyn Rooms + '_ {
 
     pub(super) async fn change(&self, name: &str, request: ServiceRequest) -> AdminResult {
         let (room, _) = self.send(name, request).await?;
-        Ok(AdminResponse::RoomChanged { room: room.to_string() })
+        Ok(AdminResponse::RoomChanged { room: room.to_string(), stanza_id: None })
     }
 
     pub(super) async fn read<T>(

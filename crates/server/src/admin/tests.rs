@@ -144,7 +144,7 @@ async fn settings_of_the_service_are_listed_and_set() {
 
 #[test]
 fn a_change_is_recorded_without_its_secrets() {
-    let say = RoomSay { room: "garden".to_owned(), body: "the key is under the mat".to_owned(), id: None, nick: None };
+    let say = RoomSay { room: "garden".to_owned(), body: Some("the key is under the mat".to_owned()), ..RoomSay::default() };
     assert_eq!(AdminRequest::RoomSay(say).change().as_deref(), Some("send a message to the room garden"));
     let set = RoomSet { room: "garden".to_owned(), options: [("roomsecret".to_owned(), vec!["mat".to_owned()])].into() };
     assert_eq!(AdminRequest::RoomSet(set).change().as_deref(), Some("set roomsecret of the room garden"));

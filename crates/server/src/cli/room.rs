@@ -119,7 +119,7 @@ fn last_pair(text: &str) -> Result<(String, String), String> {
 pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Result<(), CliError> {
     // Sends a request that changes a room, and returns the line to print: the room's JID, followed by the text `done`.
     let change = |done: &str, request| match obtain(node, &request)? {
-        AdminResponse::RoomChanged { room } | AdminResponse::RoomDestroyed { room } => {
+        AdminResponse::RoomChanged { room, .. } | AdminResponse::RoomDestroyed { room } => {
             Ok(terminal::line(&format!("{room}{done}")))
         }
         _ => Err(CliError::strange()),

@@ -15,7 +15,7 @@ pub(crate) mod schema;
 mod service;
 #[cfg(test)]
 mod tests;
-mod validate;
+pub(crate) mod validate;
 pub(crate) mod work;
 
 use std::pin::pin;

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use conclave_accounts::features::push::PushRequest;
+use conclave_muc::change::Announcement;
 use conclave_muc::{Change, Room};
 use conclave_xmpp::{BareJid, Feature, Jid};
 
@@ -38,7 +39,10 @@ impl Rooms {
             return;
         }
 
-        let speaker = origin.session.jid.to_bare();
+        let speaker = match change {
+            Change::Announce(Announcement { from: Some(account), .. }) => account.clone(),
+            _ => origin.session.jid.to_bare(),
+        };
         let before = self.member_wakes.speakers.get_mut(room);
         if before.as_deref().is_some_and(|before| before.len() > SPEAKERS_MAX || before.contains_key(&speaker)) {
             return;
@@ -47,6 +51,7 @@ impl Rooms {
         let Some(group) = home.shard.room(room).filter(|room| room.wakes_members(change)) else { return };
         let addresses = match change {
             Change::Message(said) => group.public_addresses(&said.nick),
+            Change::Announce(Announcement { from: Some(_), nick: Some(nick), .. }) => group.public_addresses(nick),
             _ => vec![room.clone().into()],
         };
         match before {

@@ -58,6 +58,9 @@ impl Rooms {
 
         match judged.decide(&asked, &at_entry) {
             Ok(Outcome::Send(_)) if is_delivered => home.done(asking),
+            Ok(Outcome::Send(_)) if home.replies_with_stanza_id(stanza) => {
+                home.answer_retried_post(room, stanza, &asked, asking, &at_entry)
+            }
 
             // This is a retry, and a newer request of the session is already logged. Executing it now would reorder the two.
             Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) if home.is_overtaken(request) => {

@@ -42,11 +42,7 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
         }),
         Change::Message(said) => To::Message(encode_said(said, level)),
         // No check of `level` is needed: homes propose `Announce` and `Create` only from feature level 3 on.
-        Change::Announce(announcement) => To::Announcement(proto::Announcement {
-            nick: announcement.nick.as_ref().map(Nick::to_string).filter(|_| Feature::AnnouncementNicks.exists_at(level)),
-            id: announcement.id.as_ref().map(ToString::to_string),
-            content: announcement.content.as_str().to_owned(),
-        }),
+        Change::Announce(announcement) => To::Announcement(encode_announcement(announcement, level)),
         // No check of `level` is needed: homes propose `Retract` only from feature level 4 on.
         Change::Retract(retraction) => To::Retract(proto::Retraction {
             id: retraction.id.to_string(),
@@ -146,11 +142,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
             renamed: rename.renamed,
         }),
         From::Message(said) => Change::Message(decode_said(said)),
-        From::Announcement(announcement) => Change::Announce(change::Announcement {
-            nick: announcement.nick.as_deref().map(Nick::from_stored),
-            id: announcement.id.map(Into::into),
-            content: Fragment::from_stored(&announcement.content),
-        }),
+        From::Announcement(announcement) => Change::Announce(decode_announcement(announcement)),
         From::Retract(retraction) => Change::Retract(change::Retraction {
             id: retraction.id.into(),
             by: retraction.by.as_deref().map(Nick::from_stored),
@@ -333,6 +325,29 @@ fn decode_said(said: proto::Said) -> change::Said {
         revisions: said.revisions.into_iter().map(decode_revision).collect(),
         skips_history: said.skips_history,
         names_session: said.names_session,
+    }
+}
+
+fn encode_announcement(announcement: &change::Announcement, level: u32) -> proto::Announcement {
+    let window = announcement.retry_window.as_ref().filter(|_| Feature::LastingPostIds.exists_at(level));
+    proto::Announcement {
+        nick: announcement.nick.as_ref().map(Nick::to_string).filter(|_| Feature::AnnouncementNicks.exists_at(level)),
+        id: announcement.id.as_ref().map(ToString::to_string),
+        content: announcement.content.as_str().to_owned(),
+        from: announcement.from.as_ref().map(BareJid::to_string).filter(|_| Feature::MessageCalls.exists_at(level)),
+        subject: announcement.subject.clone().filter(|_| Feature::MessageCalls.exists_at(level)),
+        retry_window: window.map(|window| proto::RetryWindow { start_ms: window.start.0, end_ms: window.end.0 }),
+    }
+}
+
+fn decode_announcement(announcement: proto::Announcement) -> change::Announcement {
+    change::Announcement {
+        nick: announcement.nick.as_deref().map(Nick::from_stored),
+        id: announcement.id.map(Into::into),
+        content: Fragment::from_stored(&announcement.content),
+        from: announcement.from.as_deref().map(BareJid::from_stored),
+        subject: announcement.subject,
+        retry_window: announcement.retry_window.map(|window| ClockTime(window.start_ms)..ClockTime(window.end_ms)),
     }
 }
 

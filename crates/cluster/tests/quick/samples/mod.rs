@@ -219,8 +219,15 @@ pub fn changes_of_level_3() -> Vec<Change> {
         until: None,
     };
     vec![
-        Change::Announce(Announcement { nick: Some(nick("Herald")), id: Some("7".into()), content: fragment("news") }),
-        Change::Announce(Announcement { nick: None, id: None, content: fragment("news") }),
+        Change::Announce(Announcement {
+            nick: Some(nick("Herald")),
+            id: Some("7".into()),
+            content: fragment("news"),
+            from: Some(bare("a@h")),
+            subject: Some(String::new()),
+            retry_window: Some(ClockTime(7)..ClockTime(9)),
+        }),
+        Change::Announce(Announcement { content: fragment("news"), ..Announcement::default() }),
         Change::Create(Box::new(WholeRoom {
             is_imported: true,
             config: config(),

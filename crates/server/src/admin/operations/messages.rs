@@ -3,27 +3,33 @@
 use clap::Args;
 use conclave_cluster::meta::ApiRight;
 use conclave_muc::service_request::ServiceRequest;
+use conclave_muc::service_request::post::{Post, stanza_id_of};
 use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::in_time;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, Reason};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{Address, MessageId, MessageText, Nick, ReasonText, RoomName};
+use crate::http::api::schema::{Address, JsonPayload, MessageId, MessageText, Nick, ReasonText, RoomName, RoomSubject};
+use crate::http::api::validate::check_json;
 
-#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Args, Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RoomSay {
     /// garden or garden@conference.example.org
     #[schemars(with = "RoomName")]
     pub room: String,
     /// The message text
-    #[arg(id = "text", value_name = "TEXT")]
-    #[schemars(with = "MessageText", description = "The text. As XML it also has to fit the setting `groupchat_bytes_max`")]
-    pub body: String,
-    /// The message id; the room drops a duplicate of any of its last 64 ids, so a retry is safe
+    #[arg(id = "text", value_name = "TEXT", required_unless_present_any = ["payload", "subject"])]
+    #[schemars(
+        with = "Option<MessageText>",
+        description = "The text. As XML it also has to fit the setting `groupchat_bytes_max`"
+    )]
+    pub body: Option<String>,
+    /// The message id; the room drops a duplicate of its last 64 ids and of all from the last two minutes, so a retry is safe
     #[arg(long, value_name = "ID")]
     #[schemars(with = "Option<MessageId>")]
     pub id: Option<String>,
@@ -32,12 +38,39 @@ pub struct RoomSay {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Nick>", extend("example" = "Gardener"))]
     pub nick: Option<String>,
+    /// A JSON value for programs, sent with the text or alone (XEP-0335)
+    #[arg(id = "payload", long = "payload", value_name = "JSON", value_parser = json_payload)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<JsonPayload>")]
+    pub json: Option<Value>,
+    /// Without a text, the room's new subject, or empty to clear it; with a text, the subject of this message only
+    #[arg(long, value_name = "TEXT")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<RoomSubject>")]
+    pub subject: Option<String>,
+    /// Send as this account, under its reserved nick
+    #[arg(long, value_name = "ACCOUNT", conflicts_with = "nick")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Address>")]
+    #[schemars(description = "Send as this account, under its reserved nick. Requires the permission `rooms` too")]
+    pub from: Option<String>,
 }
 
 impl RoomSay {
     pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        rooms.change(&self.room, ServiceRequest::Say { body: self.body, id: self.id, nick: self.nick }).await
+        let RoomSay { room, body, id, nick, json, subject, from } = self;
+        let from = from.map(|from| rooms.domains().account(&from)).transpose()?;
+        let post = Post { body, json: json.map(|json| json.to_string()), subject, id, nick, from };
+
+        let (room, receipt) = rooms.send(&room, post.into_request()).await?;
+        Ok(AdminResponse::RoomChanged { room: room.to_string(), stanza_id: receipt.as_ref().and_then(stanza_id_of) })
     }
+}
+
+fn json_payload(text: &str) -> Result<Value, String> {
+    let value = serde_json::from_str(text).map_err(|cause| format!("not valid JSON: {cause}"))?;
+    check_json(&value)?;
+    Ok(value)
 }
 
 /// Sends a direct invitation (XEP-0249), or a mediated one if it names an inviter.
@@ -96,7 +129,7 @@ async fn invite(
         Err(why) => return Ok(Err(why.refusal(&room))),
     };
     if rooms.invite(room.clone(), jid.clone(), inviter, invitation).await? {
-        return Ok(Ok(AdminResponse::RoomChanged { room: room.to_string() }));
+        return Ok(Ok(AdminResponse::RoomChanged { room: room.to_string(), stanza_id: None }));
     }
     let member = if is_new_member { format!("; {jid} is now a member of {room} and can join it") } else { String::new() };
     let text = format!("{jid} takes no message from this room now, so the invitation was not delivered{member}");
@@ -107,6 +140,8 @@ pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::new(Verb::Post, "/rooms/{room}/messages", ApiRight::Messages, AdminRequest::RoomSay)
             .named("say", "room say", "Send a message from the room to all occupants")
+            .restricts("from", ApiRight::Rooms)
+            .locates()
             .fails(&[404, 409, 422]),
         // Inviting requires `ApiRight::Rooms`, because an invitation can grant access to a members-only room.
         Call::new(Verb::Post, "/rooms/{room}/invitations", ApiRight::Rooms, AdminRequest::RoomInvite).named(

@@ -149,7 +149,7 @@ impl ImportMessages {
         let ImportMessages { room, after, shows_jids, results } = self;
         let request = ServiceRequest::Import { after, shows_jids, results: parse(&results)? };
         ask(node, &node.domains().room(&room)?, &request).await?;
-        Ok(AdminResponse::RoomChanged { room })
+        Ok(AdminResponse::RoomChanged { room, stanza_id: None })
     }
 }
 

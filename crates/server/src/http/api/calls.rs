@@ -34,6 +34,8 @@ pub struct Call {
     /// The equivalent CLI command, without the leading `conclave`.
     pub command: &'static str,
     pub right: ApiRight,
+    /// The fields that need a further permission.
+    restricted: Vec<(&'static str, ApiRight)>,
     fields: Vec<CallField>,
     pub gives: Gives,
     /// The HTTP error statuses of this endpoint, besides the common ones that `openapi.rs` adds.
@@ -62,6 +64,8 @@ pub enum Verb {
 pub enum Gives {
     /// Status 204, without a body.
     Nothing,
+    /// Status 204, with the path of the new resource if it is known.
+    Location,
     /// Status 200, with a JSON object.
     Object { schema: Value, example: Value },
     /// Status 201, with the path of the new resource and a JSON object.
@@ -126,7 +130,19 @@ impl Call {
             fields.insert(after + 1, limit_field());
         }
         let work = Box::new(move |fields| Ok(work(serde_json::from_value(fields)?).into()));
-        Call { verb, path, right, work, fields, gives: Gives::Nothing, fails: &[404, 422], id: "", command: "", summary: "" }
+        Call {
+            verb,
+            path,
+            right,
+            restricted: Vec::new(),
+            work,
+            fields,
+            gives: Gives::Nothing,
+            fails: &[404, 422],
+            id: "",
+            command: "",
+            summary: "",
+        }
     }
 
     pub fn named(self, id: &'static str, command: &'static str, summary: &'static str) -> Call {
@@ -139,6 +155,21 @@ impl Call {
             field.name = name.to_owned();
         }
         self
+    }
+
+    /// Requires `right` too of a request that has the field `name`.
+    pub fn restricts(mut self, name: &'static str, right: ApiRight) -> Call {
+        self.restricted.push((name, right));
+        self
+    }
+
+    /// The permissions that these arguments need, besides that of the endpoint.
+    pub fn further_rights(&self, arguments: &CallArgs) -> impl Iterator<Item = ApiRight> {
+        self.restricted.iter().filter(|(name, _)| arguments.contains_key(*name)).map(|(_, right)| *right)
+    }
+
+    pub fn locates(self) -> Call {
+        Call { gives: Gives::Location, ..self }
     }
 
     pub fn gives<T: JsonSchema>(self, example: Value) -> Call {

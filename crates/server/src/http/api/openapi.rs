@@ -89,6 +89,10 @@ fn parameter(field: &CallField, place: &str) -> Value {
 fn responses(call: &Call) -> Value {
     let mut responses = Map::new();
     let (status, said) = match &call.gives {
+        Gives::Location => {
+            let location = json!({"description": "The path of the new resource", "schema": {"type": "string"}});
+            (204, json!({"description": "Success", "headers": {"Location": location}}))
+        }
         Gives::Nothing => (204, json!({"description": "Success"})),
         Gives::Object { schema, example } => (200, json!({"description": "Success", "content": content(JSON, schema, example)})),
         Gives::Made { schema, example } => {

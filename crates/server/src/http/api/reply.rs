@@ -137,7 +137,11 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
         AdminResponse::Accounts { accounts, more } => page("accounts", accounts, more, limit),
         AdminResponse::Sessions { sessions, more } => page("sessions", sessions, more, limit),
         AdminResponse::Done { account } => Ok(done("accounts", &account, AccountCreated { account: account.clone() }, gives)),
-        AdminResponse::RoomChanged { room } | AdminResponse::RoomDestroyed { room } => {
+        AdminResponse::RoomChanged { room, stanza_id: Some(id) } => {
+            let location = format!("/v1/rooms/{}/messages/{}", encoded(&room), encoded(&id));
+            Ok(Reply { headers: vec![("location", location)], ..Reply::nothing() })
+        }
+        AdminResponse::RoomChanged { room, .. } | AdminResponse::RoomDestroyed { room } => {
             Ok(done("rooms", &room, RoomCreated { room: room.clone() }, gives))
         }
         AdminResponse::Exported { xml, next } => Ok(Reply::json(json!(Exported { xml, next }))),

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use conclave_muc::service_request::{REASON, SAY_ID};
+use conclave_muc::service_request::{REASON, SAY_ID, SUBJECT};
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Value, json};
@@ -59,6 +59,9 @@ schemas! {
     Invitation = text(JID_CHARS_MAX), {"example": "5f1c0a7be2d94e63"};
     ReasonText = text(REASON.max()), {"description": "The reason shown to the affected users", "example": "spring cleaning"};
     MessageText = text(BODY_CHARS_MAX), {"example": "The garden closes at ten."};
+    RoomSubject = text(SUBJECT.max()), {"minLength": 0};
+    /// Any JSON value.
+    JsonPayload = json_schema!({}), {"example": {"closes": "22:00"}};
     MessageId = text(SAY_ID.max()), {"example": "closing-2026-12-24"};
     /// A duration in seconds, of at most a year.
     Seconds = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": 366 * 86_400};
@@ -159,7 +162,7 @@ fn adapt(schema: &mut Value) {
     for (name, field) in properties {
         remove(field, "default");
         // A field without a type takes any value, also null.
-        if !required.contains(&json!(name)) && field.get("type").is_some() {
+        if !required.contains(&json!(name)) && field.get("type").is_some() && field.get("type").is_some() {
             field["type"] = json!([type_of(field), "null"]);
         }
         if type_of(field) == "integer" {

@@ -75,6 +75,10 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api) -
     let token = bearer::check(&head.headers, call.right, &api.node.cluster.meta().borrow(), now())?;
     let in_body = if call.has_body() { Some(body::read(&head.headers, body).await?) } else { None };
     let arguments = validate::arguments(call, in_path, percent::query(head.uri.query())?, in_body)?;
+    for right in call.further_rights(&arguments) {
+        bearer::check(&head.headers, right, &api.node.cluster.meta().borrow(), now())?;
+    }
+
     let Ok(permit) = api.work.clone().acquire_owned().await else { return Err(Problem::strange()) };
     let node = api.node.clone();
     let done = tasks::spawn(async move {

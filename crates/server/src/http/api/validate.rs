@@ -9,6 +9,7 @@ use super::calls::{Call, CallPart};
 use super::percent::Texts;
 use super::problem::{Problem, Wrong};
 use super::schema::type_of;
+use crate::admin::message_json::JSON_DEPTH_MAX;
 
 /// The maximum number of validation errors that one response lists for a request's body.
 const WRONG_MAX: usize = 10;
@@ -81,8 +82,29 @@ pub fn check(schema: &Value, value: &Value) -> Result<Value, String> {
             number.map(Value::from).ok_or_else(|| format!("must be an integer from {min} to {max}"))
         }
         ("object", _) => Err("must be a JSON object".to_owned()),
-        // Only the values of room options have a schema without a type.
-        _ => form_values(value),
+        // Only the values of room options have a choice of types.
+        _ if schema.get("anyOf").is_some() => form_values(value),
+        _ => check_json(value).map(|()| value.clone()),
+    }
+}
+
+/// Checks the strings and the nesting of a message's JSON payload.
+pub fn check_json(value: &Value) -> Result<(), String> {
+    check_nested(value, 0)
+}
+
+fn check_nested(value: &Value, depth: usize) -> Result<(), String> {
+    match value {
+        Value::Array(_) | Value::Object(_) if depth == JSON_DEPTH_MAX => {
+            Err(format!("is nested deeper than {JSON_DEPTH_MAX} levels"))
+        }
+        Value::Array(items) => items.iter().try_for_each(|item| check_nested(item, depth + 1)),
+        Value::Object(fields) => fields.iter().try_for_each(|(name, field)| {
+            check_characters(name)?;
+            check_nested(field, depth + 1)
+        }),
+        Value::String(text) => check_characters(text),
+        Value::Null | Value::Bool(_) | Value::Number(_) => Ok(()),
     }
 }
 
