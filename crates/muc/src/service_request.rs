@@ -109,6 +109,17 @@ pub enum ServiceRequest {
         /// The duration of a timed mute; `None` for a change that does not expire.
         seconds: Option<u32>,
     },
+    /// Mute an account, whether or not it is in the room.
+    Mute {
+        /// The account.
+        jid: BareJid,
+        /// The duration of the mute.
+        seconds: u32,
+        /// The reason for the mute, shown to the occupants.
+        reason: Option<String>,
+    },
+    /// End the timed mute of this account.
+    Unmute(BareJid),
     /// Return the moderation log.
     ListModerations,
     /// Remove an occupant.
@@ -214,6 +225,11 @@ impl ServiceRequest {
                 let item = Element::new("item", ns::MUC_ADMIN).with("nick", nick).with("role", role);
                 (IqKind::Set, admin(item.with_children(admin_reason(reason)).with_children(seconds.map(ends_after))))
             }
+            ServiceRequest::Mute { jid, seconds, reason } => {
+                let mute = own("mute").with("jid", jid.as_str()).with_child(ends_after(*seconds));
+                (IqKind::Set, mute.with_children(admin_reason(reason)))
+            }
+            ServiceRequest::Unmute(jid) => (IqKind::Set, own("unmute").with("jid", jid.as_str())),
             ServiceRequest::ListModerations => (IqKind::Get, Element::new("moderations", ns::MODERATION)),
             ServiceRequest::Kick { nick, reason } => {
                 let item = Element::new("item", ns::MUC_ADMIN).with("nick", nick).with("role", "none");

@@ -172,10 +172,10 @@ fn deed_in_room(stanza_id: &str, iq: Option<&str>, change: &Change) -> Deed {
         // No traffic of the runs asks for a loss of voice that ends.
         Change::Unmute(_) => other("unmute"),
         Change::Moderate(Moderation { items, .. }) | Change::Reaffirm(items) => {
-            Deed::Moderate { items: items.iter().map(standing).collect() }
+            Deed::Moderate { items: items.iter().flat_map(standing).collect() }
         }
         Change::Invite(Invitations { memberships: Some(memberships), .. }) => {
-            Deed::Moderate { items: memberships.items.iter().map(standing).collect() }
+            Deed::Moderate { items: memberships.items.iter().flat_map(standing).collect() }
         }
         Change::Invite(_) => other("invite"),
         Change::Register { jid, nick, .. } => Deed::Register { jid: jid.to_string(), nick: nick.to_string() },
@@ -215,19 +215,21 @@ fn fields(config: &RoomConfig) -> BTreeMap<String, String> {
     config.fields().map(|field| (field.var.trim_start_matches("muc#roomconfig_").to_owned(), field.values.join(","))).collect()
 }
 
-fn standing(item: &Item) -> NewRank {
+fn standing(item: &Item) -> Vec<NewRank> {
+    let new_role = |nick: &str, role: &Role| NewRank::Role { nick: nick.to_owned(), role: role.as_str().to_owned() };
     match item {
-        Item::Role { nick, role, .. } => NewRank::Role { nick: nick.to_string(), role: role.as_str().to_owned() },
+        Item::Role { nick, role, .. } => vec![new_role(nick.as_str(), role)],
+        Item::Mute { roles, .. } => roles.iter().map(|(nick, role)| new_role(nick.as_str(), role)).collect(),
         Item::Affiliation { jid, affiliation, nick, evicted, roles, .. } => {
             let gone = roles.iter().filter(|(_, role)| *role == Role::None).map(|(nick, _)| nick);
             let stay = roles.iter().filter(|(_, role)| *role != Role::None);
-            NewRank::Affiliation {
+            vec![NewRank::Affiliation {
                 jid: jid.to_string(),
                 affiliation: affiliation.as_str().to_owned(),
                 nick: nick.as_ref().map(ToString::to_string),
                 roles: stay.map(|(nick, role)| (nick.to_string(), role.as_str().to_owned())).collect(),
                 removed: evicted.iter().chain(gone).map(ToString::to_string).collect(),
-            }
+            }]
         }
     }
 }

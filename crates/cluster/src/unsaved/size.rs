@@ -36,7 +36,7 @@ fn is_single_ban(moderation: &Moderation) -> bool {
 
 fn of_items(items: &[Item]) -> usize {
     let of_item = |item: &Item| match item {
-        Item::Role { .. } | Item::Affiliation { affiliation: Affiliation::None, .. } => 0,
+        Item::Role { .. } | Item::Mute { .. } | Item::Affiliation { affiliation: Affiliation::None, .. } => 0,
         Item::Affiliation { reason, .. } => RECORD_BYTES + reason.as_ref().map_or(0, String::len),
     };
     items.iter().map(of_item).sum()

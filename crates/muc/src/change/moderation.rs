@@ -4,6 +4,7 @@ use conclave_xmpp::{BareJid, FullJid, Nick};
 
 use crate::affiliation::Affiliation;
 use crate::clock::Expiry;
+use crate::features::timed::Muted;
 use crate::role::Role;
 
 /// Changes of roles and affiliations (XEP-0045 §8.2-8.5, §9). Also used when a member unregisters (§7.10).
@@ -60,6 +61,17 @@ pub enum Item {
         reason: Option<String>,
         /// Set if this role change is a timed mute. Since feature level 4.
         mute: Option<Mute>,
+    },
+    /// The timed mute of an account begins or ends. The account need not be in the room. Since feature level 18.
+    Mute {
+        /// The account.
+        jid: BareJid,
+        /// The new mute; `None` lifts the current one.
+        muted: Option<Muted>,
+        /// The reason that the service gave.
+        reason: Option<String>,
+        /// The new roles of the account's occupants.
+        roles: Vec<(Nick, Role)>,
     },
     /// An account or a whole domain gets an affiliation.
     Affiliation {

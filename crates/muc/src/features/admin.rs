@@ -171,7 +171,7 @@ fn judge<'a>(
 fn count_occupants(item: &Item, counts: &mut BTreeMap<Nick, usize>) -> Result<(), Refusal> {
     let nicks: Vec<&Nick> = match item {
         Item::Role { nick, mute, .. } => std::iter::once(nick).chain(mute.iter().flat_map(|mute| &mute.others)).collect(),
-        Item::Affiliation { roles, .. } => roles.iter().map(|(nick, _)| nick).collect(),
+        Item::Mute { roles, .. } | Item::Affiliation { roles, .. } => roles.iter().map(|(nick, _)| nick).collect(),
     };
     for nick in nicks {
         let count = counts.entry(nick.clone()).or_default();
@@ -289,6 +289,14 @@ pub(crate) fn apply_item(room: &BareJid, existing: &mut Existing, item: &Item, a
             timed::note_role(existing, nick, *role, mute.as_ref());
             let nicks = std::iter::once(nick).chain(mute.iter().flat_map(|mute| &mute.others));
             nicks.flat_map(|nick| role_change::apply(room, existing, (nick, *role, StatusCode::Kicked), reason, actor)).collect()
+        }
+        Item::Mute { jid, muted, reason, roles } => {
+            match muted {
+                Some(muted) => existing.muted.insert_mut(jid.clone(), *muted),
+                None => _ = existing.muted.remove_mut(jid),
+            }
+            let changes = roles.iter().map(|(nick, role)| (nick, *role, StatusCode::Kicked));
+            changes.flat_map(|change| role_change::apply(room, existing, change, reason, actor)).collect()
         }
         Item::Affiliation { .. } => affiliation_change::apply(room, existing, item, actor),
     }

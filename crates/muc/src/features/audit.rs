@@ -129,6 +129,12 @@ fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Granted) -
             let (nick, reason, until) = (Some(nick.clone()), reason.clone(), until.map(|until| until.shown));
             is_new.then(|| Moderated { nick, reason, until, ..begin(occupant.jid.clone(), Granted::Role(*role)) })
         }
+        Item::Mute { jid, muted, reason, roles } => {
+            let role = if muted.is_some() { Role::Visitor } else { Role::Participant };
+            let nick = roles.first().map(|(nick, _)| nick.clone());
+            let until = muted.map(|muted| muted.until.shown);
+            Some(Moderated { nick, reason: reason.clone(), until, ..begin(jid.clone(), Granted::Role(role)) })
+        }
         Item::Affiliation { jid, affiliation, nick, reason, until, .. } => {
             let (affiliation, nick, reason, until) = (*affiliation, nick.clone(), reason.clone(), *until);
             let after = Affiliate { affiliation, nick: nick.clone(), reason: reason.clone(), until };

@@ -7,7 +7,8 @@ use conclave_xmpp::{BareJid, Element, Feature, Iq, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::{
-    affiliation_change, announcement, archive, create, idle, import, invitation, occupant_avatar, role_change, service_retraction,
+    account_mute, affiliation_change, announcement, archive, create, idle, import, invitation, occupant_avatar, role_change,
+    service_retraction,
 };
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
@@ -38,6 +39,8 @@ pub(crate) fn decide(
         "import" => import::decide_messages(iq),
         "import-subject" => import::decide_subject(iq),
         "say" | "say-as" | "post" => announcement::decide(iq),
+        "mute" => account_mute::decide_mute(iq),
+        "unmute" => account_mute::decide_unmute(iq),
         "avatar" => Ok(occupant_avatar::decide(iq)),
         "invite" => invitation::decide(iq),
         "destroy" => idle::destroy(room, asked, context),

@@ -36,7 +36,7 @@
 //! | XEP-0313 §6.1.2 | who may read messages without joining | `access` |
 //! | XEP-0313 §3.2 | how long the archive keeps messages | `retention` |
 //! | XEP-0424, 0425 | retracting messages | `retraction`, `correction` |
-//! | none | timed bans and mutes | `timed` |
+//! | none | timed bans and mutes | `timed`, `account_mute` |
 //! | none | the moderation log | `audit` |
 //! | none | accounts that were deleted | `deleted_account` |
 //! | none | requests that only the service can make | `by_service`, `service_retraction` |
@@ -60,6 +60,7 @@
 
 mod absent_members;
 pub(crate) mod access;
+pub(crate) mod account_mute;
 pub(crate) mod activity;
 pub(crate) mod admin;
 pub(crate) mod affiliation_change;

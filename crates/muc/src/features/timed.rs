@@ -64,22 +64,27 @@ pub(crate) fn limit(existing: &Existing, item: &mut Item, end: Expiry) -> Result
     match item {
         Item::Affiliation { affiliation: Affiliation::Outcast, until, .. } => *until = Some(end),
         Item::Role { nick, role: Role::Visitor, mute, .. } => {
-            let is_muted = existing.occupants.get(nick).is_some_and(|occupant| existing.muted.contains_key(&occupant.jid));
-            if !is_muted && existing.muted.size() >= MUTED_MAX {
-                return Err(Refusal::not_acceptable(
-                    "this room has too many timed mutes; wait until some expire, or ban some users",
-                ));
-            }
-            *mute = Some(Mute { until: end, had_voice: had_voice(existing, nick), others: other_voices(existing, nick) });
+            let occupant =
+                existing.occupants.get(nick).ok_or_else(|| Refusal::item_not_found("no occupant has that nickname"))?;
+            check_capacity(existing, &occupant.jid)?;
+            *mute =
+                Some(Mute { until: end, had_voice: had_voice(existing, &occupant.jid), others: other_voices(existing, nick) });
         }
         _ => return Err(Refusal::bad_request("only a ban or a mute can have an expiry time")),
     }
     Ok(())
 }
 
-/// Whether the account that uses `nick` has voice, or had it before its current timed mute.
-fn had_voice(existing: &Existing, nick: &Nick) -> bool {
-    let Some(jid) = existing.occupants.get(nick).map(|occupant| &occupant.jid) else { return false };
+/// Refuses to mute a further account if the room's list is full.
+pub(crate) fn check_capacity(existing: &Existing, jid: &BareJid) -> Result<(), Refusal> {
+    if !existing.muted.contains_key(jid) && existing.muted.size() >= MUTED_MAX {
+        return Err(Refusal::not_acceptable("this room has too many timed mutes; wait until some expire, or ban some users"));
+    }
+    Ok(())
+}
+
+/// Whether the account has voice, or had it before its current timed mute.
+pub(crate) fn had_voice(existing: &Existing, jid: &BareJid) -> bool {
     let speaks = || existing.occupants.of_account(jid).any(|occupant| occupant.role > Role::Visitor);
     existing.muted.get(jid).is_some_and(|muted| muted.had_voice) || speaks()
 }
@@ -139,14 +144,18 @@ impl Room {
     }
 }
 
-/// The change that ends a timed mute. The account gets voice if it had voice before the mute, or if its current affiliation has
-/// voice by default.
+/// The change that ends a timed mute.
 pub(crate) fn unmuted(existing: &Existing, jid: &BareJid) -> Change {
+    Change::Unmute(Unmute { jid: jid.clone(), heard: regaining_voice(existing, jid) })
+}
+
+/// The nicks that get voice when a timed mute ends. They do if the account had voice before the mute, or if its current
+/// affiliation has voice by default.
+pub(crate) fn regaining_voice(existing: &Existing, jid: &BareJid) -> Vec<Nick> {
     let had_voice = existing.muted.get(jid).is_some_and(|muted| muted.had_voice);
     let has_voice = had_voice || existing.entry_role(jid, existing.affiliation(jid)) > Role::Visitor;
     let silent = existing.occupants.of_account(jid).filter(|occupant| occupant.role == Role::Visitor);
-    let heard = silent.filter(|_| has_voice).map(|occupant| occupant.nick.clone()).collect();
-    Change::Unmute(Unmute { jid: jid.clone(), heard })
+    silent.filter(|_| has_voice).map(|occupant| occupant.nick.clone()).collect()
 }
 
 pub(crate) fn apply(room: &mut Room, unmute: &Unmute) -> Vec<Effect> {

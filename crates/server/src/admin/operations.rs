@@ -15,6 +15,7 @@ pub mod files;
 pub mod invitations;
 pub mod logins;
 pub mod messages;
+pub mod mutes;
 pub mod occupants;
 pub mod room_moves;
 pub mod rooms;

@@ -12,8 +12,8 @@ use super::operations::files::FileDelete;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
-    account_moves, accounts, affiliations, archive, cluster, in_time, invitations, logins, messages, occupants, room_moves,
-    rooms, sessions, settings, suspensions, tokens, undrain, upkeep,
+    account_moves, accounts, affiliations, archive, cluster, in_time, invitations, logins, messages, mutes, occupants,
+    room_moves, rooms, sessions, settings, suspensions, tokens, undrain, upkeep,
 };
 use super::rooms::{
     AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomRow, RoomShown, Rooms, UserRoomLine,
@@ -72,6 +72,8 @@ pub enum AdminRequest {
     RoomAffiliations(affiliations::RoomAffiliations),
     RoomAffiliate(affiliations::RoomAffiliate),
     RoomOccupants(occupants::RoomOccupants),
+    RoomMute(mutes::RoomMute),
+    RoomUnmute(mutes::RoomUnmute),
     RoomRole(occupants::RoomRole),
     RoomModerations(affiliations::RoomModerations),
     RoomKick(occupants::RoomKick),
@@ -298,6 +300,8 @@ impl AdminRequest {
             Self::RoomAffiliations(request) => request.run(target.rooms()).await,
             Self::RoomAffiliate(request) => request.run(target.rooms()).await,
             Self::RoomOccupants(request) => request.run(target.rooms()).await,
+            Self::RoomMute(request) => request.run(target.rooms()).await,
+            Self::RoomUnmute(request) => request.run(target.rooms()).await,
             Self::RoomRole(request) => request.run(target.rooms()).await,
             Self::RoomModerations(request) => request.run(target.rooms()).await,
             Self::RoomKick(request) => request.run(target.rooms()).await,
@@ -344,6 +348,8 @@ impl AdminRequest {
             Self::RoomAffiliate(set) => {
                 format!("set the affiliation of {} to {} in the room {}", set.jid, set.affiliation, set.room)
             }
+            Self::RoomMute(mute) => format!("mute {:?} in the room {}", mute.jid, mute.room),
+            Self::RoomUnmute(unmute) => format!("unmute {:?} in the room {}", unmute.jid, unmute.room),
             Self::RoomRole(set) => format!("set the role of {:?} to {} in the room {}", set.nick, set.role, set.room),
             Self::RoomKick(kick) => format!("kick {:?} from the room {}", kick.nick, kick.room),
             Self::RoomSay(say) => format!("send a message to the room {}", say.room),

@@ -14,6 +14,7 @@ use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::affiliations::{RoomAffiliate, RoomAffiliations, RoomModerations};
 use crate::admin::operations::archive::{RoomMessage, RoomMessages, RoomRetract};
 use crate::admin::operations::messages::{RoomInvite, RoomSay};
+use crate::admin::operations::mutes::{RoomMute, RoomUnmute};
 use crate::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
 use crate::admin::operations::rooms::{OptionValues, RoomCreate, RoomDestroy, RoomIdle, RoomSet, RoomShow};
 use crate::admin::rooms::{RoomRow, RoomShown};
@@ -69,6 +70,10 @@ pub enum RoomCommand {
     Occupants(WithJson<RoomOccupants>),
     /// Set the role of an occupant
     Role(RoomRole),
+    /// Mute an account for a time, even if it has left the room
+    Mute(RoomMute),
+    /// End the timed mute of an account
+    Unmute(RoomUnmute),
     /// Show the moderation log of a room: its last 200 role and affiliation changes
     Audit(WithJson<RoomModerations>),
     /// Kick an occupant, who can rejoin
@@ -141,6 +146,10 @@ pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Resul
         }
         RoomCommand::Occupants(WithJson { request, form }) => lists::occupants(&request, node, &form),
         RoomCommand::Role(set) => change(&format!(": the role of {} is {} now", set.nick, set.role), AdminRequest::RoomRole(set)),
+        RoomCommand::Mute(mute) => change(&format!(": {} is muted", mute.jid), AdminRequest::RoomMute(mute)),
+        RoomCommand::Unmute(unmute) => {
+            change(&format!(": {} has no timed mute now", unmute.jid), AdminRequest::RoomUnmute(unmute))
+        }
         RoomCommand::Audit(WithJson { request, form }) => lists::moderations(&request, node, &form),
         RoomCommand::Kick(kick) => change(&format!(": {} was kicked", kick.nick), AdminRequest::RoomKick(kick)),
         RoomCommand::Say(say) => change(": message sent", AdminRequest::RoomSay(say)),

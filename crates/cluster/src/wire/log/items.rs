@@ -1,7 +1,7 @@
 //! The encoding of role and affiliation changes.
 
 use conclave_muc::change::{self, Item, Mute};
-use conclave_muc::{Affiliation, ClockTime, Expiry, Role};
+use conclave_muc::{Affiliation, ClockTime, Expiry, Muted, Role};
 use conclave_xmpp::{BareJid, Feature, Nick, Timestamp};
 
 use super::configuration::{read_role, role};
@@ -20,6 +20,14 @@ pub(super) fn encode_item(item: &Item, level: u32) -> proto::Item {
                 also_muted: mute.iter().flat_map(|mute| &mute.others).map(Nick::to_string).collect(),
             })
         }
+        // No check of `level` is needed: homes propose this item only from feature level 18 on.
+        Item::Mute { jid, muted, reason, roles } => proto::item::Item::Mute(proto::MuteItem {
+            jid: jid.to_string(),
+            until: muted.map(|muted| encode_end(muted.until)),
+            had_voice: muted.is_some_and(|muted| muted.had_voice),
+            reason: reason.clone(),
+            roles: encode_roles(roles),
+        }),
         Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } => {
             proto::item::Item::Affiliation(proto::AffiliationItem {
                 jid: jid.to_string(),
@@ -43,6 +51,12 @@ pub(super) fn decode_item(item: proto::Item) -> Decoded<Item> {
             let mute = item.muted_until.map(|until| Mute { until: decode_end(until), had_voice, others });
             Item::Role { nick: Nick::from_stored(&item.nick), role: read_role(item.role)?, reason: item.reason, mute }
         }
+        proto::item::Item::Mute(item) => Item::Mute {
+            jid: BareJid::from_stored(&item.jid),
+            muted: item.until.map(|until| Muted { until: decode_end(until), had_voice: item.had_voice }),
+            reason: item.reason,
+            roles: item.roles.into_iter().map(decode_nick_role).collect::<Decoded<_>>()?,
+        },
         proto::item::Item::Affiliation(item) => Item::Affiliation {
             jid: BareJid::from_stored(&item.jid),
             affiliation: decode_affiliation(item.affiliation)?,

@@ -361,3 +361,12 @@ fn changes_of_looks() -> Vec<Change> {
     let others = [Change::VCard(Some(vcard.into())), Change::VCard(None), Change::Hat(deleted)];
     hats.chain(others).collect()
 }
+
+/// The mute of an account, and its end. No home decides them below feature level 18.
+pub fn account_mutes() -> [Change; 2] {
+    let muted = conclave_muc::Muted { until: Expiry { clock: ClockTime(7), shown: Timestamp(9) }, had_voice: true };
+    [Some(muted), None].map(|muted| {
+        let item = Item::Mute { jid: bare("a@h"), muted, reason: Some("spam".into()), roles: vec![(nick("A"), Role::Visitor)] };
+        Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: true })
+    })
+}

@@ -1,0 +1,72 @@
+//! Operations on the timed mutes of a room.
+
+use clap::Args;
+use conclave_cluster::meta::ApiRight;
+use conclave_muc::service_request::ServiceRequest;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::admin::rooms::Rooms;
+use crate::admin::{AdminRequest, AdminResult};
+use crate::args::positive_seconds;
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::{AccountName, ReasonText, RoomName, Seconds};
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomMute {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    /// tybalt or tybalt@example.org
+    #[schemars(with = "AccountName", extend("example" = "tybalt@example.org"))]
+    pub jid: String,
+    /// The duration of the mute, such as 30m, 2h or 7d
+    #[arg(long = "for", value_name = "TIME", value_parser = positive_seconds)]
+    #[schemars(with = "Seconds", description = "The number of seconds after which the mute expires", extend("example" = 600))]
+    pub seconds: u32,
+    /// The reason shown to all occupants
+    #[arg(long, value_name = "TEXT")]
+    #[schemars(with = "Option<ReasonText>")]
+    pub reason: Option<String>,
+}
+
+impl RoomMute {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+        let jid = rooms.domains().account(&self.jid)?;
+        rooms.change(&self.room, ServiceRequest::Mute { jid, seconds: self.seconds, reason: self.reason }).await
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomUnmute {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    /// tybalt or tybalt@example.org
+    #[schemars(with = "AccountName", extend("example" = "tybalt@example.org"))]
+    pub jid: String,
+}
+
+impl RoomUnmute {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+        let jid = rooms.domains().account(&self.jid)?;
+        rooms.change(&self.room, ServiceRequest::Unmute(jid)).await
+    }
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    vec![
+        Call::new(Verb::Put, "/rooms/{room}/mutes/{jid}", ApiRight::Moderate, AdminRequest::RoomMute).named(
+            "mute",
+            "room mute",
+            "Mute an account for a time, even if it has left the room",
+        ),
+        Call::new(Verb::Delete, "/rooms/{room}/mutes/{jid}", ApiRight::Moderate, AdminRequest::RoomUnmute).named(
+            "unmute",
+            "room unmute",
+            "End the timed mute of an account, if it has one",
+        ),
+    ]
+}
