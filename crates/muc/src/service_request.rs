@@ -19,7 +19,7 @@ pub use crate::features::announcement::ID as SAY_ID;
 pub use crate::features::mediated_invitation::invitation_from;
 pub use crate::features::subject::SUBJECT;
 use crate::moving::BATCH_MESSAGES_MAX;
-use crate::{Context, Outcome, Refusal, RequestBody, Room, RoomRequest};
+use crate::{Affiliation, Context, Outcome, Refusal, RequestBody, Room, RoomRequest};
 
 /// The XML namespace of the requests that only the MUC service itself sends to rooms. They never leave the cluster.
 pub const NS: &str = "urn:conclave:service:1";
@@ -95,6 +95,8 @@ pub enum ServiceRequest {
         reason: Option<String>,
         /// The duration of a timed ban; `None` for a permanent change.
         seconds: Option<u32>,
+        /// The nick to reserve. An empty one releases the reserved nick, and `None` keeps it.
+        nick: Option<String>,
     },
     /// List all occupants, with real JIDs.
     ListOccupants,
@@ -216,8 +218,9 @@ impl ServiceRequest {
                 let after = after.as_ref().map(|after| after.as_str());
                 (IqKind::Get, own("affiliations").with_some("after", after).with("max", &max.to_string()))
             }
-            ServiceRequest::Affiliate { jid, affiliation, reason, seconds } => {
-                let item = affiliation_item(jid, affiliation).with_children(admin_reason(reason));
+            ServiceRequest::Affiliate { jid, affiliation, reason, seconds, nick } => {
+                let item =
+                    affiliation_item(jid, affiliation).with_some("nick", nick.as_deref()).with_children(admin_reason(reason));
                 (IqKind::Set, admin(item.with_children(seconds.map(ends_after))))
             }
             ServiceRequest::ListOccupants => (IqKind::Get, own("occupants")),
@@ -250,6 +253,16 @@ impl ServiceRequest {
             }
         }
     }
+}
+
+/// Whether a whole domain can have the affiliation of this name.
+pub fn suits_a_domain(affiliation: &str) -> bool {
+    Affiliation::parse(affiliation).is_some_and(|affiliation| affiliation <= Affiliation::Member)
+}
+
+/// Whether the affiliation of this name keeps an account from having a reserved nick.
+pub fn excludes_a_nick(affiliation: &str) -> bool {
+    Affiliation::parse(affiliation).is_some_and(|affiliation| affiliation < Affiliation::Member)
 }
 
 fn affiliation_item(jid: &BareJid, affiliation: &str) -> Element {

@@ -184,7 +184,7 @@ fn affiliate(form: &DataForm, caller: &CommandCaller) -> Result<RoomRequests, Re
     let required = |var| optional(form, var)?.ok_or_else(|| Refusal::bad_request(format!("the field \"{var}\" needs a value")));
     let (room, jid) = (caller.room(&required("room")?)?, address(&required("jid")?)?);
     let (affiliation, reason) = (required("affiliation")?, optional(form, "reason")?);
-    Ok(vec![(room, ServiceRequest::Affiliate { jid, affiliation, reason, seconds: None })])
+    Ok(vec![(room, ServiceRequest::Affiliate { jid, affiliation, reason, seconds: None, nick: None })])
 }
 
 fn blank(kind: FieldKind, var: &str, label: &str) -> Field {

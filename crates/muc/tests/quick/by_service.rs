@@ -42,7 +42,7 @@ fn invite(jid: &str) -> ServiceRequest {
 }
 
 fn affiliate(jid: &str, affiliation: &str) -> ServiceRequest {
-    ServiceRequest::Affiliate { jid: bare(jid), affiliation: affiliation.to_owned(), reason: None, seconds: None }
+    ServiceRequest::Affiliate { jid: bare(jid), affiliation: affiliation.to_owned(), reason: None, seconds: None, nick: None }
 }
 
 fn destroy_if_idle(days: u32) -> ServiceRequest {

@@ -1,5 +1,6 @@
 //! Addresses as administrators type them.
 
+use conclave_muc::service_request::suits_a_domain;
 use conclave_xmpp::{BareJid, Jid};
 
 use super::AdminError;
@@ -32,12 +33,40 @@ impl Domains {
         }
     }
 
-    /// Parses the JID of an account or of a whole domain, as used in affiliations. A word without a dot is taken as the name of a
-    /// local account, because it is unlikely to be a domain.
+    /// Parses the JID of an account on any server, where no domain can be meant. A name without `@` is a local account, unless it
+    /// is a domain of this server.
     pub fn person(&self, text: &str) -> Result<BareJid, AdminError> {
-        let is_account = !text.contains(['@', '.', ':']) && text != self.accounts.as_str() && text != self.rooms.as_str();
-        let full = if is_account { format!("{text}@{}", self.accounts) } else { text.to_owned() };
-        let parsed = if self.has_gateway { BareJid::parse_lenient(&full) } else { BareJid::parse(&full) };
+        let is_name = !text.contains(['@', ':']) && text != self.accounts.as_str() && text != self.rooms.as_str();
+        if is_name { self.parse(&format!("{text}@{}", self.accounts), text) } else { self.parse(text, text) }
+    }
+
+    /// Parses the JID of a whole domain.
+    pub fn domain(&self, text: &str) -> Result<BareJid, AdminError> {
+        let jid = self.parse(text, text)?;
+        if jid.local().is_some() {
+            return Err(AdminError::invalid(format!("{jid} is an account, not a domain")));
+        }
+        Ok(jid)
+    }
+
+    /// Parses the account or domain that gets `affiliation`. A name with a dot is a domain, if a domain can have that
+    /// affiliation. It is refused as ambiguous if such an account `exists`.
+    pub fn affiliate(&self, text: &str, affiliation: &str, exists: impl Fn(&BareJid) -> bool) -> Result<BareJid, AdminError> {
+        let may_be_domain = text.contains('.') && suits_a_domain(affiliation);
+        let Some(domain) = self.domain(text).ok().filter(|_| may_be_domain) else { return self.person(text) };
+
+        match self.person(text) {
+            Ok(account) if account != domain && exists(&account) => Err(AdminError::invalid(format!(
+                "{text:?} names both an account and a domain; write {account} for the account, or set the domain's affiliation \
+                 with the option `domain`"
+            ))),
+            _ => Ok(domain),
+        }
+    }
+
+    /// Parses `full`. An error quotes `text`, which the operator has typed.
+    fn parse(&self, full: &str, text: &str) -> Result<BareJid, AdminError> {
+        let parsed = if self.has_gateway { BareJid::parse_lenient(full) } else { BareJid::parse(full) };
         parsed
             .map(|jid| self.respelt(&jid))
             .map_err(|cause| AdminError::invalid(format!("{text:?} is not a valid account or domain: {cause}")))
@@ -74,20 +103,42 @@ impl Domains {
 mod tests {
     use super::*;
 
-    #[test]
-    fn addresses_are_read_as_people_mean_them() {
-        let domains = Domains {
+    fn domains() -> Domains {
+        Domains {
             accounts: BareJid::parse("localhost").unwrap(),
             rooms: BareJid::parse("rooms.localhost").unwrap(),
             has_gateway: false,
-        };
+        }
+    }
+
+    #[test]
+    fn a_name_with_a_dot_is_a_domain_only_if_no_account_can_be_meant() {
+        for (text, affiliation, expected) in [
+            ("example.org", "outcast", Some("example.org")),
+            ("localhost", "member", Some("localhost")),
+            ("romeo", "outcast", Some("romeo@localhost")),
+            ("ann.page", "admin", Some("ann.page@localhost")),
+            ("john.falstaff", "owner", Some("john.falstaff@localhost")),
+            ("john.falstaff@localhost", "outcast", Some("john.falstaff@localhost")),
+            ("John.Falstaff", "outcast", None),
+            ("john.falstaff", "member", None),
+            ("john.falstaff", "none", None),
+        ] {
+            let read = domains().affiliate(text, affiliation, |account| account.as_str() == "john.falstaff@localhost").ok();
+            assert_eq!(read.as_ref().map(|jid| jid.as_str()), expected, "{text} as {affiliation}");
+        }
+    }
+
+    #[test]
+    fn addresses_are_read_as_people_mean_them() {
+        let domains = domains();
         let shown = |read: Result<BareJid, AdminError>| read.map_or_else(|error| error.text, |jid| jid.to_string());
         for (text, person, account) in [
             ("Romeo", "romeo@localhost", "romeo@localhost"),
             ("romeo@localhost", "romeo@localhost", "romeo@localhost"),
             ("localhost", "localhost", "localhost is not an account of this server, whose domain is localhost"),
             ("a@example.org", "a@example.org", "a@example.org is not an account of this server, whose domain is localhost"),
-            ("example.org", "example.org", "example.org is not an account of this server, whose domain is localhost"),
+            ("john.falstaff", "john.falstaff@localhost", "john.falstaff@localhost"),
         ] {
             assert_eq!(
                 (shown(domains.person(text)).as_str(), shown(domains.account(text)).as_str()),

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use conclave_cluster::meta::ApiRight;
-use conclave_muc::service_request::{Listed, ListedModeration, ServiceRequest};
+use conclave_muc::service_request::{Listed, ListedModeration, ServiceRequest, excludes_a_nick};
 use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,10 +11,10 @@ use serde_json::json;
 use super::unix_seconds;
 use crate::admin::pages::page;
 use crate::admin::rooms::{AffiliationLine, ModerationLine, Rooms};
-use crate::admin::{AdminRequest, AdminResponse, AdminResult};
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{Address, Affiliation, After, ReasonText, RoomName, Seconds};
+use crate::http::api::schema::{Address, Affiliation, After, ReasonText, ReservedNick, RoomName, Seconds};
 
 /// The maximum number of affiliations in a page. The shard decides nothing else while its home lists them.
 const PAGE_ROWS_MAX: usize = 1000;
@@ -70,13 +70,35 @@ pub struct RoomAffiliate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Seconds>", description = "The number of seconds after which a ban expires")]
     pub seconds: Option<u32>,
+    /// Reserve this nick for a member, admin or owner; an empty one releases the reserved nick
+    #[arg(long, value_name = "NICK")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<ReservedNick>")]
+    pub nick: Option<String>,
+    /// The JID is a domain, even if an account has the same name
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false))]
+    pub domain: bool,
 }
 
 impl RoomAffiliate {
     pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        let RoomAffiliate { room, jid, affiliation, reason, seconds } = self;
-        let jid = rooms.domains().person(&jid)?;
-        rooms.change(&room, ServiceRequest::Affiliate { jid, affiliation, reason, seconds }).await
+        let RoomAffiliate { room, jid, affiliation, reason, seconds, nick, domain } = self;
+        let reserves_nick = nick.as_ref().is_some_and(|nick| !nick.is_empty());
+
+        let jid = if domain {
+            rooms.domains().domain(&jid)?
+        } else if reserves_nick {
+            rooms.domains().person(&jid)?
+        } else {
+            rooms.domains().affiliate(&jid, &affiliation, |account| rooms.may_exist(account))?
+        };
+        if reserves_nick && (jid.local().is_none() || excludes_a_nick(&affiliation)) {
+            return Err(AdminError::invalid("only an account that is a member, admin or owner can have a reserved nick"));
+        }
+
+        rooms.change(&room, ServiceRequest::Affiliate { jid, affiliation, reason, seconds, nick }).await
     }
 }
 

@@ -8,6 +8,7 @@ use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::meta::ApiRight;
 use conclave_muc::change::Destruction;
 use conclave_muc::service_request::{ServiceRequest, ShownOption};
+use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -112,7 +113,9 @@ impl RoomCreate {
         let domains = rooms.domains();
         // The last affiliation for a JID wins. `owner` comes last, so that no entry of `affiliations` overrides it.
         let all = self.affiliations.into_iter().chain(self.owner.map(|owner| (owner, "owner".to_owned())));
-        let affiliations = all.map(|(jid, given)| Ok((domains.person(&jid)?, given))).collect::<Result<_, AdminError>>()?;
+        let exists = |account: &BareJid| rooms.may_exist(account);
+        let affiliations =
+            all.map(|(jid, given)| Ok((domains.affiliate(&jid, &given, exists)?, given))).collect::<Result<_, AdminError>>()?;
         rooms.change(&self.room, ServiceRequest::Create { options: self.options, affiliations }).await
     }
 }

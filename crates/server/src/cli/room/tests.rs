@@ -44,8 +44,8 @@ impl Rooms for House {
         }
     }
 
-    fn may_exist(&self, _: &BareJid) -> bool {
-        true
+    fn may_exist(&self, account: &BareJid) -> bool {
+        account.local() == Some("ann")
     }
 
     async fn list(&self, _: WhichRooms) -> Result<(Vec<RoomRow>, bool), String> {
@@ -168,9 +168,9 @@ fn rooms_are_listed_and_shown() {
         - set r0001 roomname= --dir DIR
         not done: r0001@conference.localhost is asked to Configure({"roomname": [""]})
         - affiliate r0001 example.org outcast --reason spam --dir DIR
-        not done: r0001@conference.localhost is asked to Affiliate { jid: example.org, affiliation: "outcast", reason: Some("spam"), seconds: None }
+        not done: r0001@conference.localhost is asked to Affiliate { jid: example.org, affiliation: "outcast", reason: Some("spam"), seconds: None, nick: None }
         - affiliate r0001 ann outcast --for 2h --dir DIR
-        not done: r0001@conference.localhost is asked to Affiliate { jid: ann@localhost, affiliation: "outcast", reason: None, seconds: Some(7200) }
+        not done: r0001@conference.localhost is asked to Affiliate { jid: ann@localhost, affiliation: "outcast", reason: None, seconds: Some(7200), nick: None }
         - role r0001 Ann visitor --for 7d --dir DIR
         not done: r0001@conference.localhost is asked to GiveRole { nick: "Ann", role: "visitor", reason: None, seconds: Some(604800) }
         - audit r0001 --dir DIR

@@ -51,6 +51,7 @@ schemas! {
     RoomName = address(), {"example": "garden"};
     AccountName = address(), {"example": "romeo"};
     Nick = address(), {"example": "Romeo"};
+    ReservedNick = address(), {"minLength": 0, "example": "Juliet"};
     After = address(), {"description": "The `next` value of the previous page; omit it for the first page"};
     Password = text(JID_CHARS_MAX), {"format": "password", "example": "correct horse battery"};
     SourceName = one_of(&["password", "ldap", "token"]), {"example": "ldap"};

@@ -81,6 +81,8 @@ pub fn check(schema: &Value, value: &Value) -> Result<Value, String> {
             let number = whole(value).filter(|number| (min..=max).contains(number));
             number.map(Value::from).ok_or_else(|| format!("must be an integer from {min} to {max}"))
         }
+        ("boolean", Value::Bool(_)) => Ok(value.clone()),
+        ("boolean", _) => Err("must be true or false".to_owned()),
         ("object", _) => Err("must be a JSON object".to_owned()),
         // Only the values of room options have a choice of types.
         _ if schema.get("anyOf").is_some() => form_values(value),
