@@ -1,6 +1,7 @@
 //! The occupants of a room, with the indexes that keep a join or a leave from scanning them. The indexes are never stored.
 
 use std::collections::BTreeSet;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Nick};
@@ -56,6 +57,10 @@ impl Occupants {
 
     pub fn values(&self) -> impl Iterator<Item = &Arc<Occupant>> {
         counted(self.by_nick.values())
+    }
+
+    pub fn after(&self, nick: Nick) -> impl Iterator<Item = &Arc<Occupant>> {
+        counted(self.by_nick.range((Bound::Excluded(nick), Bound::Unbounded))).map(|(_, occupant)| occupant)
     }
 
     /// A copy without the indexes. It shares its memory.

@@ -98,8 +98,13 @@ pub enum ServiceRequest {
         /// The nick to reserve. An empty one releases the reserved nick, and `None` keeps it.
         nick: Option<String>,
     },
-    /// List all occupants, with real JIDs.
-    ListOccupants,
+    /// List a page of the occupants, sorted by nick, with real JIDs. The home of an older version lists all, sorted by role.
+    ListOccupants {
+        /// The page begins after this nick.
+        after: Option<String>,
+        /// The maximum number of rows.
+        max: usize,
+    },
     /// Give an occupant a role.
     GiveRole {
         /// The occupant's nick.
@@ -223,7 +228,9 @@ impl ServiceRequest {
                     affiliation_item(jid, affiliation).with_some("nick", nick.as_deref()).with_children(admin_reason(reason));
                 (IqKind::Set, admin(item.with_children(seconds.map(ends_after))))
             }
-            ServiceRequest::ListOccupants => (IqKind::Get, own("occupants")),
+            ServiceRequest::ListOccupants { after, max } => {
+                (IqKind::Get, own("occupants").with_some("after", after.as_deref()).with("max", &max.to_string()))
+            }
             ServiceRequest::GiveRole { nick, role, reason, seconds } => {
                 let item = Element::new("item", ns::MUC_ADMIN).with("nick", nick).with("role", role);
                 (IqKind::Set, admin(item.with_children(admin_reason(reason)).with_children(seconds.map(ends_after))))

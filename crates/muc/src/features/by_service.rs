@@ -3,7 +3,7 @@
 
 use std::ops::Bound;
 
-use conclave_xmpp::{BareJid, Element, Feature, Iq, ns};
+use conclave_xmpp::{BareJid, Element, Feature, Iq, Nick, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::{
@@ -12,7 +12,6 @@ use crate::features::{
 };
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
-use crate::role::Role;
 use crate::room::{Outcome, Room};
 
 pub(crate) fn decide(
@@ -32,7 +31,8 @@ pub(crate) fn decide(
     let existing = room.visible_to(&request.session, context)?;
     let iq = &RoomIq { room, existing, stanza: iq, payload: asked, request, context };
     match asked.name() {
-        "affiliations" | "occupants" => Ok(iq.result(Some(&Element::new("query", ns::MUC_ADMIN).with_children(list(iq)?)))),
+        "affiliations" => Ok(page(iq, affiliations(iq))),
+        "occupants" => Ok(page(iq, occupants(iq))),
         "search" => archive::decide_search(iq),
         "retract" => service_retraction::decide(iq),
         "head" => Ok(import::head(iq)),
@@ -48,23 +48,23 @@ pub(crate) fn decide(
     }
 }
 
-/// Lists all affiliations, or all occupants, in one consistent reply.
-fn list(iq: &RoomIq) -> Result<Vec<Element>, Refusal> {
-    if iq.payload.name() == "affiliations" {
-        return Ok(affiliations(iq));
-    }
-    let roles = [Role::Moderator, Role::Participant, Role::Visitor];
-    let lists: Result<Vec<_>, _> = roles.into_iter().map(|role| role_change::list(iq.existing, &iq.asker(), role)).collect();
-    Ok(lists?.into_iter().flatten().collect())
+/// Replies with the first of `rows`. A node of an older version names no page, and gets all rows.
+fn page(iq: &RoomIq, rows: impl Iterator<Item = Element>) -> Outcome {
+    let max = iq.payload.attribute("max").and_then(|max| max.parse().ok()).unwrap_or(usize::MAX);
+    iq.result(Some(&Element::new("query", ns::MUC_ADMIN).with_children(rows.take(max))))
 }
 
-/// A node of an older version names no page, and gets all affiliations.
-fn affiliations(iq: &RoomIq) -> Vec<Element> {
+fn affiliations(iq: &RoomIq) -> impl Iterator<Item = Element> {
     let start = iq.payload.attribute("after").map(BareJid::from_stored).map_or(Bound::Unbounded, Bound::Excluded);
-    let max = iq.payload.attribute("max").and_then(|max| max.parse().ok()).unwrap_or(usize::MAX);
     let later = iq.existing.affiliates.range((start, Bound::Unbounded));
-    let page = later.filter(|(_, affiliate)| affiliate.affiliation != Affiliation::None).take(max);
-    page.map(|(jid, affiliate)| affiliation_change::listed(jid, affiliate)).collect()
+    let listed = later.filter(|(_, affiliate)| affiliate.affiliation != Affiliation::None);
+    listed.map(|(jid, affiliate)| affiliation_change::listed(jid, affiliate))
+}
+
+fn occupants(iq: &RoomIq) -> impl Iterator<Item = Element> {
+    let existing = iq.existing;
+    let after = Nick::from_stored(iq.payload.attribute("after").unwrap_or_default());
+    existing.occupants.after(after).map(move |occupant| role_change::listed(existing, occupant))
 }
 
 /// Refuses the request if the cluster's feature level is too low: older nodes could not read the request's log entry.

@@ -53,16 +53,17 @@ pub(crate) fn list(existing: &Existing, asker: &Asker, role: Role) -> Result<Vec
     if asker.role() != Role::Moderator && asker.authority < Affiliation::Admin {
         return Err(Refusal::forbidden("§8.5: only moderators may read role lists"));
     }
-    let item = |occupant: &Arc<Occupant>| {
-        let jid = occupant.seats.last().map(|seat| seat.session.jid.as_str());
-        Element::new("item", ns::MUC_ADMIN)
-            .with("affiliation", existing.affiliation(&occupant.jid).as_str())
-            .with_some("jid", jid)
-            .with("nick", occupant.nick.as_str())
-            .with("role", occupant.role.as_str())
-            .with_children(existing.muted.get(&occupant.jid).map(|muted| timed::element(muted.until.shown)))
-    };
-    Ok(existing.occupants.with_role(role).map(item).collect())
+    Ok(existing.occupants.with_role(role).map(|occupant| listed(existing, occupant)).collect())
+}
+
+pub(crate) fn listed(existing: &Existing, occupant: &Occupant) -> Element {
+    let jid = occupant.seats.last().map(|seat| seat.session.jid.as_str());
+    Element::new("item", ns::MUC_ADMIN)
+        .with("affiliation", existing.affiliation(&occupant.jid).as_str())
+        .with_some("jid", jid)
+        .with("nick", occupant.nick.as_str())
+        .with("role", occupant.role.as_str())
+        .with_children(existing.muted.get(&occupant.jid).map(|muted| timed::element(muted.until.shown)))
 }
 
 /// Gives an occupant a role. `Role::None` removes the occupant from the room, with the status code `why_removed`.

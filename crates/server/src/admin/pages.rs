@@ -11,6 +11,12 @@ use super::{ANSWER_BYTES_MAX, AdminResponse};
 /// The maximum total size of a page's rows. Half the response limit leaves ample space for the response's other fields.
 const ROWS_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
 
+/// The maximum number of rows in a page that a room's home lists. The shard decides nothing else meanwhile.
+const HOME_ROWS_MAX: usize = 1000;
+
+/// How many rows to ask a home for. The extra row shows whether more follow.
+pub(super) const HOME_ROWS_ASKED: usize = HOME_ROWS_MAX + 1;
+
 /// An item of a list that comes in pages.
 pub(crate) trait Row: Serialize + Sized {
     /// The sort key, which is also the cursor for the next page.
@@ -59,6 +65,14 @@ pub(super) fn page<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str
     let count = rows.iter().map(fits).take_while(|fits| *fits).count();
     let more = rows.len() > count;
     rows.truncate(count);
+    (rows, more)
+}
+
+/// Like [`page`], for the answer of a home that was asked for [`HOME_ROWS_ASKED`] rows.
+pub(super) fn page_from_home<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str>) -> (Vec<T>, bool) {
+    let (mut rows, is_cut) = page(rows, after);
+    let more = is_cut || rows.len() > HOME_ROWS_MAX;
+    rows.truncate(HOME_ROWS_MAX);
     (rows, more)
 }
 

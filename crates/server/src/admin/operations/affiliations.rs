@@ -9,15 +9,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::unix_seconds;
-use crate::admin::pages::page;
+use crate::admin::pages::{HOME_ROWS_ASKED, page, page_from_home};
 use crate::admin::rooms::{AffiliationLine, ModerationLine, Rooms};
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, Affiliation, After, ReasonText, ReservedNick, RoomName, Seconds};
-
-/// The maximum number of affiliations in a page. The shard decides nothing else while its home lists them.
-const PAGE_ROWS_MAX: usize = 1000;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -33,13 +30,11 @@ pub struct RoomAffiliations {
 
 impl RoomAffiliations {
     pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        // Any text is a cursor, but the room takes only a JID. The extra row shows whether more follow.
+        // Any text is a cursor, but the room takes only a JID.
         let after = self.after.as_deref().and_then(|text| BareJid::parse_lenient(text).ok().filter(|jid| jid.as_str() == text));
-        let max = if after.is_some() == self.after.is_some() { PAGE_ROWS_MAX + 1 } else { usize::MAX };
+        let max = if after.is_some() == self.after.is_some() { HOME_ROWS_ASKED } else { usize::MAX };
         let listed = rooms.read(&self.room, ServiceRequest::ListAffiliations { after, max }, Listed::read).await?;
-        let (mut affiliations, is_cut) = page(listed.into_iter().map(affiliation), self.after.as_deref());
-        let more = is_cut || affiliations.len() > PAGE_ROWS_MAX;
-        affiliations.truncate(PAGE_ROWS_MAX);
+        let (affiliations, more) = page_from_home(listed.into_iter().map(affiliation), self.after.as_deref());
         Ok(AdminResponse::Affiliations { affiliations, more })
     }
 }

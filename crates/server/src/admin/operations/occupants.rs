@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::unix_seconds;
-use crate::admin::pages::page;
+use crate::admin::pages::{HOME_ROWS_ASKED, page_from_home};
 use crate::admin::rooms::{OccupantLine, Rooms};
 use crate::admin::{AdminRequest, AdminResponse, AdminResult};
 use crate::args::positive_seconds;
@@ -30,7 +30,8 @@ pub struct RoomOccupants {
 
 impl RoomOccupants {
     pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        let listed = rooms.read(&self.room, ServiceRequest::ListOccupants, Listed::read).await?;
+        let request = ServiceRequest::ListOccupants { after: self.after.clone(), max: HOME_ROWS_ASKED };
+        let listed = rooms.read(&self.room, request, Listed::read).await?;
         let row = |Listed { jid, affiliation, nick, role, until, .. }| OccupantLine {
             nick: nick.unwrap_or_default(),
             jid: Jid::parse_lenient(&jid).map_or(jid, |jid| jid.to_bare().to_string()),
@@ -38,7 +39,7 @@ impl RoomOccupants {
             affiliation,
             until: until.map(unix_seconds),
         };
-        let (occupants, more) = page(listed.into_iter().map(row), self.after.as_deref());
+        let (occupants, more) = page_from_home(listed.into_iter().map(row), self.after.as_deref());
         Ok(AdminResponse::Occupants { occupants, more })
     }
 }
