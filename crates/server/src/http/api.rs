@@ -4,6 +4,7 @@
 
 mod bearer;
 mod body;
+mod caller;
 pub(crate) mod calls;
 mod components;
 mod openapi;
@@ -42,6 +43,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
 use super::listener::accept;
+use caller::Caller;
 use service::Api;
 
 /// The limits on open connections, in total and per address. The server closes any further connections. A client needs only a
@@ -86,10 +88,15 @@ pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiv
 }
 
 async fn secure(stream: TcpStream, tls: Option<Tls>, router: Router, slot: Arc<ConnectionSlot>, shutdown: CancellationToken) {
-    let Some(tls) = tls else { return converse(stream, router, &slot, &shutdown).await };
+    let caller = match Caller::of(&stream) {
+        Ok(caller) => Arc::new(caller),
+        Err(cause) => return warn!("could not accept a connection for the HTTP API: {cause}"),
+    };
+
+    let Some(tls) = tls else { return converse(stream, router, &slot, &caller, &shutdown).await };
     // HTTPS reuses the `starttls` acceptor, because that one does not require XMPP's ALPN protocol.
     match timeout(HEAD_MAX, tls.starttls.accept(stream)).await {
-        Ok(Ok(stream)) => converse(stream, router, &slot, &shutdown).await,
+        Ok(Ok(stream)) => converse(stream, router, &slot, &caller, &shutdown).await,
         Ok(Err(cause)) => debug!("TLS handshake with an HTTP API client failed: {cause}"),
         Err(_) => debug!("TLS handshake with an HTTP API client timed out"),
     }
@@ -100,6 +107,7 @@ async fn converse(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send,
     router: Router,
     slot: &Arc<ConnectionSlot>,
+    caller: &Arc<Caller>,
     shutdown: &CancellationToken,
 ) {
     let router = TowerToHyperService::new(router);
@@ -110,6 +118,7 @@ async fn converse(
             return Ok(routes::unknown_path(request).await);
         }
         request.extensions_mut().insert(slot.clone());
+        request.extensions_mut().insert(caller.clone());
         router.call(request).await
     });
     let mut http = http1::Builder::new();

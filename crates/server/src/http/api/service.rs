@@ -16,6 +16,7 @@ use tokio::sync::Semaphore;
 use tokio::time::sleep;
 use tracing::{debug, error, info};
 
+use super::caller::Caller;
 use super::calls::{Call, Verb, limit};
 use super::problem::Problem;
 use super::reply::Reply;
@@ -80,6 +81,8 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api) -
     }
 
     let Ok(permit) = api.work.clone().acquire_owned().await else { return Err(Problem::strange()) };
+    check_caller(call, head)?;
+
     let node = api.node.clone();
     let done = tasks::spawn(async move {
         let done = carry_out(call, &arguments, &token, &node).await;
@@ -87,6 +90,16 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api) -
         done
     });
     done.await.unwrap_or_else(|_| Err(Problem::strange()))
+}
+
+/// Refuses a change whose caller has hung up. A read does no harm, so it still serves a client that closes its sending side early.
+fn check_caller(call: &Call, head: &Parts) -> Result<(), Problem> {
+    if call.verb != Verb::Get && head.extensions.get::<Arc<Caller>>().is_some_and(|caller| caller.has_hung_up()) {
+        debug!(call = call.id, "the caller has hung up; dropping its HTTP API call");
+        let text = "the client closed the connection before the call began; keep it open until the response arrives";
+        return Err(Problem::new(StatusCode::BAD_REQUEST, text));
+    }
+    Ok(())
 }
 
 async fn carry_out(call: &'static Call, arguments: &CallArgs, token: &str, node: &Node) -> Result<Reply, Problem> {
