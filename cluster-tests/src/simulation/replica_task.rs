@@ -116,6 +116,7 @@ impl ReplicaTask {
         Store {
             archives: self.store.archives.clone(),
             account_archives: self.store.account_archives.clone(),
+            feed: self.store.feed.clone(),
             ..Store::frozen(self.replica())
         }
     }
@@ -219,6 +220,12 @@ impl ReplicaTask {
                     let stanzas = self.store.read(&reading.query);
                     self.driver.was_read(reading, Ok(stanzas), self.at(net));
                 }
+                ReplicaDriverOutput::ReadFeed(read) => {
+                    let Ok(page) = conclave_cluster::feed::read(&read.query, read.newest, &self.store.feed);
+                    self.driver.feed_was_read(&read, Some(page), self.at(net));
+                }
+                // The simulated meta has no settings.
+                ReplicaDriverOutput::ConfirmSettings { epoch } => self.driver.settings_confirmed(epoch, None, self.at(net)),
                 ReplicaDriverOutput::LookUp(asked) => {
                     let revisions = self.store.look_up(&asked.lookup);
                     self.driver.looked_up(&asked, revisions, self.at(net));

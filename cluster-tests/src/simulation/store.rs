@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use conclave_cluster::Replica;
+use conclave_cluster::feed::EventsInMemory;
 use conclave_cluster::home::{ReadJob, ReadResult};
 use conclave_cluster::replica::driver::ReplicaDriver;
 use conclave_cluster::shard::stored::RecordChange;
@@ -19,6 +20,7 @@ pub struct Store {
     /// The messages of each room's archive.
     pub archives: BTreeMap<u64, Vec<ArchivedMessage>>,
     pub account_archives: BTreeMap<u64, Vec<AccountMessage>>,
+    pub feed: EventsInMemory,
 }
 
 impl Store {
@@ -42,8 +44,10 @@ impl Store {
     pub fn archive<O: Copy + PartialEq>(&mut self, driver: &mut ReplicaDriver<O>) {
         for change in driver.take_archived() {
             let archive = change.archive();
+            self.feed.apply(&change);
             match change {
                 Archived::OfAccount(message) => self.account_archives.entry(archive).or_default().push(*message),
+                Archived::Event(_) => {}
                 Archived::Ended { .. } => {
                     self.archives.remove(&archive);
                     self.account_archives.remove(&archive);

@@ -11,6 +11,7 @@ mod absent;
 mod accounts;
 mod ahead;
 mod answers;
+mod backend_settings;
 mod backpressure;
 mod barrier;
 mod context;
@@ -18,6 +19,7 @@ mod deadlines;
 mod directory;
 mod dispatch;
 mod events;
+mod feed;
 mod full_disk;
 mod late_repeats;
 mod lookups;
@@ -48,6 +50,7 @@ use sessions::Sessions;
 
 pub use accounts::queries::{AccountRead, ArchiveJob, ReadJob, ReadResult};
 pub use directory::Directory;
+pub use feed::FeedRead;
 pub use lookups::{Counting, LookingUp};
 pub use refusal_counts::RefusalCounts;
 pub use rooms::archive_queries::Reading;
@@ -82,6 +85,13 @@ pub enum HomeOutput {
     Cleared(BareJid, u64),
     /// Run a query on the archive files, and pass the result to [`Home::was_read`].
     Read(Reading),
+    /// Read a page of the feed from the archive files, and pass it to [`crate::Replica::feed_was_read`].
+    ReadFeed(Box<FeedRead>),
+    /// Get the backend's settings from meta's leader, and pass them to [`crate::Replica::settings_confirmed`].
+    ConfirmSettings {
+        /// The epoch of the home that asks.
+        epoch: u64,
+    },
     /// Look up a message and its corrections in the archive files, and pass the result to [`Home::looked_up`].
     LookUp(LookingUp),
     /// Ask the other nodes for their rooms, and pass their answers to [`Home::counted`].

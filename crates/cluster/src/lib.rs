@@ -20,6 +20,7 @@ pub mod clocks;
 pub mod copy_pace;
 pub mod delivery;
 pub mod edge;
+pub mod feed;
 pub mod gateway;
 pub mod home;
 pub mod incarnation;

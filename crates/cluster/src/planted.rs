@@ -97,6 +97,10 @@ switch::bugs! {
         /// Planted bug: a session with a half-full queue gets only part of an archive page. The edge should refuse the whole
         /// page.
         PageTorn = "page-torn",
+        /// Planted bug: the feed skips lost events without a notice.
+        GapUnreported = "gap-unreported",
+        /// Planted bug: a home logs the backend's settings of its own node, whose replica of meta may lag.
+        OldSettingsLogged = "old-settings-logged",
         /// Planted bug: a home frees a deleted account's name while envelopes to it are under way.
         ClearedEarly = "cleared-early",
         /// Planted bug: the contacts of a deleted account keep their subscriptions with its name.

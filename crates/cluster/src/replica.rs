@@ -3,6 +3,7 @@
 pub mod batch_delay;
 mod clock;
 pub mod driver;
+mod feed;
 mod subscription;
 
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushOutcome;
 use conclave_muc::archive::{Archived, Revision};
-use conclave_muc::{ClockGaps, Context, Service};
+use conclave_muc::{BackendSettings, ClockGaps, Context, Service};
 use conclave_xmpp::{BareJid, Encoded, Feature, StanzaError, Timestamp};
 
 use crate::clocks;
@@ -46,6 +47,8 @@ pub struct Replica {
     activations: u64,
     living: Lives,
     directory: Arc<Directory>,
+    /// The settings in this node's replica of meta. Those of the shard are in force.
+    backend_settings: BackendSettings,
     unsaved: Option<Arc<UnsavedWrites>>,
     /// Deleted accounts that some shard has yet to remove from its rooms.
     deleted_accounts: OpenDeletions,
@@ -65,6 +68,7 @@ impl Replica {
             activations: 0,
             living: Lives::default(),
             directory: Arc::default(),
+            backend_settings: BackendSettings::default(),
             unsaved: None,
             deleted_accounts: OpenDeletions::default(),
             archived: Vec::new(),
@@ -161,6 +165,7 @@ impl Replica {
             self.home = None;
             out.extend(applied.frame.map(HomeOutput::Frame));
         } else if !served && home.epoch().is_some() {
+            home.follow_backend_settings(&self.shard, &self.backend_settings, out);
             home.living(&self.shard, self.living.clone(), out);
         }
         Ok(())
@@ -313,6 +318,7 @@ impl Replica {
         let clock = self.clock.at(now);
         if let Some(home) = &mut self.home {
             home.tick(&self.shard, now, time, clock, out);
+            home.follow_backend_settings(&self.shard, &self.backend_settings, out);
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod accounts;
 pub mod entry;
+pub(crate) mod events;
 mod holdings;
 mod interner;
 mod invariants;
@@ -25,6 +26,7 @@ use std::sync::Arc;
 
 use conclave_accounts::sessions::{BoundSessions, SessionChange};
 use conclave_muc::archive::{Archived, ArchivedMessage};
+use conclave_muc::events::{Event, Transition};
 use conclave_muc::{Change, Directory, Effect, Entry, Origin, Room, SeatChange, Seats};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
 
@@ -71,6 +73,7 @@ pub struct Shard {
     /// Whether archives are enabled. The first activation at feature level 4 or later enables them.
     pub(crate) has_archives: bool,
     packed: PackCursor,
+    pub(crate) backend: events::BackendState,
     pub(crate) ring: Ring,
     pub(crate) dirty: Dirty,
     /// What this shard adds to the node's count of each account's rooms, seats and affiliations.
@@ -88,6 +91,8 @@ pub struct AppliedEntry {
     pub rooms: Vec<BareJid>,
     /// The entry's changes to room archives, in order.
     pub archived: Vec<Archived>,
+    /// The events that have yet to get their numbers, and to go into `archived`.
+    events: Vec<Event>,
     /// Whether the entry was skipped and changed nothing. A replica skips an entry that does not belong to the current epoch, or
     /// that follows a gap in the epoch's sequence numbers.
     pub void: bool,
@@ -153,7 +158,7 @@ impl Shard {
         self.applied = index;
         let follows = entry.epoch == self.epoch && entry.number == self.number + 1;
         let void = !matches!(entry.change, ShardChange::Activate { .. }) && !follows && !planted::is(Bug::EpochCheckOff);
-        let mut applied = AppliedEntry { frame: None, rooms: Vec::new(), archived: Vec::new(), void };
+        let mut applied = AppliedEntry { frame: None, rooms: Vec::new(), archived: Vec::new(), events: Vec::new(), void };
         if void {
             return applied;
         }
@@ -182,6 +187,7 @@ impl Shard {
                     applied.archived.extend(self.begin_to_archive().into_iter().map(Archived::Kept));
                 }
             }
+            ShardChange::BackendSettings(settings) => self.backend.apply_settings(settings, &mut applied),
             ShardChange::Pack { up_to } => self.apply_pack(up_to.clone()),
             ShardChange::Room { room, origin, change } => {
                 let (origin, change) = (origin.clone(), change.clone());
@@ -238,6 +244,7 @@ impl Shard {
         // Add the `Archived::Ended` records last. If the entry also has a message, the archive requires that message to come
         // first.
         applied.archived.extend(ended.into_iter().map(|archive| Archived::Ended { archive, index, time: self.time }));
+        self.archive_events(entry.drops_events, &mut applied);
         self.archived = applied.archived.iter().map(Archived::index).fold(self.archived, u64::max);
         self.ring.trim(entry.acknowledged, if entry.resumes { JOURNAL_LAG_MS } else { 0 });
         if !frame.nodes.is_empty() {
@@ -280,7 +287,9 @@ impl Shard {
         {
             room.learn(self.sessions.generations());
             self.dirty.room(jid, room);
-            return frame.add(room.jid().clone(), room.apply_and_archive(entry, &mut applied.archived), (None, seats), asker);
+            let effects = room.apply_and_archive(entry, &mut applied.archived);
+            self.backend.derive_events(Transition { before: None, after: room, entry, effects: &effects }, applied);
+            return frame.add(room.jid().clone(), effects, (None, seats), asker);
         }
         let known = self.rooms.remove(jid).or_else(|| self.tombstones.take(jid));
         let mut room = known.unwrap_or_else(|| Room::absent(jid.clone())).knowing(self.sessions.generations());
@@ -297,6 +306,7 @@ impl Shard {
             }
             _ => room.apply_and_archive(entry, &mut applied.archived),
         };
+        self.backend.derive_events(Transition { before: before.as_ref(), after: &room, entry, effects: &effects }, applied);
         self.dirty.reaffiliated(&room);
         if let Some(before) = &before {
             self.directory.note(jid, room.listing());

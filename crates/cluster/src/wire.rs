@@ -5,6 +5,7 @@ pub(crate) mod account_steps;
 pub mod accounts;
 pub mod archive;
 pub mod delivery;
+pub mod events;
 mod file_records;
 pub mod journal;
 pub mod log;

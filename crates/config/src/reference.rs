@@ -36,6 +36,7 @@ topics! {
     Remote: "Limits for remote users",
     Phones: "Push and calls",
     Monitoring: "Monitoring, logging and the HTTP API",
+    Applications: "Applications",
     Forming: "Forming a cluster",
     Failover: "Failover and replication",
     Permissions: "Admins and permissions",

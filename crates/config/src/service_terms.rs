@@ -73,6 +73,9 @@ pub fn check(name: &str, text: &str) -> Result<String, String> {
 pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
     let needed = match (name, text) {
         ("room_defaults" | "files_url", "") => None,
+        ("events" | "guarded_joins" | "guarded_messages", "") => None,
+        ("events", _) => Some(Feature::EventFeed),
+        ("guarded_joins" | "guarded_messages", _) => Some(Feature::Guards),
         ("files_url", _) => Some(Feature::Files),
         ("shard_replicas", "5") => Some(Feature::ReplicaCount),
         ("direct_messages", "false") => Some(Feature::DirectMessageSwitch),

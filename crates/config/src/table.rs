@@ -16,7 +16,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
-use conclave_muc::RoomDefaults;
+use conclave_muc::events::EventKinds;
+use conclave_muc::{RoomDefaults, RoomPrefixes};
 use conclave_xmpp::external_services::IceServer;
 use conclave_xmpp::sasl::{ITERATIONS_DEFAULT, ITERATIONS_MAX, ITERATIONS_MIN, Mechanism};
 use conclave_xmpp::{BareJid, Contacts};
@@ -304,6 +305,17 @@ settings! {
     pub room_creation: RoomCreation = RoomCreation::Anyone,
         choice(&[("world", RoomCreation::World), ("anyone", RoomCreation::Anyone), ("admins", RoomCreation::Admins)]),
         Service, Permissions;
+    /// The kinds of event in the feed: message.sent, message.retracted, occupant.joined, occupant.left, occupant.changed,
+    /// affiliation.changed, room.created, room.changed, room.destroyed, or `*` for all of these [default: none]
+    pub events: EventKinds = EventKinds::default(),
+        whole_list(EventKinds::parse, EventKinds::texts, "a list of kinds of event, such as \"message.sent\", or \"*\""),
+        Service, Applications;
+    /// The rooms in which a join needs the backend's consent: prefixes of their names, or `*` for all [default: none]
+    pub guarded_joins: RoomPrefixes = RoomPrefixes::default(),
+        whole_list(RoomPrefixes::parse, RoomPrefixes::texts, "a list of prefixes of room names, or \"*\""), Service, Applications;
+    /// The rooms in which a message needs the backend's consent: prefixes of their names, or `*` for all [default: none]
+    pub guarded_messages: RoomPrefixes = RoomPrefixes::default(),
+        whole_list(RoomPrefixes::parse, RoomPrefixes::texts, "a list of prefixes of room names, or \"*\""), Service, Applications;
     /// Contact addresses of the service's operators. Any client can query them [default: none]
     pub contacts: Contacts = Contacts::default(),
         whole_list(Contacts::parse, Contacts::texts,

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Nick};
-use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
+use rpds::{ListSync, RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use crate::occupant::Occupant;
 use crate::occupant_list::{ListedOccupant, ListedOccupants};
@@ -19,6 +19,8 @@ pub(crate) struct Occupants {
     by_role: [ListedOccupants; 4],
     by_account: RedBlackTreeSetSync<(BareJid, Nick)>,
     irregular: IrregularNicks,
+    /// The nicks that the last entry has added, removed, or given another account or role. They may repeat.
+    changed: ListSync<Nick>,
 }
 
 /// The nicks of a collection that differ from how they read. Normally only rooms from old versions have any.
@@ -86,6 +88,15 @@ impl Occupants {
         self.irregular.lookalikes(nick).into_iter().filter_map(|nick| self.get(&nick))
     }
 
+    /// The nicks whose account or role may differ from that before the last entry.
+    pub fn changed(&self) -> BTreeSet<&Nick> {
+        counted(self.changed.iter()).collect()
+    }
+
+    pub fn forget_changes(&mut self) {
+        self.changed = ListSync::default();
+    }
+
     /// Adds an occupant, or replaces the one with its nick.
     pub fn insert(&mut self, occupant: Arc<Occupant>) {
         let Occupant { nick, jid, role, .. } = &*occupant;
@@ -93,6 +104,7 @@ impl Occupants {
             self.remove(nick);
             self.by_account.insert_mut((jid.clone(), nick.clone()));
             self.irregular.insert(nick);
+            self.changed.push_front_mut(nick.clone());
         }
         self.by_role[*role as usize].insert_mut(nick.clone(), ListedOccupant::new(occupant.clone()));
         self.by_nick.insert_mut(nick.clone(), occupant);
@@ -105,6 +117,7 @@ impl Occupants {
         self.by_account.remove_mut(&(former.jid.clone(), nick.clone()));
         self.irregular.remove(nick);
         self.by_nick.remove_mut(nick);
+        self.changed.push_front_mut(nick.clone());
         self.debug_assert_indexes();
     }
 

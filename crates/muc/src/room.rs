@@ -233,7 +233,11 @@ impl Room {
         // messages: they are frequent, and change neither list.
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_) | Change::Import(_));
         let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
-        self.existing.iter_mut().for_each(|existing| existing.index.changed = Default::default());
+        if let Some(existing) = self.existing.as_deref_mut() {
+            existing.index.changed = Default::default();
+            existing.occupants.forget_changes();
+        }
+
         let mut effects = self.apply_change(entry);
         let kept = self.archive_to_inherit(entry.time);
         if let Some(existing) = self.existing.as_deref_mut() {

@@ -99,6 +99,7 @@ fn deed(stanza_id: &str, iq: Option<&str>, change: &ShardChange) -> Deed {
         ShardChange::Lost(attachment) => lost(*attachment),
         ShardChange::Moved { from, to } => Deed::Moved { from: life(*from), to: life(*to) },
         ShardChange::Resumed { session, attachment, .. } => reattach(session.id, *attachment),
+        ShardChange::BackendSettings(_) => other("backend settings"),
         ShardChange::Pack { .. } => other("pack"),
         ShardChange::User { .. } => other("user"),
         ShardChange::Session { .. } => other("session"),

@@ -4,10 +4,11 @@ use conclave_accounts::BoundSession;
 use conclave_accounts::fast::TokenSlots;
 use conclave_accounts::features::export::ExportPage;
 use conclave_accounts::files::FileRecord;
-use conclave_muc::{Letter, Listing, RoomPage};
+use conclave_muc::{BackendSettings, Letter, Listing, RoomPage};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, Timestamp};
 
+use crate::feed::ShardPage;
 use crate::gateway::gaps;
 use crate::gateway::takeover::RemotePage;
 
@@ -75,7 +76,7 @@ pub enum Verdict {
     AskAccount(BareJid),
     /// The FAST tokens of a client, and the shard clock in milliseconds.
     FastTokens(Box<TokenSlots>, u64),
-    /// The home has refused to change the account's data. The client may retry.
+    /// The home has refused to change the account's data, or cannot answer now. The client may retry.
     Declined,
     /// The import should begin only after a checkpoint. Only a request with `can_wait` gets this.
     Busy,
@@ -102,6 +103,10 @@ pub enum Verdict {
     Exported(ExportPage),
     /// A page of the shard's remote sessions.
     RemoteSessions(Box<RemotePage>),
+    /// A page of the shard's feed.
+    Events(Box<ShardPage>),
+    /// The shard's settings for the backend.
+    BackendSettings(Box<BackendSettings>),
     /// The home has given notices of a gap.
     Notified {
         /// The number of notices.

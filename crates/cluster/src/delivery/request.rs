@@ -14,6 +14,7 @@ use conclave_muc::{RequestBody, RoomQuery};
 use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
 
 use super::room_list::WhichRooms;
+use crate::feed::FeedQuery;
 
 /// A numbered request of a session. The home recognises a retry by its session and number.
 #[derive(Clone, PartialEq, Debug)]
@@ -100,6 +101,10 @@ pub enum RequestKind {
     Push(PushRequest),
     /// Replaces the data of an account with that of its file. Since feature level 13.
     Import(Box<ImportRequest>),
+    /// Reads a page of the shard's feed. Since feature level 18, like the next kind.
+    Events(FeedQuery),
+    /// Asks which settings for the backend the shard has logged.
+    BackendSettings,
 }
 
 /// A node's request to take over a session from another node (XEP-0198).
@@ -169,6 +174,8 @@ impl RequestKind {
             | RequestKind::Import(_)
             | RequestKind::RemoteSessions(_)
             | RequestKind::Gap(_)
+            | RequestKind::Events(_)
+            | RequestKind::BackendSettings
             | RequestKind::EndSessions(_) => None,
         }
     }

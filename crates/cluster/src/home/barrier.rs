@@ -12,6 +12,7 @@ use conclave_xmpp::{Attachment, BareJid, Session};
 
 use super::accounts::queries::Reader;
 use super::context::HomeContext;
+use super::feed::FeedRead;
 use super::lookups::LookingUp;
 use super::rooms::archive_queries::Reading;
 use super::sessions::resumption::caught_up;
@@ -38,6 +39,8 @@ pub struct Unlogged {
     pub cleared: Option<(BareJid, u64)>,
     /// A query to a room's archive.
     pub reading: Option<Reading>,
+    /// A read of the feed of events.
+    pub feed_read: Option<Box<FeedRead>>,
     /// A lookup in a room's archive. The home needs its result to decide a retraction.
     pub looking_up: Option<LookingUp>,
     /// A read of an account's data or archive.
@@ -174,6 +177,10 @@ impl Parts {
                 && let Some((answer, _)) = unlogged.answers.first_mut()
             {
                 answer.verdict = caught_up(home.shard, &session, after, &home.shared.directory.domains);
+            }
+
+            if let Some(read) = unlogged.feed_read.take() {
+                home.start_feed_read(read);
             }
 
             match unlogged.reader.take() {

@@ -10,6 +10,7 @@ use conclave_xmpp::{BareJid, Feature, Timestamp};
 
 use super::absent::Absent;
 use super::ahead::Ahead;
+use super::backend_settings::SettingsUpdate;
 use super::backpressure::Backpressure;
 use super::barrier::Barrier;
 use super::deadlines::NEXT_TICK;
@@ -37,6 +38,11 @@ pub(super) struct Shared {
     pub answered: UnloggedAnswers,
     /// Queries to archives and accounts in progress, as session id and request number.
     pub reading: BTreeSet<(u64, u64)>,
+    /// How many of those read the feed.
+    pub feed_reads: usize,
+    pub settings_update: SettingsUpdate,
+    /// Whether any node with a replica of this shard has a full disk.
+    pub disk_full: bool,
     pub lookups: Lookups,
     pub backpressure: Backpressure,
     pub refused: RefusalCounts,
@@ -84,6 +90,9 @@ impl Shared {
             barrier: Barrier::default(),
             answered: UnloggedAnswers::default(),
             reading: BTreeSet::new(),
+            feed_reads: 0,
+            settings_update: SettingsUpdate::default(),
+            disk_full: false,
             lookups: Lookups::default(),
             backpressure: Backpressure::default(),
             refused: RefusalCounts::default(),

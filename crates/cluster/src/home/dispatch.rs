@@ -110,6 +110,8 @@ impl Parts {
                 asking,
                 Verdict::RemoteSessions(Box::new(home.shard.remote_page(&context.service.domains, after.as_ref()))),
             ),
+            RequestKind::Events(query) => home.ask_feed(*query, asking),
+            RequestKind::BackendSettings => home.tell_backend_settings(asking),
             RequestKind::Gap(gap) => self.accounts.notify_of_gap(home, gap, asking, context),
             RequestKind::Envelopes(from, envelopes) => self.accounts.take_envelopes(home, *from, envelopes, asking, context),
             RequestKind::Push(request) => self.accounts.ask_push(home, request, asking),

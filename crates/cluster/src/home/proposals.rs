@@ -42,6 +42,7 @@ impl HomeContext<'_> {
             archives: true,
             resumes: true,
             tombstone_delay_ms: RoomTombstone::delay_ms(&self.shared.clock_gaps, self.shared.time),
+            drops_events: self.shared.disk_full && !matches!(change, ShardChange::BackendSettings(_)),
             change,
         };
 

@@ -92,7 +92,10 @@ pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u
     if key != HEAD {
         return Ok(value.to_vec());
     }
-    let head = wire::shard::decode_head(value)?;
+    let mut head = wire::shard::decode_head(value)?;
+    // The settings may have changed between the backups of meta and of this shard. Its first home must take those of meta.
+    head.backend.is_logged = false;
+
     // Cap the index at the end of the restored archive. Otherwise a replica would try forever to fetch the missing entries.
     let archived = head.archived.min(upto.unwrap_or(0));
     Ok(wire::shard::encode_head(&wire::shard::ShardHeader {
@@ -244,6 +247,7 @@ mod tests {
                 archives: true,
                 resumes: true,
                 tombstone_delay_ms: 0,
+                drops_events: false,
                 change,
             };
             assert!(!shard.apply(index, &entry).void);

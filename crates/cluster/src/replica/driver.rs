@@ -369,6 +369,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 
     /// Forwards the home's outputs, and decides requests while the log has capacity.
     fn work(&mut self, at: Moment) {
+        self.replica.note_disk_full(at.disk_full);
         loop {
             self.pass_on(at.now);
             if !self.replica.has_capacity() || self.requests.is_empty() {

@@ -1,7 +1,7 @@
 //! Entries of a shard's log: changes of its rooms, of the bound sessions of its accounts, and of the shard itself.
 
 use conclave_accounts::{AccountStep, SessionChange};
-use conclave_muc::{Change, ClockTime, Origin};
+use conclave_muc::{BackendSettings, Change, ClockTime, Origin};
 use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
 
 use crate::incarnation::Incarnation;
@@ -30,6 +30,9 @@ pub struct ShardEntry {
     pub resumes: bool,
     /// How long room tombstones outlast their dates, because of gaps in the home's clock. Since feature level 9.
     pub tombstone_delay_ms: u64,
+    /// Whether a disk is full, so that the entry's events are counted but not stored, unless it archives something else. Since
+    /// feature level 18.
+    pub drops_events: bool,
     /// The change that this entry makes to the shard.
     pub change: ShardChange,
 }
@@ -54,6 +57,8 @@ pub enum ShardChange {
         /// The last JID with that layout; `None` means all.
         up_to: Option<BareJid>,
     },
+    /// The shard takes these settings for the backend. Since feature level 18.
+    BackendSettings(BackendSettings),
     /// One change of one room.
     Room {
         /// The JID of the room that changes.

@@ -71,7 +71,17 @@ impl Shard {
     fn head(&self) -> Vec<u8> {
         let Shard { epoch, number, time, clock, archived, has_archives, .. } = *self;
         let packed = self.packed.clone();
-        wire::shard::encode_head(&wire::shard::ShardHeader { epoch, number, time, clock, archived, has_archives, packed })
+        let backend = self.backend.clone();
+        wire::shard::encode_head(&wire::shard::ShardHeader {
+            epoch,
+            number,
+            time,
+            clock,
+            archived,
+            has_archives,
+            packed,
+            backend,
+        })
     }
 
     /// The layout of a room or an account at the last checkpoint, and now.
@@ -148,12 +158,13 @@ impl Shard {
         shard.dirty.sessions = shard.sessions.clone();
         for (key, value) in records() {
             if key == HEAD {
-                let wire::shard::ShardHeader { epoch, number, time, clock, archived, has_archives, packed } =
+                let wire::shard::ShardHeader { epoch, number, time, clock, archived, has_archives, packed, backend } =
                     wire::shard::decode_head(value)?;
                 (shard.epoch, shard.number, shard.archived) = (epoch, number, archived);
                 (shard.time, shard.clock, shard.has_archives) = (time, clock, has_archives);
                 shard.dirty.packed = packed.clone();
                 shard.packed = packed;
+                shard.backend = backend;
             } else if let Some(session) = key.strip_prefix(REPEATS) {
                 let session = session.try_into().map_err(|_| Undecodable::lacks("an 8-byte session id"))?;
                 shard.repeats.put(u64::from_be_bytes(session), wire::shard::decode_repeats(value)?);

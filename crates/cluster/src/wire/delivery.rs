@@ -25,7 +25,7 @@ use crate::delivery::room_list::WhichRooms;
 use crate::delivery::{EncodedFrame, RoomEvent, SharedFrame};
 use crate::incarnation::Incarnation;
 use crate::wire::sessions::to_priority;
-use crate::wire::{Undecodable, account_steps, file_records};
+use crate::wire::{Undecodable, account_steps, events, file_records};
 use answers::{decode_answer, encode_answer};
 use parts::{decode_event, encode_event};
 
@@ -354,6 +354,8 @@ fn encode_request(request: &Request) -> proto::Request {
             To::Remote(remote.stanza.relayed_from(remote.from.as_str()).for_receiver(remote.to.as_str()).into())
         }
         RequestKind::RemoteSessions(after) => To::RemoteSessions(after.as_ref().map(ToString::to_string).unwrap_or_default()),
+        RequestKind::Events(query) => To::Events(events::pages::encode_query(query).into()),
+        RequestKind::BackendSettings => To::BackendSettings(proto::Nothing {}),
         RequestKind::Gap(gap) => To::Gap(proto::Gap { domain: gap.domain.as_ref().map(ToString::to_string), age_ms: gap.age_ms }),
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
         RequestKind::FastTokens(request) => To::FastTokens(account_steps::fast_tokens::encode_request(request)),
@@ -450,6 +452,8 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
             RequestKind::Remote(Box::new(RemoteStanza::of(stanza(&text)?).ok_or_else(|| Undecodable::lacks("an address"))?))
         }
         From::RemoteSessions(after) => RequestKind::RemoteSessions(FullJid::from_stored(&after)),
+        From::Events(query) => RequestKind::Events(events::pages::decode_query(&query)?),
+        From::BackendSettings(_) => RequestKind::BackendSettings,
         From::Gap(gap) => RequestKind::Gap(Gap { domain: gap.domain.as_deref().map(BareJid::from_stored), age_ms: gap.age_ms }),
         From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),
         From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),

@@ -13,7 +13,7 @@ use prost::Message;
 use crate::incarnation::Incarnation;
 use crate::meta::FEATURE_LEVEL;
 use crate::shard::entry::{ShardChange, ShardEntry};
-use crate::wire::{Decoded, Undecodable, account_steps, sessions};
+use crate::wire::{Decoded, Undecodable, account_steps, events, sessions};
 use change::{decode_change, encode_change};
 pub(super) use configuration::{decode_config, encode_config};
 pub(super) use invitations::{decode_invited, decode_token, encode_invited, encode_token};
@@ -42,6 +42,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
             (room, from) = (jid.to_string(), origin.as_ref());
             encode_change(change, level)
         }
+        ShardChange::BackendSettings(settings) => To::BackendSettings(events::encode_settings(settings)),
         ShardChange::Pack { up_to } => To::Pack(proto::Pack { up_to: up_to.as_ref().map(BareJid::to_string) }),
         ShardChange::Ended(attachment) => To::Ended(attachment.0),
         ShardChange::Lost(attachment) => To::Lost(attachment.0),
@@ -73,6 +74,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         archives: entry.archives && Feature::Archives.exists_at(level),
         resumes: entry.resumes && Feature::SessionMoves.exists_at(level),
         tombstone_delay_ms: if Feature::TombstoneDelays.exists_at(level) { entry.tombstone_delay_ms } else { 0 },
+        drops_events: entry.drops_events && Feature::EventFeed.exists_at(level),
         room,
         origin: from.map(|origin| encode_origin(origin, level)),
         change: Some(change),
@@ -100,6 +102,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
             rewinds: activate.rewinds,
             packs: activate.packs,
         },
+        From::BackendSettings(settings) => ShardChange::BackendSettings(events::decode_settings(&settings)?),
         From::Pack(pack) => ShardChange::Pack { up_to: pack.up_to.as_deref().map(BareJid::from_stored) },
         From::Ended(attachment) => ShardChange::Ended(Attachment(attachment)),
         From::Lost(attachment) => ShardChange::Lost(Attachment(attachment)),
@@ -119,10 +122,33 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
             ShardChange::Room { change: decode_change(change, &room)?, room, origin }
         }
     };
-    let proto::Entry { time_ms, clock_ms, epoch, number, acknowledged, notes_use, archives, resumes, tombstone_delay_ms, .. } =
-        entry;
+    let proto::Entry {
+        time_ms,
+        clock_ms,
+        epoch,
+        number,
+        acknowledged,
+        notes_use,
+        archives,
+        resumes,
+        tombstone_delay_ms,
+        drops_events,
+        ..
+    } = entry;
     let (time, clock) = (Timestamp(time_ms), ClockTime(clock_ms));
-    Ok(ShardEntry { time, clock, epoch, number, acknowledged, notes_use, archives, resumes, tombstone_delay_ms, change })
+    Ok(ShardEntry {
+        time,
+        clock,
+        epoch,
+        number,
+        acknowledged,
+        notes_use,
+        archives,
+        resumes,
+        tombstone_delay_ms,
+        drops_events,
+        change,
+    })
 }
 
 fn encode_origin(origin: &Origin, level: u32) -> proto::Origin {

@@ -5,9 +5,10 @@ use conclave_muc::ClockTime;
 use conclave_xmpp::{BareJid, FullJid, Timestamp};
 use prost::Message;
 
+use crate::shard::events::BackendState;
 use crate::shard::packing::PackCursor;
 use crate::shard::repeats::{Holder, Logged};
-use crate::wire::Undecodable;
+use crate::wire::{Undecodable, events};
 
 #[allow(missing_docs)]
 mod proto {
@@ -30,6 +31,8 @@ pub struct ShardHeader {
     pub has_archives: bool,
     /// Which rooms and accounts have the packed layout.
     pub packed: PackCursor,
+    /// The settings for the backend, and the newest event.
+    pub(crate) backend: BackendState,
 }
 
 /// Encodes the header record.
@@ -43,20 +46,31 @@ pub fn encode_head(head: &ShardHeader) -> Vec<u8> {
         has_archives: head.has_archives,
         packed_up_to: head.packed.jid().map(BareJid::to_string),
         is_packed: head.packed == PackCursor::Done,
+        backend: events::encode_state(&head.backend),
     }
     .encode_to_vec()
 }
 
 /// Decodes the header record.
 pub fn decode_head(bytes: &[u8]) -> Result<ShardHeader, Undecodable> {
-    let proto::Head { epoch, number, time_ms, clock_ms, archived, has_archives, packed_up_to, is_packed } =
+    let proto::Head { epoch, number, time_ms, clock_ms, archived, has_archives, packed_up_to, is_packed, backend } =
         Message::decode(bytes).map_err(Undecodable::garbled)?;
     let packed = match packed_up_to {
         _ if is_packed => PackCursor::Done,
         Some(jid) => PackCursor::UpTo(BareJid::from_stored(&jid)),
         None => PackCursor::NotBegun,
     };
-    Ok(ShardHeader { epoch, number, time: Timestamp(time_ms), clock: ClockTime(clock_ms), archived, has_archives, packed })
+    let backend = events::decode_state(&backend)?;
+    Ok(ShardHeader {
+        epoch,
+        number,
+        time: Timestamp(time_ms),
+        clock: ClockTime(clock_ms),
+        archived,
+        has_archives,
+        packed,
+        backend,
+    })
 }
 
 /// Encodes the numbers of a session's logged requests, which the shard keeps to detect retries.

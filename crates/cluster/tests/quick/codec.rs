@@ -26,6 +26,7 @@ pub fn entry(change: ShardChange) -> ShardEntry {
         archives: true,
         resumes: true,
         tombstone_delay_ms: 8,
+        drops_events: false,
         change,
     }
 }

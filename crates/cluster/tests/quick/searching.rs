@@ -41,6 +41,7 @@ impl Logged {
             archives: notes_use,
             resumes: true,
             tombstone_delay_ms: 0,
+            drops_events: false,
             change,
         };
         assert!(!self.shard.apply(self.index, &entry).void);

@@ -7,6 +7,7 @@ use conclave_xmpp::{BareJid, FullJid, Timestamp};
 
 use crate::affiliation::Affiliation;
 use crate::effect::GroupchatMessage;
+use crate::events::{EVENTS_ARCHIVE, EventRecord};
 use crate::role::Role;
 
 /// One change to an archive. Retractions and the end of a room are stored as records, just like messages. So a replica that
@@ -21,6 +22,8 @@ pub enum Archived {
     OfAccount(Box<AccountMessage>),
     /// A retracted message is wiped from the archive, and a placeholder replaces it.
     Retracted(Tombstone),
+    /// An event is added to the shard's feed.
+    Event(Box<EventRecord>),
     /// The room or account has ceased to exist, and all its archived messages are wiped.
     Ended {
         /// The id of the ended room's archive.
@@ -82,6 +85,7 @@ impl Archived {
             | Archived::Retracted(Tombstone { archive, .. })
             | Archived::Ended { archive, .. } => *archive,
             Archived::OfAccount(message) => message.archive,
+            Archived::Event(_) => EVENTS_ARCHIVE,
         }
     }
 
@@ -93,6 +97,7 @@ impl Archived {
             | Archived::Retracted(Tombstone { index, .. })
             | Archived::Ended { index, .. } => *index,
             Archived::OfAccount(message) => message.index,
+            Archived::Event(record) => record.index,
         }
     }
 
@@ -100,7 +105,7 @@ impl Archived {
     pub fn apply_to(self, messages: &mut Vec<ArchivedMessage>) {
         match self {
             Archived::Kept(kept) | Archived::Imported(kept) => messages.push(kept),
-            Archived::OfAccount(_) => {}
+            Archived::OfAccount(_) | Archived::Event(_) => {}
             Archived::Retracted(Tombstone { archive, message, .. }) => {
                 let is_meant =
                     |kept: &&mut ArchivedMessage| kept.archive == archive && kept.message.stanza_id == message.stanza_id;

@@ -79,7 +79,7 @@ fn read(iq: &RoomIq, asked: ArchiveRequest) -> Outcome {
 }
 
 /// Whether a change produces a message for the archive.
-fn is_archived(change: &Change) -> bool {
+pub(crate) fn is_archived(change: &Change) -> bool {
     match change {
         Change::Message(said) => said.historic,
         Change::Subject { .. } | Change::Announce(_) | Change::Retract(_) => true,

@@ -186,6 +186,15 @@ impl Cluster {
         requests::ask(&self.0, &request, ASK_MAX).await
     }
 
+    /// The state of meta with all changes that were committed before this call; `None` if its leader does not answer.
+    pub async fn confirmed_meta(&self) -> Option<Arc<Meta>> {
+        // The domain never changes, so the leader logs nothing, and answers after a barrier.
+        let key = "domain".to_owned();
+        let value = self.0.meta().service().get(&key)?.clone();
+        self.ask(MetaRequest::Set { key, value }).await.ok()?;
+        Some(self.0.meta())
+    }
+
     /// Invites a node with the peer address `address` (`host:port`). Returns the token that the new node needs to join.
     ///
     /// # Errors

@@ -3,6 +3,7 @@
 
 pub(crate) mod avatars;
 mod fast_tokens;
+mod feed;
 mod pushes;
 mod remote;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use conclave_accounts::credentials::AccountSet;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, ServiceSettings};
-use conclave_muc::{Budgets, ClockGaps, OwnDomains, Service};
+use conclave_muc::{BackendSettings, Budgets, ClockGaps, OwnDomains, Service};
 use conclave_xmpp::Feature;
 use conclave_xmpp::upload::UploadTerms;
 use tokio::sync::watch;
@@ -54,6 +54,12 @@ pub fn follow(
     followed
 }
 
+/// The backend's settings among those of meta. A node's own values never count, because all homes must log the same.
+pub(crate) fn backend_settings_of(service: &ServiceSettings) -> BackendSettings {
+    let (terms, _) = ServiceTerms::read(service, &ServiceSettings::new());
+    BackendSettings { events: terms.events, guarded_joins: terms.guarded_joins, guarded_messages: terms.guarded_messages }
+}
+
 /// The inputs of `HomeTerms` that change while the node runs.
 #[derive(PartialEq)]
 struct Inputs {
@@ -82,6 +88,10 @@ impl HomeTerms {
                  an older version than the others"
             );
         }
+        if !Feature::EventFeed.exists_at(feature_level) && backend_settings_of(&inputs.service) != BackendSettings::default() {
+            warn!("`events`, `guarded_joins` and `guarded_messages` have no effect until you run `conclave cluster upgrade`");
+        }
+
         let uploads = upload_terms(&terms, inputs);
         let ServiceTerms { detach_grace_ms, admins, admins_in_rooms, contacts, web_chat, limits, .. } = terms;
         let admins = match Feature::WiderAddresses.exists_at(feature_level) {

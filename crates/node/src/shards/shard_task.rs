@@ -16,11 +16,13 @@ use std::time::Duration;
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
-use conclave_cluster::home::{AccountRead, Counting, Directory, LookingUp, ReadResult, Reading};
+use conclave_cluster::feed::ShardPage;
+use conclave_cluster::home::{AccountRead, Counting, Directory, FeedRead, LookingUp, ReadResult, Reading};
 use conclave_cluster::meta::{Meta, Placement, last_change};
 use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::room_quota::ReplicaCount;
 use conclave_cluster::wire::delivery::{Announcement, ToHome};
+use conclave_muc::BackendSettings;
 use conclave_muc::archive::Revision;
 use conclave_raft::{Applied, Group, Leader, Leadership, RaftNode, Step};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
@@ -30,9 +32,10 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
+use crate::membership::Cluster;
 use crate::shards::backend::Asker;
 use crate::shards::delivery::announcements;
-use crate::shards::home_terms::HomeTerms;
+use crate::shards::home_terms::{HomeTerms, backend_settings_of};
 use crate::shards::letters;
 use crate::shards::probes::Probes;
 use crate::storage::archives::Archives;
@@ -70,6 +73,16 @@ pub enum ToShard {
         asked: Counting,
         answers: Vec<ReplicaCount>,
     },
+    /// A page of the feed; `None` if the archive could not be read.
+    FeedWasRead {
+        read: Box<FeedRead>,
+        page: Option<ShardPage>,
+    },
+    /// The backend's settings at meta's leader; `None` if it did not answer.
+    SettingsConfirmed {
+        epoch: u64,
+        settings: Option<BackendSettings>,
+    },
     /// The result of a read for an account.
     AccountWasRead {
         read: Box<AccountRead>,
@@ -99,6 +112,7 @@ pub struct Dispatch {
 pub struct ShardContext {
     pub replicas: Arc<Replicas>,
     pub raft: RaftNode,
+    pub cluster: Cluster,
     pub me: watch::Receiver<Incarnation>,
     pub meta: watch::Receiver<Arc<Meta>>,
     /// A watch of meta that fires only when the live incarnations or the deleted accounts change.
@@ -214,6 +228,7 @@ impl ShardTask {
         let alarm = sleep_until(ticks::next(TICK));
         tokio::pin!(alarm);
         self.note_meta();
+        self.note_backend_settings();
         loop {
             let event = tokio::select! {
                 biased;
@@ -278,6 +293,7 @@ impl ShardTask {
                 self.note_directory();
                 let HomeTerms { home, service, .. } = self.shared.terms.borrow().clone();
                 self.driver.set(home, service);
+                self.note_backend_settings();
             }
             Event::Me => {
                 self.proposed_at.clear();
@@ -304,6 +320,8 @@ impl ShardTask {
         self.driver.note_file_room(self.shared.files.room());
         match word {
             ToShard::AccountWasRead { read, result } => self.driver.account_was_read(*read, result, self.moment()),
+            ToShard::FeedWasRead { read, page } => self.driver.feed_was_read(&read, page, self.moment()),
+            ToShard::SettingsConfirmed { epoch, settings } => self.driver.settings_confirmed(epoch, settings, self.moment()),
             ToShard::Heard { to, heard } => self.driver.envelopes_heard(to, heard, self.moment()),
             ToShard::Opened(stream) => self.streams.open(stream),
             ToShard::Word { stream_id, edge, word } => self.driver.hear(stream_id, edge, word, self.moment()),
@@ -321,6 +339,11 @@ impl ShardTask {
     fn note_directory(&mut self) {
         let domains = self.shared.terms.borrow().service.domains.clone();
         self.driver.note_directory(Directory::of(&self.shared.meta.borrow_and_update(), self.shard, domains));
+    }
+
+    fn note_backend_settings(&mut self) {
+        let settings = backend_settings_of(self.shared.meta.borrow().service());
+        self.driver.note_backend_settings(settings, self.moment());
     }
 
     fn note_meta(&mut self) {
@@ -427,6 +450,8 @@ impl ShardTask {
                     let _ = self.shared.cleared.try_send((account, number, self.shard));
                 }
                 ReplicaDriverOutput::Read(reading) => self.read(reading),
+                ReplicaDriverOutput::ReadFeed(read) => self.read_feed(read),
+                ReplicaDriverOutput::ConfirmSettings { epoch } => self.confirm_settings(epoch),
                 ReplicaDriverOutput::ReadAccount(read) => self.read_account(read),
                 // The send fails only if the process is exiting.
                 ReplicaDriverOutput::Envelopes(to, batch) => {

@@ -6,6 +6,7 @@
 mod accepted_loss;
 mod cleanup;
 mod copy;
+mod feed;
 mod fetch;
 mod files;
 mod gaps;
@@ -75,6 +76,7 @@ pub struct Archives {
     /// Limits the concurrent archive reads for message retractions. Queries have a separate semaphore, so they cannot delay a
     /// moderator's retraction.
     looking_up: Arc<Semaphore>,
+    reading_feed: Arc<Semaphore>,
     /// Held while a segment is fetched for a backup, so that only one is fetched at a time.
     copying: Arc<Mutex<()>>,
     /// Held while an archive is repaired. Shards take turns, so that the first ones are whole early.
@@ -122,6 +124,7 @@ impl Archives {
             writer,
             reading: Arc::new(Semaphore::new(READING_MAX)),
             looking_up: Arc::new(Semaphore::new(READING_MAX)),
+            reading_feed: Arc::new(Semaphore::new(feed::READS_MAX)),
             copying: Arc::default(),
             fetching: Arc::default(),
             gaps: Arc::default(),

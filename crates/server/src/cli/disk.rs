@@ -92,6 +92,9 @@ fn for_people(usage: &DiskUsage) -> String {
             megabytes(usage.reclaimable_bytes).trim_start()
         ));
     }
+    if let Some(feed) = &usage.feed {
+        lines.push(format!("\nThe archives include {} events, which take {}.", feed.events, megabytes(feed.bytes).trim_start()));
+    }
     lines.extend(archives("ROOM", usage.rooms.iter().map(|it| (it.bytes, it.messages, &it.room))));
     lines.extend(archives("ACCOUNT", usage.accounts.iter().map(|it| (it.bytes, it.messages, &it.account))));
     lines.join("\n") + "\n"

@@ -125,6 +125,7 @@ pub(super) async fn start(
         replicas: replicas.clone(),
         raft: cluster.raft().clone(),
         me: cluster.me(),
+        cluster: cluster.clone(),
         meta: cluster.meta(),
         lives: conclave_node::membership::watches::lives(cluster.meta()),
         terms: terms.clone(),

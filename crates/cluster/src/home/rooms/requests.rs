@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use conclave_accounts::vcard;
+use conclave_muc::events::EventKind;
 use conclave_muc::{Change, Context, Effect, Origin, Outcome, RequestBody, Room, What};
 use conclave_xmpp::{BareJid, Element, Feature, Session, Stanza, StanzaError};
 
@@ -236,7 +237,11 @@ impl Rooms {
     /// Proposes a change of a room. Returns false if the entry is too long and was not proposed.
     pub fn change_room(&mut self, home: &mut HomeContext, room: &BareJid, origin: Option<Origin>, change: Change) -> bool {
         let request = origin.as_ref().map(RequestId::of_origin);
-        let change = log::as_logged(change, room, home.shared.settings.feature_level);
+        let mut change = log::as_logged(change, room, home.shared.settings.feature_level);
+        if home.backend_settings().events.has(EventKind::MessageSent) {
+            change.archive_despite_hints();
+        }
+
         let proposed = home.propose(ShardChange::Room { room: room.clone(), origin, change: change.clone() }, request);
         if proposed {
             home.shared.ahead.change_room(home.shard, room, &change, home.shared.time);

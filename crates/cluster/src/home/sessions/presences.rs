@@ -56,6 +56,7 @@ impl Sessions {
             }
             ShardChange::Activate { .. }
             | ShardChange::Pack { .. }
+            | ShardChange::BackendSettings(_)
             | ShardChange::Room { .. }
             | ShardChange::Lost(_)
             | ShardChange::User { .. } => return,

@@ -1,14 +1,15 @@
 //! The driver hands the home's I/O to its caller, and passes the results back to the home.
 
 use conclave_accounts::features::push::PushRequest;
-use conclave_muc::Letter;
 use conclave_muc::archive::Revision;
+use conclave_muc::{BackendSettings, Letter};
 use conclave_xmpp::{BareJid, Encoded, StanzaError};
 
 use super::{Moment, ReplicaDriver};
 use crate::delivery::request::RequestKind;
 use crate::edge::Bounce;
-use crate::home::{self, AccountRead, Counting, LookingUp, ReadResult, Reading};
+use crate::feed::ShardPage;
+use crate::home::{self, AccountRead, Counting, FeedRead, LookingUp, ReadResult, Reading};
 use crate::room_quota::ReplicaCount;
 use crate::wire::delivery::ToEdge;
 
@@ -42,6 +43,13 @@ pub enum ReplicaDriverOutput<O> {
     Cleared(BareJid, u64),
     /// Run a query on the archive files, and pass the result to [`ReplicaDriver::was_read`].
     Read(Reading),
+    /// Read a page of the feed from the archive files, and pass it to [`ReplicaDriver::feed_was_read`].
+    ReadFeed(Box<FeedRead>),
+    /// Get the backend's settings from meta's leader, and pass them to [`ReplicaDriver::settings_confirmed`].
+    ConfirmSettings {
+        /// The epoch of the home that asks.
+        epoch: u64,
+    },
     /// Find a message and its corrections in the archive files, and pass them to [`ReplicaDriver::looked_up`].
     LookUp(LookingUp),
     /// Ask the other nodes for their rooms. Call [`ReplicaDriver::counted`] even if none answers.
@@ -76,6 +84,24 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// Handles the other nodes' answers to a count of rooms. `rooms_max` is the limit of the service.
     pub fn counted(&mut self, asked: &Counting, answers: Vec<ReplicaCount>, rooms_max: u64, at: Moment) {
         self.replica.counted(asked, answers, rooms_max, &mut self.decided);
+        self.work(at);
+    }
+
+    /// Handles a finished read of the feed. `page` is `None` if the archive could not be read.
+    pub fn feed_was_read(&mut self, read: &FeedRead, page: Option<ShardPage>, at: Moment) {
+        self.replica.feed_was_read(read, page, &mut self.decided);
+        self.work(at);
+    }
+
+    /// Takes the backend's settings from this node's replica of meta.
+    pub fn note_backend_settings(&mut self, settings: BackendSettings, at: Moment) {
+        self.replica.note_backend_settings(settings, &mut self.decided);
+        self.work(at);
+    }
+
+    /// Handles the settings that meta's leader had after the home of `epoch` asked; `None` if it gave no answer.
+    pub fn settings_confirmed(&mut self, epoch: u64, settings: Option<BackendSettings>, at: Moment) {
+        self.replica.settings_confirmed(epoch, settings, &mut self.decided);
         self.work(at);
     }
 
@@ -116,6 +142,10 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                     self.out.push_back(ReplicaDriverOutput::Cleared(account, number))
                 }
                 (home::HomeOutput::ReadAccount(read), _) => self.out.push_back(ReplicaDriverOutput::ReadAccount(read)),
+                (home::HomeOutput::ReadFeed(read), _) => self.out.push_back(ReplicaDriverOutput::ReadFeed(read)),
+                (home::HomeOutput::ConfirmSettings { epoch }, _) => {
+                    self.out.push_back(ReplicaDriverOutput::ConfirmSettings { epoch })
+                }
                 (home::HomeOutput::Envelopes(to, batch), _) => self.out.push_back(ReplicaDriverOutput::Envelopes(to, batch)),
                 (home::HomeOutput::Push(to, request), _) => self.out.push_back(ReplicaDriverOutput::Push(to, request)),
                 (home::HomeOutput::Count(asked), _) => self.out.push_back(ReplicaDriverOutput::Count(asked)),

@@ -7,8 +7,8 @@ use super::{Decoded, accounts, card, letters, listings, proto, read_session, ses
 use crate::delivery::answer::{Answer, BoundAt, FoundRoom, Replayed, RoomLine, Verdict};
 use crate::gateway::takeover::{RemotePage, RemoteSeat};
 use crate::wire::account_steps::fast_tokens;
-use crate::wire::file_records;
 use crate::wire::journal::{decode_stanza, encode_stanza};
+use crate::wire::{events, file_records};
 
 pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
     use proto::answer::Verdict as To;
@@ -38,6 +38,8 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::Exported(page) => Some(To::Exported(accounts::encode_export(page))),
         Verdict::RemoteSessions(page) => Some(To::RemoteSessions(encode_remote(page))),
         Verdict::Notified { count, .. } => Some(To::Notified(*count)),
+        Verdict::Events(page) => Some(To::Events(events::pages::encode_page(page).into())),
+        Verdict::BackendSettings(settings) => Some(To::BackendSettings(events::encode_settings(settings).into())),
         Verdict::Missed => Some(To::Missed(proto::Nothing {})),
         Verdict::Moved => Some(To::Moved(proto::Nothing {})),
         Verdict::RoomPage(page) => Some(To::RoomPage(listings::encode_page(page))),
@@ -103,6 +105,10 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
             decode_remote(page).map(Box::new).map_or(Verdict::Unreadable, Verdict::RemoteSessions)
         }
         Some(From::Notified(count)) => Verdict::Notified { count, is_complete: count == 0 || answer.notified_all },
+        Some(From::Events(page)) => events::pages::decode_page(&page).map(Box::new).map_or(Verdict::Unreadable, Verdict::Events),
+        Some(From::BackendSettings(settings)) => {
+            events::decode_settings(&settings).map(Box::new).map_or(Verdict::Unreadable, Verdict::BackendSettings)
+        }
         Some(From::Missed(_)) => Verdict::Missed,
         Some(From::Moved(_)) => Verdict::Moved,
         Some(From::RoomPage(page)) => Verdict::RoomPage(listings::decode_page(page)),

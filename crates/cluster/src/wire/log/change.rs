@@ -204,6 +204,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
         From::LostSeats(attachment) => Change::Lost { attachment: Attachment(attachment) },
         From::Activate(_)
         | From::Pack(_)
+        | From::BackendSettings(_)
         | From::Ended(_)
         | From::Lost(_)
         | From::Moved(_)

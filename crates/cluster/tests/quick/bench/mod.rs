@@ -10,6 +10,7 @@ use std::sync::Arc;
 use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind};
+use conclave_cluster::feed::{self, EventsInMemory};
 use conclave_cluster::home::{Counting, HomeOutput, HomeSettings};
 use conclave_cluster::meta::{Deletion, FEATURE_LEVEL, OpenDeletions};
 use conclave_cluster::{Frame, Incarnation, Lives, Replica};
@@ -34,6 +35,8 @@ pub struct Bench {
     /// The counts of rooms that the test has yet to answer.
     pub counts: VecDeque<Counting>,
     kept: Vec<ArchivedMessage>,
+    /// The archive as the feed reads it. `kept` brings it up to date.
+    pub feed: EventsInMemory,
 }
 
 impl Bench {
@@ -71,6 +74,7 @@ impl Bench {
             last_frame: EncodedFrame::default(),
             counts: VecDeque::new(),
             kept: Vec::new(),
+            feed: EventsInMemory::default(),
         };
         bench.run(|replica, out| replica.living(Lives::new([(HERE, true)], 1), out));
         bench.run(|replica, out| replica.begin(HERE, Timestamp(1_000_000), out));
@@ -167,7 +171,10 @@ impl Bench {
 
     /// The messages of all archives.
     pub fn kept(&mut self) -> &[ArchivedMessage] {
-        self.replica.take_archived().into_iter().for_each(|change| change.apply_to(&mut self.kept));
+        for change in self.replica.take_archived() {
+            self.feed.apply(&change);
+            change.apply_to(&mut self.kept);
+        }
         &self.kept
     }
 
@@ -211,6 +218,13 @@ impl Bench {
                     delivered.extend(answer.iter().map(|stanza| format!("read: {stanza:?}")));
                     delivered.extend(self.run(|replica, out| replica.was_read(reading, Ok(answer), out)));
                 }
+                HomeOutput::ReadFeed(read) => {
+                    self.kept();
+                    let Ok(page) = feed::read(&read.query, read.newest, &self.feed);
+                    delivered.push("read: the feed".to_owned());
+                    delivered.extend(self.run(|replica, out| replica.feed_was_read(&read, Some(page), out)));
+                }
+                HomeOutput::ConfirmSettings { .. } => delivered.push("confirm the settings".to_owned()),
                 HomeOutput::LookUp(asked) => {
                     let Ok(revisions) = archive::look_up(&asked.lookup, &InMemory(self.kept()));
                     delivered.extend(self.run(|replica, out| replica.looked_up(&asked, revisions, out)));

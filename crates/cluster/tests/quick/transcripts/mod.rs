@@ -311,6 +311,8 @@ impl Play {
                 self.say(&format!("  node {node} has a letter for {:?}", letter.message.head.to))
             }
             ReplicaDriverOutput::Push(to, _) => self.say(&format!("  node {node} wakes members in shard {to}")),
+            ReplicaDriverOutput::ReadFeed(_) => self.say(&format!("  node {node} reads the feed")),
+            ReplicaDriverOutput::ConfirmSettings { .. } => self.say(&format!("  node {node} confirms the settings")),
             ReplicaDriverOutput::Cleared(account, _) => self.say(&format!("  node {node} has cleared {account}")),
             ReplicaDriverOutput::Envelopes(to, _) => self.say(&format!("  node {node} has envelopes for shard {to}")),
             ReplicaDriverOutput::Count(_) => self.say(&format!("  node {node} counts rooms")),

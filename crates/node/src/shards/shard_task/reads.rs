@@ -1,7 +1,7 @@
 //! The reads that a home asks for. They run in other tasks, so that neither the disk nor a peer delays the shard.
 
 use conclave_accounts::Serial;
-use conclave_cluster::home::{AccountRead, Counting, LookingUp, ReadJob, ReadResult, Reading};
+use conclave_cluster::home::{AccountRead, Counting, FeedRead, LookingUp, ReadJob, ReadResult, Reading};
 use conclave_cluster::room_quota::ReplicaCount;
 use conclave_cluster::shard::values;
 use conclave_raft::{Group, LARGE_PREFIX};
@@ -10,6 +10,7 @@ use conclave_xmpp::{Fragment, StanzaError};
 use tokio::sync::Mutex;
 
 use super::{ShardTask, ToShard};
+use crate::shards::home_terms::backend_settings_of;
 use crate::tasks;
 use crate::ticks;
 
@@ -35,6 +36,21 @@ impl ShardTask {
         self.when_done(
             async move { ToShard::WasRead { stanzas: archives.answer(shard, (*reading.query).clone()).await, reading } },
         );
+    }
+
+    pub(super) fn read_feed(&self, read: Box<FeedRead>) {
+        let (archives, shard) = (self.shared.archives.clone(), self.shard);
+        self.when_done(
+            async move { ToShard::FeedWasRead { page: archives.read_feed(shard, read.query, read.newest).await, read } },
+        );
+    }
+
+    pub(super) fn confirm_settings(&self, epoch: u64) {
+        let cluster = self.shared.cluster.clone();
+        self.when_done(async move {
+            let settings = cluster.confirmed_meta().await.map(|meta| backend_settings_of(meta.service()));
+            ToShard::SettingsConfirmed { epoch, settings }
+        });
     }
 
     pub(super) fn look_up(&self, asked: LookingUp) {

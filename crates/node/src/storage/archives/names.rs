@@ -103,7 +103,7 @@ pub(super) fn of_changes(archived: &[Archived]) -> Vec<Named> {
         Archived::Kept(kept) | Archived::Imported(kept) => Some((kept.archive, Some(Owner::Room(kept.message.room.clone())))),
         Archived::OfAccount(message) => Some((message.archive, Some(Owner::Account(message.account.clone())))),
         Archived::Ended { archive, .. } => Some((*archive, None)),
-        Archived::Retracted(_) => None,
+        Archived::Retracted(_) | Archived::Event(_) => None,
     };
     archived.iter().filter_map(named).collect()
 }

@@ -4,13 +4,17 @@ use std::ops::RangeInclusive;
 
 use conclave_archive::{NOBODY, Record, imported_part};
 use conclave_cluster::wire::archive::{decode, encode, encode_of_account};
+use conclave_cluster::wire::events::encode_event;
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone};
+use conclave_muc::events::EVENTS_ARCHIVE;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::archive::ArchiveRecord;
 
 /// The lowest `owner` value that marks a record as a `Wipe`, an instruction to erase other records. In a message record, `owner`
 /// identifies the room by a log index, which is always lower.
 pub(super) const WIPES: u64 = 1 << 63;
+
+const _: () = assert!(EVENTS_ARCHIVE < WIPES, "repeating the wipes must not read the events");
 
 /// Returns the `Record::owner` for the tombstone of a retracted message. `index` is the message's log index. Each message gets a
 /// different value, so a lookup by owner finds its tombstone.
@@ -48,6 +52,14 @@ fn record_of(change: &Archived) -> Record {
             let body = encode(&ArchivedMessage { archive: *archive, index: *of, message: message.clone(), sender: None });
             Record { time_ms: message.time.0, owner: tombstones_of(*of), body, ..wipe }
         }
+        Archived::Event(record) => Record {
+            index: record.index,
+            time_ms: record.time.0,
+            owner: EVENTS_ARCHIVE,
+            id_hash: record.number,
+            body: encode_event(&record.event),
+            ..Record::default()
+        },
         Archived::Ended { time, .. } => Record { time_ms: time.0, owner: ENDINGS, ..wipe },
     }
 }
@@ -59,7 +71,7 @@ fn message_record(owner: u64, message: &impl ArchiveRecord, body: Vec<u8>) -> Re
 }
 
 pub(crate) fn is_message(record: &Record) -> bool {
-    record.owner != NOBODY && record.owner < WIPES
+    record.owner != NOBODY && record.owner < EVENTS_ARCHIVE
 }
 
 /// Rebuilds a message's stanza id from its record header, which remains when the body is erased.

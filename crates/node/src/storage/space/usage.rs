@@ -6,6 +6,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use conclave_archive::usage_by_owner;
+use conclave_muc::events::EVENTS_ARCHIVE;
 use conclave_raft::directory::Volume;
 use serde::Serialize;
 
@@ -37,6 +38,23 @@ pub struct DiskUsage {
     pub rooms: Vec<RoomUsage>,
     /// The accounts with the largest archives, the largest first.
     pub accounts: Vec<AccountUsage>,
+    /// `None` if there are no events, or if no archives are to be listed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub feed: Option<EventUsage>,
+}
+
+/// The part of the archives that the feed of events takes.
+#[derive(Serialize, Debug, Default)]
+pub struct EventUsage {
+    pub events: u64,
+    pub bytes: u64,
+}
+
+#[derive(Default)]
+struct OwnerUsages {
+    rooms: Vec<RoomUsage>,
+    accounts: Vec<AccountUsage>,
+    feed: EventUsage,
 }
 
 #[derive(Serialize, Debug)]
@@ -64,7 +82,7 @@ impl DiskUsage {
         let (log_bytes, state_bytes) = (bytes_below(&raft_dir(dir).join("log")), state_bytes(dir));
         let archive_bytes = bytes_below(&dir.join(archives::DIR));
         let files_bytes = bytes_below(&dir.join(files::DIR));
-        let (mut rooms, mut accounts) = if rooms_max == 0 { Default::default() } else { by_owner(dir)? };
+        let OwnerUsages { mut rooms, mut accounts, feed } = if rooms_max == 0 { OwnerUsages::default() } else { by_owner(dir)? };
         rooms.sort_by_key(|room| Reverse(room.bytes));
         rooms.truncate(rooms_max);
         accounts.sort_by_key(|account| Reverse(account.bytes));
@@ -81,14 +99,21 @@ impl DiskUsage {
             other_bytes: bytes_below(dir).saturating_sub(log_bytes + state_bytes + archive_bytes + files_bytes),
             rooms,
             accounts,
+            feed: (feed.events > 0).then_some(feed),
         })
     }
 }
 
-fn by_owner(dir: &Path) -> io::Result<(Vec<RoomUsage>, Vec<AccountUsage>)> {
+fn by_owner(dir: &Path) -> io::Result<OwnerUsages> {
     let (mut rooms, mut accounts) = (Vec::new(), Vec::new());
+    let mut feed = EventUsage::default();
     for shard in entries(&dir.join(archives::DIR)).filter(|path| path.is_dir()) {
         let usages = usage_by_owner(&shard)?;
+        if let Some(events) = usages.get(&EVENTS_ARCHIVE) {
+            feed.events += events.records;
+            feed.bytes += events.bytes;
+        }
+
         for (archive, owner) in OwnerNames::read(&shard).owners {
             let Some((messages, bytes)) = usages.get(&archive).map(|usage| (usage.records, usage.bytes)) else { continue };
             match owner {
@@ -97,7 +122,7 @@ fn by_owner(dir: &Path) -> io::Result<(Vec<RoomUsage>, Vec<AccountUsage>)> {
             }
         }
     }
-    Ok((rooms, accounts))
+    Ok(OwnerUsages { rooms, accounts, feed })
 }
 
 pub(crate) fn state_bytes(dir: &Path) -> u64 {

@@ -1,13 +1,20 @@
 //! Operations on the cluster-wide settings.
 
+use std::time::Duration;
+
 use conclave_cluster::meta::{MetaDone, MetaRequest, REPLICAS_MAX, SHARD_REPLICAS};
 use conclave_config::{check_in_cluster, check_service_setting, service_keys};
+use conclave_muc::BackendSettings;
 use conclave_node::Node;
+use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 
 use super::in_time;
 use crate::admin::{AdminError, AdminResponse, AdminResult, SettingLine};
 use crate::upload_host;
+
+/// How long a change of the backend's settings waits for the shards. That is enough for a failover.
+const SHARDS_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Lists the settings as last replicated to this node. Settings that this version does not know come last.
 pub(crate) fn list(node: &Node) -> AdminResponse {
@@ -40,10 +47,28 @@ impl SetSetting {
         }
 
         let warning = if key == upload_host::SETTING { upload_host::warning_at(node, &to) } else { None };
+        let is_shard_state = BackendSettings::KEYS.contains(&key.as_str()) && Feature::EventFeed.exists_at(meta.feature_level());
         let request = MetaRequest::Set { key, value: to.clone() };
         match in_time(async { node.cluster.ask(request).await.map_err(|error| error.to_string()) }).await? {
-            MetaDone::Set(from) => Ok(AdminResponse::Set { from, to, warning }),
+            MetaDone::Set(from) => {
+                if is_shard_state {
+                    wait_for_shards(node).await?;
+                }
+                Ok(AdminResponse::Set { from, to, warning })
+            }
             _ => Err(AdminError::unavailable("unexpected response from the cluster; check that all nodes run the same version")),
         }
     }
+}
+
+async fn wait_for_shards(node: &Node) -> Result<(), AdminError> {
+    let late = node.hub.wait_for_backend_settings(SHARDS_WAIT_MAX).await;
+    if late.is_empty() {
+        return Ok(());
+    }
+
+    Err(AdminError::unavailable(format!(
+        "the setting is stored, but not yet in force in the shards {late:?}; see `conclave cluster status`, and set it again to \
+         wait for them"
+    )))
 }
