@@ -61,8 +61,7 @@ schemas! {
     ReasonText = text(REASON.max()), {"description": "The reason shown to the affected users", "example": "spring cleaning"};
     MessageText = text(BODY_CHARS_MAX), {"example": "The garden closes at ten."};
     RoomSubject = text(SUBJECT.max()), {"minLength": 0};
-    /// Any JSON value.
-    JsonPayload = json_schema!({}), {"example": {"closes": "22:00"}};
+    JsonPayload = json_payload(), {"example": {"closes": "22:00"}};
     MessageId = text(SAY_ID.max()), {"example": "closing-2026-12-24"};
     /// A duration in seconds, of at most a year.
     Seconds = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": 366 * 86_400};
@@ -101,6 +100,18 @@ fn affiliation() -> Schema {
 
 fn map_of(value: Schema) -> Schema {
     json_schema!({"type": "object", "propertyNames": text(JID_CHARS_MAX), "additionalProperties": value})
+}
+
+/// Any JSON value whose strings XML allows. Each keyword applies only to values of its own type.
+fn json_payload() -> Schema {
+    let nested = json!({"$ref": "#/components/schemas/JsonPayload"});
+    json_schema!({
+        "title": "JsonPayload",
+        "pattern": PATTERN,
+        "items": nested,
+        "propertyNames": {"pattern": PATTERN},
+        "additionalProperties": nested,
+    })
 }
 
 fn option_value() -> Schema {
@@ -163,7 +174,7 @@ fn adapt(schema: &mut Value) {
     for (name, field) in properties {
         remove(field, "default");
         // A field without a type takes any value, also null.
-        if !required.contains(&json!(name)) && field.get("type").is_some() && field.get("type").is_some() {
+        if !required.contains(&json!(name)) && field.get("type").is_some() {
             field["type"] = json!([type_of(field), "null"]);
         }
         if type_of(field) == "integer" {
