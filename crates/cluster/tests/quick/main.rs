@@ -32,6 +32,7 @@ mod overtaken;
 mod pace;
 mod packing;
 mod phones;
+mod posts;
 mod purity;
 mod released_log;
 mod resumed;

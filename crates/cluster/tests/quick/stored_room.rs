@@ -322,7 +322,7 @@ proptest! {
 
     #[test]
     fn no_bytes_make_it_panic(
-        part in "(head|grave|subject|vcard|affiliates|moderations|(affiliate|occupant|history|hat|moderated|invited)/x|other)",
+        part in "(head|grave|subject|vcard|affiliates|moderations|(affiliate|occupant|history|hat|moderated|invited)/x|(speaker|post)/[1x]|other)",
         value: Vec<u8>,
     ) {
         let key = format!("room/{ROOM}\0{part}");
@@ -421,4 +421,21 @@ fn a_loaded_history_stays_encoded_until_a_newcomer_wants_it() {
         assert!(kept.room.history_expiry(Timestamp(u64::MAX)).is_some());
         assert_eq!(kept.room.state().unwrap().history.is_decoded(), is_decoded);
     }
+}
+
+#[test]
+fn speakers_and_the_ids_of_posts_leave_the_head_as_it_is() {
+    let post = |id| format!("<iq id='p' type='set' to='{ROOM}'><say xmlns='urn:conclave:service:1' id='{id}'>news</say></iq>");
+    let mut kept = opened(Layout::Packed);
+    says(&mut kept, "a@h/1", &field("slow_mode_duration", "9"));
+    says(&mut kept, "b@h/1", &format!("<presence to='{ROOM}/Bob'>{JOIN}</presence>"));
+    says(&mut kept, "c/administration", &post(1));
+
+    let before = kept.room.clone();
+    says(&mut kept, "c/administration", &post(2));
+    says(&mut kept, "b@h/1", &format!("<message to='{ROOM}' type='groupchat'><body>hi</body></message>"));
+
+    let keys = changes(Some(&before), Some(&kept.room), kept.layout).into_iter().map(|(key, _)| String::from_utf8(key).unwrap());
+    let keys: Vec<String> = keys.filter(|key| !key.contains("history/")).collect();
+    assert_eq!(keys, ["room/r@c\0speaker/0000000000000000", "room/r@c\0post/0000000000000001"]);
 }

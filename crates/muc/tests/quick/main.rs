@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
+mod account_mutes;
 mod archive;
 mod asking_for_voice;
 mod audit;
@@ -25,6 +26,7 @@ mod mentioning;
 mod moderating;
 mod nicknames;
 mod owning;
+mod posting;
 mod rank_lists;
 mod reference;
 mod refused_items;

@@ -1,6 +1,7 @@
 //! The HTTP API as programs use it.
 
 mod archive;
+mod posts;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;

@@ -1,0 +1,109 @@
+//! Posts, reserved nicks and mutes, by the API and by commands.
+
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpStream};
+
+use conclave_testkit::Execute;
+use rustix::process::Signal;
+use serde_json::json;
+
+use super::{Api, JSON};
+use crate::common::CONCLAVE;
+
+const POST: &str = "POST /v1/rooms/inn/messages";
+
+/// A node with the room `inn`, and a token for it.
+fn with_room() -> (Api, String) {
+    let api = Api::start();
+    let token = api.token("backend", "rooms,accounts,messages,archive,moderate");
+    assert_eq!(api.ask("POST /v1/rooms", &[&token, JSON], br#"{"name": "inn", "owner": "nell.quickly"}"#).status, 201);
+    (api, token)
+}
+
+#[test]
+fn a_backend_reserves_nicks_posts_and_mutes() {
+    let (api, all) = with_room();
+    let poster = api.token("poster", "messages");
+    let manager = api.token("manager", "rooms");
+    let affiliate = "PUT /v1/rooms/inn/affiliations/john.falstaff";
+    let mute = "PUT /v1/rooms/inn/mutes/john.falstaff";
+    let from_john = r#"{"body": "Sack!", "json": [{"cups": 2}], "from": "john.falstaff", "id": "1"}"#;
+    let deep = format!(r#"{{"json": {}{}}}"#, "[".repeat(33), "]".repeat(33));
+
+    for (token, request, body, status, part) in [
+        (&all, "POST /v1/accounts", r#"{"name": "john.falstaff", "password": "more sack"}"#, 201, ""),
+        (&all, affiliate, r#"{"affiliation": "outcast"}"#, 422, "both an account and a domain"),
+        (&all, affiliate, r#"{"affiliation": "outcast", "domain": 1}"#, 400, "#/domain must be true or false"),
+        (&all, affiliate, r#"{"affiliation": "outcast", "domain": true}"#, 204, ""),
+        (&all, "GET /v1/rooms/inn/affiliations", "", 200, r#""jid":"john.falstaff""#),
+        (&all, POST, from_john, 422, "no reserved nick"),
+        (&all, affiliate, r#"{"affiliation": "none", "nick": "John"}"#, 422, "can have a reserved nick"),
+        (&all, affiliate, r#"{"affiliation": "member", "nick": ".."}"#, 422, "dots"),
+        (&all, affiliate, r#"{"affiliation": "member", "nick": "John"}"#, 204, ""),
+        (&all, "PUT /v1/rooms/inn/affiliations/hal", r#"{"affiliation": "member", "nick": "John"}"#, 409, "reserved"),
+        (&poster, POST, from_john, 403, "lacks the permission `rooms`"),
+        (&poster, POST, "{}", 422, "needs a body"),
+        (&poster, POST, r#"{"subject": ""}"#, 204, ""),
+        (&poster, POST, r#"{"subject": "\u0001"}"#, 400, "#/subject contains the character U+0001"),
+        (&poster, POST, r#"{"json": {"a": ["\uffff"]}}"#, 400, "#/json contains the character U+FFFF"),
+        (&poster, POST, r#"{"json": {"\u0000": 1}}"#, 400, "#/json contains the character U+0000"),
+        (&poster, POST, &deep, 400, "#/json is nested deeper"),
+        (&manager, mute, r#"{"seconds": 60}"#, 403, "lacks the permission `moderate`"),
+        (&all, mute, "{}", 400, "#/seconds is missing"),
+        (&all, mute, r#"{"seconds": 60}"#, 204, ""),
+        (&all, "PUT /v1/rooms/inn/mutes/nell.quickly", r#"{"seconds": 60}"#, 422, "cannot be muted"),
+        (&all, "DELETE /v1/rooms/inn/mutes/john.falstaff", "", 204, ""),
+        (&all, "GET /v1/rooms/inn/moderations", "", 200, r#""role":"participant""#),
+    ] {
+        let said = api.ask(request, &[token, JSON], body.as_bytes());
+        assert!(said.status == status && said.body.contains(part), "{request} {body}: {said:?}");
+    }
+
+    let [location, of_retry] = [(); 2].map(|()| {
+        let said = api.ask(POST, &[&all, JSON], from_john.as_bytes());
+        said.head.lines().find_map(|line| line.strip_prefix("location: ")).unwrap().to_owned()
+    });
+    assert_eq!(location, of_retry);
+
+    let message = api.ask(&format!("GET {location}"), &[&all], b"").json();
+    assert_eq!(
+        json!([message["nick"], message["jid"], message["json"]]),
+        json!(["John", "john.falstaff@localhost", [{"cups": 2}]])
+    );
+}
+
+#[test]
+fn an_operator_does_the_same_by_commands() {
+    let (api, _) = with_room();
+    for (words, expected) in [
+        ("room affiliate inn hal member --nick Hal", "is member now"),
+        ("room say inn --payload [1] --from hal", "message sent"),
+        ("room say inn --payload [1", "not valid JSON"),
+        ("room say inn --subject Sack", "message sent"),
+        ("room affiliate inn hal member --nick=", "is member now"),
+        ("room say inn Anon --from hal", "no reserved nick"),
+        ("room affiliate inn hal@localhost outcast --domain", "not a domain"),
+        ("room mute inn hal --for 10m", "hal is muted"),
+        ("room unmute inn hal", "hal has no timed mute now"),
+    ] {
+        let output = CONCLAVE.at(&api.node.dir, &words.split(' ').collect::<Vec<_>>()).execute();
+        let printed = output.stdout + &output.stderr;
+        assert!(printed.contains(expected), "{words}: {printed}");
+    }
+}
+
+#[test]
+fn a_thawed_node_begins_no_change_whose_caller_has_hung_up() {
+    let (api, token) = with_room();
+    for (verb, status) in [("DELETE", 400), ("GET", 200)] {
+        api.node.signal(Signal::STOP);
+        let mut caller = TcpStream::connect(&api.address).unwrap();
+        write!(caller, "{verb} /v1/rooms/inn HTTP/1.1\r\nHost: localhost\r\n{token}\r\n\r\n").unwrap();
+        caller.shutdown(Shutdown::Write).unwrap();
+        api.node.signal(Signal::CONT);
+
+        let mut response = String::new();
+        caller.read_to_string(&mut response).unwrap();
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{verb}: {response}");
+    }
+}
