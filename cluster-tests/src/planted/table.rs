@@ -21,6 +21,11 @@ pub const PLANTED: &[Planted] = &[
         ],
     },
     Planted {
+        name: "allowed-after-timeout",
+        what: "A guarded request passes when the wait for its verdict times out.",
+        proofs: &[Proof::Test { promise: "I36", command: "--test quick a_timeout_refuses" }],
+    },
+    Planted {
         name: "ban-unseen",
         what: "Only the home applies bans, so the next home does not know them.",
         proofs: &[

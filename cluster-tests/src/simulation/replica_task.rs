@@ -230,6 +230,9 @@ impl ReplicaTask {
                     let revisions = self.store.look_up(&asked.lookup);
                     self.driver.looked_up(&asked, revisions, self.at(net));
                 }
+                ReplicaDriverOutput::Consult(asked) => {
+                    self.driver.consulted(asked.id, Err(conclave_muc::consent::NoVerdict::NotAsked), self.at(net))
+                }
                 ReplicaDriverOutput::Count(asked) => net.after(COUNT_PAUSE, AgendaEvent::Counted(self.node, asked)),
                 ReplicaDriverOutput::ReadAccount(read) => {
                     self.reads.push(*read);

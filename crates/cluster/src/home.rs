@@ -14,6 +14,7 @@ mod answers;
 mod backend_settings;
 mod backpressure;
 mod barrier;
+mod consultations;
 mod context;
 mod deadlines;
 mod directory;
@@ -49,6 +50,7 @@ use rooms::Rooms;
 use sessions::Sessions;
 
 pub use accounts::queries::{AccountRead, ArchiveJob, ReadJob, ReadResult};
+pub use consultations::{Consulting, QuestionId, VERDICT_MS_MAX};
 pub use directory::Directory;
 pub use feed::FeedRead;
 pub use lookups::{Counting, LookingUp};
@@ -96,6 +98,8 @@ pub enum HomeOutput {
     LookUp(LookingUp),
     /// Ask the other nodes for their rooms, and pass their answers to [`Home::counted`].
     Count(Counting),
+    /// Ask the backend, and pass its verdict or its failure to [`Home::consulted`].
+    Consult(Box<Consulting>),
     /// Read from an account's archive or from the state store, and pass the result to [`Home::account_was_read`].
     ReadAccount(Box<AccountRead>),
     /// Send this batch of envelopes to the home of a shard, and pass its answer to [`Home::envelopes_heard`].

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushOutcome;
 use conclave_muc::archive::{Archived, Revision};
+use conclave_muc::consent::{NoVerdict, Verdict};
 use conclave_muc::{BackendSettings, ClockGaps, Context, Service};
 use conclave_xmpp::{BareJid, Encoded, Feature, StanzaError, Timestamp};
 
@@ -18,8 +19,8 @@ use crate::clocks;
 use crate::delivery::answer::RoomLine;
 use crate::delivery::request::Request;
 use crate::home::{
-    AccountRead, ActivationStart, Counting, Directory, Home, HomeOutput, HomeSettings, LookingUp, ReadResult, Reading,
-    RefusalCounts,
+    AccountRead, ActivationStart, Counting, Directory, Home, HomeOutput, HomeSettings, LookingUp, QuestionId, ReadResult,
+    Reading, RefusalCounts,
 };
 use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
@@ -360,6 +361,26 @@ impl Replica {
     pub fn counted(&mut self, asked: &Counting, answers: Vec<ReplicaCount>, rooms_max: u64, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             home.counted(&self.shard, asked, answers, rooms_max, out);
+        }
+    }
+
+    /// Passes the answer to [`HomeOutput::Consult`] to the home.
+    pub fn consulted(
+        &mut self,
+        id: QuestionId,
+        answer: Result<Verdict, NoVerdict>,
+        context: &Context,
+        out: &mut Vec<HomeOutput>,
+    ) {
+        if let Some(home) = &mut self.home {
+            home.consulted(&self.shard, id, answer, context, out);
+        }
+    }
+
+    /// See [`Home::expire_questions`].
+    pub fn expire_questions(&mut self, context: &Context, out: &mut Vec<HomeOutput>) {
+        if let Some(home) = &mut self.home {
+            home.expire_questions(&self.shard, context, out);
         }
     }
 

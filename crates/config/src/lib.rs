@@ -166,6 +166,14 @@ pub enum PlainWithoutTls {
     Loopback,
 }
 
+/// What becomes of a guarded message if the backend fails to answer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum BackendUnreachable {
+    #[default]
+    Refuse,
+    Allow,
+}
+
 /// The rights of the service admins in every room.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum AdminsInRooms {

@@ -77,6 +77,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         ("events", _) => Some(Feature::EventFeed),
         ("guarded_joins" | "guarded_messages", _) => Some(Feature::Guards),
         ("files_url", _) => Some(Feature::Files),
+        ("backend_unreachable", "allow") => Some(Feature::Guards),
         ("shard_replicas", "5") => Some(Feature::ReplicaCount),
         ("direct_messages", "false") => Some(Feature::DirectMessageSwitch),
         ("guests", "true") => Some(Feature::Guests),

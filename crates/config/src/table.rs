@@ -34,8 +34,8 @@ use crate::syntax::{
     seed, web_chat, websocket_url, word,
 };
 use crate::{
-    AccountsAt, AdminsInRooms, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network, PlainWithoutTls,
-    RoomCreation, WebSocket, WhoMay, everywhere,
+    AccountsAt, AdminsInRooms, BackendUnreachable, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network,
+    PlainWithoutTls, RoomCreation, WebSocket, WhoMay, everywhere,
 };
 
 const ADDRESSES: &str = "a list of IP addresses with ports, such as \"[::]:5222\" (which includes IPv4) or \"127.0.0.1:5222\"";
@@ -316,6 +316,10 @@ settings! {
     /// The rooms in which a message needs the backend's consent: prefixes of their names, or `*` for all [default: none]
     pub guarded_messages: RoomPrefixes = RoomPrefixes::default(),
         whole_list(RoomPrefixes::parse, RoomPrefixes::texts, "a list of prefixes of room names, or \"*\""), Service, Applications;
+    /// What becomes of a guarded message if the backend is down, too slow or answers nonsense: refuse or allow. Joins are always
+    /// refused then, and so are messages about which the node could not try to ask [default: refuse]
+    pub backend_unreachable: BackendUnreachable = BackendUnreachable::Refuse,
+        choice(&[("refuse", BackendUnreachable::Refuse), ("allow", BackendUnreachable::Allow)]), Service, Applications;
     /// Contact addresses of the service's operators. Any client can query them [default: none]
     pub contacts: Contacts = Contacts::default(),
         whole_list(Contacts::parse, Contacts::texts,

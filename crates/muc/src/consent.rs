@@ -7,9 +7,30 @@ use crate::affiliation::Affiliation;
 use crate::features::nickname;
 use crate::message_view::MessageView;
 use crate::role::Role;
+use crate::room::Outcome;
 
 /// The length at which the reason of a denial is cut, in characters. A client shows it as one error.
 const REASON_CHARS_MAX: usize = 1000;
+
+/// What the room of a request guards, and what the backend has said. The default guards nothing.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Guard {
+    /// Whether `guarded_joins` covers the room.
+    pub joins: bool,
+    /// Whether `guarded_messages` covers the room.
+    pub messages: bool,
+    /// The answer to the question of this request; `None` before it was asked.
+    pub verdict: Option<Verdict>,
+}
+
+/// A request that the room would accept if the backend did.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Consultation {
+    /// What to ask the backend.
+    pub question: Question,
+    /// Only for checking limits before the question. It must not be carried out, because its nick may belong to somebody else.
+    pub if_allowed: Outcome,
+}
 
 /// A question to the backend.
 #[derive(Clone, PartialEq, Debug)]
@@ -79,6 +100,36 @@ pub enum NoVerdict {
     NotAsked,
     /// The backend is down, too slow, or answered nonsense. `backend_unreachable` may waive this for a message.
     Failed,
+}
+
+impl Guard {
+    /// A verdict counts even if the operator has lifted the guard since the question.
+    pub(crate) fn applies(&self) -> bool {
+        self.joins || self.messages || self.verdict.is_some()
+    }
+
+    pub(crate) fn lacks_join_verdict(&self) -> bool {
+        self.joins && self.verdict.is_none()
+    }
+
+    pub(crate) fn assigned_nick(&self) -> Option<&Nick> {
+        self.assignment()?.nick.as_ref()
+    }
+
+    pub(crate) fn assigned_role(&self) -> Option<Role> {
+        self.assignment()?.role
+    }
+
+    fn assignment(&self) -> Option<&Assignment> {
+        if let Some(Verdict::Allow(assignment)) = &self.verdict { Some(assignment) } else { None }
+    }
+}
+
+impl Outcome {
+    /// The outcome by which limits judge a request before its question is asked.
+    pub fn if_allowed(&self) -> &Outcome {
+        if let Outcome::Consult(consultation) = self { &consultation.if_allowed } else { self }
+    }
 }
 
 impl Verdict {

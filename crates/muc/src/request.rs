@@ -9,6 +9,7 @@ use crate::archive::Revision;
 use crate::budgets::Budgets;
 use crate::clock::ClockTime;
 use crate::config::RoomDefaults;
+use crate::consent::Guard;
 use crate::features::admin::{self, Asker};
 use crate::refusal::Refusal;
 use crate::room::{Existing, Outcome, Room, answer};
@@ -28,6 +29,8 @@ pub struct RoomRequest {
     pub what: RequestBody,
     /// The result of the archive lookup that [`crate::Outcome::LookUp`] asked for; `None` before the lookup.
     pub revisions: Option<Vec<Revision>>,
+    /// Whether the room needs the backend's consent, and has it.
+    pub guard: Guard,
 }
 
 /// The content of a request to a room: a stanza, or the notice that the session leaves all rooms.
@@ -132,6 +135,8 @@ pub struct Service {
     pub persistence_restricted: bool,
     /// Whether only service admins may put rooms into the public list.
     pub publicity_restricted: bool,
+    /// Whether a guarded message passes if the backend fails to answer its question.
+    pub waives_verdicts: bool,
     /// Whether users may delete their own accounts.
     pub users_delete_accounts: bool,
     /// Whether users may reach each other outside rooms.
@@ -190,6 +195,7 @@ impl Default for Service {
             creation_restricted: false,
             persistence_restricted: false,
             publicity_restricted: false,
+            waives_verdicts: false,
             users_delete_accounts: false,
             direct_messages: true,
             occupants_max: u32::MAX,

@@ -12,12 +12,13 @@ use rpds::RedBlackTreeMapSync;
 use crate::affiliation::Affiliation;
 use crate::archive::{Lookup, Query};
 use crate::change::{Change, Entry};
+use crate::consent::Consultation;
 use crate::effect::{Effect, What};
 use crate::features::iq_relay::RelayedIq;
 use crate::features::room_tombstone::RoomTombstone;
 use crate::features::{
     admin, announcement, archive, audit, avatar, by_service, commands, configure, create, decline, destroy, detached_sessions,
-    disco, guests, hats, history, import, invite_token, inviters, iq_relay, join, leave, message, nickname, non_groupchat,
+    disco, guard, guests, hats, history, import, invite_token, inviters, iq_relay, join, leave, message, nickname, non_groupchat,
     presence, private_message, probe, register, retraction, subject, timed, versions,
 };
 use crate::letter::Letter;
@@ -87,6 +88,9 @@ pub enum Outcome {
     /// The request retracts a message. Find that message's corrections with [`crate::archive::look_up`], put them into the
     /// request's `revisions`, and call `decide` again. The session's later requests must wait until then.
     LookUp(Box<Lookup>),
+    /// Ask the backend, put its verdict into the request's `guard`, and call `decide` again. The session's later requests must wait
+    /// until then.
+    Consult(Box<Consultation>),
     /// Do nothing.
     Nothing,
 }
@@ -133,6 +137,10 @@ impl Room {
     /// Checks a request against all rules except the rate limits, which the home enforces itself. The home calls this once per
     /// request. All earlier changes must already be applied to the room.
     pub fn decide(&self, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
+        if request.guard.applies() { guard::decide(self, request, context) } else { self.decide_by_own_rules(request, context) }
+    }
+
+    pub(crate) fn decide_by_own_rules(&self, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
         if self.is_superseded(request) {
             return Ok(self.relay_late_bounce(request, context).unwrap_or(Outcome::Nothing));
         }

@@ -181,7 +181,18 @@ impl ServiceRequest {
     pub fn decided_by(&self, room: &Room, context: &Context) -> Result<Outcome, Refusal> {
         let jid = BareJid::from_stored(room.jid().domain()).with_nick(&Nick::from_stored("administration"));
         let (session, what) = (Session { jid, id: 0 }, RequestBody::Stanza(self.stanza(room.jid()).into()));
-        room.decide(&RoomRequest { session, attachment: Attachment(0), number: 0, floor: 0, what, revisions: None }, context)
+        room.decide(
+            &RoomRequest {
+                session,
+                attachment: Attachment(0),
+                number: 0,
+                floor: 0,
+                what,
+                revisions: None,
+                guard: Default::default(),
+            },
+            context,
+        )
     }
 
     fn payload(&self) -> (IqKind, Element) {

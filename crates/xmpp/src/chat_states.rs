@@ -17,10 +17,36 @@ impl Message {
         states == 1 && self.payloads.iter().all(is_harmless)
     }
 
+    /// Whether the message has only chat states, markers and receipts, and so no text but ids.
+    pub fn is_only_signal(&self) -> bool {
+        let has_signal = self.payloads.iter().any(|payload| payload.namespace() == ns::CHAT_STATES || is_bare_marker(payload));
+        has_signal
+            && self.payloads.iter().all(|payload| is_harmless(payload) || is_bare_marker(payload) || is_private_mark(payload))
+    }
+
     /// Whether the message is only a chat state, and has no hint to store it (XEP-0334 §4.4).
     pub fn is_unstored_chat_state(&self) -> bool {
         self.is_only_chat_state() && !self.payloads.iter().any(|hint| hint.is("store", ns::HINTS))
     }
+}
+
+/// A marker (XEP-0333) or a receipt (XEP-0184) with nothing but the id of its message.
+fn is_bare_marker(payload: &Element) -> bool {
+    let is_marker = matches!(
+        (payload.name(), payload.namespace()),
+        ("received" | "displayed" | "acknowledged", ns::CHAT_MARKERS) | ("received", ns::RECEIPTS)
+    );
+    is_marker && has_only_id(payload)
+}
+
+/// XEP-0045 §7.5: clients add this to each private message.
+fn is_private_mark(payload: &Element) -> bool {
+    payload.is("x", ns::MUC_USER) && payload.nodes().is_empty() && payload.attributes().is_empty()
+}
+
+fn has_only_id(payload: &Element) -> bool {
+    let is_short = payload.attribute("id").is_some_and(|id| id.len() <= ID_BYTES_MAX);
+    is_short && payload.attributes().len() == 1 && payload.nodes().is_empty()
 }
 
 fn is_harmless(payload: &Element) -> bool {
@@ -29,10 +55,7 @@ fn is_harmless(payload: &Element) -> bool {
         ns::CHAT_STATES => CHAT_STATES.contains(&payload.name()) && is_empty,
         // Allow hints, receipt requests, marker requests and origin ids. Some client libraries add them to every message.
         ns::HINTS | ns::RECEIPTS | ns::CHAT_MARKERS => is_empty,
-        ns::STANZA_ID => {
-            let is_short = payload.attribute("id").is_some_and(|id| id.len() <= ID_BYTES_MAX);
-            payload.name() == "origin-id" && is_short && payload.attributes().len() == 1 && payload.nodes().is_empty()
-        }
+        ns::STANZA_ID => payload.name() == "origin-id" && has_only_id(payload),
         _ => payload.is("thread", ns::CLIENT) && payload.children().next().is_none() && payload.text().len() <= ID_BYTES_MAX,
     }
 }

@@ -224,7 +224,15 @@ impl Request {
         stanza: Arc<Stanza>,
     ) -> conclave_muc::RoomRequest {
         let (session, number, floor) = (self.session.clone(), self.number, self.floor);
-        conclave_muc::RoomRequest { session, attachment, number, floor, what: RequestBody::Stanza(stanza), revisions: None }
+        conclave_muc::RoomRequest {
+            session,
+            attachment,
+            number,
+            floor,
+            what: RequestBody::Stanza(stanza),
+            revisions: None,
+            guard: Default::default(),
+        }
     }
 }
 

@@ -13,6 +13,7 @@ use super::ahead::Ahead;
 use super::backend_settings::SettingsUpdate;
 use super::backpressure::Backpressure;
 use super::barrier::Barrier;
+use super::consultations::Consultations;
 use super::deadlines::NEXT_TICK;
 use super::directory::Directory;
 use super::lookups::Lookups;
@@ -44,6 +45,7 @@ pub(super) struct Shared {
     /// Whether any node with a replica of this shard has a full disk.
     pub disk_full: bool,
     pub lookups: Lookups,
+    pub consultations: Consultations,
     pub backpressure: Backpressure,
     pub refused: RefusalCounts,
     /// The wall-clock timestamp for the next log entry.
@@ -94,6 +96,7 @@ impl Shared {
             settings_update: SettingsUpdate::default(),
             disk_full: false,
             lookups: Lookups::default(),
+            consultations: Consultations::default(),
             backpressure: Backpressure::default(),
             refused: RefusalCounts::default(),
             time: if start.rewinds { start.now } else { shard.time.max(start.now) },

@@ -18,7 +18,7 @@ use crate::planted::{self, Bug};
 impl Parts {
     /// Decides a request from the edge `from`. Ignores it if that edge's node has stopped or was declared dead.
     pub fn request(&mut self, home: &mut HomeContext, from: Incarnation, request: &Request, context: &Context) {
-        if !home.holds_back(from, request, context) {
+        if !self.holds_back(home, from, request, context) {
             self.judge(home, from, request, Found::default(), context);
         }
     }
@@ -34,16 +34,10 @@ impl Parts {
         let asking = Asking { request, at: from.attachment() };
         let session = request.session.id;
         let number = request.number;
-        let is_answered =
-            home.shared.barrier.answers(from.node, session, number) || home.shared.answered.has(from.node, session, number);
-
-        // Decide a retried `LeaveRooms` again, even if it was answered. The edge may have retried an earlier join too, which
-        // could have put the session back into a room.
-        let is_answered = is_answered && !matches!(request.kind, RequestKind::LeaveRooms(_));
         if self.sessions.has_moved_away(home, asking) {
             return home.tell(asking, Verdict::Moved);
         }
-        if is_answered || home.shared.reading.contains(&(session, number)) {
+        if home.is_answered(from, request) || home.shared.reading.contains(&(session, number)) {
             return;
         }
         if home.shared.ahead.has(session, number) {

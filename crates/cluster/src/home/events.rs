@@ -2,10 +2,12 @@
 
 use conclave_accounts::features::push::PushOutcome;
 use conclave_muc::archive::Revision;
+use conclave_muc::consent::{NoVerdict, Verdict};
 use conclave_muc::{Context, Service};
 use conclave_xmpp::{Encoded, StanzaError};
 
 use super::accounts::queries::{AccountRead, ReadResult};
+use super::consultations::QuestionId;
 use super::lookups::{Counting, LookingUp};
 use super::rooms::archive_queries::Reading;
 use super::{Home, HomeOutput};
@@ -17,10 +19,11 @@ use crate::room_quota::ReplicaCount;
 use crate::shard::Shard;
 
 impl Home {
-    /// Decides a request from the edge `from`.
+    /// Decides a request from the edge `from`. `context.clock` is the time of its arrival.
     pub fn request(&mut self, shard: &Shard, from: Incarnation, request: &Request, context: &Context, out: &mut Vec<HomeOutput>) {
         let home = &mut self.shared.context(shard, out);
         self.parts.request(home, from, request, context);
+        home.send_questions();
     }
 
     /// Answers `request` as done without executing it.
@@ -45,6 +48,7 @@ impl Home {
     pub fn looked_up(&mut self, shard: &Shard, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<HomeOutput>) {
         let home = &mut self.shared.context(shard, out);
         self.parts.looked_up(home, asked, revisions);
+        home.send_questions();
     }
 
     /// Decides the creation that waited for the count `asked`.
@@ -58,6 +62,28 @@ impl Home {
     ) {
         let home = &mut self.shared.context(shard, out);
         self.parts.counted(home, asked, answers, rooms_max);
+        home.send_questions();
+    }
+
+    /// Decides the request that waited for the question `id`.
+    pub fn consulted(
+        &mut self,
+        shard: &Shard,
+        id: QuestionId,
+        answer: Result<Verdict, NoVerdict>,
+        context: &Context,
+        out: &mut Vec<HomeOutput>,
+    ) {
+        let home = &mut self.shared.context(shard, out);
+        self.parts.consulted(home, id, answer, context);
+        home.send_questions();
+    }
+
+    /// Refuses the requests that have waited too long for the backend. Call this after each tick.
+    pub fn expire_questions(&mut self, shard: &Shard, context: &Context, out: &mut Vec<HomeOutput>) {
+        let home = &mut self.shared.context(shard, out);
+        self.parts.expire_questions(home, context);
+        home.send_questions();
     }
 
     /// Continues the work that waited for `read`.

@@ -6,9 +6,22 @@ use conclave_xmpp::{BareJid, Stanza, StanzaError};
 
 use super::answers::Asking;
 use super::context::HomeContext;
-use crate::delivery::request::Request;
+use crate::delivery::request::{Request, RequestKind};
+use crate::incarnation::Incarnation;
 
 impl HomeContext<'_> {
+    /// Whether `request` is a retry whose unlogged answer is on its way.
+    pub fn is_answered(&self, from: Incarnation, request: &Request) -> bool {
+        let session = request.session.id;
+        let number = request.number;
+        let is_answered =
+            self.shared.barrier.answers(from.node, session, number) || self.shared.answered.has(from.node, session, number);
+
+        // Decide a retried `LeaveRooms` again, even if it was answered. The edge may have retried an earlier join too, which
+        // could have put the session back into a room.
+        is_answered && !matches!(request.kind, RequestKind::LeaveRooms(_))
+    }
+
     /// Whether a newer request of the same session is in the log or in flight.
     ///
     /// Requests arrive in order, so `request` must then be a retry. Its first attempt produced no log entry, and the answer was
@@ -25,6 +38,10 @@ impl HomeContext<'_> {
         if matches!(change, Change::Presence(_)) {
             return self.done(asking);
         }
+        self.refuse_late(room, stanza, asking);
+    }
+
+    pub fn refuse_late(&mut self, room: &BareJid, stanza: &Stanza, asking: Asking<'_>) {
         let error = StanzaError::wait("the request was not carried out, and the original error was lost; try again");
         self.refuse(room, stanza, asking, &error);
     }

@@ -19,6 +19,10 @@ pub struct RefusalCounts {
     pub unsaved: u64,
     /// Messages of strangers that could neither be delivered nor stored. They get no error.
     pub dropped: u64,
+    /// Guarded requests refused because they got no verdict.
+    pub no_verdict: u64,
+    /// Guarded messages that got no verdict, and that `backend_unreachable` spared the refusal.
+    pub waived: u64,
 }
 
 impl RefusalCounts {

@@ -29,6 +29,11 @@ impl Clock {
         self.time
     }
 
+    /// What `at` would return.
+    pub fn peek(&self, now: u64) -> ClockTime {
+        self.time.plus(self.looked.map_or(0, |(_, last)| now.saturating_sub(last)))
+    }
+
     /// Sets a follower's shard clock to `entry`, the time in the newest log entry. The clock may go back, because the follower
     /// and the home may have started from different values.
     pub fn follow(&mut self, entry: ClockTime, now: u64) {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use conclave_accounts::features::push::PushOutcome;
 use conclave_muc::archive::Archived;
-use conclave_muc::{ClockTime, Context, Service};
+use conclave_muc::{Context, Service};
 use conclave_xmpp::Timestamp;
 
 use super::Replica;
@@ -321,6 +321,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// Runs the timers.
     pub fn tick(&mut self, at: Moment) {
         self.replica.tick(at.now, at.time, &mut self.decided);
+        let context = self.context(at);
+        self.replica.expire_questions(&context, &mut self.decided);
         self.replica.trim_histories(&self.service, at.now, &mut self.decided);
         self.replica.expire_files(self.service.uploads.days, &mut self.decided);
         // The state store grows before it reuses the space of the old records.
@@ -379,12 +381,15 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
+    /// The home fills in `rooms_full`.
+    fn context(&self, at: Moment) -> Context {
+        let clock = self.replica.clock.peek(at.now);
+        Context { now: at.time, clock, service: self.service.clone(), rooms_full: false, disk_full: at.disk_full }
+    }
+
     /// Passes queued requests to the home until it reaches its limit of entries in flight.
     fn pass_requests_to_home(&mut self, at: Moment) {
-        // Placeholders: the home fills in the shard clock and `rooms_full`.
-        let clock = ClockTime::default();
-        let context = Context { now: at.time, clock, service: self.service.clone(), rooms_full: false, disk_full: at.disk_full };
-
+        let context = self.context(at);
         while self.replica.has_capacity()
             && let Some(Queued { edge: from, stream_id, message: request }) = self.requests.pop_front()
         {

@@ -1,6 +1,7 @@
 //! What clients and administrators see of the rooms and sessions of a shard, without entering a room.
 
 use std::ops::Bound;
+use std::sync::Arc;
 
 use conclave_accounts::sessions::BoundSession;
 use conclave_muc::{ClockGaps, Listing, Room, RoomPage, RoomQuery};
@@ -19,7 +20,14 @@ impl Shard {
 
     /// Returns one page of the public rooms that match `query`.
     pub fn room_page(&self, query: &RoomQuery) -> RoomPage {
-        self.directory.page(query)
+        let mut page = self.directory.page(query);
+
+        // The directory follows the rooms, which do not know their guards.
+        let guarded = page.rooms.iter_mut().filter(|room| self.backend_settings().guarded_joins.covers(&room.jid));
+        for details in guarded.filter_map(|room| Arc::make_mut(room).details.as_mut()) {
+            details.open = false;
+        }
+        page
     }
 
     /// Describes the room `one` for administrators, or all rooms if `one` is `None`. Takes the time of the newest log entry as

@@ -22,6 +22,7 @@ mod gateway_election;
 mod gateway_ghosts;
 mod gone;
 mod growth;
+mod guards;
 mod letters;
 mod levels;
 mod lives;

@@ -44,7 +44,15 @@ impl Kept {
     }
 
     fn ask(&mut self, session: Session, attachment: Attachment, what: RequestBody) {
-        let request = RoomRequest { session: session.clone(), attachment, number: 1, floor: 1, what, revisions: None };
+        let request = RoomRequest {
+            session: session.clone(),
+            attachment,
+            number: 1,
+            floor: 1,
+            what,
+            revisions: None,
+            guard: Default::default(),
+        };
         let context = Context {
             now: Timestamp(1_700_000_000_000 + self.index),
             clock: ClockTime(self.index),

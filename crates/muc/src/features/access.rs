@@ -16,6 +16,8 @@ pub(crate) enum Viewer {
     Outside(Affiliation),
     /// A guest, if the room admits none.
     Barred,
+    /// Any other user, if joins are guarded. Not even an owner can join without the backend.
+    Unapproved,
 }
 
 impl Viewer {
@@ -25,7 +27,13 @@ impl Viewer {
             return Viewer::Barred;
         }
         let is_admitted = room.occupant_of(&request.session).is_some() || context.service.is_run_by(&jid);
-        if is_admitted { Viewer::Admitted } else { Viewer::Outside(existing.affiliation(&jid)) }
+        if is_admitted {
+            Viewer::Admitted
+        } else if request.guard.joins {
+            Viewer::Unapproved
+        } else {
+            Viewer::Outside(existing.affiliation(&jid))
+        }
     }
 }
 
@@ -36,6 +44,7 @@ impl Viewer {
 pub(crate) fn check(existing: &Existing, viewer: Viewer) -> Result<(), Refusal> {
     match viewer {
         Viewer::Barred => Err(guests::barred()),
+        Viewer::Unapproved => Err(Refusal::forbidden("join this room before you read its archive")),
         Viewer::Outside(Affiliation::Outcast) => Err(Refusal::forbidden("you are banned from this room")),
         Viewer::Outside(Affiliation::None) if existing.config.members_only => {
             Err(Refusal::forbidden("only members may read the archive of this room"))

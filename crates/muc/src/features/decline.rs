@@ -43,7 +43,7 @@ pub(crate) fn decide(
     }
     // If several accounts sent invitations under the same nick, all of them get the decline. Omit its `<reason/>` then, because
     // the text is meant for only one of them.
-    let reason = reason.filter(|_| inviters.len() == 1 && may_give_reason(existing, &decliner, context));
+    let reason = reason.filter(|_| inviters.len() == 1 && may_give_reason(existing, request, context));
     let reason = reason.map(|reason| Element::new("reason", ns::MUC_USER).with_text(&reason));
     let declined = Element::new("decline", ns::MUC_USER).with("from", decliner.as_str()).with_children(reason);
     let told = StanzaWriter::new(StanzaName::Message)
@@ -80,12 +80,14 @@ fn sessions_of(existing: &Existing, accounts: &BTreeSet<BareJid>) -> Vec<Session
 }
 
 /// Whether the room forwards the `<reason/>` of a decline. That text could be abused as a private message, so the decliner must
-/// be allowed to send private messages. In a password-protected room, the decliner must also be an occupant, affiliated or
-/// invited.
-fn may_give_reason(existing: &Existing, decliner: &BareJid, context: &Context) -> bool {
+/// be allowed to send private messages. In a room with a password or guarded joins, the decliner must also be an occupant,
+/// affiliated or invited.
+fn may_give_reason(existing: &Existing, request: &RoomRequest, context: &Context) -> bool {
+    let decliner = &request.session.jid.to_bare();
     let authority = existing.authority(decliner, &context.service);
     let is_invited = || inviters::valid(existing, context.now).any(|invited| invited.invitee == *decliner);
-    let could_enter = existing.config.secret.is_none() || authority >= Affiliation::Member || is_invited();
+    let is_open = existing.config.secret.is_none() && !request.guard.joins;
+    let could_enter = is_open || authority >= Affiliation::Member || is_invited();
     let on_entry = could_enter.then(|| timed::role_of(existing, decliner, existing.default_role(authority)));
     let role = existing.occupants_of(decliner).iter().map(|occupant| occupant.role).max().or(on_entry);
     role.is_some_and(|role| private_message::may_send(existing, decliner, role))

@@ -3,7 +3,6 @@
 use conclave_xmpp::{Element, Feature, Iq, IqKind, ns, result_set};
 
 use crate::config::{ConfigField, show_boolean};
-use crate::features::access::Viewer;
 use crate::features::{archive, commands, nickname, room_info};
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, RoomRequest, Service};
@@ -100,7 +99,7 @@ fn of_room(iq: &RoomIq) -> Element {
     Element::new("query", ns::DISCO_INFO)
         .with_child(identity)
         .with_children(served.chain(kind_of_room(existing)).map(feature))
-        .with_child(room_info::form(room, existing, Viewer::of(room, existing, request, context), context).to_element())
+        .with_child(room_info::form(room, existing, request, context).to_element())
 }
 
 /// The disco features that every room advertises.

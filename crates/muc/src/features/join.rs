@@ -12,8 +12,8 @@ use crate::features::detached_sessions::{self, News};
 use crate::features::leave::Parting;
 use crate::features::versions::{Follows, NamedVersions};
 use crate::features::{
-    avatar, capacity, create, guests, history, invite_token, leave, members_only, message, nickname, occupant_avatar, password,
-    presence, subject, timed,
+    avatar, capacity, create, guard, guests, history, invite_token, leave, members_only, message, nickname, occupant_avatar,
+    password, presence, subject, timed,
 };
 use crate::occupant::{Occupant, Seat};
 use crate::occupant_list::OccupantList;
@@ -36,16 +36,24 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     nickname::check_new(room.existing.as_deref(), &jid, &asked).map_err(|refusal| refusal.by(By::Room))?;
     let seat = seat(stanza, request, context)?;
     let Some(existing) = room.existing.as_deref() else {
+        let asked = request.guard.assigned_nick().cloned().unwrap_or(asked);
         return create::decide(room, stanza, seat, asked, context).map(joined);
     };
     if existing.config.bars(&jid, &context.service) {
         return Err(guests::barred().at_the_door());
     }
-    let nick = nickname::admitted(existing, &jid, &asked);
-    nickname::check_not_reserved(existing, &jid, &nick)?;
+
+    let nick = nickname::admitted(existing, request, &asked);
+    let is_nick_final = !guard::must_ask(existing, request, &nick);
+    if is_nick_final {
+        nickname::check_not_reserved(existing, &jid, &nick)?;
+    }
+
     let authority = existing.authority(&jid, &context.service);
     // A token makes a member, and each login of a guest would leave one behind.
     let token = invite_token::given(existing, stanza, authority, context).filter(|_| !context.service.is_guest(&jid));
+    // In a join that the backend is not asked about, a membership would raise the role that it has assigned.
+    let token = token.filter(|_| !(is_nick_final && request.guard.lacks_join_verdict()));
     if token.is_none() {
         // Check membership before the ban. A members-only room treats an outcast like any non-member, and the outcast learns of
         // the ban only when it tries to register (§7.10).
@@ -55,12 +63,16 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     }
     room.visible_to(&request.session, context).map_err(|refusal| refusal.by(By::Service))?;
     capacity::check(existing, &jid, &nick, &context.service)?;
-    nickname::check_free(existing, &jid, &nick)?;
+    if is_nick_final {
+        nickname::check_free(existing, &jid, &nick)?;
+    }
+
     let role = match existing.occupants.get(&nick) {
         Some(occupant) => occupant.role,
         None => {
             let affiliation = if token.is_some() { Affiliation::Member } else { authority };
-            timed::role_of(existing, &jid, existing.entry_role(&jid, affiliation))
+            let usual = timed::role_of(existing, &jid, existing.entry_role(&jid, affiliation));
+            guard::joining_role(existing, request, authority).unwrap_or(usual)
         }
     };
     let renamed = nickname::is_changed(stanza, &nick);

@@ -9,6 +9,7 @@
 //! | §7.2 | entering: every admission check, in order | `join` |
 //! | §7.2.5 | passwords | `password` |
 //! | §7.2.6 | members only | `members_only` |
+//! | none | asking the backend before a join or a message | `guard` |
 //! | XEP-0175 | guests | `guests` |
 //! | §7.2.8, §7.6 | nicks | `nickname` |
 //! | §7.2.9 | full rooms | `capacity` |
@@ -80,6 +81,7 @@ mod deleted_account;
 pub(crate) mod destroy;
 pub(crate) mod detached_sessions;
 pub(crate) mod disco;
+pub(crate) mod guard;
 pub(crate) mod guests;
 pub(crate) mod hat_commands;
 pub(crate) mod hats;

@@ -6,7 +6,7 @@ use conclave_xmpp::{BareJid, Condition, ErrorKind, Limit, Nick, NickError, Prese
 
 use crate::change::{Change, Entry, Rename};
 use crate::effect::{Effect, SeatChange, Shown, What};
-use crate::features::{capacity, join, presence};
+use crate::features::{capacity, guard, join, presence};
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::{By, Refusal};
 use crate::request::{Context, RoomRequest};
@@ -27,10 +27,12 @@ pub(crate) fn refusal(error: NickError) -> Refusal {
     }
 }
 
-/// Returns the nick that `jid` gets when it joins. This is normally `asked`. If the room enforces reserved nicks and the account
-/// has one, it is the reserved nick.
-pub(crate) fn admitted(existing: &Existing, jid: &BareJid, asked: &Nick) -> Nick {
-    enforced(existing, jid).cloned().unwrap_or_else(|| as_read(existing, jid, asked))
+/// Returns the nick that a session gets when it joins. This is normally `asked`. If the room enforces reserved nicks and the account
+/// has one, it is the reserved nick. A guard overrides both.
+pub(crate) fn admitted(existing: &Existing, request: &RoomRequest, asked: &Nick) -> Nick {
+    let jid = request.session.jid.to_bare();
+    let given = guard::joining_nick(existing, request, asked).or_else(|| enforced(existing, &jid).cloned());
+    given.unwrap_or_else(|| as_read(existing, &jid, asked))
 }
 
 /// The reserved nick that the account must use. An old reservation of `.` or `..` does not count, or it would lock the account out.
@@ -130,8 +132,10 @@ pub(crate) fn decide(
 ) -> Result<Outcome, Refusal> {
     let jid = request.session.jid.to_bare();
     check_new(Some(existing), &jid, &to).map_err(|refusal| refusal.by(By::Room))?;
-    check_not_reserved(existing, &jid, &to)?;
-    check_free(existing, &jid, &to)?;
+    if !guard::must_ask(existing, request, &to) {
+        check_not_reserved(existing, &jid, &to)?;
+        check_free(existing, &jid, &to)?;
+    }
     if enforced(existing, &jid).is_some_and(|own| *own != to) {
         return Err(Refusal::not_acceptable("this room requires you to use your registered nickname").by(By::Room));
     }

@@ -70,8 +70,8 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     let (existing, occupant) = room.must_be_occupant(&request.session)?;
     let nick: Nick = match addressed_nick(stanza.head.to.as_ref())? {
         // This presence is a rejoin. As on the first join, the room may enforce the occupant's reserved nick.
-        Some(nick) if join::is_asked_for(stanza) => nickname::admitted(existing, &occupant.jid, &nick),
-        Some(nick) => nickname::as_read(existing, &occupant.jid, &nick),
+        Some(nick) if join::is_asked_for(stanza) => nickname::admitted(existing, request, &nick),
+        Some(nick) => nickname::as_read(existing, &occupant.jid, request.guard.assigned_nick().unwrap_or(&nick)),
         None => occupant.nick.clone(),
     };
     if nick != occupant.nick {

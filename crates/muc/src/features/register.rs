@@ -3,12 +3,12 @@
 use conclave_xmpp::{BareJid, Condition, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
-use crate::change::{Change, Moderation};
+use crate::change::{Change, Item, Moderation};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{Effect, Shown};
 use crate::features::{admin, affiliation_change, nickname, presence};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomIq};
+use crate::request::RoomIq;
 use crate::room::{Existing, Outcome, Room};
 
 const NICK_VAR: &str = "muc#register_roomnick";
@@ -25,7 +25,7 @@ pub(crate) const ENFORCE: ConfigField = ConfigField {
 };
 
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
-    let RoomIq { existing, payload: query, request, context, .. } = *iq;
+    let RoomIq { existing, payload: query, request, .. } = *iq;
     let jid = existing.as_listed(&request.session.jid.to_bare());
     match existing.affiliation(&jid) {
         Affiliation::Outcast => return Err(Refusal::forbidden("§7.10: you are banned from this room")),
@@ -36,14 +36,17 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         return Ok(iq.result(Some(&form(existing, &jid))));
     }
     if query.child("remove", ns::REGISTER).is_some() {
-        return Ok(Outcome::Log(removal(existing, jid, context)));
+        return Ok(Outcome::Log(removal(iq, jid)));
     }
     let Some(nick) = submitted_nick(query)? else { return Ok(iq.result(None)) };
+    let nick = request.guard.assigned_nick().cloned().unwrap_or(nick);
     if nickname::own_reserved(existing, &jid) == Some(&nick) {
         return Ok(iq.result(None));
     }
     nickname::check_new(Some(existing), &jid, &nick)?;
-    check_available(existing, &jid, &nick)?;
+    if !request.guard.lacks_join_verdict() {
+        check_available(existing, &jid, &nick)?;
+    }
     // The account may have its membership only through its domain. Registering then adds an affiliation, which counts against the
     // room's limit.
     if !existing.affiliates.contains_key(&jid) {
@@ -55,11 +58,21 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 
 /// The change that unregisters an account. A member loses its affiliation. Admins and owners keep theirs, and only give up the
 /// nick.
-fn removal(existing: &Existing, jid: BareJid, context: &Context) -> Change {
+fn removal(iq: &RoomIq, jid: BareJid) -> Change {
+    let RoomIq { existing, request, context, .. } = *iq;
     if existing.affiliation(&jid) >= Affiliation::Admin {
         return Change::Unregister { jid };
     }
-    let item = affiliation_change::with_consequences(existing, &context.service, jid, Affiliation::None, None, None);
+    let mut item = affiliation_change::with_consequences(existing, &context.service, jid, Affiliation::None, None, None);
+
+    // A member whom the backend has made a visitor must not get voice by giving up its membership.
+    if request.guard.joins
+        && let Item::Affiliation { roles, .. } = &mut item
+    {
+        for (nick, role) in roles {
+            *role = existing.occupants.get(nick).map_or(*role, |occupant| occupant.role.min(*role));
+        }
+    }
     Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: false })
 }
 

@@ -142,6 +142,12 @@ pub(crate) fn decide_own(
         said.content = without_text(&lookup.id);
     }
 
+    // The backend is not asked about a retraction, so that users can retract while it is down.
+    if request.guard.messages {
+        said.content = without_text(&lookup.id);
+        said.dated = false;
+    }
+
     said.revisions = to_wipe(&lookup.room, existing, revisions, context);
     Ok(Outcome::Log(Change::Message(said)))
 }
@@ -174,6 +180,12 @@ fn wipes_a_message(revisions: &[Revision], context: &Context) -> Result<bool, Re
 fn without_text(id: &str) -> Fragment {
     let old = Element::new("apply-to", ns::FASTEN).with("id", id).with_child(Element::new("retract", ns::RETRACT_OLD));
     Fragment::of([&Element::new("retract", ns::RETRACT).with("id", id), &old])
+}
+
+/// Whether a message is a retraction and nothing else.
+pub(super) fn is_without_text(content: &Fragment) -> bool {
+    let retract = content.start_tag("retract", ns::RETRACT);
+    retract.as_ref().and_then(|retract| retract.attribute("id")).is_some_and(|id| *content == without_text(id))
 }
 
 /// Removes a message and its corrections from the history. If one of them set the room's subject, clears the subject.

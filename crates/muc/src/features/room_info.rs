@@ -7,7 +7,7 @@ use crate::config::{ConfigField, text_of};
 use crate::features::access::{self, Viewer};
 use crate::features::{activity, avatar, hats, private_message};
 use crate::percent;
-use crate::request::Context;
+use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Room};
 
 /// The maximum number of contact JIDs that a room publishes. More than a few would not be useful.
@@ -57,7 +57,8 @@ pub(crate) const LOGS: ConfigField = ConfigField {
 };
 
 /// Builds the `muc#roominfo` form. Only a public room includes its subject, and only for viewers who may read its messages.
-pub(crate) fn form(room: &Room, existing: &Existing, viewer: Viewer, context: &Context) -> DataForm {
+pub(crate) fn form(room: &Room, existing: &Existing, request: &RoomRequest, context: &Context) -> DataForm {
+    let viewer = Viewer::of(room, existing, request, context);
     let config = &existing.config;
     let yes_or_no = |var, value| Field::new(FieldKind::Boolean, var, if value { "1" } else { "0" });
     let history = config.history_length.min(context.service.history_max);
@@ -78,10 +79,10 @@ pub(crate) fn form(room: &Room, existing: &Existing, viewer: Viewer, context: &C
         subject.map(|subject| text("muc#roominfo_subject", &subject.text).label("Subject")),
         contacts(existing),
         (!config.logs.is_empty()).then(|| text("muc#roominfo_logs", &config.logs).label("Public logs")),
-        web_chat(room, existing, context),
+        web_chat(room, existing, context).filter(|_| !request.guard.joins),
         // This field is not standardized, but other servers and clients use it.
         existing.created.map(|created| text("x-muc#roominfo_creationdate", &created.to_string()).label("Creation date")),
-        activity::field(existing, context.now),
+        activity::field(existing, context.now).filter(|_| !request.guard.joins),
     ];
     let mut form = DataForm::new(FormKind::Result, ns::MUC_ROOMINFO);
     let looks = avatar::info(existing).into_iter().chain(hats::info(existing));

@@ -14,6 +14,7 @@ mod dot_names;
 mod entering;
 mod finding_rooms;
 mod gone;
+mod guards;
 mod guests;
 mod hats;
 mod importing;

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use crate::vital;
-use conclave_config::{AccountsAt, AdminsInRooms, RoomCreation, ServiceTerms, Settings, WhoMay};
+use conclave_config::{AccountsAt, AdminsInRooms, BackendUnreachable, RoomCreation, ServiceTerms, Settings, WhoMay};
 
 #[derive(Clone, Debug)]
 pub struct HomeTerms {
@@ -112,6 +112,7 @@ impl HomeTerms {
             suspended: inputs.suspended.clone(),
             guests: terms.guests,
             sasl_mechanisms: terms.sasl_mechanisms,
+            waives_verdicts: terms.backend_unreachable == BackendUnreachable::Allow,
             creation_restricted: terms.room_creation == RoomCreation::Admins,
             persistence_restricted: terms.persistent_rooms == WhoMay::Admins,
             publicity_restricted: terms.public_rooms == WhoMay::Admins,

@@ -17,7 +17,7 @@ use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::feed::ShardPage;
-use conclave_cluster::home::{AccountRead, Counting, Directory, FeedRead, LookingUp, ReadResult, Reading};
+use conclave_cluster::home::{AccountRead, Counting, Directory, FeedRead, LookingUp, QuestionId, ReadResult, Reading};
 use conclave_cluster::meta::{Meta, Placement, last_change};
 use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::room_quota::ReplicaCount;
@@ -33,7 +33,7 @@ use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
 use crate::membership::Cluster;
-use crate::shards::backend::Asker;
+use crate::shards::backend::{Asker, NoVerdict, Verdict};
 use crate::shards::delivery::announcements;
 use crate::shards::home_terms::{HomeTerms, backend_settings_of};
 use crate::shards::letters;
@@ -82,6 +82,11 @@ pub enum ToShard {
     SettingsConfirmed {
         epoch: u64,
         settings: Option<BackendSettings>,
+    },
+    /// The end of a question to the backend.
+    Consulted {
+        id: QuestionId,
+        answer: Result<Verdict, NoVerdict>,
     },
     /// The result of a read for an account.
     AccountWasRead {
@@ -331,6 +336,7 @@ impl ShardTask {
             }
             ToShard::RewindTime => self.driver.rewind_time(self.moment()),
             ToShard::LookedUp { asked, revisions } => self.driver.looked_up(&asked, revisions, self.moment()),
+            ToShard::Consulted { id, answer } => self.driver.consulted(id, answer, self.moment()),
             ToShard::Counted { asked, answers } => self.counted(&asked, answers),
             ToShard::WasRead { reading, stanzas } => self.driver.was_read(reading, stanzas, self.moment()),
         }
@@ -461,6 +467,7 @@ impl ShardTask {
                     _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch: Box::new(RequestKind::Push(request)) })
                 }
                 ReplicaDriverOutput::LookUp(asked) => self.look_up(asked),
+                ReplicaDriverOutput::Consult(asked) => self.consult(*asked),
                 ReplicaDriverOutput::Count(asked) => self.count_rooms(asked),
             }
         }

@@ -65,6 +65,7 @@ pub struct Metrics {
     pub remote_ghosts: Counter,
     pub remote_removals: Counter,
     pub messages_dropped: Counter,
+    pub verdicts_waived: Counter,
     pub unconfirmed_age_seconds: Gauge,
     pub alarms: Alarms,
     pub dependency_failures: Failures,
@@ -93,8 +94,10 @@ impl Metrics {
     }
 
     pub fn count_refused(&self, by_home: conclave_cluster::home::RefusalCounts) {
-        let conclave_cluster::home::RefusalCounts { full, pace, size, disk, budget, unsaved, dropped } = by_home;
+        let conclave_cluster::home::RefusalCounts { full, pace, size, disk, budget, unsaved, dropped, no_verdict, waived } =
+            by_home;
         self.messages_dropped.inc_by(dropped);
+        self.verdicts_waived.inc_by(waived);
         for (why, number) in [
             (Refused::Full, full),
             (Refused::Pace, pace),
@@ -102,6 +105,7 @@ impl Metrics {
             (Refused::Disk, disk),
             (Refused::Budget, budget),
             (Refused::Unsaved, unsaved),
+            (Refused::NoVerdict, no_verdict),
         ] {
             self.refused.count_all(why, number);
         }
@@ -259,6 +263,7 @@ impl Metrics {
             ("remote_ghosts", "Remote sessions that ended because their server no longer had them", &self.remote_ghosts),
             ("remote_removals", "Seats that remote occupants lost with their session (status 333)", &self.remote_removals),
             ("messages_dropped", "Messages of strangers that may not be stored, and that no client took", &self.messages_dropped),
+            ("verdicts_waived", "Guarded messages that were allowed because the backend failed", &self.verdicts_waived),
         ] {
             registry.register(name, help, counter.clone());
         }

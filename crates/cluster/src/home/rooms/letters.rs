@@ -48,6 +48,10 @@ impl Rooms {
 /// the home can lose the letters, but the message stays in the history.
 pub(super) fn to_mentioned(home: &HomeContext, commit: &Commit) -> Vec<HomeOutput> {
     let ShardChange::Room { room, origin, change } = commit.change else { return Vec::new() };
+    // Where joins are guarded, only occupants read.
+    if home.shard.backend_settings().guarded_joins.covers(room) {
+        return Vec::new();
+    }
     let Some(room) = home.shard.room(room) else { return Vec::new() };
 
     let mut letters = Vec::new();

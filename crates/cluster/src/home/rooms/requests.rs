@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use conclave_accounts::vcard;
+use conclave_muc::consent::Guard;
 use conclave_muc::events::EventKind;
 use conclave_muc::{Change, Context, Effect, Origin, Outcome, RequestBody, Room, What};
 use conclave_xmpp::{BareJid, Element, Feature, Session, Stanza, StanzaError};
@@ -13,6 +14,7 @@ use crate::delivery::answer::Verdict;
 use crate::delivery::request::Request;
 use crate::home::ahead::RequestId;
 use crate::home::answers::{Asking, origin};
+use crate::home::consultations;
 use crate::home::context::HomeContext;
 use crate::home::full_disk;
 use crate::home::lookups::Found;
@@ -37,7 +39,7 @@ impl Rooms {
         home: &mut HomeContext,
         room: &BareJid,
         stanza: &Arc<Stanza>,
-        Found { revisions, counted }: Found,
+        Found { revisions, counted, verdict }: Found,
         asking: Asking<'_>,
         context: &Context,
     ) {
@@ -47,6 +49,10 @@ impl Rooms {
             return home.done(asking);
         }
 
+        let Ok(verdict) = verdict.transpose() else {
+            return refuse_without_verdict(home, room, stanza, asking, &consultations::unanswered());
+        };
+
         // Entry times must never decrease, even if the wall clock is set back. The room's rate limit still uses the unadjusted
         // `context.now`.
         home.advance_time(context.now);
@@ -55,7 +61,8 @@ impl Rooms {
         let judged = home.speculative_room(room);
 
         let is_delivered = self.shared_whispers.bounces_in_vain(room, stanza, request);
-        let asked = conclave_muc::RoomRequest { revisions, ..request.as_room_request(at, stanza.clone()) };
+        let guard = Guard { verdict, ..home.guard(room) };
+        let asked = conclave_muc::RoomRequest { revisions, guard, ..request.as_room_request(at, stanza.clone()) };
 
         match judged.decide(&asked, &at_entry) {
             Ok(Outcome::Send(_)) if is_delivered => home.done(asking),
@@ -67,7 +74,8 @@ impl Rooms {
             Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) if home.is_overtaken(request) => {
                 home.decline(room, &change, stanza, asking);
             }
-            Ok(outcome) if context.disk_full && full_disk::adds_data(&outcome, &request.session, room) => {
+            Ok(Outcome::Consult(_)) if home.is_overtaken(request) => home.refuse_late(room, stanza, asking),
+            Ok(outcome) if context.disk_full && full_disk::adds_data(outcome.if_allowed(), &request.session, room) => {
                 let error = home.refuse_for_disk();
                 home.refuse(room, stanza, asking, &error);
             }
@@ -82,7 +90,7 @@ impl Rooms {
                     Err(error) => home.refuse(room, stanza, asking, &error.by(room.domain())),
                 }
             }
-            Ok(outcome) => match self.check_pace(&judged, &outcome, stanza, &request.session, context) {
+            Ok(outcome) => match self.check_pace(&judged, outcome.if_allowed(), stanza, &asked, context) {
                 Ok(()) => {
                     self.carry_out_within_budgets(home, Accepted { judged: &judged, stanza, outcome, counted }, asking, context)
                 }
@@ -93,6 +101,10 @@ impl Rooms {
                 home.shared.refused.note(&error);
                 home.refuse(room, stanza, asking, &error);
             }
+        }
+
+        if let Some(verdict) = asked.guard.verdict {
+            home.shared.lookups.keep_verdict(request.session.id, verdict);
         }
         home.begin_barrier();
     }
@@ -167,6 +179,11 @@ impl Rooms {
             }
             Outcome::Archive(query) => self.read(home, query, asking),
             Outcome::LookUp(lookup) => home.look_up(lookup, asking, context),
+            Outcome::Consult(consultation) => {
+                if let Err(error) = home.consult(consultation.question, asking, context) {
+                    refuse_without_verdict(home, room, stanza, asking, &error);
+                }
+            }
             Outcome::Nothing => home.done(asking),
         }
     }
@@ -195,7 +212,15 @@ impl Rooms {
         for room in rooms {
             let Request { session, number, floor, .. } = request.clone();
             let what = RequestBody::Gone { presence: presence.to_vec() };
-            let asked = conclave_muc::RoomRequest { session, attachment: at, number, floor, what, revisions: None };
+            let asked = conclave_muc::RoomRequest {
+                session,
+                attachment: at,
+                number,
+                floor,
+                what,
+                revisions: None,
+                guard: home.guard(&room),
+            };
             if let Ok(Outcome::Log(change)) = home.speculative_room(&room).decide(&asked, context) {
                 self.change_room(home, &room, None, change);
             }
@@ -209,10 +234,15 @@ impl Rooms {
         room: &Room,
         outcome: &Outcome,
         stanza: &Stanza,
-        sender: &Session,
+        asked: &conclave_muc::RoomRequest,
         context: &Context,
     ) -> Result<(), StanzaError> {
-        let mut costs = room.costs(outcome, stanza, &sender.jid.to_bare(), &context.service).into_iter().flatten();
+        // It was counted before its question.
+        if asked.guard.verdict.is_some() {
+            return Ok(());
+        }
+
+        let mut costs = room.costs(outcome, stanza, &asked.session.jid.to_bare(), &context.service).into_iter().flatten();
         costs.try_for_each(|cost| self.pace.count(room.jid(), cost, context.service.room_messages_per_second, context.now))
     }
 
@@ -249,4 +279,9 @@ impl Rooms {
         }
         proposed
     }
+}
+
+fn refuse_without_verdict(home: &mut HomeContext, room: &BareJid, stanza: &Stanza, asking: Asking<'_>, error: &StanzaError) {
+    home.shared.refused.no_verdict += 1;
+    home.refuse(room, stanza, asking, error);
 }

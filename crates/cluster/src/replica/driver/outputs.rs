@@ -2,6 +2,7 @@
 
 use conclave_accounts::features::push::PushRequest;
 use conclave_muc::archive::Revision;
+use conclave_muc::consent::{NoVerdict, Verdict};
 use conclave_muc::{BackendSettings, Letter};
 use conclave_xmpp::{BareJid, Encoded, StanzaError};
 
@@ -54,6 +55,8 @@ pub enum ReplicaDriverOutput<O> {
     LookUp(LookingUp),
     /// Ask the other nodes for their rooms. Call [`ReplicaDriver::counted`] even if none answers.
     Count(Counting),
+    /// Ask the backend. Call [`ReplicaDriver::consulted`] in any case, after [`home::VERDICT_MS_MAX`] at the latest.
+    Consult(Box<home::Consulting>),
     /// Read from an account's archive or from the state store, and pass the result to [`ReplicaDriver::account_was_read`].
     ReadAccount(Box<AccountRead>),
     /// Send this batch of envelopes to the home of a shard, and pass its answer to [`ReplicaDriver::envelopes_heard`].
@@ -105,6 +108,13 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.work(at);
     }
 
+    /// Handles the end of a question to the backend.
+    pub fn consulted(&mut self, id: home::QuestionId, answer: Result<Verdict, NoVerdict>, at: Moment) {
+        let context = self.context(at);
+        self.replica.consulted(id, answer, &context, &mut self.decided);
+        self.work(at);
+    }
+
     /// Handles a finished read for an account.
     pub fn account_was_read(&mut self, read: AccountRead, result: Result<ReadResult, StanzaError>, at: Moment) {
         self.replica.account_was_read(read, result, &mut self.decided);
@@ -148,6 +158,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                 }
                 (home::HomeOutput::Envelopes(to, batch), _) => self.out.push_back(ReplicaDriverOutput::Envelopes(to, batch)),
                 (home::HomeOutput::Push(to, request), _) => self.out.push_back(ReplicaDriverOutput::Push(to, request)),
+                (home::HomeOutput::Consult(asked), _) => self.out.push_back(ReplicaDriverOutput::Consult(asked)),
                 (home::HomeOutput::Count(asked), _) => self.out.push_back(ReplicaDriverOutput::Count(asked)),
                 (home::HomeOutput::LookUp(asked), _) => self.out.push_back(ReplicaDriverOutput::LookUp(asked)),
                 (home::HomeOutput::Read(reading), _) => self.out.push_back(ReplicaDriverOutput::Read(reading)),

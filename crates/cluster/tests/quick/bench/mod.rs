@@ -11,7 +11,7 @@ use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::feed::{self, EventsInMemory};
-use conclave_cluster::home::{Counting, HomeOutput, HomeSettings};
+use conclave_cluster::home::{Consulting, Counting, HomeOutput, HomeSettings};
 use conclave_cluster::meta::{Deletion, FEATURE_LEVEL, OpenDeletions};
 use conclave_cluster::{Frame, Incarnation, Lives, Replica};
 use conclave_muc::archive::{self, ArchivedMessage, InMemory};
@@ -34,6 +34,8 @@ pub struct Bench {
     pub last_frame: EncodedFrame,
     /// The counts of rooms that the test has yet to answer.
     pub counts: VecDeque<Counting>,
+    /// The questions to the backend that the test has yet to answer.
+    pub questions: VecDeque<Consulting>,
     kept: Vec<ArchivedMessage>,
     /// The archive as the feed reads it. `kept` brings it up to date.
     pub feed: EventsInMemory,
@@ -73,6 +75,7 @@ impl Bench {
             frames: Vec::new(),
             last_frame: EncodedFrame::default(),
             counts: VecDeque::new(),
+            questions: VecDeque::new(),
             kept: Vec::new(),
             feed: EventsInMemory::default(),
         };
@@ -229,6 +232,7 @@ impl Bench {
                     let Ok(revisions) = archive::look_up(&asked.lookup, &InMemory(self.kept()));
                     delivered.extend(self.run(|replica, out| replica.looked_up(&asked, revisions, out)));
                 }
+                HomeOutput::Consult(asked) => self.questions.push_back(*asked),
                 HomeOutput::Count(asked) => self.counts.push_back(asked),
                 HomeOutput::Letter(letter) => delivered.push(format!("letter: {}", told(&letter))),
                 HomeOutput::Push(_, request) => {

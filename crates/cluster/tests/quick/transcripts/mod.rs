@@ -315,6 +315,7 @@ impl Play {
             ReplicaDriverOutput::ConfirmSettings { .. } => self.say(&format!("  node {node} confirms the settings")),
             ReplicaDriverOutput::Cleared(account, _) => self.say(&format!("  node {node} has cleared {account}")),
             ReplicaDriverOutput::Envelopes(to, _) => self.say(&format!("  node {node} has envelopes for shard {to}")),
+            ReplicaDriverOutput::Consult(_) => self.say(&format!("  node {node} asks the backend")),
             ReplicaDriverOutput::Count(_) => self.say(&format!("  node {node} counts rooms")),
             ReplicaDriverOutput::Read(_) | ReplicaDriverOutput::ReadAccount(_) | ReplicaDriverOutput::LookUp(_) => {
                 self.say(&format!("  node {node} reads an archive"))

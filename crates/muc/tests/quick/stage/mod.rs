@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use conclave_muc::archive::{self, ArchivedMessage, InMemory};
+use conclave_muc::consent::{Assignment, Guard, Requested, Verdict};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{
     Audience, Change, ClockTime, Context, Effect, Entry, Letter, Origin, Outcome, RequestBody, Room, RoomRequest, Seats, Service,
@@ -28,6 +29,11 @@ pub struct Stage {
     pub now: Timestamp,
     pub service: Service,
     pub rooms_full: bool,
+    pub guard: Guard,
+    /// What the backend answers.
+    pub verdict: Verdict,
+    /// What the backend was asked.
+    pub questions: Vec<Requested>,
     seats: Seats<FullJid>,
     pub index: u64,
     ids: BTreeMap<String, u64>,
@@ -54,6 +60,9 @@ impl Stage {
             now: Timestamp(1_700_000_000_000),
             service,
             rooms_full: false,
+            guard: Guard::default(),
+            verdict: Verdict::Allow(Assignment::default()),
+            questions: Vec::new(),
             seats: Seats::default(),
             index: 0,
             ids: BTreeMap::new(),
@@ -167,6 +176,7 @@ impl Stage {
             floor: 1,
             what,
             revisions: None,
+            guard: self.guard.clone(),
         };
         self.judge(request);
     }
@@ -211,6 +221,11 @@ impl Stage {
             Ok(Outcome::LookUp(lookup)) => {
                 let Ok(revisions) = archive::look_up(&lookup, &InMemory(&self.kept));
                 self.judge(RoomRequest { revisions: Some(revisions), ..request });
+            }
+            Ok(Outcome::Consult(consultation)) => {
+                self.questions.push(consultation.question.requested);
+                let guard = Guard { verdict: Some(self.verdict.clone()), ..self.guard.clone() };
+                self.judge(RoomRequest { guard, ..request });
             }
             Ok(Outcome::LogEach { changes, reply }) => {
                 changes.into_iter().for_each(|change| self.happen(change));

@@ -1,7 +1,11 @@
 //! The reads that a home asks for. They run in other tasks, so that neither the disk nor a peer delays the shard.
 
+use std::time::Duration;
+
 use conclave_accounts::Serial;
-use conclave_cluster::home::{AccountRead, Counting, FeedRead, LookingUp, ReadJob, ReadResult, Reading};
+use conclave_cluster::home::{
+    AccountRead, Consulting, Counting, FeedRead, LookingUp, ReadJob, ReadResult, Reading, VERDICT_MS_MAX,
+};
 use conclave_cluster::room_quota::ReplicaCount;
 use conclave_cluster::shard::values;
 use conclave_raft::{Group, LARGE_PREFIX};
@@ -10,6 +14,7 @@ use conclave_xmpp::{Fragment, StanzaError};
 use tokio::sync::Mutex;
 
 use super::{ShardTask, ToShard};
+use crate::shards::backend::NoVerdict;
 use crate::shards::home_terms::backend_settings_of;
 use crate::tasks;
 use crate::ticks;
@@ -60,6 +65,17 @@ impl ShardTask {
         );
     }
 
+    pub(super) fn consult(&self, Consulting { id, question }: Consulting) {
+        let asker = self.shared.asker.clone();
+        self.when_done(async move {
+            let answer = match asker {
+                Some(asker) => asker.ask(question, Duration::from_millis(VERDICT_MS_MAX)).await,
+                None => Err(NoVerdict::NotAsked),
+            };
+            ToShard::Consulted { id, answer }
+        });
+    }
+
     pub(super) fn count_rooms(&mut self, asked: Counting) {
         if let Err(full) = self.shared.counts.try_send((self.shard, asked)) {
             self.counted(&full.into_inner().1, Vec::new());
@@ -71,7 +87,7 @@ impl ShardTask {
         self.driver.counted(asked, answers, rooms_max, self.moment());
     }
 
-    /// Spawns `read`, an archive query, and sends the result to this shard's task. If the replica stops first, the result is
+    /// Spawns `read`, and sends the result to this shard's task. If the replica stops first, the result is
     /// dropped. The edge then retries its request at the next home.
     fn when_done(&self, read: impl Future<Output = ToShard> + Send + 'static) {
         let (replicas, shard) = (self.shared.replicas.clone(), self.shard);

@@ -56,6 +56,8 @@ reasons! {
         Disk = "disk",
         /// The account writes faster than the state store of the home's node.
         Unsaved = "unsaved",
+        /// The backend did not answer about a guarded request in time, or too many requests waited for it.
+        NoVerdict = "no_verdict",
     }
     /// Why a connection ended before the client logged in.
     TurnedAway {

@@ -64,6 +64,8 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_remote_removals counter
         # HELP conclave_messages_dropped Messages of strangers that may not be stored, and that no client took.
         # TYPE conclave_messages_dropped counter
+        # HELP conclave_verdicts_waived Guarded messages that were allowed because the backend failed.
+        # TYPE conclave_verdicts_waived counter
         # HELP conclave_frame_sent_bytes Bytes of the frames sent to other nodes.
         # TYPE conclave_frame_sent_bytes counter
         # UNIT conclave_frame_sent_bytes bytes

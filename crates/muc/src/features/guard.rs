@@ -1,0 +1,130 @@
+//! Guarded rooms ask the backend before a join or a message (I36).
+//!
+//! The room decides as any other. The guard then looks at the change, not at the stanza, so no kind of stanza gets around it. A
+//! change that needs a verdict becomes [`Outcome::Consult`], and the home asks the room again when it has one.
+
+mod stripping;
+
+use conclave_xmpp::{Condition, Nick, Stanza};
+
+use crate::affiliation::Affiliation;
+use crate::change::{Change, Join};
+use crate::consent::{Consultation, Guard, Purpose, Question, Requested, Verdict};
+use crate::features::{nickname, retraction};
+use crate::message_view::MessageView;
+use crate::refusal::{By, Refusal};
+use crate::request::{Context, RoomRequest};
+use crate::role::Role;
+use crate::room::{Existing, Outcome, Room};
+
+pub(crate) fn decide(room: &Room, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
+    if room.is_asked_by_its_service(request) {
+        return room.decide_by_own_rules(&RoomRequest { guard: Guard::default(), ..request.clone() }, context);
+    }
+    if let Some(Verdict::Deny(reason)) = &request.guard.verdict {
+        return Err(denial(request, reason.as_deref()));
+    }
+
+    let what = if request.guard.messages { stripping::stripped(&request.what) } else { request.what.clone() };
+    let request = &RoomRequest { what, ..request.clone() };
+    let outcome = room.decide_by_own_rules(request, context)?;
+
+    let requested = match &outcome {
+        Outcome::Log(change) if request.guard.verdict.is_none() => {
+            requested_join(room, change, request).or_else(|| requested_message(room, change, request, context))
+        }
+        _ => None,
+    };
+    let Some(requested) = requested else { return Ok(outcome) };
+
+    let question = Question { room: room.jid().clone(), time: context.now, requested };
+    Ok(Outcome::Consult(Box::new(Consultation { question, if_allowed: outcome })))
+}
+
+/// The nick under which a session joins, if the guard determines it.
+///
+/// An account that has a seat joins under that seat's nick, so a failover does not depend on the backend. Its client may still ask
+/// for the nick that the backend has replaced.
+pub(crate) fn joining_nick(existing: &Existing, request: &RoomRequest, asked: &Nick) -> Option<Nick> {
+    if !request.guard.lacks_join_verdict() {
+        return request.guard.assigned_nick().cloned();
+    }
+
+    let jid = request.session.jid.to_bare();
+    let asked = nickname::as_read(existing, &jid, asked);
+    let own = || existing.occupants.of_account(&jid);
+    let occupant = own()
+        .find(|occupant| occupant.nick == asked)
+        .or_else(|| own().find(|occupant| occupant.seat(&request.session.jid).is_some()))
+        .or_else(|| own().find(|occupant| occupant.seats.iter().any(|seat| seat.detached.is_some())))
+        .or_else(|| own().next())?;
+    Some(occupant.nick.clone())
+}
+
+/// Whether the backend must be asked before the account takes `nick`. It may assign another, so a conflict does not count yet.
+pub(crate) fn must_ask(existing: &Existing, request: &RoomRequest, nick: &Nick) -> bool {
+    request.guard.lacks_join_verdict()
+        && existing.occupants.get(nick).is_none_or(|occupant| occupant.jid != request.session.jid.to_bare())
+}
+
+/// The role of a new occupant, if the backend has assigned one. Admins stay moderators, and a timed mute outranks the backend.
+pub(crate) fn joining_role(existing: &Existing, request: &RoomRequest, authority: Affiliation) -> Option<Role> {
+    let role = request.guard.assigned_role().filter(|_| authority < Affiliation::Admin)?;
+    let is_muted = existing.muted.contains_key(&request.session.jid.to_bare());
+    Some(if is_muted { Role::Visitor } else { role })
+}
+
+fn denial(request: &RoomRequest, reason: Option<&str>) -> Refusal {
+    let refusal = Refusal::new(Condition::Forbidden, reason.unwrap_or("this room does not allow that").to_owned());
+    match request.what.stanza() {
+        Some(Stanza::Presence(_)) => refusal.at_the_door(),
+        _ => refusal.by(By::Room),
+    }
+}
+
+fn requested_join(room: &Room, change: &Change, request: &RoomRequest) -> Option<Requested> {
+    if !request.guard.joins {
+        return None;
+    }
+
+    let nick = match change {
+        Change::Join(Join { nick, .. }) | Change::Register { nick, .. } => nick,
+        Change::Admit(admission) => &admission.join.nick,
+        Change::Rename(rename) => &rename.to,
+        _ => return None,
+    };
+
+    // A registration outlasts the seat, so it needs a yes of its own.
+    let existing = room.existing.as_deref();
+    let is_new = matches!(change, Change::Register { .. }) || existing.is_none_or(|existing| must_ask(existing, request, nick));
+
+    let jid = request.session.jid.to_bare();
+    let affiliation = existing.map_or(Affiliation::None, |existing| existing.affiliation(&jid));
+    is_new.then(|| Requested::Join { jid, nick: nick.clone(), affiliation })
+}
+
+fn requested_message(room: &Room, change: &Change, request: &RoomRequest, context: &Context) -> Option<Requested> {
+    let stanza = request.what.stanza().filter(|_| request.guard.messages)?;
+    if matches!(stanza, Stanza::Message(message) if message.is_only_signal()) {
+        return None;
+    }
+
+    let (content, kind) = match change {
+        Change::Message(said) if retraction::is_without_text(&said.content) => return None,
+        Change::Message(said) => (&said.content, Purpose::Groupchat),
+        Change::Subject { said, text } => (&said.content, Purpose::Subject(text.clone())),
+        Change::Private(private) => (&private.content, Purpose::Private(private.to.clone())),
+        _ => return None,
+    };
+
+    let sender = room.occupant_of(&request.session).map(|(_, occupant)| occupant);
+    let message = MessageView {
+        client_id: stanza.head().id.as_deref().map(str::to_owned),
+        time: context.now,
+        nick: sender.map(|sender| sender.nick.clone()),
+        jid: Some(request.session.jid.to_bare()),
+        occupant_id: sender.map(|sender| sender.id.to_string()),
+        ..MessageView::of_content(content)
+    };
+    Some(Requested::Message { message: Box::new(message), kind })
+}
