@@ -172,6 +172,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("what_a_new_home_lacks_comes_from_another_replica", 0, "I2")],
     },
     Planted {
+        name: "gap-unreported",
+        what: "The feed skips lost events without a notice.",
+        proofs: &[Proof::Test { promise: "I35", command: "--test quick lost_events_are_reported" }],
+    },
+    Planted {
         name: "ghost-sweep-off",
         what: "Sessions of nodes that died are not detached.",
         proofs: &[simulated("an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen", 0, "I13"), judged(Rooms, 13, "I14")],
@@ -260,6 +265,11 @@ pub const PLANTED: &[Planted] = &[
         name: "offline-overtaken",
         what: "A session gets new messages while it still fetches its offline messages.",
         proofs: &[Proof::Test { promise: "I25", command: "--test quick offline_messages_arrive" }],
+    },
+    Planted {
+        name: "old-settings-logged",
+        what: "A new home whose replica of meta lags logs old settings for the backend.",
+        proofs: &[Proof::Test { promise: "I35", command: "--test quick a_new_home_whose_meta_lags" }],
     },
     Planted {
         name: "page-torn",

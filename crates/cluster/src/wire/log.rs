@@ -122,31 +122,17 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
             ShardChange::Room { change: decode_change(change, &room)?, room, origin }
         }
     };
-    let proto::Entry {
-        time_ms,
-        clock_ms,
-        epoch,
-        number,
-        acknowledged,
-        notes_use,
-        archives,
-        resumes,
-        tombstone_delay_ms,
-        drops_events,
-        ..
-    } = entry;
-    let (time, clock) = (Timestamp(time_ms), ClockTime(clock_ms));
     Ok(ShardEntry {
-        time,
-        clock,
-        epoch,
-        number,
-        acknowledged,
-        notes_use,
-        archives,
-        resumes,
-        tombstone_delay_ms,
-        drops_events,
+        time: Timestamp(entry.time_ms),
+        clock: ClockTime(entry.clock_ms),
+        epoch: entry.epoch,
+        number: entry.number,
+        acknowledged: entry.acknowledged,
+        notes_use: entry.notes_use,
+        archives: entry.archives,
+        resumes: entry.resumes,
+        tombstone_delay_ms: entry.tombstone_delay_ms,
+        drops_events: entry.drops_events,
         change,
     })
 }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::{RequestKind, Resume};
-use conclave_muc::steps;
+use conclave_muc::events::EventKinds;
+use conclave_muc::{BackendSettings, steps};
 use conclave_xmpp::{Element, ns};
 
 use crate::bench::{Bench, admin, configure, item, join, say, session};
@@ -13,6 +14,8 @@ use crate::bench::{Bench, admin, configure, item, join, say, session};
 fn steps_among(occupants: usize) -> Vec<(&'static str, u64)> {
     let mut bench = Bench::new();
     Arc::make_mut(&mut bench.context.service).occupants_max = u32::MAX;
+    let settings = BackendSettings { events: EventKinds::ALL, ..BackendSettings::default() };
+    bench.run(|replica, out| replica.note_backend_settings(settings, out));
     bench.living(&[(1, 1), (2, 1)]);
     let versions = Element::new("x", ns::MUC_USER).with_child(Element::new("mav", ns::AFFILIATION_VERSIONS));
     bench.ask_each("ann", [join("Ann"), configure("muc#roomconfig_presencebroadcast", "moderator")]);

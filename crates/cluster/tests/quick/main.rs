@@ -15,6 +15,7 @@ mod deleted_accounts;
 mod derived;
 mod endings;
 mod fast_tokens;
+mod feed;
 mod files;
 mod full_disk;
 mod gateway;

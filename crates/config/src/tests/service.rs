@@ -109,3 +109,32 @@ fn what_the_service_says_holds_and_what_is_not_understood_does_not() {
     assert_eq!(said(4), ["rooms_max: 5, 7", "history_max: 6, many"]);
     assert_eq!(said(16), ["rooms_max: 5, 7", "history_max: 6, many", "shards: 4, 16"]);
 }
+
+#[test]
+fn the_settings_for_a_backend_are_normalised_and_need_their_level() {
+    for (key, text, kept) in [
+        ("events", "room.created message.sent room.created", "message.sent room.created"),
+        ("guarded_joins", "Live- deal- live-", "deal- live-"),
+        ("guarded_messages", "*", "*"),
+    ] {
+        assert_eq!(check_service_setting(key, text).unwrap(), kept);
+
+        let is_allowed = |text, level| crate::check_in_cluster(key, text, &Default::default(), level).is_ok();
+        assert!(is_allowed(kept, 18) && !is_allowed(kept, 17) && is_allowed("", 17), "{key}");
+    }
+}
+
+#[test]
+fn a_mistyped_setting_for_a_backend_is_refused() {
+    for (key, text, complaint) in [
+        ("events", "message", "the kinds are message.sent, "),
+        ("guarded_joins", "live-*", "contains '*'"),
+        ("guarded_joins", "live-,deal-", "contains ','"),
+        ("guarded_joins", "live@rooms.example.org", "contains '@'"),
+        ("guarded_messages", "<", "no room's name can begin"),
+        ("guarded_messages", &"a ".repeat(101), "the maximum is 100"),
+    ] {
+        let refusal = check_service_setting(key, text).unwrap_err();
+        assert!(refusal.contains(complaint), "{refusal}");
+    }
+}

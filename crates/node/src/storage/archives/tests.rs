@@ -1,3 +1,4 @@
+mod events;
 mod wipes;
 
 use std::sync::Arc;
