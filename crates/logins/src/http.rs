@@ -1,4 +1,4 @@
-//! Calls to the issuer.
+//! Calls to the issuer, and what all HTTP clients share.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use conclave_config::Settings;
 use reqwest::redirect::Policy;
-use reqwest::{Client, RequestBuilder, StatusCode, Url};
+use reqwest::{Client, ClientBuilder, RequestBuilder, Response, StatusCode, Url};
 use rustls::ClientConfig;
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -50,7 +50,6 @@ impl Http {
         self.addresses.ask_host(url, Instant::now() + CALLS_MAX, attempt).await
     }
 
-    /// The client follows no redirect, which could take a token to another host or out of TLS.
     async fn client(&self, url: &Url, address: SocketAddr) -> Result<Client, Failure> {
         let host = url.host_str().unwrap_or_default();
         let key = (host.to_owned(), address);
@@ -59,8 +58,7 @@ impl Http {
             return Ok(client.clone());
         }
 
-        let builder = Client::builder().tls_backend_preconfigured(self.tls.clone()).redirect(Policy::none()).no_proxy();
-        let client = builder.resolve(host, address).connect_timeout(CALLS_MAX).user_agent("conclave").build();
+        let client = builder(self.tls.clone()).resolve(host, address).connect_timeout(CALLS_MAX).build();
         let client = client.map_err(|cause| Failure::Permanent(format!("cannot create the client for {url}: {cause}")))?;
 
         if clients.len() >= CLIENTS_MAX {
@@ -71,6 +69,29 @@ impl Http {
     }
 }
 
+/// The client follows no redirect, which could take a token to another host or out of TLS.
+pub(crate) fn builder(tls: ClientConfig) -> ClientBuilder {
+    Client::builder().tls_backend_preconfigured(tls).redirect(Policy::none()).no_proxy().user_agent("conclave")
+}
+
+/// Names the URL and the root cause. `ca_key` is the setting with the CAs.
+pub(crate) fn explain(url: &Url, error: &reqwest::Error, ca_key: &str) -> String {
+    let cause = std::iter::successors(Some(error as &dyn Error), |&error| error.source()).last();
+    pinning::with_advice(format!("{url}: {}", cause.unwrap_or(error)), ca_key)
+}
+
+/// `None` if the body exceeds `bytes_max`.
+pub(crate) async fn body(mut response: Response, bytes_max: usize) -> reqwest::Result<Option<Vec<u8>>> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        body.extend_from_slice(&chunk);
+        if body.len() > bytes_max {
+            return Ok(None);
+        }
+    }
+    Ok(Some(body))
+}
+
 pub(crate) fn secure_url(key: &str, text: &str) -> Result<Url, String> {
     let url = setup::url(key, text)?;
     let is_secure = url.scheme() == "https" || url.scheme() == "http" && setup::is_loopback(&url);
@@ -78,11 +99,8 @@ pub(crate) fn secure_url(key: &str, text: &str) -> Result<Url, String> {
 }
 
 async fn send(url: &Url, request: RequestBuilder) -> Result<Value, Failure> {
-    let failed = |error: reqwest::Error| {
-        let cause = std::iter::successors(Some(&error as &dyn Error), |&error| error.source()).last();
-        Failure::Transient(pinning::with_advice(format!("{url}: {}", cause.unwrap_or(&error)), "token_ca_file"))
-    };
-    let mut response = request.header("accept", "application/json, */*").send().await.map_err(failed)?;
+    let failed = |error: reqwest::Error| Failure::Transient(explain(url, &error, "token_ca_file"));
+    let response = request.header("accept", "application/json, */*").send().await.map_err(failed)?;
 
     let status = response.status();
     if !status.is_success() {
@@ -91,12 +109,8 @@ async fn send(url: &Url, request: RequestBuilder) -> Result<Value, Failure> {
         return Err(if is_transient { Failure::Transient(cause) } else { Failure::Permanent(cause) });
     }
 
-    let mut body = Vec::new();
-    while let Some(chunk) = response.chunk().await.map_err(failed)? {
-        body.extend_from_slice(&chunk);
-        if body.len() > BODY_BYTES_MAX {
-            return Err(Failure::Permanent(format!("{url} answers with more than {BODY_BYTES_MAX} bytes")));
-        }
-    }
+    let Some(body) = body(response, BODY_BYTES_MAX).await.map_err(failed)? else {
+        return Err(Failure::Permanent(format!("{url} answers with more than {BODY_BYTES_MAX} bytes")));
+    };
     serde_json::from_slice(&body).map_err(|cause| Failure::Permanent(format!("{url} does not answer with JSON: {cause}")))
 }

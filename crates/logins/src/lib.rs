@@ -1,10 +1,12 @@
 //! Verifies logins with an LDAP directory or an issuer of tokens.
 //!
 //! The crate says who a person is, and knows nothing of accounts. It caches no password, and no error quotes a password or a token.
+//! Its HTTP client also serves the calls to an application's backend.
 
 mod addresses;
 mod claims;
 mod discovery;
+mod endpoint;
 mod failover;
 mod gate;
 mod http;
@@ -25,9 +27,10 @@ mod tests;
 use conclave_config::Settings;
 
 pub use claims::Bearer;
+pub use endpoint::{Endpoint, EndpointSettings, HttpResponse};
 pub use issuer::{Issuer, is_jwt};
 pub use ldap::Directory;
-pub use setup::authorities;
+pub use setup::{LiveFile, authorities};
 
 /// The maximum length of a source's id for a person (OpenID Connect Core §2). Every node keeps it in memory.
 pub const SUBJECT_BYTES_MAX: usize = 255;

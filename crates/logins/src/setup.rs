@@ -17,7 +17,7 @@ use crate::pinning::Pinning;
 type Reader<T> = fn(&str, &Path) -> Result<T, String>;
 
 /// A file that is read at each use, so that a rotation needs no restart.
-pub(crate) struct LiveFile<T> {
+pub struct LiveFile<T> {
     key: &'static str,
     path: PathBuf,
     read: Reader<T>,
