@@ -320,6 +320,13 @@ settings! {
     /// refused then, and so are messages about which the node could not try to ask [default: refuse]
     pub backend_unreachable: BackendUnreachable = BackendUnreachable::Refuse,
         choice(&[("refuse", BackendUnreachable::Refuse), ("allow", BackendUnreachable::Allow)]), Service, Applications;
+    /// The URL at which this node asks about guarded joins and messages. Every node needs it [default: none; such requests are
+    /// refused]
+    pub backend_url: Option<String> = None, optional(text(word, "an https URL, or an http URL on loopback")), Node, Applications;
+    /// The file with the secrets that sign the questions. The node rereads it for every question [default: none]
+    pub backend_secret_file: Option<PathBuf> = None, optional(path("a file with a whsec_ secret in each line")), Node, Applications;
+    /// The CA certificates to trust for the backend, or its own certificate [default: the system's]
+    pub backend_ca_file: Option<PathBuf> = None, optional(path("a PEM file with CA certificates")), Node, Applications;
     /// Contact addresses of the service's operators. Any client can query them [default: none]
     pub contacts: Contacts = Contacts::default(),
         whole_list(Contacts::parse, Contacts::texts,

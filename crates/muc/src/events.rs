@@ -4,12 +4,14 @@
 mod derivation;
 mod kinds;
 
+use std::collections::BTreeMap;
+
 use compact_str::CompactString;
 use conclave_xmpp::{BareJid, Nick, Timestamp};
 
 use crate::affiliation::Affiliation;
 use crate::archive::ArchivedMessage;
-use crate::config::RoomConfig;
+use crate::config::{RoomConfig, short_name};
 use crate::role::Role;
 pub use derivation::Transition;
 pub use kinds::{EventKind, EventKinds};
@@ -120,6 +122,17 @@ pub struct EventConfig {
     pub config: Box<RoomConfig>,
     /// Whether the room has a password.
     pub has_password: bool,
+}
+
+impl EventConfig {
+    /// The values of the configuration form, by the short names of its fields.
+    pub fn options(&self) -> BTreeMap<String, Vec<String>> {
+        let mut options: BTreeMap<_, _> =
+            self.config.fields().map(|field| (short_name(&field.var).to_owned(), field.values)).collect();
+        options.remove("roomsecret");
+        options.insert("passwordprotectedroom".to_owned(), vec![u8::from(self.has_password).to_string()]);
+        options
+    }
 }
 
 impl EventData {

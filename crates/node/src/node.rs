@@ -17,6 +17,7 @@ use crate::sessions::resumption::migration;
 use crate::sessions::resumption::parking::Parking;
 use crate::sessions::session::handle::EndCause;
 use crate::sessions::session::table::SessionTable;
+use crate::sessions::shared_feed::SharedFeed;
 use crate::sessions::transfers::Transfers;
 use crate::shards::inventory::Inventories;
 use crate::shards::probes::Probes;
@@ -51,6 +52,7 @@ pub struct Node {
     pub outside: Arc<OutsideLogins>,
     pub sessions: Arc<SessionTable>,
     pub hub: Arc<Hub>,
+    pub feed: Arc<SharedFeed>,
     pub replicas: Arc<Replicas>,
     pub archives: Archives,
     pub inventories: Inventories,

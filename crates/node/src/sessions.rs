@@ -12,4 +12,5 @@ pub mod pace;
 pub mod registration;
 pub mod resumption;
 pub mod session;
+pub mod shared_feed;
 pub mod transfers;

@@ -11,6 +11,7 @@ pub mod cluster;
 mod cluster_of_node;
 mod error;
 pub mod events;
+mod feed;
 pub mod identity;
 pub mod listener;
 pub mod message_json;

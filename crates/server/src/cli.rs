@@ -4,6 +4,7 @@ pub mod args;
 pub mod backup;
 pub mod cluster;
 pub mod disk;
+pub mod events;
 pub mod file;
 pub(crate) mod first_line;
 pub mod generate;

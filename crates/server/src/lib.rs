@@ -2,6 +2,7 @@
 
 pub mod admin;
 pub mod args;
+mod backend;
 pub mod cli;
 mod complaint;
 pub mod dev;

@@ -24,6 +24,7 @@ use conclave_logins::Sources;
 use conclave_node::membership::outside_logins::OutsideLogins;
 use conclave_node::membership::says_removed;
 use conclave_node::node::HAND_OVER_MAX;
+use conclave_node::sessions::shared_feed::SharedFeed;
 use conclave_node::tasks;
 use conclave_node::telemetry::about::About;
 use conclave_node::telemetry::metrics::Metrics;
@@ -41,6 +42,7 @@ use tracing::{info, warn};
 
 use crate::admin::listener::SocketFile;
 use crate::admin::startup::Early;
+use crate::backend::Backend;
 use crate::http::{self, api};
 use crate::run::health::Health;
 use crate::{admin, restart};
@@ -144,6 +146,8 @@ impl Running {
         let socket = admin::socket(&dir);
         let bound = admin::startup::bind(&socket).await;
         let sources = Sources::load(&settings).map_err(StartError::Logins)?;
+        let metrics = Arc::new(Metrics::new());
+        let backend = Backend::load(&settings, metrics.clone()).map_err(StartError::Backend)?;
         let renewal = settings.certificate.as_ref().map(|files| Renewal::begin(files, settings.domain.as_str()));
         let renewal = renewal.transpose().map_err(StartError::Tls)?;
         let tls = renewal.as_ref().map(Renewal::current);
@@ -167,7 +171,6 @@ impl Running {
         let (shutdown, ended, connections) = (CancellationToken::new(), CancellationToken::new(), TaskTracker::new());
         // If the start fails or is cancelled, dropping this guard stops the listeners that are already running.
         let given_up = ended.clone().drop_guard();
-        let metrics = Arc::new(Metrics::new());
         metrics.register_directory(dir.clone());
         let answers = Arc::new(health.answers(metrics.clone(), settings.clone()));
         for (listener, address) in http.into_iter().zip(&addresses.http) {
@@ -182,7 +185,7 @@ impl Running {
             ended: ended.clone(),
         };
         let parts = tokio::select! {
-            parts = parts::start(&settings, &addresses, metrics, &health) => parts.map_err(StartError::Cluster)?,
+            parts = parts::start(&settings, &addresses, metrics, &health, backend.clone()) => parts.map_err(StartError::Cluster)?,
             never = early.serve(bound.as_ref().map(|(listener, _)| listener)) => match never {},
         };
         let for_api = listen(&settings.api).await?;
@@ -196,6 +199,8 @@ impl Running {
             parts;
         let certificate = tls.clone();
         let certificate_end = Box::new(move || certificate.as_ref()?.borrow().end());
+        let feed = SharedFeed::of_hub(hub.clone(), cluster.meta().borrow().shards());
+        tasks::spawn(ended.clone().run_until_cancelled_owned(feed.clone().run()));
         let node = Node {
             settings,
             cluster,
@@ -203,6 +208,7 @@ impl Running {
             accounts,
             sessions,
             hub,
+            feed,
             replicas,
             archives,
             inventories,
@@ -249,7 +255,7 @@ impl Running {
         let entrances =
             entrances.into_iter().flat_map(|(listeners, entrance)| listeners.into_iter().zip(std::iter::repeat(entrance)));
         let transport = Transport::start(&running.node, setup, &forwarding, for_peers);
-        vital::spawn("the probes of the dependencies", dependencies::watch_all(running.node.clone(), transport.clone()));
+        vital::spawn("the probes of the dependencies", dependencies::watch_all(running.node.clone(), transport.clone(), backend));
         gateway::start(&running.node, transport);
         clients::take(&running.node, tls.as_ref(), entrances);
         health.serves(&running.node);

@@ -8,6 +8,7 @@ pub mod authority;
 mod dev;
 pub mod fixtures;
 mod isolation;
+pub mod mock_backend;
 pub mod mock_directory;
 pub mod mock_issuer;
 pub mod name_server;

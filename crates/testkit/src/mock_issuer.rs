@@ -1,7 +1,7 @@
 //! An issuer of tokens: keys that sign JWTs, and an HTTP server with fixed responses.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::Write;
 use std::net::TcpStream;
 use std::sync::{Arc, Mutex};
 
@@ -93,10 +93,7 @@ impl MockIssuer {
 }
 
 fn answer(mut stream: &TcpStream, state: &Mutex<State>) -> Option<()> {
-    let (mut reader, mut request) = (BufReader::new(stream), String::new());
-    while reader.read_line(&mut request).ok()? > "\r\n".len() {}
-    let length = request.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
-    reader.take(length.unwrap_or(0)).read_to_string(&mut request).ok()?;
+    let request = crate::net::read_message(stream)?;
     state.lock().unwrap().requests.push(request.clone());
     if let Some(response) = state.lock().unwrap().next_response.take() {
         return stream.write_all(response.as_bytes()).ok();

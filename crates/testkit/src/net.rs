@@ -1,6 +1,6 @@
 //! Plain text over blocking sockets.
 
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
@@ -23,6 +23,17 @@ pub fn get(address: impl ToSocketAddrs, path: &str, timeout: Option<Duration>) -
 /// Like [`get`], for a node that may be down.
 pub fn try_get(address: impl ToSocketAddrs, path: &str, timeout: Option<Duration>) -> io::Result<String> {
     try_request(address, &format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"), timeout)
+}
+
+/// Reads the head and the body of an HTTP request or response, if no further one is under way. `None` if the connection ends.
+pub fn read_message(stream: &TcpStream) -> Option<String> {
+    let mut reader = BufReader::new(stream);
+    let mut message = String::new();
+    while reader.read_line(&mut message).ok()? > "\r\n".len() {}
+
+    let length = message.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+    reader.take(length.unwrap_or(0)).read_to_string(&mut message).ok()?;
+    (!message.is_empty()).then_some(message)
 }
 
 /// Sends `say`, and reads until `hear` has arrived. Returns all that it has read.

@@ -151,6 +151,7 @@ const SERVER_LAYERS: &[&[&str]] = &[
     &["args", "terminal", "upload_host"],
     &["complaint", "restart"],
     &["admin", "http"],
+    &["backend"],
     &["run"],
     &["dev"],
     &["cli"],

@@ -55,7 +55,7 @@ pub fn follow(
 }
 
 /// The backend's settings among those of meta. A node's own values never count, because all homes must log the same.
-pub(crate) fn backend_settings_of(service: &ServiceSettings) -> BackendSettings {
+pub fn backend_settings_of(service: &ServiceSettings) -> BackendSettings {
     let (terms, _) = ServiceTerms::read(service, &ServiceSettings::new());
     BackendSettings { events: terms.events, guarded_joins: terms.guarded_joins, guarded_messages: terms.guarded_messages }
 }

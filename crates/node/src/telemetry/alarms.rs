@@ -32,6 +32,8 @@ pub enum Alarm {
     BackupIncomplete,
     /// Something that the node depends on does not work.
     Failing(Dependency),
+    /// Rooms are guarded, but this node has no backend to ask.
+    BackendMissing,
     /// The wall clock is far from the cluster's time.
     ClockWrong,
     /// The newest timestamp of a shard is in the future.
@@ -50,7 +52,7 @@ pub enum Alarm {
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 24] = [
+const NAMES: [(Alarm, &str); 26] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::DiskStalled, "disk_stalled"),
     (Alarm::CheckpointSlow, "checkpoint_slow"),
@@ -67,6 +69,8 @@ const NAMES: [(Alarm, &str); 24] = [
     (Alarm::Failing(Dependency::Host), "host_failing"),
     (Alarm::Failing(Dependency::Dns), "dns_failing"),
     (Alarm::Failing(Dependency::Certificate), "certificate_failing"),
+    (Alarm::Failing(Dependency::Backend), "backend_failing"),
+    (Alarm::BackendMissing, "backend_missing"),
     (Alarm::ClockWrong, "clock_wrong"),
     (Alarm::TimeAhead, "time_ahead"),
     (Alarm::NoStandby, "no_standby"),

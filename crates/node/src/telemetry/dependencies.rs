@@ -34,10 +34,11 @@ pub enum Dependency {
     Host,
     Dns,
     Certificate,
+    Backend,
 }
 
 /// The values of the label `dependency`.
-const LABELS: [(Dependency, &str); 8] = [
+const LABELS: [(Dependency, &str); 9] = [
     (Dependency::DataDirectory, "data_directory"),
     (Dependency::Bucket, "bucket"),
     (Dependency::Ldap, "ldap"),
@@ -46,6 +47,7 @@ const LABELS: [(Dependency, &str); 8] = [
     (Dependency::Host, "host"),
     (Dependency::Dns, "dns"),
     (Dependency::Certificate, "certificate"),
+    (Dependency::Backend, "backend"),
 ];
 
 /// Why a probe runs. A routine probe may leave out costly steps.

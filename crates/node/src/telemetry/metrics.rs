@@ -28,7 +28,7 @@ use rustix::fs::{StatVfs, statvfs};
 
 pub use format::Format;
 pub use histogram::{Histogram, Totals};
-pub use reasons::{Reasons, Refused, SessionEnd, TurnedAway};
+pub use reasons::{QuestionEnd, Reasons, Refused, SessionEnd, TurnedAway};
 pub use samples::ShardFigures;
 
 use crate::locks::Locked;
@@ -73,6 +73,8 @@ pub struct Metrics {
     pub refused: Reasons<Refused>,
     pub turned_away: Reasons<TurnedAway>,
     pub sessions_ended: Reasons<SessionEnd>,
+    pub backend_questions: Reasons<QuestionEnd>,
+    pub backend_seconds: Histogram,
     build: Build,
     started: StartTime,
     samples: Arc<Samples>,
@@ -292,6 +294,14 @@ impl Metrics {
         let help = "Connections closed before the client logged in";
         registry.register("turned_away", help, self.turned_away.clone());
         registry.register("sessions_ended", "Sessions of this node that ended", self.sessions_ended.clone());
+
+        registry.register(
+            "backend_questions",
+            "Questions of this node to the backend that ended",
+            self.backend_questions.clone(),
+        );
+        let help = "Latency from asking the backend until its answer or the failure";
+        registry.register_with_unit("backend", help, Unit::Seconds, self.backend_seconds.clone());
 
         registry.register_collector(Box::new(self.samples.clone()));
         registry

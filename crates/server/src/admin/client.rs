@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use conclave_config::Need;
 
 use super::operations::accounts::UserExport;
+use super::operations::feed::FeedRead;
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, identity, socket};
 use crate::terminal;
 
@@ -108,6 +109,8 @@ impl AdminClient {
         | AdminRequest::ExportRoom(_) = ask
         {
             UserExport::ANSWER_BYTES_MAX
+        } else if let AdminRequest::FeedRead(_) = ask {
+            FeedRead::ANSWER_BYTES_MAX
         } else {
             ANSWER_BYTES_MAX
         };

@@ -18,6 +18,7 @@ use tracing::{debug, info, warn};
 
 use super::backup::Uploads;
 use super::operations::accounts::UserExport;
+use super::operations::feed::FeedRead;
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Reason, backup};
 use crate::terminal;
 
@@ -155,6 +156,8 @@ pub(super) async fn say(stream: &mut BufReader<UnixStream>, answer: &AdminRespon
     line.push(b'\n');
     let bytes_max = if let AdminResponse::Exported { .. } | AdminResponse::Messages(_) | AdminResponse::Message(_) = answer {
         UserExport::ANSWER_BYTES_MAX
+    } else if let AdminResponse::Feed(_) = answer {
+        FeedRead::ANSWER_BYTES_MAX
     } else {
         ANSWER_BYTES_MAX
     };

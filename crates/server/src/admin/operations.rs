@@ -11,6 +11,7 @@ pub mod accounts;
 pub mod affiliations;
 pub mod archive;
 pub mod cluster;
+pub mod feed;
 pub mod files;
 pub mod invitations;
 pub mod logins;

@@ -1,5 +1,7 @@
 //! The protocol of the admin socket: all requests and responses, with the handler and the log message of each request.
 
+use std::time::Duration;
+
 use conclave_config::Addresses;
 use conclave_node::Node;
 use serde::{Deserialize, Serialize};
@@ -8,6 +10,7 @@ use super::backup::BackupSpace;
 use super::cluster::{ClusterStatus, Membership, Upgraded};
 use super::events::NodeEvent;
 use super::message_json::MessageJson;
+use super::operations::feed::{FeedPage, FeedRead};
 use super::operations::files::FileDelete;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
@@ -48,6 +51,7 @@ pub enum AdminRequest {
     Linger(safe_stop::Linger),
     StopWaits(safe_stop::StopWaits),
     Events,
+    FeedRead(FeedRead),
     /// Requests a backup. The admin socket's listener handles this itself, because it streams the backup after the response.
     Backup,
     /// Like `Backup`, with the bytes of the uploaded files.
@@ -134,6 +138,8 @@ pub enum AdminResponse {
     Undrains { ending: Option<u32> },
     /// A list of node events, sorted by time.
     Events { events: Vec<NodeEvent> },
+    /// The response to `FeedRead`.
+    Feed(FeedPage),
     /// Announces a backup, whose bytes follow this response on the socket.
     BackupFollows,
     /// The response to `FileDelete`, `Linger`, `Log`, `Reload` and `RepairTime`. The text tells the operator what was done.
@@ -281,6 +287,7 @@ impl AdminRequest {
             Self::Linger(request) => Ok(request.run(target.node())),
             Self::StopWaits(request) => Ok(request.run(target.node())),
             Self::Events => Ok(events::answer(target.node()).await),
+            Self::FeedRead(request) => request.run(target.node(), Duration::ZERO).await.map(AdminResponse::Feed),
             Self::FileDelete(request) => request.run(target.node()).await,
             Self::Backup | Self::BackupWithFiles | Self::BackupWithin(_) => {
                 Err(AdminError::unavailable("a backup is available only on the admin socket"))

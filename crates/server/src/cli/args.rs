@@ -60,6 +60,9 @@ pub enum Command {
     /// Delete uploaded files.
     #[command(after_help = NODE_HELP)]
     File(super::file::FileArgs),
+    /// Print the events of all rooms as they happen, or forward them as webhooks. The setting `events` chooses their types.
+    #[command(after_help = NODE_HELP)]
+    Events(super::events::EventsArgs),
     /// Create, list and delete HTTP API tokens.
     #[command(after_help = NODE_HELP)]
     Token(TokenArgs),

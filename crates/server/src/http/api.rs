@@ -14,6 +14,7 @@ pub(crate) mod reply;
 mod routes;
 pub(crate) mod schema;
 mod service;
+mod slot;
 #[cfg(test)]
 mod tests;
 pub(crate) mod validate;
@@ -27,7 +28,7 @@ use axum::Router;
 use axum::body::Body;
 use conclave_node::Node;
 use conclave_node::tasks;
-use conclave_streams::slots::{ConnectionSlot, ConnectionSlots};
+use conclave_streams::slots::ConnectionSlots;
 use conclave_streams::tls::Tls;
 use hyper::Request;
 use hyper::body::Incoming;
@@ -45,6 +46,7 @@ use tracing::{debug, info, warn};
 use super::listener::accept;
 use caller::Caller;
 use service::Api;
+use slot::{ApiSlot, WAITING_READERS_MAX};
 
 /// The limits on open connections, in total and per address. The server closes any further connections. A client needs only a
 /// few, and the limit per address stops it from taking them all.
@@ -78,16 +80,26 @@ pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiv
         return warn!("HTTP API not started on {address}: a non-loopback address requires `certificate` and `key`");
     }
     info!("HTTP API on {}://{address}{}", if tls.is_some() { "https" } else { "http" }, routes::BASE);
-    let api = Api { node: node.clone(), work: Arc::new(Semaphore::new(service::WORK_MAX)) };
+    let api = Api {
+        node: node.clone(),
+        work: Arc::new(Semaphore::new(service::WORK_MAX)),
+        readers: ConnectionSlots::new(WAITING_READERS_MAX, 0),
+    };
     let (router, shutdown) = (routes::router(api), node.ended.clone());
     let slots = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
     tasks::spawn(accept(listener, slots, node.ended.clone(), "the HTTP API", move |stream, slot| {
         // New connections get the newest certificate.
-        secure(stream, tls.as_ref().map(|tls| tls.borrow().clone()), router.clone(), Arc::new(slot), shutdown.clone())
+        secure(
+            stream,
+            tls.as_ref().map(|tls| tls.borrow().clone()),
+            router.clone(),
+            Arc::new(ApiSlot::new(slot)),
+            shutdown.clone(),
+        )
     }));
 }
 
-async fn secure(stream: TcpStream, tls: Option<Tls>, router: Router, slot: Arc<ConnectionSlot>, shutdown: CancellationToken) {
+async fn secure(stream: TcpStream, tls: Option<Tls>, router: Router, slot: Arc<ApiSlot>, shutdown: CancellationToken) {
     let caller = match Caller::of(&stream) {
         Ok(caller) => Arc::new(caller),
         Err(cause) => return warn!("could not accept a connection for the HTTP API: {cause}"),
@@ -106,7 +118,7 @@ async fn secure(stream: TcpStream, tls: Option<Tls>, router: Router, slot: Arc<C
 async fn converse(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send,
     router: Router,
-    slot: &Arc<ConnectionSlot>,
+    slot: &Arc<ApiSlot>,
     caller: &Arc<Caller>,
     shutdown: &CancellationToken,
 ) {

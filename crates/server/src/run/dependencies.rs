@@ -10,9 +10,10 @@ use conclave_streams::peers::Transport;
 use tokio::task::spawn_blocking;
 
 use super::data_directory;
+use crate::backend::{Backend, alarms};
 
 /// Returns when the node ends.
-pub(super) async fn watch_all(node: Arc<Node>, transport: Arc<Transport>) {
+pub(super) async fn watch_all(node: Arc<Node>, transport: Arc<Transport>, backend: Option<Backend>) {
     let metrics = || node.metrics.clone();
     let watching = async {
         tokio::join!(
@@ -23,6 +24,7 @@ pub(super) async fn watch_all(node: Arc<Node>, transport: Arc<Transport>) {
             watch(metrics(), Dependency::Push, |_| ready(node.metrics.push_services.locked().check())),
             watch(metrics(), Dependency::Host, |_| ready(transport.probe_host())),
             watch(metrics(), Dependency::Dns, |occasion| transport.probe_dns(occasion)),
+            alarms::watch(&node, backend.as_ref()),
         )
     };
     node.ended.run_until_cancelled(watching).await;

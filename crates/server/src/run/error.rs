@@ -17,6 +17,9 @@ pub enum StartError {
     /// A setting for LDAP or tokens cannot be used.
     #[error("{0}")]
     Logins(String),
+    /// A setting for the backend cannot be used.
+    #[error("{0}")]
+    Backend(String),
     #[error("{0}")]
     Tls(TlsError),
     /// A file for the host, components or other servers cannot be used.

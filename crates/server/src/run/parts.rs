@@ -19,6 +19,7 @@ use conclave_node::sessions::session::binding;
 use conclave_node::sessions::session::table::SessionTable;
 use conclave_node::sessions::transfers::Transfers;
 use conclave_node::sessions::{edge_task, envelopes, letters};
+use conclave_node::shards::backend::Asker;
 use conclave_node::shards::delivery::replica_end::DeliveryService;
 use conclave_node::shards::home_terms::HomeTerms;
 use conclave_node::shards::inventory::{Inventories, InventoryServer};
@@ -40,6 +41,7 @@ use tracing::debug;
 
 use super::Addresses;
 use crate::admin::node_states::StandingServer;
+use crate::backend::Backend;
 use crate::run::health;
 use crate::run::health::Health;
 
@@ -63,6 +65,7 @@ pub(super) async fn start(
     addresses: &Addresses,
     metrics: Arc<Metrics>,
     health: &Health,
+    backend: Option<Backend>,
 ) -> Result<Parts, ClusterError> {
     let replicas = Arc::new(Replicas::default());
     // Queue the started replicas until their shard tasks can be spawned. The queue needs no bound, because a placement change
@@ -135,7 +138,7 @@ pub(super) async fn start(
         archives: archives.clone(),
         files: files.clone(),
         probes: probes.clone(),
-        asker: None,
+        asker: backend.map(|backend| Arc::new(backend) as Arc<dyn Asker>),
     };
     vital::spawn("the archive repair task", archives.clone().fetch_missing(cluster.clone(), metrics.alarms.clone()));
     vital::spawn("the deletion of moved archives", archives.clone().delete_leftovers(cluster.clone()));

@@ -74,6 +74,21 @@ reasons! {
         /// Clients have used up their share of the file descriptors.
         OpenFiles = "open_files",
     }
+    /// Why a question to the backend ended.
+    QuestionEnd {
+        /// The backend said yes.
+        Allowed = "allowed",
+        /// The backend said no.
+        Denied = "denied",
+        /// The connection failed.
+        Unreachable = "unreachable",
+        /// No answer came in time.
+        Timeout = "timeout",
+        /// The answer had a wrong status, size or content.
+        Invalid = "invalid",
+        /// The node could not read `backend_secret_file`, and sent nothing.
+        Unsigned = "unsigned",
+    }
     /// Why a session ended.
     SessionEnd {
         /// The client closed its stream.

@@ -87,6 +87,11 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_turned_away counter
         # HELP conclave_sessions_ended Sessions of this node that ended.
         # TYPE conclave_sessions_ended counter
+        # HELP conclave_backend_questions Questions of this node to the backend that ended.
+        # TYPE conclave_backend_questions counter
+        # HELP conclave_backend_seconds Latency from asking the backend until its answer or the failure.
+        # TYPE conclave_backend_seconds histogram
+        # UNIT conclave_backend_seconds seconds
         # HELP conclave_shard_leader The node that leads the shard; 0 if no leader is known.
         # TYPE conclave_shard_leader gauge
         # HELP conclave_shard_home 1 if this node is the shard's home, else 0.

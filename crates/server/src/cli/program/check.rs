@@ -8,8 +8,10 @@ mod uploads;
 use std::error::Error;
 use std::fmt::Display;
 use std::io::Write;
+use std::sync::Arc;
 use std::time::SystemTime;
 
+use conclave_cluster::meta::ServiceSettings;
 use conclave_config::{AccountsAt, InForce, ServiceTerms, Settings};
 use conclave_logins::Sources;
 use conclave_node::listeners::descriptors::{self, Purpose};
@@ -17,6 +19,7 @@ use conclave_node::telemetry::logging::escaped;
 use conclave_streams::peers::Setup;
 use conclave_streams::tls::Tls;
 
+use crate::backend::{Backend, alarms};
 use crate::run::root_certificates;
 use crate::upload_host;
 use running_node::RunningNode;
@@ -69,6 +72,7 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
     let (terms, _) = ServiceTerms::read(&cluster, &settings.of_the_service());
     certificate(settings, &terms.files_url, &mut findings);
     logins(settings, &mut findings)?;
+    backend(settings, &cluster, &mut findings)?;
     match settings.entering.as_ref().map(conclave_node::membership::check_secret) {
         Some(Ok(())) => findings.ok("secret", "`cluster_secret_file` holds a usable secret"),
         Some(Err(cause)) if member.is_some() => findings.warn("secret", cause),
@@ -136,6 +140,21 @@ fn logins(settings: &Settings, findings: &mut Findings) -> std::io::Result<()> {
     root_certificates::findings(settings, &sources).into_iter().for_each(|finding| findings.ok_or_warn("trust", finding));
     for finding in block_on(sources.probe())? {
         findings.ok_or_warn(TOPIC, finding);
+    }
+    Ok(())
+}
+
+fn backend(settings: &Settings, cluster: &ServiceSettings, findings: &mut Findings) -> std::io::Result<()> {
+    const TOPIC: &str = "backend";
+    match Backend::load(settings, Arc::default()) {
+        Err(cause) => findings.fail(TOPIC, cause),
+        Ok(Some(backend)) => findings.ok_or_warn(TOPIC, block_on(backend.contact())?),
+        Ok(None) => {
+            let is_guard = |setting: &InForce| setting.name.starts_with("guarded_") && !setting.value.is_empty();
+            if settings.in_force(cluster).iter().any(is_guard) {
+                findings.warn(TOPIC, alarms::MISSING);
+            }
+        }
     }
     Ok(())
 }

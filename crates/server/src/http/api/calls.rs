@@ -14,7 +14,7 @@ use super::schema::{CallField, fields_of, schema_of};
 use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{
-    accounts, affiliations, archive, cluster, invitations, logins, messages, mutes, occupants, rooms, sessions, suspensions,
+    accounts, affiliations, archive, cluster, feed, invitations, logins, messages, mutes, occupants, rooms, sessions, suspensions,
 };
 
 /// The maximum number of items in a page. The admin socket has the same limit.
@@ -88,6 +88,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             suspensions::calls,
             sessions::calls,
             cluster::calls,
+            feed::calls,
         ];
         lists.into_iter().flat_map(|calls| calls()).collect()
     });

@@ -18,7 +18,7 @@ use super::service::{Api, respond, serve};
 /// The prefix of every URL path of the HTTP API.
 pub const BASE: &str = "/v1";
 
-/// Builds the router of the HTTP API. Each request must carry the `Arc<ConnectionSlot>` of its connection as an extension.
+/// Builds the router of the HTTP API. Each request must carry the `Arc<ApiSlot>` of its connection as an extension.
 pub fn router(api: Api) -> Router {
     let mut paths: BTreeMap<&str, Vec<&Call>> = BTreeMap::new();
     for call in all() {

@@ -19,6 +19,12 @@ const BODY_CHARS_MAX: usize = 20_000;
 /// The maximum length of the text to search for, in characters. Even percent-encoded, it fits the request line.
 const SEARCH_CHARS_MAX: usize = 1_000;
 
+/// The maximum length of a cursor of events, in characters. It suffices for 1,024 shards, and fits the request line.
+pub const CURSOR_CHARS_MAX: usize = 30_000;
+
+/// The longest wait for events, in seconds. It is below the time that a closing connection has for its last response.
+const WAIT_SECONDS_MAX: u64 = 25;
+
 /// A regular expression for the characters that XML allows (XML 1.0 §2.2), because every string ends up in a stanza.
 const PATTERN: &str = r"^[^\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]*$";
 
@@ -71,6 +77,8 @@ schemas! {
     DirectionName = one_of(&["forward", "backward"]), {"example": "backward"};
     IdleDays = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": 36_500};
     Role = one_of(&["moderator", "participant", "visitor"]), {"example": "visitor"};
+    EventCursor = text(CURSOR_CHARS_MAX), {};
+    WaitSeconds = json_schema!({"type": "integer"}), {"minimum": 0, "maximum": WAIT_SECONDS_MAX};
     Health = one_of(&["healthy", "degraded", "unavailable"]), {};
     Affiliation = affiliation(), {};
     Affiliations = map_of(affiliation()), {"example": {"juliet@example.org": "member"}};

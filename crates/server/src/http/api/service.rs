@@ -8,7 +8,7 @@ use axum::extract::Request;
 use axum::response::Response;
 use conclave_node::Node;
 use conclave_node::tasks;
-use conclave_streams::slots::ConnectionSlot;
+use conclave_streams::slots::ConnectionSlots;
 use hyper::StatusCode;
 use hyper::header::EXPECT;
 use hyper::http::request::Parts;
@@ -20,6 +20,7 @@ use super::caller::Caller;
 use super::calls::{Call, Verb, limit};
 use super::problem::Problem;
 use super::reply::Reply;
+use super::slot::ApiSlot;
 use super::validate::{self, CallArgs};
 use super::work::Work;
 use super::{bearer, body, percent, work};
@@ -37,13 +38,14 @@ pub const WORK_MAX: usize = 16;
 pub struct Api {
     pub node: Arc<Node>,
     pub work: Arc<Semaphore>,
+    pub readers: ConnectionSlots,
 }
 
 /// Serves a request that the router has matched with `call`. Holding `slot` keeps the connection counted against the connection
 /// limit.
-pub async fn serve(call: &'static Call, api: Arc<Api>, slot: Arc<ConnectionSlot>, request: Request) -> Response {
+pub async fn serve(call: &'static Call, api: Arc<Api>, slot: Arc<ApiSlot>, request: Request) -> Response {
     let (head, mut body) = request.into_parts();
-    let reply = match handle(call, &head, &mut body, &api).await {
+    let reply = match handle(call, &head, &mut body, &api, &slot).await {
         Ok(reply) => reply,
         Err(problem) => {
             if [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&problem.status) {
@@ -71,7 +73,7 @@ pub async fn respond(request: Request, reply: Reply) -> Response {
     reply.response()
 }
 
-async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api) -> Result<Reply, Problem> {
+async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api, slot: &ApiSlot) -> Result<Reply, Problem> {
     let in_path = percent::path(call.path, head.uri.path())?;
     let token = bearer::check(&head.headers, call.right, &api.node.cluster.meta().borrow(), now())?;
     let in_body = if call.has_body() { Some(body::read(&head.headers, body).await?) } else { None };
@@ -80,12 +82,29 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api) -
         bearer::check(&head.headers, right, &api.node.cluster.meta().borrow(), now())?;
     }
 
+    let work = call.work(&arguments).map_err(|cause| {
+        error!("the fields of the HTTP API call {} do not match its request ({:?} error)", call.id, cause.classify());
+        Problem::strange()
+    })?;
+
+    // The feed bounds its own work. With permits, readers that wait for events or for a slow shard would block all other calls.
+    if let Work::ListEvents(request) = &work {
+        if !request.wait().is_zero() {
+            slot.move_to(&api.readers)?;
+        }
+        let reply = carry_out(call, work, &arguments, &token, &api.node).await;
+
+        // The token may have been revoked during the wait.
+        bearer::check(&head.headers, call.right, &api.node.cluster.meta().borrow(), now())?;
+        return reply;
+    }
+
     let Ok(permit) = api.work.clone().acquire_owned().await else { return Err(Problem::strange()) };
     check_caller(call, head)?;
 
     let node = api.node.clone();
     let done = tasks::spawn(async move {
-        let done = carry_out(call, &arguments, &token, &node).await;
+        let done = carry_out(call, work, &arguments, &token, &node).await;
         drop(permit);
         done
     });
@@ -102,11 +121,7 @@ fn check_caller(call: &Call, head: &Parts) -> Result<(), Problem> {
     Ok(())
 }
 
-async fn carry_out(call: &'static Call, arguments: &CallArgs, token: &str, node: &Node) -> Result<Reply, Problem> {
-    let work = call.work(arguments).map_err(|cause| {
-        error!("the fields of the HTTP API call {} do not match its request ({:?} error)", call.id, cause.classify());
-        Problem::strange()
-    })?;
+async fn carry_out(call: &'static Call, work: Work, arguments: &CallArgs, token: &str, node: &Node) -> Result<Reply, Problem> {
     let is_change = call.verb != Verb::Get && !matches!(work, Work::Request(AdminRequest::UserCheck(_)));
     let done = work::carry_out(work, &call.gives, limit(arguments), token, node).await;
     if is_change {

@@ -26,6 +26,10 @@ fn call(id: &str) -> &'static Call {
 
 /// Whether a response conforms to its schema.
 fn conforms(schema: &Value, value: &Value) -> bool {
+    if let Some(variants) = schema["anyOf"].as_array() {
+        return variants.iter().any(|variant| conforms(variant, value));
+    }
+
     match (type_of(schema), value) {
         (_, Value::Null) => schema["type"][1] == "null",
         ("array", Value::Array(items)) => items.iter().all(|item| conforms(&schema["items"], item)),
@@ -70,7 +74,7 @@ fn calls_have_examples_that_they_take_and_names_of_their_own() {
             assert!(conforms(schema, example), "{}", call.id);
         }
     }
-    assert_eq!(ids.len(), 37);
+    assert_eq!(ids.len(), 38);
 }
 
 #[test]

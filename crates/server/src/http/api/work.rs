@@ -11,6 +11,7 @@ use super::problem::Problem;
 use super::reply::{Cursor, Destroyed, Reply, reply, room, shorten};
 use super::schema::{After, IdleDays, ReasonText};
 use crate::admin::operations::archive::RoomMessages;
+use crate::admin::operations::feed::ListEvents;
 use crate::admin::operations::rooms::{RoomDestroy, RoomIdle, RoomList, RoomShow};
 use crate::admin::{AdminError, AdminRequest, AdminResponse, Reason};
 
@@ -23,6 +24,7 @@ pub enum Work {
     /// Show a room together with its configuration options.
     ShowRoom(RoomShow),
     DestroyIdle(DestroyIdle),
+    ListEvents(ListEvents),
 }
 
 impl From<AdminRequest> for Work {
@@ -68,6 +70,7 @@ pub async fn carry_out(work: Work, gives: &Gives, limit: usize, token: &str, nod
         Work::Request(request) => reply(request.run(node).await?, gives, limit),
         Work::ListMessages(request) => reply(RoomMessages { limit, ..request }.run(node).await?, gives, limit),
         Work::ShowRoom(request) => show_room(request, node).await,
+        Work::ListEvents(request) => Ok(Reply::json(json!(request.run(node, limit).await?))),
         Work::DestroyIdle(request) => destroy_idle(request, limit, token, node).await,
     }
 }

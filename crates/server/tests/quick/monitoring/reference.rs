@@ -25,7 +25,8 @@ fn the_manual_explains_every_alert_alarm_and_metric() {
     let alarms = label_values(&metrics, &["conclave_alarm"]);
     assert_eq!(explained(prose, "| Alarm | Condition | What to do |"), alarms);
 
-    let reasons = label_values(&metrics, &["conclave_refused_total", "conclave_turned_away_total"]);
+    let reasons =
+        label_values(&metrics, &["conclave_refused_total", "conclave_turned_away_total", "conclave_backend_questions_total"]);
     assert_eq!(explained(prose, "| Reason | Meaning | What to do |"), reasons);
 
     expect_file![PAGE].assert_eq(&format!("{prose}{MARKER}\n{}", metrics_table(&metrics)));

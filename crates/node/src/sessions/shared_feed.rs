@@ -1,0 +1,216 @@
+//! Lets the readers of events at this node share their requests to the homes.
+//!
+//! While there are readers, one task for each shard polls where its feed ends. A reader asks for a page only if it is behind that
+//! end, and readers with the same cursor share the page. So a waiting reader costs a home nothing.
+
+mod reads;
+
+use std::pin::pin;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use conclave_cluster::feed::{FeedQuery, FeedStart, PAGE_BYTES_MAX, ShardCursor, ShardPage};
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, join_all};
+use tokio::sync::{Notify, Semaphore, watch};
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::hub::Hub;
+use crate::locks::Locked;
+use crate::tasks;
+use reads::Reads;
+
+/// The time between two polls of a shard. It is most of the delay with which a waiting reader gets an event.
+pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A shard counts as unavailable while a request to it is older than this. The request goes on, so a slow shard still delivers.
+const ANSWER_MAX: Duration = Duration::from_secs(1);
+
+/// The maximum number of pages that this node reads from one home at a time. The home's threads also serve archive queries.
+const READS_AT_ONCE_MAX: usize = 2;
+
+type AskHome = dyn Fn(u16, FeedQuery) -> BoxFuture<'static, Option<ShardPage>> + Send + Sync;
+
+pub struct SharedFeed {
+    ask_home: Box<AskHome>,
+    shards: Vec<ShardFeed>,
+    /// Signals that the end of some shard has changed. Each reader has a receiver.
+    changes: watch::Sender<()>,
+}
+
+struct ShardFeed {
+    /// `None` while the shard is not polled.
+    last_poll: watch::Sender<Option<Poll>>,
+    poll_wanted: Notify,
+    reads: Mutex<Reads>,
+    permits: Semaphore,
+}
+
+#[derive(Clone, Copy)]
+struct Poll {
+    began: Instant,
+    /// `None` if the shard is unavailable.
+    end: Option<ShardCursor>,
+}
+
+/// One call's access to the feed. The node polls as long as one exists.
+pub struct FeedReader {
+    feed: Arc<SharedFeed>,
+    changes: watch::Receiver<()>,
+    arrived: Instant,
+}
+
+impl SharedFeed {
+    pub fn of_hub(hub: Arc<Hub>, shards: u16) -> Arc<SharedFeed> {
+        SharedFeed::new(shards, move |shard, query| {
+            let hub = hub.clone();
+            async move { hub.read_events(shard, query).await }
+        })
+    }
+
+    pub fn new<F>(shards: u16, ask_home: impl Fn(u16, FeedQuery) -> F + Send + Sync + 'static) -> Arc<SharedFeed>
+    where
+        F: Future<Output = Option<ShardPage>> + Send + 'static,
+    {
+        let shard = |_| ShardFeed {
+            last_poll: watch::Sender::new(None),
+            poll_wanted: Notify::new(),
+            reads: Mutex::default(),
+            permits: Semaphore::new(READS_AT_ONCE_MAX),
+        };
+        Arc::new(SharedFeed {
+            ask_home: Box::new(move |shard, query| ask_home(shard, query).boxed()),
+            shards: (0..shards).map(shard).collect(),
+            changes: watch::Sender::new(()),
+        })
+    }
+
+    /// Polls whenever there are readers. Never returns.
+    pub async fn run(self: Arc<Self>) {
+        join_all((0..self.shards.len() as u16).map(|shard| self.follow(shard))).await;
+    }
+
+    /// Returns once each shard has been polled, perhaps before this call.
+    pub async fn reader(self: &Arc<Self>) -> FeedReader {
+        let reader = FeedReader { feed: self.clone(), changes: self.changes.subscribe(), arrived: Instant::now() };
+        self.await_polls(None).await;
+        reader
+    }
+
+    fn shard(&self, shard: u16) -> &ShardFeed {
+        &self.shards[usize::from(shard)]
+    }
+
+    /// Does not wait for a shard that is known to be unavailable.
+    async fn await_polls(&self, since: Option<Instant>) {
+        let suffices = move |poll: &Option<Poll>| poll.is_some_and(|poll| poll.end.is_none() || Some(poll.began) >= since);
+        for shard in &self.shards {
+            if !suffices(&shard.last_poll.borrow()) {
+                shard.poll_wanted.notify_one();
+            }
+        }
+
+        for shard in &self.shards {
+            let _ = shard.last_poll.subscribe().wait_for(suffices).await;
+        }
+    }
+
+    async fn follow(&self, shard: u16) {
+        let state = self.shard(shard);
+        state.poll_wanted.notified().await;
+
+        loop {
+            let began = Instant::now();
+            self.poll(shard, began).await;
+
+            let is_wanted = timeout_at(began + POLL_INTERVAL, state.poll_wanted.notified()).await.is_ok();
+            let has_reads = state.reads.locked().expire();
+            // This counts under the lock of `last_poll`, so a new reader is either counted, or finds `None` and asks for a poll.
+            let stop_if_unused = |poll: &mut Option<Poll>| poll.take_if(|_| self.changes.receiver_count() == 0).is_some();
+            if !is_wanted && !has_reads && state.last_poll.send_if_modified(stop_if_unused) {
+                state.poll_wanted.notified().await;
+            }
+        }
+    }
+
+    async fn poll(&self, shard: u16, began: Instant) {
+        let mut answer = pin!((self.ask_home)(shard, query(FeedStart::Now, 1)));
+        let page = match timeout(ANSWER_MAX, &mut answer).await {
+            Ok(page) => page,
+            Err(_) => {
+                self.publish(shard, Poll { began, end: None });
+                answer.await
+            }
+        };
+        self.publish(shard, Poll { began, end: page.map(|page| page.next) });
+    }
+
+    fn publish(&self, shard: u16, poll: Poll) {
+        let state = self.shard(shard);
+        let before = state.end();
+        let has_changed = before.map(|end| end.number) != poll.end.map(|end| end.number);
+
+        // Keeping an equivalent end gives all readers of `now` one cursor, so that they share their pages.
+        let end = if has_changed { poll.end } else { before };
+        match end {
+            Some(end) => state.reads.locked().confirm(end),
+            None => state.reads.locked().forget_confirmed(),
+        }
+
+        state.last_poll.send_replace(Some(Poll { end, ..poll }));
+        if has_changed {
+            self.changes.send_replace(());
+        }
+    }
+
+    async fn fetch(self: Arc<Self>, shard: u16, query: FeedQuery) -> Option<Arc<ShardPage>> {
+        let state = self.shard(shard);
+        let _permit = timeout(ANSWER_MAX, state.permits.acquire()).await.ok()?;
+        let page = (self.ask_home)(shard, query).await?;
+
+        state.reads.locked().confirm(page.next);
+        Some(Arc::new(page))
+    }
+}
+
+impl ShardFeed {
+    fn end(&self) -> Option<ShardCursor> {
+        self.last_poll.borrow().and_then(|poll| poll.end)
+    }
+}
+
+impl FeedReader {
+    /// Where the shard's feed ended at the last poll; `None` if the shard is unavailable.
+    pub fn end(&self, shard: u16) -> Option<ShardCursor> {
+        self.feed.shard(shard).end()
+    }
+
+    /// Waits until the ends include all that was committed when this reader arrived.
+    pub async fn refresh(&self) {
+        self.feed.await_polls(Some(self.arrived)).await;
+    }
+
+    /// Waits until an end has changed since the last call.
+    pub async fn changed(&mut self) {
+        let _ = self.changes.changed().await;
+    }
+
+    /// Whether the home has lately returned this cursor. Any other may stem from before a restore, whatever its number.
+    pub fn is_confirmed(&self, shard: u16, cursor: &ShardCursor) -> bool {
+        self.feed.shard(shard).reads.locked().is_confirmed(cursor)
+    }
+
+    /// `None` if the shard is unavailable. A page that is shared has the size that its first reader asked for.
+    pub async fn read(&self, shard: u16, start: FeedStart, events_max: u32) -> Option<Arc<ShardPage>> {
+        let begin = || {
+            let task = tasks::spawn(self.feed.clone().fetch(shard, query(start, events_max)));
+            async { task.await.ok().flatten() }.boxed()
+        };
+        let read = self.feed.shard(shard).reads.locked().join_or_begin(start, self.arrived, begin)?;
+        read.page().await
+    }
+}
+
+fn query(start: FeedStart, events_max: u32) -> FeedQuery {
+    FeedQuery { start, events_max, bytes_max: PAGE_BYTES_MAX }
+}

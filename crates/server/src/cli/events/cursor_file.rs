@@ -1,0 +1,85 @@
+//! The file in which the forwarder keeps its cursor. A crash leaves the old cursor or the new one.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use conclave_config::read_lines;
+
+const FLAG: &str = "--cursor-file";
+
+pub(super) struct CursorFile {
+    path: PathBuf,
+    /// A file of its own, because each save replaces the cursor's file.
+    _lock: File,
+}
+
+impl CursorFile {
+    /// Fails if another forwarder has the file. Two would post each event twice, and out of order.
+    pub fn lock(path: &Path) -> Result<CursorFile, String> {
+        let lock_path = with_suffix(path, ".lock");
+        let failed = |cause: io::Error| format!("`{FLAG}`: cannot lock {}: {cause}", lock_path.display());
+        let lock = File::options().create(true).append(true).open(&lock_path).map_err(failed)?;
+
+        match lock.try_lock() {
+            Ok(()) => Ok(CursorFile { path: std::path::absolute(path).map_err(failed)?, _lock: lock }),
+            Err(TryLockError::WouldBlock) => Err(format!("`{FLAG}`: another forwarder uses {}", path.display())),
+            Err(TryLockError::Error(cause)) => Err(failed(cause)),
+        }
+    }
+
+    /// `None` if the file does not exist.
+    pub fn read(&self) -> Result<Option<String>, String> {
+        if self.path.try_exists().is_ok_and(|exists| !exists) {
+            return Ok(None);
+        }
+
+        read_lines(FLAG, &self.path, |lines| match lines {
+            [(_, cursor)] => Ok(Some((*cursor).to_owned())),
+            _ => Err("must have one line, with a cursor; check the path, or delete the file to begin anew".to_owned()),
+        })
+    }
+
+    pub fn save(&self, cursor: &str) -> Result<(), String> {
+        self.replace(cursor).map_err(|cause| format!("`{FLAG}`: cannot write {}: {cause}", self.path.display()))
+    }
+
+    fn replace(&self, cursor: &str) -> io::Result<()> {
+        let unfinished = with_suffix(&self.path, ".new");
+        let mut file = File::create(&unfinished)?;
+        writeln!(file, "{cursor}")?;
+        file.sync_all()?;
+
+        fs::rename(&unfinished, &self.path)?;
+        File::open(self.path.parent().unwrap_or(&self.path))?.sync_all()
+    }
+}
+
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    name.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_save_keeps_the_lock_and_a_failed_one_keeps_the_cursor() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("cursor");
+        let file = CursorFile::lock(&path).unwrap();
+        assert_eq!(file.read(), Ok(None));
+
+        file.save("one").unwrap();
+        assert!(CursorFile::lock(&path).err().unwrap().contains("another forwarder"));
+
+        fs::create_dir(dir.path().join("cursor.new")).unwrap();
+        assert!(file.save("two").is_err());
+        assert_eq!(file.read(), Ok(Some("one".to_owned())));
+
+        fs::write(&path, "").unwrap();
+        assert!(file.read().unwrap_err().contains("must have one line"));
+    }
+}
