@@ -2,6 +2,7 @@
 
 mod archive;
 mod posts;
+mod rights;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
