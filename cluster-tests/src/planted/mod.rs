@@ -55,6 +55,8 @@ pub enum Proof {
     Aged { seed: u64 },
     /// An outage run of this class, which breaks I33. `.ci/judge-proofs` plays it.
     Outage { class: Class },
+    /// A run with a backend, the traffic `churn` and this class. `.ci/judge-proofs` plays it.
+    Backend { class: Class, promise: &'static str },
     /// A test that plants the bug by itself.
     Test {
         promise: &'static str,
@@ -89,6 +91,11 @@ pub fn markdown() -> String {
                 Proof::Outage { class } => {
                     let command = format!("chaos run --faults {class} --nodes 3 --planted {name}");
                     text += &format!("| `{name}` | {what} | processes: an outage run | 1 | I33 | `{command}` |\n");
+                    continue;
+                }
+                Proof::Backend { class, promise } => {
+                    let command = format!("chaos run --backend --traffic churn --faults {class} --planted {name}");
+                    text += &format!("| `{name}` | {what} | processes: a run with a backend | 1 | {promise} | `{command}` |\n");
                     continue;
                 }
                 Proof::Simulated { trial, seed, promise } => (format!("simulation: `{trial}`"), seed, (*promise).to_owned()),
@@ -130,7 +137,7 @@ mod tests {
         assert!(PLANTED.is_sorted_by_key(|planted| planted.name));
         for proof in PLANTED.iter().flat_map(|planted| planted.proofs) {
             match proof {
-                Proof::Test { .. } | Proof::Aged { .. } | Proof::Outage { .. } => {}
+                Proof::Test { .. } | Proof::Aged { .. } | Proof::Outage { .. } | Proof::Backend { .. } => {}
                 Proof::Simulated { trial, .. } => {
                     assert!(crate::simulation::Trial::named(trial).is_some(), "{trial}");
                     assert!(!trial.starts_with("people_"), "the judge is asked for {trial}");

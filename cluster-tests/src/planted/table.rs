@@ -23,7 +23,10 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "allowed-after-timeout",
         what: "A guarded request passes when the wait for its verdict times out.",
-        proofs: &[Proof::Test { promise: "I36", command: "--test quick a_timeout_refuses" }],
+        proofs: &[
+            Proof::Test { promise: "I36", command: "--test quick a_timeout_refuses" },
+            Proof::Backend { class: Class::KillHome, promise: "I36" },
+        ],
     },
     Planted {
         name: "ban-unseen",
@@ -174,7 +177,10 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "gap-unreported",
         what: "The feed skips lost events without a notice.",
-        proofs: &[Proof::Test { promise: "I35", command: "--test quick lost_events_are_reported" }],
+        proofs: &[
+            Proof::Test { promise: "I35", command: "--test quick lost_events_are_reported" },
+            Proof::Backend { class: Class::DiskFills, promise: "I35" },
+        ],
     },
     Planted {
         name: "ghost-sweep-off",

@@ -37,7 +37,7 @@ macro_rules! bugs {
             let tested = [$($name),*];
             for name in planted::names() {
                 let known = Planted::named(name).unwrap_or_else(|| panic!("{name} is not in the table"));
-                let simulated = known.proofs.iter().any(|proof| !matches!(proof, Proof::Run { .. } | Proof::Aged { .. } | Proof::Outage { .. } | Proof::Test { .. }));
+                let simulated = known.proofs.iter().any(|proof| !matches!(proof, Proof::Run { .. } | Proof::Aged { .. } | Proof::Outage { .. } | Proof::Backend { .. } | Proof::Test { .. }));
                 assert_eq!(tested.contains(&name), simulated, "{name}: is there a test?");
             }
             for known in PLANTED {
@@ -209,7 +209,7 @@ fn found(name: &str) {
         match proof {
             Proof::Simulated { trial, seed, promise } => trial_finds(name, trial, *seed, promise),
             Proof::Judged { profile, seed, promise } => judge_finds(name, *profile, *seed, promise),
-            Proof::Run { .. } | Proof::Aged { .. } | Proof::Outage { .. } | Proof::Test { .. } => {}
+            Proof::Run { .. } | Proof::Aged { .. } | Proof::Outage { .. } | Proof::Backend { .. } | Proof::Test { .. } => {}
         }
     }
 }
