@@ -57,6 +57,7 @@ fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
         run(&["user", "source", "clerk", "ldap", "--subject", "4711"])?;
         run(&["user", "invite", "reader"])?;
         super::imports::COMMANDS.into_iter().try_for_each(run)?;
+        super::applications::COMMANDS.into_iter().try_for_each(run)?;
         run(&["backup", "create", "--files", &dir.with_extension("backup").to_string_lossy()])
     });
     let ended = end(&mut dev);

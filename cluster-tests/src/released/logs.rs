@@ -9,7 +9,7 @@ use conclave_testkit::fixtures::{files_in, pack};
 use tokio::runtime::Runtime;
 
 use super::build::{cargo_in, source, succeed, workspace};
-use super::imports;
+use super::{applications, imports};
 use crate::arena::faults::Class;
 use crate::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL, play_all, scenarios};
 use crate::arena::runner::{Order, Programs, run};
@@ -80,11 +80,11 @@ fn of_scenarios(program: &Path) -> Result<Vec<u8>, String> {
     entries_of(&arena)
 }
 
-/// All shards of a single node that imports a room and an account. Then a live message ends the import of the room.
+/// All shards of a single node that imports a room and an account, and takes posts. Then a live message ends the import.
 fn of_imports(program: &Path) -> Result<Vec<u8>, String> {
     let ground = Ground::new(&program.to_string_lossy(), 1).with("CONCLAVE_ARCHIVE_DAYS", "0");
     let arena = Arena::start(ground.with("CONCLAVE_LOG_ENTRIES_KEPT", ALL))?;
-    imports::COMMANDS.into_iter().try_for_each(|words| arena.tell(1, words).map(drop))?;
+    imports::COMMANDS.into_iter().chain(applications::COMMANDS).try_for_each(|words| arena.tell(1, words).map(drop))?;
     let door = arena.doors().of(1).ok_or("the node has no address")?;
     Runtime::new().map_err(|error| error.to_string())?.block_on(async {
         let (mut visitor, room) = (ClusterClient::must_open(&door, "user", "desk").await, imports::ROOM);
@@ -101,7 +101,7 @@ fn of_imports(program: &Path) -> Result<Vec<u8>, String> {
 fn of_killed_homes(program: &Path, traffic: Profile) -> Result<Vec<u8>, String> {
     let dir = tempfile::tempdir().map_err(|error| error.to_string())?;
     let faults = vec![Class::KillHome, Class::Freeze];
-    let order = Order { traffic, faults, nodes: 3, safety: TROUBLED, ..Order::of(SEED) };
+    let order = Order { traffic, faults, nodes: 3, backend: traffic == Profile::Mixed, safety: TROUBLED, ..Order::of(SEED) };
     let mut entries = Vec::new();
     run(&order, &Programs::only(program), dir.path(), |arena| {
         entries = entries_of(arena)?;

@@ -1,6 +1,7 @@
 //! Programs of released versions, for runs with nodes of two versions, and what their nodes store, for tests that open it.
 
 mod accounts;
+mod applications;
 mod archives;
 mod build;
 mod imports;

@@ -28,6 +28,9 @@ const WITHOUT_IMPORTS: &str = "3f3d55e";
 /// These later ones had no offline messages outside the archive yet.
 const WITHOUT_UNARCHIVED: [&str; 3] = ["6b768df", "0381c844", "25ed71a1"];
 
+/// These later ones had no events or guards yet.
+const WITHOUT_EVENTS: [&str; 3] = ["7ba8f9fb", "aab13eaf", "eca980ed"];
+
 /// This second recording of a release has other data in its accounts, and neither files nor imports.
 const WITH_OTHER_ACCOUNTS: &str = "0381c844-second";
 
@@ -62,8 +65,12 @@ fn what_released_versions_have_stored_still_opens() {
             check_imported_room(c2s);
             check_second_import(node);
             check_imported_and_suspended_accounts(c2s);
-            if !WITHOUT_UNARCHIVED.contains(&commit) {
-                RawClient::after(c2s, 4, "admin", "unarchived").ask("<presence/>", "Burn this.");
+            if WITHOUT_UNARCHIVED.contains(&commit) {
+                return;
+            }
+            RawClient::after(c2s, 4, "admin", "unarchived").ask("<presence/>", "Burn this.");
+            if !WITHOUT_EVENTS.contains(&commit) {
+                check_events_and_guard(c2s, node);
             }
         };
         for path in files_in(release.path()) {
@@ -197,6 +204,15 @@ fn check_imported_and_suspended_accounts(c2s: SocketAddr) {
     let login = STANDARD.encode("\0debtor\0password");
     let auth = format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{login}</auth>");
     RawClient::after(c2s, 1, "debtor", "desk").ask(&auth, "<account-disabled");
+}
+
+fn check_events_and_guard(c2s: SocketAddr, node: &Path) {
+    CONCLAVE.run(node, &["room", "say", "stage", "A retry.", "--id", "curtain"]).success();
+    let events = CONCLAVE.run(node, &["events", "--after", "oldest", "--no-follow", "--json"]).success();
+    assert!(events.contains("Curtain up.") && !events.contains("A retry."), "{events}");
+
+    // The node has no backend to ask.
+    RawClient::after(c2s, 4, "user2", "guarded").ask(&join("stage", "Bruno"), "type='wait'");
 }
 
 fn check_room(c2s: SocketAddr) {
