@@ -16,20 +16,32 @@ const LOGIN_MAX: Duration = Duration::from_secs(5);
 /// The timeout for the calls of one login. It is below `LOGIN_MAX`, so that the error can name the server.
 pub(crate) const CALLS_MAX: Duration = Duration::from_secs(4);
 
-pub(crate) struct Gate(Semaphore);
+/// Replaces `LOGIN_MAX` where the node itself verifies each login. A queue then means a crowd, whose retries would only add work.
+const LOCAL_LOGIN_MAX: Duration = Duration::from_secs(15);
+
+pub(crate) struct Gate {
+    turns: Semaphore,
+    login_max: Duration,
+}
 
 impl Gate {
     pub fn new() -> Gate {
-        Gate(Semaphore::new(LOGINS_MAX))
+        Gate { turns: Semaphore::new(LOGINS_MAX), login_max: LOGIN_MAX }
+    }
+
+    pub fn for_local_checks() -> Gate {
+        Gate { login_max: LOCAL_LOGIN_MAX, ..Gate::new() }
     }
 
     pub async fn pass<T>(&self, login: impl Future<Output = Result<T, LoginError>>) -> Result<T, LoginError> {
         let in_turn = async {
-            let _turn = self.0.acquire().await;
+            let _turn = self.turns.acquire().await;
             login.await
         };
-        let late = |_| format!("timed out after {LOGIN_MAX:?}: the source is slow, or more than {LOGINS_MAX} logins wait for it");
-        timeout(LOGIN_MAX, in_turn).await.map_err(late).map_err(LoginError::TryLater)?
+
+        let login_max = self.login_max;
+        let late = |_| format!("timed out after {login_max:?}: the source is slow, or more than {LOGINS_MAX} logins wait for it");
+        timeout(login_max, in_turn).await.map_err(late).map_err(LoginError::TryLater)?
     }
 }
 
@@ -47,5 +59,8 @@ mod tests {
         let outcomes = futures_util::future::join_all((0..100).map(|_| gate.pass(login()))).await;
         assert_eq!(outcomes.iter().filter(|outcome| outcome.is_ok()).count(), 64);
         assert!(matches!(outcomes[99], Err(LoginError::TryLater(_))));
+
+        let gate = Gate::for_local_checks();
+        assert!(futures_util::future::try_join_all((0..100).map(|_| gate.pass(login()))).await.is_ok());
     }
 }

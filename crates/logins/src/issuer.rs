@@ -52,7 +52,9 @@ impl Issuer {
         if introspects_jwts {
             required(&introspection, "token_introspection_url", "token_introspect_jwts")?;
         }
-        Ok(Issuer { expected, key_files, discovery, introspection, introspects_jwts, gate: Gate::new() })
+
+        let gate = if introspection.is_some() { Gate::new() } else { Gate::for_local_checks() };
+        Ok(Issuer { expected, key_files, discovery, introspection, introspects_jwts, gate })
     }
 
     /// The URL of the issuer's OpenID configuration, if the node uses it.
