@@ -34,6 +34,7 @@ settings:
 # The settings that name a file, each with the Secret that holds the file.
 secretFiles: {}
   # ldap_password_file: {name: ldap, key: password}
+  # backend_secret_file: {name: backend, key: secret}
 
 clusterSecret:
   # A Secret with the key `secret`. Without it, the chart generates one. Argo CD and `helm template` need it.
@@ -135,6 +136,24 @@ backup:
     size: 50Gi
     storageClass: ""
     accessMode: ReadWriteOnce
+
+# One pod that posts the events as webhooks. It needs ports.api.enabled, and the setting `events`.
+forwarder:
+  enabled: false
+  # The receiver, with https.
+  url: ""
+  # Where the first start begins: oldest or now.
+  after: oldest
+  # Each of these four is {name: SECRET, key: KEY}. Required: the whsec_ secrets, and a token with the permission `events`.
+  secret: {}
+  token: {}
+  # The CAs of the receiver and of the nodes' certificate, unless they are public.
+  ca: {}
+  apiCa: {}
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+  # The volume of the cursor. By default it has the storageClass and the accessMode of the nodes' volumes.
+  persistence: {size: 1Gi}
 
 # These values follow from the measured sizes in docs/performance.md. Add the archives and uploaded files to the volume.
 #

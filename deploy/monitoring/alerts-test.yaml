@@ -235,6 +235,21 @@ tests:
           - {labels: '{alertname="ConclaveBackupIncomplete",severity="ticket"}', value: 1}
       - {eval_time: 10m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
 
+  - name: a backend that fails or is missing pages, and waived verdicts leave a ticket
+    interval: 1m
+    input_series:
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="backend_failing"}', values: '1x4 0'}
+      - {series: 'conclave_alarm{job="conclave",instance="b",alarm="backend_missing"}', values: '1x4 0'}
+      - {series: 'conclave_verdicts_waived_total{job="conclave",instance="a"}', values: '0 3x20'}
+    promql_expr_test:
+      - eval_time: 4m
+        expr: count without (alertstate, job, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="ConclaveDependencyDown",severity="page",alarm="backend_failing"}', value: 1}
+          - {labels: '{alertname="ConclaveAlarm",severity="page",alarm="backend_missing"}', value: 1}
+          - {labels: '{alertname="ConclaveMessagesUnchecked",severity="ticket"}', value: 1}
+      - {eval_time: 15m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+
   - name: requests that keep failing, beside a short outage and the faults of strangers
     interval: 1m
     input_series:

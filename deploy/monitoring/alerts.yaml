@@ -254,6 +254,15 @@ groups:
             Without an alarm, only some requests fail. The events `file_failed`, `login_source_unavailable` and `stream_failed`
             have the causes.
 
+      - alert: ConclaveMessagesUnchecked
+        expr: sum by (namespace, job) (increase(conclave_verdicts_waived_total[10m])) > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "guarded messages have passed without the backend's verdict"
+          description: >-
+            The backend has failed, and the setting `backend_unreachable` allows this. Review the messages of that time.
+
       - alert: ConclaveCertificateExpires
         expr: min by (namespace, job) (conclave_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 1h

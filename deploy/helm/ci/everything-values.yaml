@@ -8,9 +8,11 @@ settings:
   admins: [ada@example.org, bob@example.org]
   archive_bytes_max: 6442450944
   archive_days: 0
+  backend_url: https://127.0.0.1:8443/questions
   elect_on_death: false
   log_format: human
 secretFiles:
+  backend_secret_file: {name: backend, key: secret}
   components_file: {name: components, key: list}
 tls:
   certManager: {enabled: true, issuerRef: {name: acme}, extraDnsNames: ["*.example.org"]}
@@ -33,6 +35,13 @@ monitoring:
   prometheusRule: {enabled: true, labels: {release: prometheus}}
   dashboard: {enabled: true}
 backup: {enabled: true, persistence: {storageClass: slow}}
+forwarder:
+  enabled: true
+  url: https://127.0.0.1:8443/events
+  secret: {name: backend, key: secret}
+  token: {name: events, key: token}
+  ca: {name: conclave-tls, key: tls.crt}
+  apiCa: {name: conclave-tls, key: tls.crt}
 spreadOverMachines: false
 nodeSelector: {kubernetes.io/os: linux}
 tolerations: [{key: chat, operator: Exists}]

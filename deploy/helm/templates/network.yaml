@@ -16,6 +16,10 @@ spec:
     {{- end }}
     - ports: [{port: peers}, {port: enter}]
       from: [{podSelector: {matchLabels: {{ include "conclave.selector" . }}}}]
+    {{- if (.Values.forwarder).enabled }}
+    - ports: [{port: api}]
+      from: [{podSelector: {matchLabels: {app.kubernetes.io/name: {{ include "conclave.name" . }}-events}}}]
+    {{- end }}
     {{- range prepend $ports.internal (dict "name" "http") }}
     - ports: [{port: {{ .name }}}]
       {{- include "conclave.optional" (dict "from" (get $.Values.networkPolicy.from .name)) | indent 6 }}

@@ -36,6 +36,17 @@
 {{- if and (eq (toString $given.accounts) "host") (not $given.host_secret_file) }}
   {{- fail "settings.accounts=host needs secretFiles.host_secret_file" }}
 {{- end }}
+{{- if and (or $given.guarded_joins $given.guarded_messages) (not $given.backend_url) }}
+  {{- fail "guarded rooms need settings.backend_url" }}
+{{- end }}
+{{- if and $given.backend_url (not $given.backend_secret_file) }}
+  {{- fail "settings.backend_url needs secretFiles.backend_secret_file" }}
+{{- end }}
+{{- with .Values.forwarder }}
+  {{- if and .enabled (not (and .url .secret .token $.Values.ports.api.enabled)) }}
+    {{- fail "forwarder.enabled needs forwarder.url, forwarder.secret, forwarder.token and ports.api.enabled" }}
+  {{- end }}
+{{- end }}
 {{- if and (eq (toString $given.shard_replicas) "5") (lt (int .Values.replicas) 5) }}
   {{- fail "settings.shard_replicas=5 needs five nodes; raise replicas" }}
 {{- end }}
