@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use conclave_config::read_secret;
@@ -24,6 +24,9 @@ const WAIT_SECONDS: u64 = 5;
 
 /// After this time, a node counts as frozen.
 const CALL_MAX: Duration = Duration::from_secs(WAIT_SECONDS + 10);
+
+/// How long a node may report unavailable shards before the next one is tried, which may reach them. A failover takes less.
+const UNAVAILABLE_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Args, Debug)]
 pub(super) struct SourceArgs {
@@ -59,6 +62,7 @@ struct ApiNodes {
     /// The first one is in use.
     endpoints: VecDeque<Endpoint>,
     token: LiveFile<String>,
+    unavailable_since: Option<Instant>,
 }
 
 pub(super) enum ReadError {
@@ -76,6 +80,7 @@ impl Source {
             (urls, Some(token_file)) => Nodes::Api(ApiNodes {
                 endpoints: urls.iter().map(|url| endpoint(url, args)).collect::<Result<_, _>>()?,
                 token: LiveFile::open("--token-file", token_file, read_secret)?,
+                unavailable_since: None,
             }),
         };
         Ok(Source { nodes, unavailable: Vec::new() })
@@ -113,18 +118,26 @@ impl ApiNodes {
         while causes.len() < self.endpoints.len() {
             let endpoint = &self.endpoints[0];
             let response = endpoint.get(&query, &token).await.map_err(ReadError::Failed);
-            let outcome = response.and_then(|response| page_of(response, endpoint));
-
-            // Another node may reach the shards that this one does not.
-            if !outcome.as_ref().is_ok_and(|page| page.unavailable.is_empty() || !page.events.is_empty()) {
-                self.endpoints.rotate_left(1);
-            }
-            match outcome {
+            match response.and_then(|response| page_of(response, endpoint)) {
                 Err(ReadError::Failed(cause)) => causes.push(cause),
-                outcome => return outcome,
+                outcome => return outcome.inspect(|page| self.note_unavailable(&page.unavailable)),
             }
+            self.change_node();
         }
         Err(ReadError::Failed(format!("cannot read the events: {}", causes.join("; "))))
+    }
+
+    fn note_unavailable(&mut self, shards: &[u16]) {
+        if shards.is_empty() {
+            self.unavailable_since = None;
+        } else if self.unavailable_since.get_or_insert_with(Instant::now).elapsed() >= UNAVAILABLE_MAX {
+            self.change_node();
+        }
+    }
+
+    fn change_node(&mut self) {
+        self.endpoints.rotate_left(1);
+        self.unavailable_since = None;
     }
 }
 
