@@ -139,6 +139,8 @@ struct Inner {
     /// Meta's leader holds this lock while it decides a request. If the value is the current `Leadership`, `meta` includes all
     /// earlier proposals. Otherwise the leader must first wait until they are applied.
     settled: tokio::sync::Mutex<Option<Leadership>>,
+    /// When the last successful question of `Cluster::confirmed_meta` began. Held during a question.
+    confirmed_at: tokio::sync::Mutex<Option<Instant>>,
     /// Tracks the heartbeats of the other nodes. Used only while this node leads meta.
     liveness: Mutex<Liveness>,
     /// The nodes that have asked for permission to stop. Used only while this node leads meta.
@@ -188,10 +190,20 @@ impl Cluster {
 
     /// The state of meta with all changes that were committed before this call; `None` if its leader does not answer.
     pub async fn confirmed_meta(&self) -> Option<Arc<Meta>> {
+        // All homes ask at once, and the leader answers in turn. So one question serves all calls from before it began.
+        let called_at = Instant::now();
+        let mut confirmed_at = self.0.confirmed_at.lock().await;
+        if *confirmed_at > Some(called_at) {
+            return Some(self.0.meta());
+        }
+
         // The domain never changes, so the leader logs nothing, and answers after a barrier.
         let key = "domain".to_owned();
         let value = self.0.meta().service().get(&key)?.clone();
+        let asked_at = Instant::now();
         self.ask(MetaRequest::Set { key, value }).await.ok()?;
+
+        *confirmed_at = Some(asked_at);
         Some(self.0.meta())
     }
 

@@ -126,6 +126,7 @@ async fn open(
         me: watch::Sender::new(Incarnation::default()),
         failure: watch::Sender::new(None),
         settled: tokio::sync::Mutex::new(None),
+        confirmed_at: tokio::sync::Mutex::new(None),
         liveness: Mutex::new(Liveness::default()),
         stop_wishes: Mutex::default(),
         preferred_homes: PreferredHomes::default(),
