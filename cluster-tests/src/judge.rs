@@ -35,7 +35,7 @@ use crate::judge::sums::Sums;
 
 pub use account_event::{AccountEvent, List, Request, Via};
 pub use act::{Act, ActResult};
-pub use backend_event::{BackendAnswer, BackendEvent, ListedOccupant, Payload};
+pub use backend_event::{BackendAnswer, BackendEvent, ChosenSettings, ListedOccupant, Payload};
 pub use committed::{Committed, CommittedMessage};
 pub use history::{Event, FaultLine, FaultStage, History, HistoryError, HistoryLine, Phase, ResumeOutcome, by_session};
 pub use journal::{Deed, FinalReplica, LoggedEntry, NewRank};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use conclave_muc::BackendSettings;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -10,6 +11,13 @@ use serde_json::Value;
 pub enum BackendEvent {
     /// All kinds of events are on, and the rooms with these bare JIDs are guarded. No room exists yet.
     Configured { guarded_joins: Vec<String>, guarded_messages: Vec<String> },
+    /// Meta has committed these settings. A run whose settings change records all of them, and `Configured` names the rooms that
+    /// any of them guards.
+    Set { settings: ChosenSettings },
+    /// The operator is told that all shards have these settings.
+    InForce { settings: ChosenSettings },
+    /// A replica has expired or evicted its archive's records up to this log index.
+    Expired { shard: u16, through: u64 },
     /// The backend has handled an event, and has stored the cursor behind it.
     Handled { payload: Payload },
     /// A call that began at `since` has reached all shards, and has found no further event.
@@ -20,6 +28,14 @@ pub enum BackendEvent {
     Answered { question: Payload, since: u64, answer: BackendAnswer },
     /// For people: why the backend reads a page again.
     Retried { why: String },
+}
+
+/// The items of the settings with these names.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ChosenSettings {
+    pub events: Vec<String>,
+    pub guarded_joins: Vec<String>,
+    pub guarded_messages: Vec<String>,
 }
 
 /// The JSON of an event or a question.
@@ -51,6 +67,16 @@ pub enum BackendAnswer {
     Nonsense,
     /// The backend stalls, and then closes the connection.
     Silence,
+}
+
+impl ChosenSettings {
+    pub fn of(settings: &BackendSettings) -> ChosenSettings {
+        ChosenSettings {
+            events: settings.events.texts(),
+            guarded_joins: settings.guarded_joins.texts(),
+            guarded_messages: settings.guarded_messages.texts(),
+        }
+    }
 }
 
 impl Payload {

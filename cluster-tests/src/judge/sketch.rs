@@ -232,6 +232,7 @@ fn deed(words: &[&str]) -> (Option<String>, Deed) {
     let node = |at: usize| must(at).parse().expect("a node");
     let participant = || word(3).unwrap_or("participant".to_owned());
     match words[0] {
+        "settings" => (None, Deed::BackendSettings { settings: backend::settings(&words[1..]) }),
         "activate" => (None, Deed::Activate { node: node(1), incarnation: 1 }),
         "create" => {
             let (jid, nick, role) = (must(1), must(2), "moderator".to_owned());

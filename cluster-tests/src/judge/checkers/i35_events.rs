@@ -1,5 +1,5 @@
 //! I35, events: the backend handles each event of the committed history once and in order, and no other. The feed reports each gap,
-//! and only a full disk may cause one. The occupants that follow from the events are those that the room lists.
+//! and only a full disk or expiry may cause one. The occupants that follow from the events are those that the room lists.
 
 mod expected;
 #[cfg(test)]
@@ -10,11 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 
 use self::expected::Expected;
+use super::logged_settings;
 use crate::judge::evidence::{Evidence, Order};
 use crate::judge::{BackendEvent, Breach, HistoryLine, InvariantVerdict, ListedOccupant, Payload};
 
 /// The classes of faults during which a shard may count events without storing them.
-const FULL_DISKS: [&str; 2] = ["disk_fills", "disk_full"];
+const FULL_DISKS: [&str; 3] = ["disk_fills", "disk_full", "FullDisk"];
 
 /// Without faults, an entry is committed within this time after its decision, in microseconds.
 const COMMITTED_WITHIN: u64 = 5_000_000;
@@ -22,6 +23,10 @@ const COMMITTED_WITHIN: u64 = 5_000_000;
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     if evidence.backend.is_empty() {
         return InvariantVerdict::Untested("there was no backend".to_owned());
+    }
+
+    if let Err(breach) = evidence.orders.keys().try_for_each(|shard| logged_settings::check(evidence, *shard)) {
+        return InvariantVerdict::Fail(vec![breach]);
     }
 
     let mut feeds: BTreeMap<u16, Feed<'_>> =
@@ -54,10 +59,18 @@ fn take(
         }
         BackendEvent::CaughtUp { since } => feeds.values().try_for_each(|feed| feed.check_end(line, *since)),
         BackendEvent::Listed { of, occupants } => {
-            let feed = evidence.rooms.get(of.as_str()).and_then(|room| feeds.get(&room.shard?));
+            let feed = evidence.rooms.get(of.as_str()).and_then(|room| feeds.get_mut(&room.shard?));
             feed.map_or(Ok(()), |feed| feed.check_occupants(line, of, occupants))
         }
-        BackendEvent::Configured { .. } | BackendEvent::Answered { .. } | BackendEvent::Retried { .. } => Ok(()),
+        BackendEvent::Expired { shard, through } => {
+            feeds.entry(*shard).and_modify(|feed| feed.expired = feed.expired.max(*through));
+            Ok(())
+        }
+        BackendEvent::Configured { .. }
+        | BackendEvent::Set { .. }
+        | BackendEvent::InForce { .. }
+        | BackendEvent::Answered { .. }
+        | BackendEvent::Retried { .. } => Ok(()),
     }
 }
 
@@ -76,6 +89,10 @@ struct Feed<'a> {
     matched: BTreeSet<usize>,
     last_number: u64,
     may_lose: bool,
+    /// Some replica lacks the records up to this log index.
+    expired: u64,
+    /// The rooms that were listed since the last gap or change of kinds; `None` before the first one.
+    listed_again: Option<BTreeSet<String>>,
     /// By room, as the handled events tell.
     occupants: BTreeMap<String, BTreeSet<ListedOccupant>>,
 }
@@ -90,6 +107,8 @@ impl<'a> Feed<'a> {
             matched: BTreeSet::new(),
             last_number: 0,
             may_lose: evidence.troubles.iter().any(|trouble| FULL_DISKS.contains(&trouble.class)),
+            expired: 0,
+            listed_again: None,
             occupants: BTreeMap::new(),
         }
     }
@@ -103,9 +122,14 @@ impl<'a> Feed<'a> {
     }
 
     fn handle(&mut self, line: &HistoryLine, payload: &Payload) -> Result<(), Breach> {
+        let is_expected = self.expected.get(self.position).is_some_and(|next| next.kind == payload.kind);
         let handled = match payload.kind.as_str() {
             "events.reset" => Err("is reset, although history did not go back".to_owned()),
             "events.lost" => self.skip(payload),
+            "events.changed" if is_expected => {
+                self.listed_again = Some(BTreeSet::new());
+                self.count(id_part(payload, 1)).and_then(|()| self.compare(line, payload))
+            }
             "events.changed" if self.position > 0 => Err("changes its kinds, although nobody has set them".to_owned()),
             "events.changed" => self.count(id_part(payload, 1)),
             _ => self.count(id_part(payload, 1)).and_then(|()| self.compare(line, payload)),
@@ -124,18 +148,20 @@ impl<'a> Feed<'a> {
     }
 
     fn skip(&mut self, gap: &Payload) -> Result<(), String> {
-        if !self.may_lose {
-            return Err("loses events, although no disk was full".to_owned());
-        }
         self.count(gap.data["first"].as_u64())?;
 
         let last = gap.data["last"].as_u64().filter(|last| *last >= self.last_number).ok_or("reports an empty gap")?;
         let end = self.position + (last - self.last_number + 1) as usize;
         let lost = self.expected.get(self.position..end).ok_or("loses more events than the log has")?;
-        if lost.iter().any(|event| event.kind == "message.sent") {
+        let unexpired = &lost[lost.partition_point(|event| event.entry.index <= self.expired)..];
+        if !unexpired.is_empty() && !self.may_lose {
+            return Err("loses events, although no disk was full".to_owned());
+        }
+        if unexpired.iter().any(|event| event.kind == "message.sent") {
             return Err("loses the event of an archived message".to_owned());
         }
 
+        self.listed_again = Some(BTreeSet::new());
         self.position = end;
         self.last_number = last;
         Ok(())
@@ -180,10 +206,11 @@ impl<'a> Feed<'a> {
         }
     }
 
-    fn check_occupants(&self, line: &HistoryLine, room: &str, listed: &BTreeSet<ListedOccupant>) -> Result<(), Breach> {
-        let tracked = self.occupants.get(room).cloned().unwrap_or_default();
-        let has_gap = self.matched.len() < self.position;
-        if has_gap || tracked == *listed {
+    /// After a gap or a change of kinds, the backend goes on from its next list.
+    fn check_occupants(&mut self, line: &HistoryLine, room: &str, listed: &BTreeSet<ListedOccupant>) -> Result<(), Breach> {
+        let tracked = self.occupants.insert(room.to_owned(), listed.clone()).unwrap_or_default();
+        let is_outdated = self.listed_again.as_mut().is_some_and(|rooms| rooms.insert(room.to_owned()));
+        if is_outdated || tracked == *listed {
             return Ok(());
         }
         Err(Breach::new(format!("{room} lists other occupants than its events tell"), &[line]).recorded(&[&tracked]))

@@ -3,6 +3,7 @@
 
 use serde_json::{Value, json};
 
+use super::logged_settings::LoggedSettings;
 use crate::judge::evidence::{Evidence, Room, bare};
 use crate::judge::{BackendAnswer, BackendEvent, Breach, Deed, Findings, HistoryLine, InvariantVerdict, LoggedEntry, Payload};
 
@@ -43,7 +44,8 @@ fn answers<'a>(evidence: &Evidence<'a>) -> Vec<Answered<'a>> {
 fn of_room(evidence: &Evidence<'_>, room: &Room<'_>, kind: &str, question: impl Fn(&LoggedEntry) -> Option<Value>) -> Findings {
     let mut findings = Findings::default();
     let mut unused = answers(evidence);
-    for entry in &room.entries {
+    let settings = LoggedSettings::of(evidence, room.shard.unwrap_or_default());
+    for entry in room.entries.iter().filter(|entry| settings.guards(entry, room.jid, kind)) {
         let Some(data) = question(entry) else { continue };
         findings.checked += 1;
 

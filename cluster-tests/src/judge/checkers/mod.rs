@@ -38,5 +38,6 @@ pub(crate) mod i6_honest_unknown;
 pub(crate) mod i7_join_cut;
 pub(crate) mod i8_archive;
 pub mod i9_linearizable;
+mod logged_settings;
 #[cfg(test)]
 mod preamble;

@@ -10,6 +10,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::judge::ChosenSettings;
+
 /// One committed entry of a shard, in words that people can read without the program.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct LoggedEntry {
@@ -173,6 +175,8 @@ pub enum Deed {
     /// This incarnation of a node missed frames that no replica has any more. The room removes all sessions that are connected
     /// through it.
     Lost { node: u32, incarnation: u32 },
+    /// The kinds of event and the guards from here on.
+    BackendSettings { settings: ChosenSettings },
     /// Any other entry: it is about no room.
     Other {
         /// The kind of the entry, in a word.

@@ -12,6 +12,7 @@ use conclave_xmpp::{Attachment, Fragment, Timestamp, ns, stanza_text};
 
 use super::checkpoints::Checkpoint;
 use super::{Deed, LoggedEntry, NewRank};
+use crate::judge::ChosenSettings;
 
 /// Applies the log of one shard from its first entry on, or from a checkpoint.
 pub struct Replay {
@@ -99,7 +100,7 @@ fn deed(stanza_id: &str, iq: Option<&str>, change: &ShardChange) -> Deed {
         ShardChange::Lost(attachment) => lost(*attachment),
         ShardChange::Moved { from, to } => Deed::Moved { from: life(*from), to: life(*to) },
         ShardChange::Resumed { session, attachment, .. } => reattach(session.id, *attachment),
-        ShardChange::BackendSettings(_) => other("backend settings"),
+        ShardChange::BackendSettings(settings) => Deed::BackendSettings { settings: ChosenSettings::of(settings) },
         ShardChange::Pack { .. } => other("pack"),
         ShardChange::User { .. } => other("user"),
         ShardChange::Session { .. } => other("session"),

@@ -3,17 +3,25 @@
 use serde_json::Value;
 
 use super::{ROOM, fields, json};
-use crate::judge::{BackendEvent, ListedOccupant, Payload};
+use crate::judge::{BackendEvent, ChosenSettings, ListedOccupant, Payload};
 
 pub(super) fn event(since: u64, words: &[&str]) -> BackendEvent {
     let guarded = |what| Vec::from_iter(words.contains(&what).then(|| ROOM.to_owned()));
     match words[0] {
         "configured" => BackendEvent::Configured { guarded_joins: guarded("joins"), guarded_messages: guarded("messages") },
         "handled" => BackendEvent::Handled { payload: Payload { id: format!("1-{}-0", words[1]), ..payload(&words[2..]) } },
+        "set" => BackendEvent::Set { settings: settings(&words[1..]) },
+        "in_force" => BackendEvent::InForce { settings: settings(&words[1..]) },
+        "expired" => BackendEvent::Expired { shard: 1, through: words[1].parse().expect("a log index") },
         "caught_up" => BackendEvent::CaughtUp { since },
         "listed" => BackendEvent::Listed { of: ROOM.to_owned(), occupants: words[1..].chunks(3).map(occupant).collect() },
         answer => BackendEvent::Answered { question: payload(&words[1..]), since, answer: json(answer) },
     }
+}
+
+pub(super) fn settings(kinds: &[&str]) -> ChosenSettings {
+    let events = kinds.iter().map(ToString::to_string).collect();
+    ChosenSettings { events, guarded_joins: Vec::new(), guarded_messages: Vec::new() }
 }
 
 /// `TYPE DATA`.

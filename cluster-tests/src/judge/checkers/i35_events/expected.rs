@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
+use crate::judge::checkers::logged_settings::LoggedSettings;
 use crate::judge::evidence::{Evidence, Room, bare};
 use crate::judge::linearizability::applied::LastingState;
 use crate::judge::{Deed, LoggedEntry, Payload};
@@ -22,6 +23,9 @@ pub(super) struct Expected<'a> {
 impl Expected<'_> {
     /// No entry after `committed` existed when the backend got the event.
     pub fn matches(&self, payload: &Payload, committed: u64) -> bool {
+        if self.kind == "events.changed" {
+            return payload.kind == self.kind && payload.data["events"] == self.data["events"];
+        }
         if payload.data["erased"] != true {
             return payload.matches(self.kind, self.room, &self.data);
         }
@@ -35,7 +39,24 @@ impl Expected<'_> {
 pub(super) fn of_shard<'a>(evidence: &Evidence<'a>, shard: u16) -> Vec<Expected<'a>> {
     let rooms = evidence.rooms.values().filter(|room| room.shard == Some(shard));
     let mut events: Vec<Expected<'a>> = rooms.flat_map(of_room).collect();
+
+    let logged = LoggedSettings::of(evidence, shard);
+    events.retain(|event| logged.before(event.entry).is_none_or(|chosen| chosen.events.iter().any(|kind| kind == event.kind)));
+    events.extend(changes_of_kinds(&logged));
+
     events.sort_by_key(|event| event.entry.index);
+    events
+}
+
+/// Without the first choice of kinds, which precedes all rooms.
+fn changes_of_kinds<'a>(logged: &LoggedSettings<'a>) -> Vec<Expected<'a>> {
+    let mut events = Vec::new();
+    for &(entry, settings) in &logged.changes {
+        if logged.before(entry).is_some_and(|former| former.events != settings.events) {
+            let data = json!({"events": settings.events});
+            events.push(Expected { entry, kind: "events.changed", data, room: "", erased_at: None });
+        }
+    }
     events
 }
 

@@ -53,6 +53,29 @@ fn a_gap_needs_a_report_and_a_full_disk() {
 }
 
 #[test]
+fn expiry_excuses_only_the_expired_events() {
+    let reported = [(0, "events.lost first:5 last:6")];
+    assert!(judged(&sketch("b > expired 3", &reported)).passed());
+    fails("b > expired 2", &reported, "loses events, although no disk was full");
+}
+
+#[test]
+fn after_a_gap_the_second_list_of_occupants_is_compared() {
+    let handled = sketch(FULL_DISK, &[(0, "events.lost first:5 last:5"), (6, SENT)]);
+    let listed = format!("{handled}\nb > listed A ada moderator B bob participant");
+
+    assert!(judged(&format!("{listed}\nb > caught_up")).passed());
+    assert_eq!(breach(&format!("{listed}\nb > listed A ada moderator")), "r@s lists other occupants than its events tell");
+}
+
+#[test]
+fn a_shard_follows_the_settings_of_the_operator() {
+    let set = "b > configured\nb > set old\n= settings old\nb > set new";
+    assert_eq!(breach(&format!("{set}\n= settings new\n= settings old")), "entry 3 of shard 1 has old or unknown settings");
+    assert_eq!(breach(&format!("{set}\nb > in_force new")), "shard 1 confirms settings that it has not logged");
+}
+
+#[test]
 fn no_fault_resets_the_feed_or_changes_its_kinds() {
     fails("", &[(0, "events.reset")], "is reset, although history did not go back");
     fails("", &[(5, "events.changed")], "changes its kinds, although nobody has set them");

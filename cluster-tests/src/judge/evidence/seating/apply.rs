@@ -78,6 +78,7 @@ impl<'a> Room<'a> {
             | Deed::Presence { .. }
             | Deed::Register { .. }
             | Deed::Unregister { .. }
+            | Deed::BackendSettings { .. }
             | Deed::Other { .. } => {}
         }
     }
