@@ -24,6 +24,7 @@ pub const PLANTED: &[Planted] = &[
         name: "allowed-after-timeout",
         what: "A guarded request passes when the wait for its verdict times out.",
         proofs: &[
+            simulated("a_backend_reads_and_guards_while_everything_goes_wrong", 0, "I36"),
             Proof::Test { promise: "I36", command: "--test quick a_timeout_refuses" },
             Proof::Backend { class: Class::KillHome, promise: "I36" },
         ],
@@ -178,6 +179,7 @@ pub const PLANTED: &[Planted] = &[
         name: "gap-unreported",
         what: "The feed skips lost events without a notice.",
         proofs: &[
+            simulated("a_backend_reads_and_guards_while_everything_goes_wrong", 0, "I35"),
             Proof::Test { promise: "I35", command: "--test quick lost_events_are_reported" },
             Proof::Backend { class: Class::DiskFills, promise: "I35" },
         ],
@@ -275,7 +277,10 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "old-settings-logged",
         what: "A new home whose replica of meta lags logs old settings for the backend.",
-        proofs: &[Proof::Test { promise: "I35", command: "--test quick a_new_home_whose_meta_lags" }],
+        proofs: &[
+            simulated("a_backend_reads_and_guards_while_everything_goes_wrong", 0, "I35"),
+            Proof::Test { promise: "I35", command: "--test quick a_new_home_whose_meta_lags" },
+        ],
     },
     Planted {
         name: "page-torn",

@@ -4,7 +4,7 @@ use super::net::AgendaEvent;
 use super::world::World;
 
 /// The kinds of faults.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum SimulatedFault {
     /// Another node leads the log. All nodes live.
     Move,
@@ -24,8 +24,11 @@ pub enum SimulatedFault {
     Lag,
     /// A replica lags, and then gets the state of another.
     Install,
+    /// A replica's disk is full, and all running replicas know it.
+    FullDisk,
 }
 
+/// All but the full disk. A longer list would give every known seed other faults.
 pub const ALL: [SimulatedFault; 9] = [
     SimulatedFault::Move,
     SimulatedFault::KillHome,
@@ -43,6 +46,7 @@ pub const ALL: [SimulatedFault; 9] = [
 pub(crate) enum End {
     Join(u32, u32),
     Unstall,
+    FreeDisk,
     CatchUp(u32, bool),
     Restart(u32),
     DeclareDead(u32),
@@ -148,6 +152,11 @@ impl World {
                 let last = 50 + self.net.up_to(3000);
                 self.end_after(fault, last, End::Unstall);
             }
+            SimulatedFault::FullDisk => {
+                self.fill_disk(true);
+                let last = 100 + self.net.up_to(1500);
+                self.end_after(fault, last, End::FreeDisk);
+            }
             SimulatedFault::Lag | SimulatedFault::Install => {
                 let node = *self.net.dice.pick(&replicas);
                 if self.leader() == Some(node) {
@@ -183,6 +192,12 @@ impl World {
         true
     }
 
+    fn fill_disk(&mut self, is_full: bool) {
+        for node in self.replica_nodes() {
+            self.with_replica(node, |task, _, _| task.is_disk_full = is_full);
+        }
+    }
+
     fn end_after(&mut self, fault: SimulatedFault, delay: u64, end: End) {
         self.ends.push(Some((self.faults, fault, end)));
         self.net.after(delay, AgendaEvent::Fault(self.ends.len() - 1));
@@ -197,6 +212,7 @@ impl World {
     fn carry_out_end(&mut self, end: End) {
         match end {
             End::Join(from, to) => self.net.cut(from, to, false),
+            End::FreeDisk => self.fill_disk(false),
             End::Unstall => self.stall(false),
             End::CatchUp(node, by_state) => {
                 if let Some(node) = self.nodes.get_mut(&node) {

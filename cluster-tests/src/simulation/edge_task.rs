@@ -6,14 +6,14 @@ use std::rc::Rc;
 
 use conclave_accounts::Profile;
 use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::Request;
+use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput, NewHome};
 use conclave_cluster::journal::marks::Progress;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_cluster::{Incarnation, Sessions};
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{Encoded, Jid, Session};
+use conclave_xmpp::{Encoded, FullJid, Jid, Session};
 
 use super::net::{AgendaEvent, SimulatedNet};
 
@@ -156,6 +156,9 @@ pub struct EdgeTask {
     alarm: Option<u64>,
     /// Answered requests: the session, the number, and the outcome, if it is known.
     pub answered: Vec<(u64, u64, Option<Verdict>)>,
+    /// The outcomes of the node's own requests, by number.
+    pub own_answers: BTreeMap<u64, Option<Verdict>>,
+    last_own_number: u64,
     /// Stanzas for sessions that had ended.
     pub bounced: Vec<Bounce>,
     /// Whether frames are lost for good. Then the sessions must ask to hold their full JIDs again.
@@ -171,6 +174,8 @@ impl EdgeTask {
             links: BTreeMap::new(),
             alarm: None,
             answered: Vec::new(),
+            own_answers: BTreeMap::new(),
+            last_own_number: now << 20,
             bounced: Vec::new(),
             missed: false,
         }
@@ -207,6 +212,22 @@ impl EdgeTask {
     pub fn ask(&mut self, request: Request, net: &mut SimulatedNet) {
         self.driver.ask(request, net.now);
         self.carry_out(net);
+    }
+
+    /// Sends a request of the node itself. Returns its number, which no earlier process of the node has used.
+    pub fn ask_own(&mut self, kind: RequestKind, net: &mut SimulatedNet) -> u64 {
+        self.last_own_number += 1;
+        let number = self.last_own_number;
+
+        let jid = FullJid::parse("node@example.org/own").expect("it is a full JID");
+        let session = Session { jid, id: self.own_session() };
+        self.ask(Request { session, generation: 0, number, floor: number, kind }, net);
+        number
+    }
+
+    /// No client's id gets this high.
+    fn own_session(&self) -> u64 {
+        u64::MAX - u64::from(self.node)
     }
 
     /// Tells the edge its node's incarnation. Returns whether that is news.
@@ -264,6 +285,9 @@ impl EdgeTask {
                     }
                 }
                 EdgeDriverOutput::Close(link) => self.links.remove(&link).into_iter().for_each(|link| net.close_by_edge(link)),
+                EdgeDriverOutput::Answered { session, number, verdict } if session == self.own_session() => {
+                    self.own_answers.insert(number, verdict);
+                }
                 EdgeDriverOutput::Answered { session, number, verdict } => self.answered.push((session, number, verdict)),
                 EdgeDriverOutput::Bounce(bounce) => self.bounced.push(bounce),
                 EdgeDriverOutput::Home(_) | EdgeDriverOutput::Hole(_) => {}

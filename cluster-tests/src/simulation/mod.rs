@@ -11,6 +11,7 @@
 //! guarantees are: one sequence of entries, an order of proposals within an activation, and a barrier that only the leader
 //! passes.
 
+pub(crate) mod backend;
 mod chaos;
 pub mod client;
 pub mod crowd;

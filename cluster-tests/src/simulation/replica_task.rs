@@ -14,6 +14,7 @@ use conclave_cluster::{Incarnation, Lives, Replica};
 use conclave_muc::{Letter, Service};
 use conclave_xmpp::{BareJid, Timestamp};
 
+use super::backend::Job;
 use super::log::SimulatedLog;
 use super::net::{AgendaEvent, SimulatedNet};
 use super::store::Store;
@@ -51,13 +52,16 @@ pub struct ReplicaTask {
     pub store: Store,
     /// Whether the home hears of no finished checkpoint.
     pub is_store_stalled: bool,
+    pub is_disk_full: bool,
     /// The first round of this process. It tells the barriers of this process from those of one that died.
-    first_round: u64,
+    pub first_round: u64,
     /// Its clock is fast by this time, in milliseconds.
     skew: u64,
     /// The reads for accounts that are under way.
     reads: Vec<AccountRead>,
     pub dispatches: Vec<Dispatch>,
+    /// Only a play with a backend causes these, and takes them.
+    pub jobs: Vec<Job>,
 }
 
 impl ReplicaTask {
@@ -71,10 +75,12 @@ impl ReplicaTask {
             driver,
             store,
             is_store_stalled: false,
+            is_disk_full: false,
             first_round: now << 20,
             skew,
             reads: Vec::new(),
             dispatches: Vec::new(),
+            jobs: Vec::new(),
         }
     }
 
@@ -87,7 +93,7 @@ impl ReplicaTask {
     }
 
     fn at(&self, net: &SimulatedNet) -> Moment {
-        Moment { now: net.now, time: Timestamp(net.now + self.skew), disk_full: false }
+        Moment { now: net.now, time: Timestamp(net.now + self.skew), disk_full: self.is_disk_full }
     }
 
     /// Applies the next entries, `many` at most.
@@ -197,7 +203,13 @@ impl ReplicaTask {
     }
 
     pub fn tick(&mut self, net: &mut SimulatedNet, log: &mut SimulatedLog) {
-        self.driver.tick(self.at(net));
+        self.drive(net, log, |driver, at| driver.tick(at));
+    }
+
+    /// Gives the driver an input, and carries out its outputs.
+    pub fn drive(&mut self, net: &mut SimulatedNet, log: &mut SimulatedLog, input: impl FnOnce(&mut ReplicaDriver<u64>, Moment)) {
+        let at = self.at(net);
+        input(&mut self.driver, at);
         self.carry_out(net, log);
     }
 
@@ -220,19 +232,13 @@ impl ReplicaTask {
                     let stanzas = self.store.read(&reading.query);
                     self.driver.was_read(reading, Ok(stanzas), self.at(net));
                 }
-                ReplicaDriverOutput::ReadFeed(read) => {
-                    let Ok(page) = conclave_cluster::feed::read(&read.query, read.newest, &self.store.feed);
-                    self.driver.feed_was_read(&read, Some(page), self.at(net));
-                }
-                // The simulated meta has no settings.
-                ReplicaDriverOutput::ConfirmSettings { epoch } => self.driver.settings_confirmed(epoch, None, self.at(net)),
+                ReplicaDriverOutput::ReadFeed(read) => self.jobs.push(Job::ReadFeed(read)),
+                ReplicaDriverOutput::ConfirmSettings { epoch } => self.jobs.push(Job::ConfirmSettings { epoch }),
                 ReplicaDriverOutput::LookUp(asked) => {
                     let revisions = self.store.look_up(&asked.lookup);
                     self.driver.looked_up(&asked, revisions, self.at(net));
                 }
-                ReplicaDriverOutput::Consult(asked) => {
-                    self.driver.consulted(asked.id, Err(conclave_muc::consent::NoVerdict::NotAsked), self.at(net))
-                }
+                ReplicaDriverOutput::Consult(asked) => self.jobs.push(Job::Consult(asked)),
                 ReplicaDriverOutput::Count(asked) => net.after(COUNT_PAUSE, AgendaEvent::Counted(self.node, asked)),
                 ReplicaDriverOutput::ReadAccount(read) => {
                     self.reads.push(*read);

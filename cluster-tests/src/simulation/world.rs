@@ -292,6 +292,11 @@ impl World {
         }
     }
 
+    /// The replica of a node, if that runs.
+    pub(crate) fn replica_task(&self, node: u32) -> Option<&ReplicaTask> {
+        self.nodes.get(&node).filter(|node| node.alive)?.replica.as_ref()
+    }
+
     pub(crate) fn with_replica(&mut self, node: u32, act: impl FnOnce(&mut ReplicaTask, &mut SimulatedNet, &mut SimulatedLog)) {
         let World { net, log, nodes, .. } = self;
         if let Some(task) = nodes.get_mut(&node).filter(|node| node.alive).and_then(|node| node.replica.as_mut()) {

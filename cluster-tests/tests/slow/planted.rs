@@ -82,6 +82,9 @@ bugs! {
     new_before_old: "new-before-old"
     held_unkept: "held-unkept"
     heir_unkept: "heir-unkept"
+    gap_unreported: "gap-unreported"
+    old_settings_logged: "old-settings-logged"
+    allowed_after_timeout: "allowed-after-timeout"
 }
 
 /// Each bug takes a minute or two. Its runs are made and judged in processes of their own, in which no other test has planted a bug.

@@ -311,10 +311,14 @@ impl Room {
         self.existing.as_deref().map_or(0, |existing| existing.sessions.size())
     }
 
+    /// All occupants, also the hidden ones.
+    pub fn occupants(&self) -> impl Iterator<Item = &Arc<Occupant>> {
+        self.existing.as_deref().into_iter().flat_map(|existing| existing.occupants.values())
+    }
+
     /// All sessions in the room, each with its nick.
     pub fn seats(&self) -> impl Iterator<Item = (&Nick, &Seat)> {
-        let occupants = self.existing.as_deref().into_iter().flat_map(|existing| existing.occupants.values());
-        occupants.flat_map(|occupant| occupant.seats.iter().map(|seat| (&occupant.nick, seat)))
+        self.occupants().flat_map(|occupant| occupant.seats.iter().map(|seat| (&occupant.nick, seat)))
     }
 
     /// The seat of a session, if it is in the room.

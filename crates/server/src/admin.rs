@@ -33,6 +33,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub use error::{AdminError, AdminResult, Reason};
+pub use feed::event_json::EventJson;
 #[cfg(test)]
 pub(crate) use protocol::Target;
 pub use protocol::{AdminRequest, AdminResponse, NodeStatus, SettingLine};

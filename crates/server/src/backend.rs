@@ -1,7 +1,7 @@
 //! The node's client for the backend that guards rooms.
 
 pub(crate) mod alarms;
-mod question_json;
+pub(crate) mod question_json;
 pub(crate) mod signing;
 
 use std::sync::{Arc, Mutex};

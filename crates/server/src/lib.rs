@@ -12,6 +12,8 @@ pub mod run;
 mod terminal;
 mod upload_host;
 
+pub use backend::question_json::question as question_json;
+
 /// A busy node spends an eighth of its CPU time in glibc's allocator. This one is set in the library, so that tests use it too.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -36,7 +36,7 @@ impl Stage {
         self.owners_prove();
         self.all_go_in();
         self.pass(grace_ms + GONE_WITHIN);
-        let quiet = self.world.run_until(20_000, World::is_quiet);
+        let quiet = self.run_until(20_000, World::is_quiet);
         assert!(quiet, "I13: something is not everywhere 20000 ms after the last grace: {}", self.world.unrest());
         self.hear();
     }

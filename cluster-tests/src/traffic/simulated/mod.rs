@@ -3,6 +3,7 @@
 //!
 //! The people know nothing of a clock. They act one after the other, and all of them hear what has come before the next one acts.
 
+mod backend;
 mod finale;
 mod life;
 mod person;
@@ -13,7 +14,9 @@ use super::kind::TrafficKind;
 use super::profile::Profile;
 use crate::dice::Dice;
 use crate::judge::{Finding, Phase, Run, RunPlan};
+use crate::simulation::backend::SimulatedBackend;
 use crate::simulation::{ALL, Chaos, World, WorldSettings};
+pub use backend::play_with_backend;
 use person::Person;
 use scribe::Scribe;
 
@@ -35,6 +38,7 @@ struct Stage {
     dice: Dice,
     people: Vec<Person>,
     findings: Vec<Finding>,
+    backend: Option<SimulatedBackend>,
 }
 
 /// Plays a profile under all kinds of faults. A seed gives the same play on any machine.
@@ -43,25 +47,17 @@ struct Stage {
 ///
 /// If the cluster does not come to rest after the faults.
 pub fn play(profile: Profile, seed: u64) -> Run {
-    let settings = WorldSettings { judged: true, ..WorldSettings::default() };
-    let cast = profile.cast();
-    let people = (0..cast.parts.len()).map(|at| Person::new(&cast, at)).collect();
-    let mut stage = Stage {
-        people,
-        cast,
-        world: World::new(seed, settings.clone()),
-        scribe: Scribe::default(),
-        dice: Dice::new(seed ^ 0x0bad_cafe),
-        findings: Vec::new(),
-    };
+    let mut stage = Stage::new(profile, seed);
     stage.set();
     stage.endure();
-    stage.prove(settings.grace_ms);
+    stage.heal();
+    stage.prove(settings().grace_ms);
     stage.end();
-    let Stage { world, scribe, mut findings, .. } = stage;
-    findings.extend(world.disagreements().iter().map(|what| Finding { what: what.clone() }));
-    let (plan, journal, replicas) = (plan(profile, seed, &settings), world.journal(), world.ends_of_replicas());
-    Run { plan, history: scribe.history(), journal, replicas, samples: Vec::new(), findings }
+    stage.into_run(plan(profile, seed, &settings()))
+}
+
+fn settings() -> WorldSettings {
+    WorldSettings { judged: true, ..WorldSettings::default() }
 }
 
 /// The plan for the judge. It names no kind of fault: the dice pick among them, so none of them must come.
@@ -83,6 +79,27 @@ fn plan(profile: Profile, seed: u64, settings: &WorldSettings) -> RunPlan {
 }
 
 impl Stage {
+    fn new(profile: Profile, seed: u64) -> Stage {
+        let cast = profile.cast();
+        Stage {
+            people: (0..cast.parts.len()).map(|at| Person::new(&cast, at)).collect(),
+            cast,
+            world: World::new(seed, settings()),
+            scribe: Scribe::default(),
+            dice: Dice::new(seed ^ 0x0bad_cafe),
+            findings: Vec::new(),
+            backend: None,
+        }
+    }
+
+    fn into_run(self, plan: RunPlan) -> Run {
+        let Stage { world, scribe, mut findings, .. } = self;
+        findings.extend(world.disagreements().iter().map(|what| Finding { what: what.clone() }));
+
+        let (journal, replicas) = (world.journal(), world.ends_of_replicas());
+        Run { plan, history: scribe.history(), journal, replicas, samples: Vec::new(), findings }
+    }
+
     fn begin(&mut self, phase: Phase) {
         self.scribe.phase(self.world.now(), phase);
     }
@@ -122,10 +139,13 @@ impl Stage {
             let pause = 1 + self.dice.below(12) as u64;
             self.pass(pause);
         }
+    }
+
+    fn heal(&mut self) {
         self.begin(Phase::Heal);
         self.world.heal();
         // A false failure detection lasts until its node has registered again, which can take longer than the grace.
-        let quiet = self.world.run_until(20_000, |world| world.are_all_registered() && world.is_quiet());
+        let quiet = self.run_until(20_000, |world| world.are_all_registered() && world.is_quiet());
         assert!(quiet, "I13: something is not everywhere 20000 ms after the last fault: {}", self.world.unrest());
         self.hear();
     }
@@ -152,8 +172,22 @@ impl Stage {
 
     /// Lets time pass, and then everybody hears what has come.
     fn pass(&mut self, milliseconds: u64) {
+        if self.backend.is_some() {
+            return self.pass_with_backend(milliseconds);
+        }
+
         self.world.run(milliseconds);
         self.hear();
+    }
+
+    /// Lets time pass until `is_so` is true, for at most this many milliseconds. Returns whether it is.
+    fn run_until(&mut self, milliseconds: u64, is_so: impl Fn(&World) -> bool) -> bool {
+        if self.backend.is_none() {
+            return self.world.run_until(milliseconds, is_so);
+        }
+
+        self.until("the cluster is at rest", milliseconds, |stage| is_so(&stage.world));
+        is_so(&self.world)
     }
 
     fn hear(&mut self) {

@@ -9,6 +9,7 @@ use super::scribe::Scribe;
 use crate::dice::Dice;
 use crate::judge::{Act, ActResult, Event};
 use crate::simulation::World;
+use crate::traffic::backend::Guard;
 use crate::traffic::cast::{Cast, Habit, Persona};
 use crate::traffic::kind::TrafficKind;
 use crate::traffic::scripts::{View, archive, race};
@@ -32,6 +33,8 @@ pub(super) struct Person {
     errands: VecDeque<(usize, Act)>,
     /// Whether each send succeeded, by its name.
     outcomes: BTreeMap<String, bool>,
+    /// The guard of each room; empty without a backend.
+    pub guards: Vec<Guard>,
 }
 
 impl Person {
@@ -46,6 +49,7 @@ impl Person {
             seats: cast.rooms.iter().map(|_| Seat::outside(&part.nick)).collect(),
             errands: VecDeque::new(),
             outcomes: BTreeMap::new(),
+            guards: Vec::new(),
             part,
         }
     }
@@ -131,6 +135,9 @@ impl Person {
     pub fn ask(&mut self, room: usize, mut act: Act, world: &mut World, scribe: &mut Scribe) -> String {
         self.sent += 1;
         let send = format!("{}-{}-{}", self.part.account, self.part.resource, self.sent);
+        if self.guards.get(room).is_some_and(|guard| guard.strips(&act)) {
+            act = Act::Ping;
+        }
         self.seats[room].complete(&mut act, &send, &mut self.dice);
         if let Some(life) = &mut self.life {
             life.ask(&send, (room, &mut self.seats[room]), act, world, scribe);

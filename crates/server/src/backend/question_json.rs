@@ -11,7 +11,8 @@ use crate::admin::message_json::MessageJson;
 /// The maximum size of an answer. A verdict with a long reason fits; more is probably an error page.
 pub(super) const ANSWER_BYTES_MAX: usize = 4096;
 
-pub(super) fn question(question: &Question) -> String {
+/// The body that the backend gets.
+pub fn question(question: &Question) -> String {
     let (kind, data) = match &question.requested {
         Requested::Join { jid, nick, affiliation } => {
             ("join.requested", json!({"jid": jid.as_str(), "nick": nick.to_string(), "affiliation": affiliation.as_str()}))
