@@ -6,6 +6,9 @@ use crate::{Element, Message};
 /// The five chat states (XEP-0085 §5.1).
 const CHAT_STATES: [&str; 5] = ["active", "composing", "gone", "inactive", "paused"];
 
+/// The hints of XEP-0334 §4, and two earlier names that clients still send. An unknown name could be any text.
+const HINTS: [&str; 6] = ["no-copy", "no-permanent-store", "no-store", "store", "no-permanent-storage", "no-storage"];
+
 /// The maximum length of the thread id or origin id in a chat state message. RFC 6121 §5.2.5 recommends a UUID.
 const ID_BYTES_MAX: usize = 128;
 
@@ -54,10 +57,19 @@ fn is_harmless(payload: &Element) -> bool {
     match payload.namespace() {
         ns::CHAT_STATES => CHAT_STATES.contains(&payload.name()) && is_empty,
         // Allow hints, receipt requests, marker requests and origin ids. Some client libraries add them to every message.
-        ns::HINTS | ns::RECEIPTS | ns::CHAT_MARKERS => is_empty,
+        ns::HINTS => HINTS.contains(&payload.name()) && is_empty,
+        ns::RECEIPTS => payload.name() == "request" && is_empty,
+        ns::CHAT_MARKERS => payload.name() == "markable" && is_empty,
         ns::STANZA_ID => payload.name() == "origin-id" && has_only_id(payload),
-        _ => payload.is("thread", ns::CLIENT) && payload.children().next().is_none() && payload.text().len() <= ID_BYTES_MAX,
+        _ => payload.is("thread", ns::CLIENT) && is_bare_thread(payload),
     }
+}
+
+/// Whether a thread has nothing but its id, and perhaps that of its parent.
+fn is_bare_thread(thread: &Element) -> bool {
+    let has_parent = thread.attribute("parent").is_some_and(|parent| parent.len() <= ID_BYTES_MAX);
+    let has_more = thread.attributes().len() > usize::from(has_parent) || thread.children().next().is_some();
+    !has_more && thread.text().len() <= ID_BYTES_MAX
 }
 
 #[cfg(test)]
@@ -76,6 +88,7 @@ mod tests {
             (format!("{state}<displayed xmlns='urn:xmpp:chat-markers:0' id='1'/>"), false),
             (format!("{state}<body>hi</body>"), false),
             (format!("{state}{state}"), false),
+            (format!("{state}<markable xmlns='urn:xmpp:chat-markers:0'/><thread parent='p'>t</thread>"), true),
             (format!("{state}<thread>{}</thread>", "t".repeat(ID_BYTES_MAX + 1)), false),
             ("<composing xmlns='http://jabber.org/protocol/chatstates'>hi</composing>".to_owned(), false),
             ("<shouting xmlns='http://jabber.org/protocol/chatstates'/>".to_owned(), false),

@@ -51,6 +51,10 @@ fn every_message_with_text_needs_a_yes() {
         "<active xmlns='http://jabber.org/protocol/chatstates'>WORD</active>",
         &format!("{MARKER}<x xmlns='urn:example'>WORD</x>"),
         &format!("{STATE}<body>WORD</body>"),
+        &format!("{STATE}<WORD xmlns='urn:xmpp:hints'/>"),
+        &format!("{STATE}<WORD xmlns='urn:xmpp:receipts'/>"),
+        &format!("{MARKER}<WORD xmlns='urn:xmpp:chat-markers:0'/>"),
+        &format!("{STATE}<thread note='WORD'>t</thread>"),
     ] {
         assert_needs_a_yes(&say(payloads), "groupchat");
         assert_needs_a_yes(&whisper(payloads), "private to Owner");
