@@ -7,6 +7,7 @@ pub(crate) mod signing;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use conclave_cluster::home::VERDICT_MS_MAX;
 use conclave_config::Settings;
 use conclave_logins::{Endpoint, EndpointSettings, LiveFile};
 use conclave_node::locks::Locked;
@@ -21,8 +22,8 @@ use tracing::warn;
 use alarms::Failures;
 use signing::Secrets;
 
-/// The timeout of a call. A home gives a question less if the request has waited.
-const CALL_MAX: Duration = Duration::from_secs(2);
+/// The timeout of a call. A question gets all of it, however long its request has waited for a turn.
+const CALL_MAX: Duration = Duration::from_millis(VERDICT_MS_MAX);
 
 /// All clones share their connections.
 #[derive(Clone)]
