@@ -5,6 +5,7 @@ use conclave_cluster::meta::ServiceSettings;
 
 use super::Settings;
 use super::key::Key;
+use super::service_terms::with_backend_keys;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InForce {
@@ -19,6 +20,7 @@ pub struct InForce {
 impl Settings {
     /// The effective value of every setting. `cluster` has the known cluster-wide values, which override the node's own.
     pub fn in_force(&self, cluster: &ServiceSettings) -> Vec<InForce> {
+        let cluster = with_backend_keys(cluster);
         let line = |key: &Key| {
             let (name, given) = (key.name, self.sources.get(key.name));
             let own = given.filter(|_| !key.is_of_the_service()).map_or_else(|| key.show(self), |(value, _)| value.clone());

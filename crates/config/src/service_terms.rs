@@ -2,7 +2,7 @@
 //! cluster is created.
 
 use conclave_cluster::meta::ServiceSettings;
-use conclave_muc::{RoomDefaults, Service};
+use conclave_muc::{BackendSettings, RoomDefaults, Service};
 use conclave_xmpp::Feature;
 
 use super::key::{Key, Scope};
@@ -27,13 +27,25 @@ impl Settings {
     /// Lists this node's explicit settings that the cluster overrides, as (key, node's value, cluster's value). `service` and
     /// `shards` are the cluster's values.
     pub fn overruled(&self, service: &ServiceSettings, shards: u16) -> Vec<(&'static str, String, String)> {
-        let (mut own, mut holds) = (self.of_the_service(), service.clone());
+        let (mut own, mut holds) = (self.of_the_service(), with_backend_keys(service));
         own.insert(SHARDS.to_owned(), self.shards.to_string());
         holds.insert(SHARDS.to_owned(), shards.to_string());
         let told = service_keys().chain([SHARDS]).filter(|key| self.given.contains(key));
         let both = told.filter_map(|key| Some((key, own.get(key)?.clone(), holds.get(key)?.clone())));
         both.filter(|(_, own, holds)| own != holds).collect()
     }
+}
+
+/// A cluster that is older than the backend's settings lacks them. They are empty then: a node's own values never fill in for these.
+/// An empty `service` stands for an unknown cluster, and stays empty.
+pub(crate) fn with_backend_keys(service: &ServiceSettings) -> ServiceSettings {
+    let mut complete = service.clone();
+    if !service.is_empty() {
+        for key in BackendSettings::KEYS {
+            complete.entry(key.to_owned()).or_default();
+        }
+    }
+    complete
 }
 
 impl ServiceTerms {

@@ -57,6 +57,11 @@ impl RoomPrefixes {
         self.0.is_empty()
     }
 
+    /// Whether the set has every room of `other`.
+    pub fn includes(&self, other: &RoomPrefixes) -> bool {
+        other.0.iter().all(|item| self.0.iter().any(|prefix| prefix == ALL || item.starts_with(prefix.as_str())))
+    }
+
     /// Whether the set has `room`.
     pub fn covers(&self, room: &BareJid) -> bool {
         self.0.iter().any(|prefix| prefix == ALL || room.local().is_some_and(|name| name.starts_with(prefix.as_str())))

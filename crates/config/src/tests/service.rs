@@ -111,6 +111,16 @@ fn what_the_service_says_holds_and_what_is_not_understood_does_not() {
 }
 
 #[test]
+fn a_cluster_from_before_the_guards_overrules_those_of_a_node() {
+    let settings = load(&format!("{MINIMAL}guarded_joins = ['live']\n"), &[], &[]).settings();
+    let mut service = settings.of_the_service();
+    service.remove("guarded_joins");
+
+    assert_eq!(settings.overruled(&service, settings.shards), [("guarded_joins", "live".to_owned(), String::new())]);
+    assert!(settings.in_force(&service).iter().any(|setting| setting.name == "guarded_joins" && setting.value.is_empty()));
+}
+
+#[test]
 fn the_settings_for_a_backend_are_normalised_and_need_their_level() {
     for (key, text, kept) in [
         ("events", "room.created message.sent room.created", "message.sent room.created"),

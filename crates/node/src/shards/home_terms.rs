@@ -165,7 +165,7 @@ fn upload_terms(ServiceTerms { files_url, limits, .. }: &ServiceTerms, inputs: &
 
 fn say_what_is_overruled(settings: &Settings, meta: &Meta) {
     for (key, own, holds) in settings.overruled(meta.service(), meta.shards()) {
-        let change = if meta.service().contains_key(key) {
+        let change = if meta.service().contains_key(key) || BackendSettings::KEYS.contains(&key) {
             "Use `conclave settings set` to change the cluster's value"
         } else {
             "The cluster's value cannot be changed"

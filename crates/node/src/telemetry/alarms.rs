@@ -34,6 +34,8 @@ pub enum Alarm {
     Failing(Dependency),
     /// Rooms are guarded, but this node has no backend to ask.
     BackendMissing,
+    /// The settings name a guard that is not in force.
+    GuardIgnored,
     /// The wall clock is far from the cluster's time.
     ClockWrong,
     /// The newest timestamp of a shard is in the future.
@@ -52,7 +54,7 @@ pub enum Alarm {
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 26] = [
+const NAMES: [(Alarm, &str); 27] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::DiskStalled, "disk_stalled"),
     (Alarm::CheckpointSlow, "checkpoint_slow"),
@@ -71,6 +73,7 @@ const NAMES: [(Alarm, &str); 26] = [
     (Alarm::Failing(Dependency::Certificate), "certificate_failing"),
     (Alarm::Failing(Dependency::Backend), "backend_failing"),
     (Alarm::BackendMissing, "backend_missing"),
+    (Alarm::GuardIgnored, "guard_ignored"),
     (Alarm::ClockWrong, "clock_wrong"),
     (Alarm::TimeAhead, "time_ahead"),
     (Alarm::NoStandby, "no_standby"),

@@ -1,15 +1,17 @@
-//! The alarms `backend_missing` and `backend_failing`.
+//! The alarms `backend_missing`, `backend_failing` and `guard_ignored`.
 //!
 //! The node sends no probes: a backend could act on a made-up question, and its answer to anything else would prove little.
 
 use std::future::pending;
 use std::time::Duration;
 
+use conclave_muc::BackendSettings;
 use conclave_node::Node;
 use conclave_node::locks::Locked;
 use conclave_node::shards::home_terms::backend_settings_of;
 use conclave_node::telemetry::alarms::Alarm;
 use conclave_node::telemetry::dependencies::{self, Dependency};
+use conclave_xmpp::Feature;
 use tokio::time::Instant;
 
 use super::Backend;
@@ -49,12 +51,14 @@ impl Failures {
     }
 }
 
-/// Keeps both alarms up to date. Never returns.
+/// Keeps the alarms up to date. Never returns.
 pub(crate) async fn watch(node: &Node, backend: Option<&Backend>) {
-    match backend {
-        Some(backend) => dependencies::watch(node.metrics.clone(), Dependency::Backend, |_| probe(backend)).await,
-        None => watch_guards(node).await,
-    }
+    let watch_failures = async {
+        if let Some(backend) = backend {
+            dependencies::watch(node.metrics.clone(), Dependency::Backend, |_| probe(backend)).await;
+        }
+    };
+    tokio::join!(watch_failures, watch_guards(node));
 }
 
 async fn probe(backend: &Backend) -> Result<(), String> {
@@ -63,11 +67,15 @@ async fn probe(backend: &Backend) -> Result<(), String> {
 }
 
 async fn watch_guards(node: &Node) {
+    let own = backend_settings_of(&node.settings.of_the_service());
     let mut meta = node.cluster.meta();
     loop {
-        let settings = backend_settings_of(meta.borrow_and_update().service());
-        let is_needed = !settings.guarded_joins.is_empty() || !settings.guarded_messages.is_empty();
-        node.metrics.alarms.set(Alarm::BackendMissing, is_needed.then(|| MISSING.to_owned()));
+        let level = meta.borrow_and_update().feature_level();
+        let cluster = backend_settings_of(meta.borrow().service());
+
+        let is_missing = has_guards(&cluster) && node.settings.backend_url.is_none();
+        node.metrics.alarms.set(Alarm::BackendMissing, is_missing.then(|| MISSING.to_owned()));
+        node.metrics.alarms.set(Alarm::GuardIgnored, ignored_guard(&own, &cluster, level));
 
         if meta.changed().await.is_err() {
             return pending().await;
@@ -75,9 +83,57 @@ async fn watch_guards(node: &Node) {
     }
 }
 
+fn has_guards(settings: &BackendSettings) -> bool {
+    !settings.guarded_joins.is_empty() || !settings.guarded_messages.is_empty()
+}
+
+/// Why rooms are open although the settings guard them. Such rooms work, so nothing else would tell the operator.
+fn ignored_guard(own: &BackendSettings, cluster: &BackendSettings, feature_level: u32) -> Option<String> {
+    if !Feature::Guards.exists_at(feature_level) && (has_guards(own) || has_guards(cluster)) {
+        return Some("no room is guarded at the cluster's feature level; run `conclave cluster upgrade`".to_owned());
+    }
+
+    let key = if !cluster.guarded_joins.includes(&own.guarded_joins) {
+        "guarded_joins"
+    } else if !cluster.guarded_messages.includes(&own.guarded_messages) {
+        "guarded_messages"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "`{key}` in this node's settings names rooms that the cluster does not guard. Use `conclave settings set {key}`, or \
+         remove it from the node's settings and restart the node"
+    ))
+}
+
 #[cfg(test)]
 mod tests {
+    use conclave_muc::RoomPrefixes;
+
     use super::*;
+
+    #[test]
+    fn a_guard_that_is_not_in_force_raises_the_alarm() {
+        let guarding = |text: &str| BackendSettings {
+            guarded_messages: RoomPrefixes::from_stored(text.split_whitespace().map(str::to_owned).collect()),
+            ..BackendSettings::default()
+        };
+
+        for (own, cluster, level) in [("", "", 17), ("", "live", 18), ("live-", "deal live", 18), ("live", "*", 18)] {
+            assert_eq!(ignored_guard(&guarding(own), &guarding(cluster), level), None);
+        }
+
+        for (own, cluster, level, advice) in [
+            ("live", "", 17, "cluster upgrade"),
+            ("", "live", 17, "cluster upgrade"),
+            ("live", "", 18, "settings set guarded_messages"),
+            ("deal live", "live", 18, "settings set guarded_messages"),
+            ("*", "live", 18, "settings set guarded_messages"),
+        ] {
+            let alarm = ignored_guard(&guarding(own), &guarding(cluster), level);
+            assert!(alarm.is_some_and(|text| text.contains(advice)), "{own:?} and {cluster:?} at level {level}");
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn three_failures_in_a_row_raise_the_alarm_until_a_verdict_or_a_long_silence() {

@@ -85,6 +85,9 @@ fn guards_without_a_backend_refuse_and_raise_an_alarm() {
     within(LIMIT, "the alarm", || is_raised().then_some(()));
     server.dev.on(1, &["settings", "set", "guarded_joins", ""]);
     within(LIMIT, "the end of the alarm", || (!is_raised()).then_some(()));
+
+    let is_ignored = || server.metrics().contains(r#"{alarm="guard_ignored"} 1"#);
+    within(LIMIT, "the alarm for the guard in the environment", || is_ignored().then_some(()));
 }
 
 #[test]
