@@ -146,10 +146,10 @@ fn add_messages<S: EventSource>(items: &mut [FeedItem], source: &S) -> Result<()
 }
 
 impl ShardPage {
-    /// Removes the messages of rooms that have ended. The archive wipes those only after a while.
+    /// Removes the messages of archives that have ended. The files wipe those only after a while.
     pub(crate) fn erase_ended(&mut self, shard: &Shard) {
         for (room, sent) in self.items.iter_mut().filter_map(FeedItem::sent_mut) {
-            if shard.room(room).and_then(|room| room.archive()) != sent.archive {
+            if shard.archive_of(room) != sent.archive {
                 sent.message = None;
             }
         }

@@ -3,6 +3,7 @@
 use conclave_muc::BackendSettings;
 use conclave_muc::archive::Archived;
 use conclave_muc::events::{Event, EventRecord, Transition};
+use conclave_xmpp::BareJid;
 
 use super::{AppliedEntry, Shard};
 use crate::feed::ShardCursor;
@@ -46,6 +47,14 @@ impl Shard {
     /// The place after the newest committed event.
     pub fn newest_event(&self) -> ShardCursor {
         self.backend.newest
+    }
+
+    /// The id of a room's archive, also if its tombstone keeps it.
+    pub(crate) fn archive_of(&self, jid: &BareJid) -> Option<u64> {
+        match self.rooms.get(jid) {
+            Some(room) => room.archive(),
+            None => self.tombstones.get(jid)?.tombstone()?.kept.map(|kept| kept.archive),
+        }
     }
 
     /// Numbers the events of the entry that was just applied, and puts them after its other archive records.

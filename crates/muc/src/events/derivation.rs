@@ -60,11 +60,14 @@ impl Transition<'_> {
             _ => None,
         })?;
 
-        let account_of = |nick: &Nick| existing.occupants.get(nick).map(|occupant| &occupant.jid).or(existing.reserved.get(nick));
+        let jid = match change {
+            Change::Announce(announcement) => announcement.from.clone(),
+            _ => message.nick.as_ref().and_then(|nick| existing.occupants.get(nick)).map(|occupant| occupant.jid.clone()),
+        };
         let archive = existing.archive.filter(|_| existing.config.archiving && is_archived(change));
         Some(SentMessage {
             id: message.stanza_id.clone(),
-            jid: message.nick.as_ref().and_then(account_of).cloned(),
+            jid,
             nick: message.nick.clone(),
             archive,
             content_bytes: archive.map_or(0, |_| message.content.as_str().len() as u32),

@@ -157,3 +157,13 @@ fn a_full_disk_counts_the_events_of_entries_that_archive_nothing_else() {
     bench.ask_together([("eve", join("Eve")), ("ann", destroy())]);
     assert_eq!(read_on(&mut bench, &mut cursor), ["lost 5 to 5", "room.destroyed"]);
 }
+
+#[test]
+fn a_destroyed_room_that_keeps_its_archive_keeps_the_text_of_its_events() {
+    let mut bench = room_with_events("message.sent room.destroyed");
+    let mut cursor = now(&mut bench);
+    bench.ask_each("ann", [configure("muc#roomconfig_persistentroom", "1"), configure("muc#roomconfig_keeparchive", "1")]);
+    bench.ask_each("ann", [say("hello"), destroy()]);
+
+    assert_eq!(read_on(&mut bench, &mut cursor), ["message.sent ann@h hello", "room.destroyed"]);
+}
