@@ -51,6 +51,8 @@ pub enum FeedStart {
     Oldest,
     /// After the newest committed event. The page is empty, and gives the cursor.
     Now,
+    /// Like `Now`, but without a barrier, so a home that is cut off may give an older place.
+    Applied,
     /// After this place.
     After(ShardCursor),
 }

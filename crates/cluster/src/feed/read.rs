@@ -13,7 +13,7 @@ use crate::wire::events::encode_event;
 /// The page for `query`, if it needs no archive. `newest` is the place after the shard's newest event.
 pub(crate) fn without_archive(query: &FeedQuery, newest: ShardCursor) -> Option<ShardPage> {
     let next = match query.start {
-        FeedStart::Now => newest,
+        FeedStart::Now | FeedStart::Applied => newest,
         FeedStart::Oldest if newest.number == 0 => newest,
         FeedStart::After(cursor) if cursor.number == newest.number && cursor.time == newest.time => cursor,
         FeedStart::Oldest | FeedStart::After(_) => return None,

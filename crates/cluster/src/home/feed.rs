@@ -8,7 +8,7 @@ use super::barrier::Unlogged;
 use super::context::HomeContext;
 use super::{Home, HomeOutput};
 use crate::delivery::answer::{Answer, Verdict};
-use crate::feed::{self, FeedQuery, ShardCursor, ShardPage};
+use crate::feed::{self, FeedQuery, FeedStart, ShardCursor, ShardPage};
 use crate::shard::Shard;
 
 /// The maximum number of open reads. Readers retry after a timeout, so a hung disk would otherwise collect reads without end.
@@ -37,11 +37,15 @@ impl HomeContext<'_> {
         self.shared.reading.insert((read.session, read.number));
         self.shared.feed_reads += 1;
 
+        if query.start == FeedStart::Applied {
+            return self.start_feed_read(Box::new(read));
+        }
+
         self.queue(Unlogged { feed_read: Some(Box::new(read)), ..Unlogged::default() });
         self.begin_barrier();
     }
 
-    /// Goes on with a read whose barrier has passed.
+    /// Goes on with a read that has passed its barrier, or needs none.
     pub fn start_feed_read(&mut self, mut read: Box<FeedRead>) {
         read.newest = self.shard.newest_event();
         match feed::without_archive(&read.query, read.newest) {

@@ -23,6 +23,10 @@ use reads::Reads;
 /// The time between two polls of a shard. It is most of the delay with which a waiting reader gets an event.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+/// The time between two polls with a barrier, unless a reader needs one. A barrier costs a round trip to the other replicas, but
+/// only it reveals a home that is cut off.
+const BARRIER_INTERVAL: Duration = Duration::from_secs(2);
+
 /// A shard counts as unavailable while a request to it is older than this. The request goes on, so a slow shard still delivers.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
@@ -48,6 +52,7 @@ struct ShardFeed {
 
 #[derive(Clone, Copy)]
 struct Poll {
+    /// When the last poll with a barrier began. `end` includes all that was committed then.
     began: Instant,
     /// `None` if the shard is unavailable.
     end: Option<ShardCursor>,
@@ -119,11 +124,15 @@ impl SharedFeed {
         let state = self.shard(shard);
         state.poll_wanted.notified().await;
 
+        let mut is_wanted = true;
         loop {
             let began = Instant::now();
-            self.poll(shard, began).await;
+            match state.recent_barrier().filter(|_| !is_wanted) {
+                Some(barrier) => self.poll(shard, FeedStart::Applied, barrier).await,
+                None => self.poll(shard, FeedStart::Now, began).await,
+            }
 
-            let is_wanted = timeout_at(began + POLL_INTERVAL, state.poll_wanted.notified()).await.is_ok();
+            is_wanted = timeout_at(began + POLL_INTERVAL, state.poll_wanted.notified()).await.is_ok();
             let has_reads = state.reads.locked().expire();
             // This counts under the lock of `last_poll`, so a new reader is either counted, or finds `None` and asks for a poll.
             let stop_if_unused = |poll: &mut Option<Poll>| poll.take_if(|_| self.changes.receiver_count() == 0).is_some();
@@ -133,8 +142,8 @@ impl SharedFeed {
         }
     }
 
-    async fn poll(&self, shard: u16, began: Instant) {
-        let mut answer = pin!((self.ask_home)(shard, query(FeedStart::Now, 1)));
+    async fn poll(&self, shard: u16, start: FeedStart, began: Instant) {
+        let mut answer = pin!((self.ask_home)(shard, query(start, 1)));
         let page = match timeout(ANSWER_MAX, &mut answer).await {
             Ok(page) => page,
             Err(_) => {
@@ -148,17 +157,18 @@ impl SharedFeed {
     fn publish(&self, shard: u16, poll: Poll) {
         let state = self.shard(shard);
         let before = state.end();
-        let has_changed = before.map(|end| end.number) != poll.end.map(|end| end.number);
 
-        // Keeping an equivalent end gives all readers of `now` one cursor, so that they share their pages.
-        let end = if has_changed { poll.end } else { before };
-        match end {
-            Some(end) => state.reads.locked().confirm(end),
-            None => state.reads.locked().forget_confirmed(),
+        // The history may have gone back while the shard was unavailable, or was not polled.
+        let goes_on = before.zip(poll.end).is_some_and(|(before, end)| before == end || before.number < end.number);
+        if !goes_on {
+            state.reads.locked().forget_confirmed();
+        }
+        if let Some(end) = poll.end {
+            state.reads.locked().confirm(end);
         }
 
-        state.last_poll.send_replace(Some(Poll { end, ..poll }));
-        if has_changed {
+        state.last_poll.send_replace(Some(poll));
+        if before != poll.end {
             self.changes.send_replace(());
         }
     }
@@ -174,6 +184,12 @@ impl SharedFeed {
 }
 
 impl ShardFeed {
+    /// When the last barrier began; `None` if the next is due. Only a barrier ends an outage.
+    fn recent_barrier(&self) -> Option<Instant> {
+        let poll = (*self.last_poll.borrow())?;
+        (poll.end.is_some() && poll.began.elapsed() < BARRIER_INTERVAL).then_some(poll.began)
+    }
+
     fn end(&self) -> Option<ShardCursor> {
         self.last_poll.borrow().and_then(|poll| poll.end)
     }

@@ -1,7 +1,5 @@
 //! The protocol of the admin socket: all requests and responses, with the handler and the log message of each request.
 
-use std::time::Duration;
-
 use conclave_config::Addresses;
 use conclave_node::Node;
 use serde::{Deserialize, Serialize};
@@ -287,7 +285,7 @@ impl AdminRequest {
             Self::Linger(request) => Ok(request.run(target.node())),
             Self::StopWaits(request) => Ok(request.run(target.node())),
             Self::Events => Ok(events::answer(target.node()).await),
-            Self::FeedRead(request) => request.run(target.node(), Duration::ZERO).await.map(AdminResponse::Feed),
+            Self::FeedRead(request) => request.run(target.node()).await.map(AdminResponse::Feed),
             Self::FileDelete(request) => request.run(target.node()).await,
             Self::Backup | Self::BackupWithFiles | Self::BackupWithin(_) => {
                 Err(AdminError::unavailable("a backup is available only on the admin socket"))

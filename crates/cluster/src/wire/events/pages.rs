@@ -13,6 +13,7 @@ pub fn encode_query(query: &FeedQuery) -> Vec<u8> {
     let start = match query.start {
         FeedStart::Oldest => None,
         FeedStart::Now => Some(Start::Now(proto::Nothing {})),
+        FeedStart::Applied => Some(Start::Applied(proto::Nothing {})),
         FeedStart::After(cursor) => Some(Start::After(wire_cursor(cursor))),
     };
     proto::Query { start, events_max: query.events_max, bytes_max: query.bytes_max }.encode_to_vec()
@@ -23,6 +24,7 @@ pub fn decode_query(bytes: &[u8]) -> Decoded<FeedQuery> {
     let start = match query.start {
         None => FeedStart::Oldest,
         Some(Start::Now(_)) => FeedStart::Now,
+        Some(Start::Applied(_)) => FeedStart::Applied,
         Some(Start::After(cursor)) => FeedStart::After(read_cursor(cursor)),
     };
     Ok(FeedQuery { start, events_max: query.events_max, bytes_max: query.bytes_max })

@@ -33,6 +33,15 @@ fn a_reader_that_has_caught_up_causes_no_read_of_the_archive() {
 }
 
 #[test]
+fn a_poll_without_a_barrier_is_answered_at_once_and_counts_no_entry_in_flight() {
+    let mut bench = history(&[(1, "a")]);
+    let committed = now(&mut bench);
+
+    bench.ask("ann", say("b"));
+    assert_eq!(page(&mut bench, query(FeedStart::Applied)).next, committed);
+}
+
+#[test]
 fn a_page_ends_at_its_size_but_has_at_least_one_event() {
     let text = "a".repeat(900);
     let mut bench = history(&[(1, text.as_str()); 4]);

@@ -91,7 +91,11 @@ impl Read {
 
     /// A later call reads again, because a message may have been retracted since. A failure holds until the next poll.
     fn serves(&self, arrived: Instant) -> bool {
-        let has_failed = self.page.peek().is_some_and(Option::is_none);
-        has_failed || self.delivered.get().is_none_or(|delivered| *delivered >= arrived)
+        match self.page.peek() {
+            Some(None) => true,
+            // Whoever asks again has seen a newer end.
+            Some(Some(page)) if page.items.is_empty() => false,
+            _ => self.delivered.get().is_none_or(|delivered| *delivered >= arrived),
+        }
     }
 }

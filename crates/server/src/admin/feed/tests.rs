@@ -25,15 +25,20 @@ struct Home {
     time: u64,
     text_bytes: usize,
     is_down: bool,
+    is_cut_off: bool,
     has_gap: bool,
     delay: Duration,
     requests: usize,
+    barriers: usize,
 }
 
 impl Home {
     fn answer(&mut self, query: FeedQuery) -> Option<ShardPage> {
         self.requests += 1;
-        if self.is_down || self.has_gap && query.start != FeedStart::Now {
+        let needs_barrier = query.start != FeedStart::Applied;
+        let needs_archive = needs_barrier && query.start != FeedStart::Now;
+        self.barriers += usize::from(needs_barrier);
+        if self.is_down || self.is_cut_off && needs_barrier || self.has_gap && needs_archive {
             return None;
         }
 
@@ -41,7 +46,7 @@ impl Home {
         let notice =
             |content| Some(ShardPage { items: vec![FeedItem { cursor: at(self.expired), content }], next: at(self.expired) });
         let after = match query.start {
-            FeedStart::Now => self.newest,
+            FeedStart::Now | FeedStart::Applied => self.newest,
             FeedStart::Oldest => self.expired,
             FeedStart::After(cursor) if cursor.time.0 != self.time => return notice(FeedContent::Reset),
             FeedStart::After(cursor) => cursor.number,
@@ -148,6 +153,31 @@ async fn a_frozen_home_delays_no_other_shard_and_refuses_now() {
     assert_eq!(cluster.read(&cursor, 200).await.unavailable, [0].into());
     assert!(cluster.now().await.unwrap_err().text.contains("shard 0"));
     assert!(added.elapsed() < Duration::from_millis(250));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiting_reader_costs_few_barriers_and_still_learns_of_a_home_that_is_cut_off() {
+    let cluster = Cluster::with_events([1; 3]);
+    let cursor = cluster.now().await.unwrap();
+    cluster.homes[0].locked().is_cut_off = true;
+
+    assert_eq!(cluster.wait(&cursor).await.unavailable, [0].into());
+    let barriers = cluster.homes[1].locked().barriers;
+    assert!((9..14).contains(&barriers), "{barriers}");
+
+    cluster.homes[1].locked().is_cut_off = true;
+    sleep(Duration::from_millis(10)).await;
+    assert_eq!(cluster.read(&cursor, 200).await.unavailable, [0, 1].into(), "a call without `wait` has its own barrier");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_history_that_goes_back_between_two_calls_is_reported_at_once() {
+    let cluster = Cluster::with_events([5; 3]);
+    let cursor = cluster.now().await.unwrap();
+
+    sleep(60 * SECOND).await;
+    *cluster.homes[2].locked() = Home { time: 9, ..Home::default() };
+    assert_eq!(ids(&cluster.read(&cursor, 200).await), ["2-5-0-reset"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -21,14 +21,19 @@ use crate::http::api::work::Work;
 /// Stands for the cursor after all committed events.
 pub const NOW: &str = "now";
 
+/// How long a command waits in the node for an event. It is short, because the admin socket takes few connections.
+const COMMAND_WAIT: Duration = Duration::from_millis(500);
+
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FeedRead {
     pub after: Option<String>,
     pub limit: usize,
+    #[serde(default)]
+    pub waits: bool,
 }
 
-/// The call of the HTTP API. Only it can wait, because the admin socket takes few connections.
+/// The call of the HTTP API.
 #[derive(Deserialize, JsonSchema)]
 pub struct ListEvents {
     /// The `next` value of the previous page, or `now`. Omit it to begin with the oldest events
@@ -56,14 +61,18 @@ impl FeedRead {
     /// The size limit of a page. Its one event can hold a message of 16 MiB, which grows by escaping.
     pub(crate) const ANSWER_BYTES_MAX: usize = 128 * 1024 * 1024;
 
-    pub(crate) async fn run(self, node: &Node, wait: Duration) -> Result<FeedPage, AdminError> {
+    pub(crate) async fn run(self, node: &Node) -> Result<FeedPage, AdminError> {
+        self.read(node, COMMAND_WAIT).await
+    }
+
+    async fn read(self, node: &Node, wait: Duration) -> Result<FeedPage, AdminError> {
         let deadline = Instant::now() + wait;
         let origin = origin(node)?;
         let stopping = || AdminError::unavailable("this node is stopping; read on at another node");
 
         let reading = async {
             let mut page = self.begin(node, origin).await?;
-            if !wait.is_zero() {
+            if self.waits {
                 page.wait_until(deadline).await;
             } else if self.after.as_deref() != Some(NOW) {
                 page.take_committed().await;
@@ -91,7 +100,7 @@ impl ListEvents {
 
     pub(crate) async fn run(self, node: &Node, limit: usize) -> Result<FeedPage, AdminError> {
         let wait = self.wait();
-        FeedRead { after: self.after, limit }.run(node, wait).await
+        FeedRead { after: self.after, limit, waits: !wait.is_zero() }.read(node, wait).await
     }
 }
 

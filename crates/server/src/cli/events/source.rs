@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use conclave_config::read_secret;
 use conclave_logins::{Endpoint, EndpointSettings, HttpResponse, LiveFile};
-use conclave_node::sessions::shared_feed::POLL_INTERVAL;
 use serde_json::Value;
 use tracing::{info, warn};
 
@@ -90,10 +89,10 @@ impl Source {
     pub async fn read(&mut self, cursor: &str, limit: usize, waits: bool) -> Result<FeedPage, ReadError> {
         // A retry of `now` would skip the events of the meantime, so get a real cursor first.
         let waits = waits && cursor != NOW;
-        let request = FeedRead { after: (cursor != OLDEST).then(|| cursor.to_owned()), limit };
+        let request = FeedRead { after: (cursor != OLDEST).then(|| cursor.to_owned()), limit, waits };
         let page = match &mut self.nodes {
-            Nodes::Local(directory) => read_local(directory.clone(), request, waits).await?,
-            Nodes::Api(nodes) => nodes.read(request, waits).await?,
+            Nodes::Local(directory) => read_local(directory.clone(), request).await?,
+            Nodes::Api(nodes) => nodes.read(request).await?,
         };
 
         if page.unavailable != self.unavailable {
@@ -108,11 +107,11 @@ impl Source {
 }
 
 impl ApiNodes {
-    async fn read(&mut self, request: FeedRead, waits: bool) -> Result<FeedPage, ReadError> {
+    async fn read(&mut self, request: FeedRead) -> Result<FeedPage, ReadError> {
         let token = self.token.read().await.map_err(ReadError::Failed)?;
         let mut query = vec![("limit", request.limit.to_string())];
         query.extend(request.after.map(|cursor| ("after", cursor)));
-        query.extend(waits.then(|| ("wait", WAIT_SECONDS.to_string())));
+        query.extend(request.waits.then(|| ("wait", WAIT_SECONDS.to_string())));
 
         let mut causes = Vec::new();
         while causes.len() < self.endpoints.len() {
@@ -168,19 +167,14 @@ fn page_of(response: HttpResponse, endpoint: &Endpoint) -> Result<FeedPage, Read
     }
 }
 
-/// The admin socket takes few connections, so the command waits here and not in the node.
-async fn read_local(directory: PathBuf, request: FeedRead, waits: bool) -> Result<FeedPage, ReadError> {
+async fn read_local(directory: PathBuf, request: FeedRead) -> Result<FeedPage, ReadError> {
     let ask = move || AdminClient::connect(&directory)?.ask(&AdminRequest::FeedRead(request));
     let response = tokio::task::spawn_blocking(ask).await.map_err(|cause| ReadError::Failed(cause.to_string()))?;
 
-    let page = match response.map_err(|cause| ReadError::Failed(cause.to_string()))? {
-        AdminResponse::Feed(page) => page,
-        AdminResponse::Refused { reason: Reason::Invalid, text } => return Err(ReadError::Cursor(text)),
-        AdminResponse::Refused { text, .. } => return Err(ReadError::Failed(text)),
-        _ => return Err(ReadError::Failed("the node does not serve events yet".to_owned())),
-    };
-    if waits && page.events.is_empty() {
-        tokio::time::sleep(POLL_INTERVAL).await;
+    match response.map_err(|cause| ReadError::Failed(cause.to_string()))? {
+        AdminResponse::Feed(page) => Ok(page),
+        AdminResponse::Refused { reason: Reason::Invalid, text } => Err(ReadError::Cursor(text)),
+        AdminResponse::Refused { text, .. } => Err(ReadError::Failed(text)),
+        _ => Err(ReadError::Failed("the node does not serve events yet".to_owned())),
     }
-    Ok(page)
 }
