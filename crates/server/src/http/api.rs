@@ -7,6 +7,7 @@ mod body;
 mod caller;
 pub(crate) mod calls;
 mod components;
+mod delays;
 mod openapi;
 mod percent;
 mod problem;
@@ -45,6 +46,7 @@ use tracing::{debug, info, warn};
 
 use super::listener::accept;
 use caller::Caller;
+use delays::Delays;
 use service::Api;
 use slot::{ApiSlot, WAITING_READERS_MAX};
 
@@ -84,6 +86,7 @@ pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiv
         node: node.clone(),
         work: Arc::new(Semaphore::new(service::WORK_MAX)),
         readers: ConnectionSlots::new(WAITING_READERS_MAX, 0),
+        delays: Delays::watch(),
     };
     let (router, shutdown) = (routes::router(api), node.ended.clone());
     let slots = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);

@@ -1,12 +1,13 @@
 //! Handles one request: authentication, validation, execution.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use conclave_node::Node;
+use conclave_node::locks::Locked;
 use conclave_node::tasks;
 use conclave_streams::slots::ConnectionSlots;
 use hyper::StatusCode;
@@ -18,6 +19,7 @@ use tracing::{debug, error, info};
 
 use super::caller::Caller;
 use super::calls::{Call, Verb, limit};
+use super::delays::Delays;
 use super::problem::Problem;
 use super::reply::Reply;
 use super::slot::ApiSlot;
@@ -39,6 +41,7 @@ pub struct Api {
     pub node: Arc<Node>,
     pub work: Arc<Semaphore>,
     pub readers: ConnectionSlots,
+    pub delays: Arc<Mutex<Delays>>,
 }
 
 /// Serves a request that the router has matched with `call`. Holding `slot` keeps the connection counted against the connection
@@ -74,6 +77,7 @@ pub async fn respond(request: Request, reply: Reply) -> Response {
 }
 
 async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api, slot: &ApiSlot) -> Result<Reply, Problem> {
+    let received = Instant::now();
     let in_path = percent::path(call.path, head.uri.path())?;
     let token = bearer::check(&head.headers, call.right, &api.node.cluster.meta().borrow(), now())?;
     let in_body = if call.has_body() { Some(body::read(&head.headers, body).await?) } else { None };
@@ -100,7 +104,9 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api, s
     }
 
     let Ok(permit) = api.work.clone().acquire_owned().await else { return Err(Problem::strange()) };
-    check_caller(call, head)?;
+    if api.delays.locked().is_late(received, Instant::now()) {
+        check_caller(call, head)?;
+    }
 
     let node = api.node.clone();
     let done = tasks::spawn(async move {
@@ -111,12 +117,12 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api, s
     done.await.unwrap_or_else(|_| Err(Problem::strange()))
 }
 
-/// Refuses a change whose caller has hung up. A read does no harm, so it still serves a client that closes its sending side early.
+/// Refuses a change whose caller has hung up. It is only for late calls, because some clients always close their sending side early.
 fn check_caller(call: &Call, head: &Parts) -> Result<(), Problem> {
     if call.verb != Verb::Get && head.extensions.get::<Arc<Caller>>().is_some_and(|caller| caller.has_hung_up()) {
         debug!(call = call.id, "the caller has hung up; dropping its HTTP API call");
-        let text = "the client closed the connection before the call began; keep it open until the response arrives";
-        return Err(Problem::new(StatusCode::BAD_REQUEST, text));
+        let text = "the call was delayed, and the client has closed its side of the connection; nothing was changed, so retry";
+        return Err(Problem::later(text.to_owned()));
     }
     Ok(())
 }
