@@ -47,6 +47,7 @@ pub struct RoomSay {
     #[arg(long, value_name = "TEXT")]
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<RoomSubject>")]
+    #[schemars(description = "Without `body`, the room's new subject; empty clears it. Requires the permission `moderate` too")]
     pub subject: Option<String>,
     /// Send as this account, under its reserved nick
     #[arg(long, value_name = "ACCOUNT", conflicts_with = "nick")]
@@ -140,7 +141,9 @@ pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::new(Verb::Post, "/rooms/{room}/messages", ApiRight::Messages, AdminRequest::RoomSay)
             .named("say", "room say", "Send a message from the room to all occupants")
+            .needs_one_of(&["body", "json", "subject"])
             .restricts("from", ApiRight::Rooms)
+            .restricts("subject", ApiRight::Moderate)
             .locates()
             .fails(&[404, 409, 422]),
         // Inviting requires `ApiRight::Rooms`, because an invitation can grant access to a members-only room.

@@ -36,6 +36,8 @@ pub struct Call {
     pub right: ApiRight,
     /// The fields that need a further permission.
     restricted: Vec<(&'static str, ApiRight)>,
+    /// Optional fields of the body, of which a request needs at least one.
+    pub alternatives: &'static [&'static str],
     fields: Vec<CallField>,
     pub gives: Gives,
     /// The HTTP error statuses of this endpoint, besides the common ones that `openapi.rs` adds.
@@ -137,6 +139,7 @@ impl Call {
             path,
             right,
             restricted: Vec::new(),
+            alternatives: &[],
             work,
             fields,
             gives: Gives::Nothing,
@@ -168,6 +171,10 @@ impl Call {
     /// The permissions that these arguments need, besides that of the endpoint.
     pub fn further_rights(&self, arguments: &CallArgs) -> impl Iterator<Item = ApiRight> {
         self.restricted.iter().filter(|(name, _)| arguments.contains_key(*name)).map(|(_, right)| *right)
+    }
+
+    pub fn needs_one_of(self, alternatives: &'static [&'static str]) -> Call {
+        Call { alternatives, ..self }
     }
 
     pub fn locates(self) -> Call {

@@ -68,7 +68,14 @@ fn body(call: &Call) -> Value {
     let fields = || call.fields(CallPart::Body);
     let properties: Value = fields().map(|field| (&field.name, field.schema.clone())).collect();
     let required: Vec<_> = fields().filter(|field| field.is_required).map(|field| &field.name).collect();
-    let schema = json!({"type": "object", "properties": properties, "required": required, "additionalProperties": false});
+    let mut schema = json!({"type": "object", "properties": properties, "required": required, "additionalProperties": false});
+
+    // With `anyOf`, generated clients would get a union in place of their class.
+    if !call.alternatives.is_empty() {
+        let all_absent: Value = call.alternatives.iter().map(|name| (*name, json!({"type": "null"}))).collect();
+        schema["not"] = json!({"properties": all_absent});
+    }
+
     let example = fields().filter_map(|field| Some((&field.name, field.example.clone()?))).collect();
     content(JSON, &schema, &example)
 }

@@ -64,6 +64,13 @@ fn check_body(call: &Call, body: &Value, values: &mut CallArgs) -> Vec<Wrong> {
         };
         values.extend(value.map(|value| (field.name.clone(), value)));
     }
+
+    if let [usual, others @ ..] = call.alternatives
+        && call.alternatives.iter().all(|name| body.get(*name).is_none_or(Value::is_null))
+    {
+        wrong.push(Wrong::body(&format!("/{usual}"), &format!("is missing, and there is no {} either", others.join(" or "))));
+    }
+
     let unknown = body.keys().filter(|name| call.fields(CallPart::Body).all(|field| field.name != **name));
     let detail = format!("is an unknown field; valid fields are {}", names(call, CallPart::Body));
     wrong.extend(unknown.take(WRONG_MAX).map(|name| Wrong::body(&format!("/{}", escaped(name)), &detail)));
