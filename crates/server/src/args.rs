@@ -38,7 +38,7 @@ pub struct DevArgs {
     )]
     pub dir: PathBuf,
     /// The client port of the first node, on 127.0.0.1; node N listens on PORT + N - 1. Add 100 for direct TLS, 200 for metrics
-    /// and health, 400 for WebSocket, and 510 for the HTTP API. With 0, the system chooses all ports
+    /// and health, 400 for WebSocket, and 502 for the HTTP API if that port is free. With 0, the system chooses all ports
     #[arg(long, value_name = "PORT", default_value_t = 5222, value_parser = clap::value_parser!(u16).range(0..=65_000))]
     pub port: u16,
     /// Create an additional account; can be repeated

@@ -95,7 +95,7 @@ mod tests {
 
     fn line(node: usize, port: u16) -> DevNodeLine {
         let at = |offset: u16| Some(SocketAddr::from(([127, 0, 0, 1], port + offset)));
-        DevNodeLine { node, pid: 7, c2s: at(0), c2s_tls: at(100), http: at(200), api: at(510), websocket: None, peer: at(300) }
+        DevNodeLine { node, pid: 7, c2s: at(0), c2s_tls: at(100), http: at(200), api: at(502), websocket: None, peer: at(300) }
     }
 
     #[test]
@@ -107,7 +107,7 @@ mod tests {
               1     7         127.0.0.1:5222    127.0.0.1:5322    http://127.0.0.1:5422
               2     7         127.0.0.1:5223    127.0.0.1:5323    http://127.0.0.1:5423
 
-            HTTP API:  http://127.0.0.1:5732/v1
+            HTTP API:  http://127.0.0.1:5724/v1
 
             accounts: user, user2, user3, admin; the password of each is "password", and admin is a service admin
 

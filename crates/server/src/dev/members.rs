@@ -17,7 +17,7 @@ const PEER_OFFSET: u16 = 300;
 const WEBSOCKET_OFFSET: u16 = 400;
 pub(super) const PAGE_OFFSET: u16 = 500;
 pub(super) const FILES_OFFSET: u16 = 501;
-const API_OFFSET: u16 = 510;
+const API_OFFSET: u16 = 502;
 
 /// The file that stores the peer addresses of the nodes.
 pub(super) const PEERS: &str = "peers.json";
@@ -62,7 +62,7 @@ pub(super) fn places(
         c2s_tls: port(number, TLS_OFFSET),
         websocket: port(number, WEBSOCKET_OFFSET),
         http: port(number, HTTP_OFFSET),
-        api: port(number, API_OFFSET),
+        api: usual_or_any(port(number, API_OFFSET)),
         peer,
     };
     let places: Vec<NodeLayout> = (1..=dev.nodes).zip(peers.iter().copied()).map(place).collect();
@@ -73,6 +73,11 @@ pub(super) fn places(
         store_peers(dir, &peers)?;
     }
     Ok(places)
+}
+
+/// Lets the system choose if `port` is taken. The banner shows the result.
+fn usual_or_any(port: u16) -> u16 {
+    if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() { port } else { 0 }
 }
 
 /// Creates an identity for each node that lacks one. All identities belong to the same cluster.
@@ -158,6 +163,16 @@ mod tests {
         assert!(
             refused.ends_with("holds a 3-node cluster, but --nodes is 2; pass --nodes 3, or choose another directory with --dir")
         );
+    }
+
+    #[test]
+    fn the_api_gives_way_if_its_port_is_taken() {
+        let dir = tempfile::tempdir().unwrap();
+        let taken = free_port(Ipv4Addr::LOCALHOST).unwrap();
+        let first_port = taken.local_addr().unwrap().port() - API_OFFSET;
+
+        let places = places(dir.path(), &dev(&format!("--nodes 1 --port {first_port}")), |_, _| Ok(())).unwrap();
+        assert_eq!([places[0].c2s, places[0].api], [first_port, 0]);
     }
 
     #[test]

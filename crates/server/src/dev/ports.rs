@@ -30,7 +30,6 @@ pub(super) fn check(places: &[NodeLayout], has_run: bool) -> Result<(), DevError
                 (here(place.c2s_tls), "clients, TLS"),
                 (here(place.websocket), "clients, WebSocket"),
                 (here(place.http), "metrics and health"),
-                (here(place.api), "the HTTP API"),
                 (place.peer, PEERS),
             ]
             .map(|(address, purpose)| (place.number, address, purpose))
