@@ -1,5 +1,8 @@
 //! Reading and retracting messages, by the API and by commands.
 
+use std::fs;
+use std::os::unix::fs::FileExt;
+
 use conclave_testkit::Execute;
 use serde_json::json;
 
@@ -58,6 +61,32 @@ fn a_backend_reads_searches_and_retracts() {
         assert!(said.status == status && said.body.contains(part), "{request}: {said:?}");
     }
     assert_eq!(get("")["messages"].as_array().unwrap().len(), 4, "three posts and one notice");
+}
+
+/// Overwrites the first byte of `text` in the node's archive.
+fn damage(api: &Api, text: &[u8]) {
+    let shards = fs::read_dir(api.node.dir.join("archive")).unwrap().flatten();
+    let mut files = shards.filter_map(|shard| fs::read_dir(shard.path()).ok()).flatten().flatten();
+    let found = files.find_map(|file| {
+        let offset = fs::read(file.path()).ok()?.windows(text.len()).position(|part| part == text)?;
+        Some((file.path(), offset as u64))
+    });
+
+    let (segment, offset) = found.unwrap();
+    fs::File::options().write(true).open(segment).unwrap().write_all_at(b"?", offset).unwrap();
+}
+
+#[test]
+fn a_gap_in_the_archive_fails_a_read_but_not_a_retraction() {
+    let api = Api::start();
+    let (token, [_, spam, _]) = post(&api);
+    damage(&api, b"<body>buy");
+
+    for rest in [String::new(), "?contains=buy".to_owned(), format!("/{spam}")] {
+        let said = api.ask(&format!("GET {MESSAGES}{rest}"), &[&token], b"");
+        assert!(said.status == 503 && said.body.contains("missing here or damaged"), "{rest}: {said:?}");
+    }
+    assert_eq!(api.ask(&format!("DELETE {MESSAGES}/{spam}"), &[&token], b"").status, 204);
 }
 
 #[test]
