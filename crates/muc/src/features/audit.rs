@@ -130,7 +130,8 @@ fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Granted) -
             is_new.then(|| Moderated { nick, reason, until, ..begin(occupant.jid.clone(), Granted::Role(*role)) })
         }
         Item::Mute { jid, muted, reason, roles } => {
-            let role = if muted.is_some() { Role::Visitor } else { Role::Participant };
+            let has_voice = muted.is_none() && (!roles.is_empty() || has_voice_unmuted(existing, jid));
+            let role = if has_voice { Role::Participant } else { Role::Visitor };
             let nick = roles.first().map(|(nick, _)| nick.clone());
             let until = muted.map(|muted| muted.until.shown);
             Some(Moderated { nick, reason: reason.clone(), until, ..begin(jid.clone(), Granted::Role(role)) })
@@ -146,4 +147,10 @@ fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Granted) -
             is_new.then(|| Moderated { nick, reason, until, ..begin(jid.clone(), Granted::Affiliation(affiliation)) })
         }
     }
+}
+
+/// Whether an account has voice after an unmute that changes no role. For an absent account, its next join counts.
+fn has_voice_unmuted(existing: &Existing, jid: &BareJid) -> bool {
+    let present = existing.occupants.of_account(jid).map(|occupant| occupant.role).max();
+    present.unwrap_or_else(|| existing.entry_role(jid, existing.affiliation(jid))) > Role::Visitor
 }

@@ -59,6 +59,9 @@ fn the_end_of_a_mute_gives_voice_only_to_those_who_had_it() {
         stage.serve(&request);
     }
     assert!(has_voice(&mut stage, "ann") && !has_voice(&mut stage, "bob"));
+
+    let log = stage.serve(&ServiceRequest::ListModerations);
+    assert_eq!(log.matches("jid='bob@h' role='visitor'").count(), 2, "{log}");
 }
 
 #[test]
