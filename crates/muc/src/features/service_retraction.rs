@@ -24,11 +24,20 @@ pub(super) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let lookup = retraction::lookup(room, existing, id);
     let Some(found) = retraction::revisions(existing, &lookup, request) else { return Ok(Outcome::LookUp(Box::new(lookup))) };
 
+    if found.first().is_some_and(is_notice) {
+        return Ok(iq.result(None));
+    }
+
     let revisions = left_to_wipe(iq, id, found);
     if revisions.is_empty() {
         return Ok(iq.result(None));
     }
     Ok(Outcome::Log(Change::Retract(Retraction { revisions, ..asked })))
+}
+
+/// Whether this is the room's notice of a retraction. An occupant's own retraction is none, because it can carry any text.
+fn is_notice(revision: &Revision) -> bool {
+    revision.is_retraction && revision.message.nick.is_none()
 }
 
 /// The revisions of the message `id` that are not retracted yet. If the lookup has `found` none, the message itself still counts.

@@ -121,6 +121,17 @@ fn a_second_retraction_logs_nothing_whoever_made_the_first() {
 }
 
 #[test]
+fn the_retraction_of_a_notice_logs_nothing() {
+    let (mut stage, ids) = talked();
+    stage.serve(&retraction(&ids[0]));
+    let notice = stage.kept[5].message.stanza_id.clone();
+
+    let index = stage.index;
+    assert_eq!(stage.serve(&retraction(&notice)), DONE);
+    assert_eq!(stage.index, index);
+}
+
+#[test]
 fn a_retry_logs_nothing_if_its_lookup_preceded_the_first_retraction() {
     let (mut stage, ids) = talked();
     let before = stage.kept.clone();

@@ -1,5 +1,7 @@
 //! `conclave room messages` and `conclave room message`.
 
+use conclave_xmpp::{ns, stanza_text};
+
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::message_json::MessageJson;
 use crate::admin::operations::archive::{RoomMessage, RoomMessages};
@@ -60,6 +62,23 @@ fn text(message: &MessageJson) -> String {
 
     let subject = message.subject.as_ref().map(|subject| format!("[subject: {subject}]"));
     let json = message.json.as_ref().map(ToString::to_string);
-    let parts: Vec<String> = [subject, message.body.clone(), json].into_iter().flatten().collect();
+    let retraction = message.xml.as_deref().and_then(retraction);
+    let parts: Vec<String> = [retraction, subject, message.body.clone(), json].into_iter().flatten().collect();
     if parts.is_empty() { message.xml.clone().unwrap_or_default() } else { parts.join(" ") }
+}
+
+/// The short form of the retraction among these payloads, if there is one.
+fn retraction(xml: &str) -> Option<String> {
+    let payloads = stanza_text::elements(xml.as_bytes()).ok()?;
+    let retract = payloads.iter().find(|payload| payload.is("retract", ns::RETRACT))?;
+    let id = retract.attribute("id")?;
+    let reason = retract.child("reason", ns::RETRACT).map(|reason| format!(": {}", reason.text())).unwrap_or_default();
+    Some(format!("[retracts {id}{reason}]"))
+}
+
+#[test]
+fn a_notice_shows_only_the_id_and_the_reason() {
+    let xml = "<retract xmlns='urn:xmpp:message-retract:1' id='7'><reason>spam</reason></retract>";
+    let notice: MessageJson = serde_json::from_value(serde_json::json!({"time": "T", "xml": xml})).unwrap();
+    assert_eq!(text(&notice), "[retracts 7: spam]");
 }
