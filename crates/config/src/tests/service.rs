@@ -137,6 +137,7 @@ fn the_settings_for_a_backend_are_normalised_and_need_their_level() {
 #[test]
 fn a_mistyped_setting_for_a_backend_is_refused() {
     for (key, text, complaint) in [
+        ("events", "message.sent,room.created", "by spaces"),
         ("events", "message", "the kinds are message.sent, "),
         ("guarded_joins", "live-*", "contains '*'"),
         ("guarded_joins", "live-,deal-", "contains ','"),

@@ -66,6 +66,7 @@ impl EventKinds {
             bits |= match EventKind::ALL.into_iter().find(|kind| kind.as_str() == item) {
                 Some(kind) => kind.bit(),
                 None if item == ALL => EventKinds::ALL.0,
+                None if item.contains(',') => return Err(format!("{item:?} contains ','; separate the kinds by spaces")),
                 None => {
                     return Err(format!("{item:?} is not a kind of event; the kinds are {}", EventKinds::ALL.texts().join(", ")));
                 }

@@ -14,7 +14,8 @@ use conclave_node::telemetry::logging;
 use serde_json::Value;
 
 use crate::admin::LIST_MAX;
-use crate::admin::operations::feed::NOW;
+use crate::admin::operations::feed::{NOW, OLDEST};
+use crate::complaint::complain;
 use crate::run::Signals;
 use crate::terminal;
 use backoff::Backoff;
@@ -56,6 +57,10 @@ pub fn run(args: &EventsArgs, out: &mut impl Write) -> Result<(), Box<dyn Error>
 
 async fn run_until_signal(args: &EventsArgs, out: &mut impl Write) -> Result<(), String> {
     let source = Source::new(&args.source)?;
+    if source.records_nothing().await {
+        complain(&"the cluster records no events; to record all, run `conclave settings set events '*'`");
+    }
+
     let Some(EventsCommand::Forward(forwarding)) = &args.command else { return watch(args, source, out).await };
     if args.no_follow || args.json {
         return Err("`events forward` takes neither --no-follow nor --json".to_owned());
@@ -64,7 +69,7 @@ async fn run_until_signal(args: &EventsArgs, out: &mut impl Write) -> Result<(),
     // As the first process of a container, the forwarder would ignore a signal without a handler.
     let signals = Signals::new().map_err(|cause| format!("cannot install the signal handlers: {cause}"))?;
     tokio::select! {
-        outcome = forward::run(forwarding, source, args.after.as_deref().unwrap_or(source::OLDEST)) => outcome,
+        outcome = forward::run(forwarding, source, args.after.as_deref().unwrap_or(OLDEST)) => outcome,
         _ = signals.wait() => Ok(()),
     }
 }

@@ -76,6 +76,7 @@ fn waiting_readers_lock_nobody_out_and_bad_calls_are_refused() {
 
     assert_eq!(Connection::open(&server, &rooms).send("events").receive()["status"], 403);
     assert_eq!(readers[0].send(&format!("events?after={}", &now[1..])).receive()["status"], 422);
+    assert!(readers[0].send("events?after=oldest&limit=1").receive()["events"].is_array());
     assert_eq!(readers[0].send("events?wait=26").receive()["status"], 400);
 
     readers[0].send(&format!("events?wait=25&after={}", readers[0].now()));
@@ -100,6 +101,14 @@ fn the_command_prints_events_without_passwords_or_retracted_text() {
     }
     assert!(!printed.contains("regret") && !printed.contains("sesame"), "{printed}");
     assert!(CONCLAVE.run(&server.dev.node_dir(1), &["events", "--after", "nonsense"]).failure().contains("garbled"));
+
+    let has_hint = || {
+        let (_, said) = CONCLAVE.run(&server.dev.node_dir(1), &["events", "--after", "now", "--no-follow"]).outcome();
+        said.contains("records no events")
+    };
+    assert!(!has_hint());
+    server.dev.on(1, &["settings", "set", "events", ""]);
+    within(LIMIT, "the hint", || has_hint().then_some(()));
 }
 
 #[test]

@@ -21,6 +21,9 @@ use crate::http::api::work::Work;
 /// Stands for the cursor after all committed events.
 pub const NOW: &str = "now";
 
+/// Stands for the absent cursor.
+pub const OLDEST: &str = "oldest";
+
 /// How long a command waits in the node for an event. It is short, because the admin socket takes few connections.
 const COMMAND_WAIT: Duration = Duration::from_millis(500);
 
@@ -36,7 +39,7 @@ pub struct FeedRead {
 /// The call of the HTTP API.
 #[derive(Deserialize, JsonSchema)]
 pub struct ListEvents {
-    /// The `next` value of the previous page, or `now`. Omit it to begin with the oldest events
+    /// The `next` value of the previous page, `now`, or `oldest`, which is the default
     #[schemars(with = "Option<EventCursor>")]
     after: Option<String>,
     /// How many seconds to wait if there is no event; default 0
@@ -85,7 +88,7 @@ impl FeedRead {
     async fn begin(&self, node: &Node, origin: Origin) -> Result<PageBuilder, AdminError> {
         let reader = node.feed.reader().await;
         let cursor = match self.after.as_deref() {
-            None => FeedCursor::oldest(origin.shards),
+            None | Some(OLDEST) => FeedCursor::oldest(origin.shards),
             Some(NOW) => feed::now(&reader, origin.shards).await?,
             Some(text) => FeedCursor::decode(text, origin).map_err(|error| AdminError::invalid(error.to_string()))?,
         };

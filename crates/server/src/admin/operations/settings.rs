@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::in_time;
 use crate::admin::{AdminError, AdminResponse, AdminResult, SettingLine};
+use crate::backend::alarms;
 use crate::upload_host;
 
 /// How long a change of the backend's settings waits for the shards. That is enough for a failover.
@@ -46,7 +47,7 @@ impl SetSetting {
             return Err(AdminError::invalid(format!("`{key}` cannot be {to}: {why}")));
         }
 
-        let warning = if key == upload_host::SETTING { upload_host::warning_at(node, &to) } else { None };
+        let warning = warning(node, &key, &to);
         let is_shard_state = BackendSettings::KEYS.contains(&key.as_str()) && Feature::EventFeed.exists_at(meta.feature_level());
         let request = MetaRequest::Set { key, value: to.clone() };
         match in_time(async { node.cluster.ask(request).await.map_err(|error| error.to_string()) }).await? {
@@ -59,6 +60,15 @@ impl SetSetting {
             _ => Err(AdminError::unavailable("unexpected response from the cluster; check that all nodes run the same version")),
         }
     }
+}
+
+fn warning(node: &Node, key: &str, value: &str) -> Option<String> {
+    if key == upload_host::SETTING {
+        return upload_host::warning_at(node, value);
+    }
+
+    let is_guard = matches!(key, "guarded_joins" | "guarded_messages") && !value.is_empty();
+    (is_guard && node.settings.backend_url.is_none()).then(|| alarms::MISSING.to_owned())
 }
 
 async fn wait_for_shards(node: &Node) -> Result<(), AdminError> {

@@ -3,6 +3,7 @@
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use conclave_config::read_lines;
 
@@ -44,6 +45,11 @@ impl CursorFile {
         self.replace(cursor).map_err(|cause| format!("`{FLAG}`: cannot write {}: {cause}", self.path.display()))
     }
 
+    /// Renews the time of the file, so that its age tells a stuck forwarder from a quiet feed.
+    pub fn touch(&self, cursor: &str) -> Result<(), String> {
+        File::open(&self.path).and_then(|file| file.set_modified(SystemTime::now())).or_else(|_| self.save(cursor))
+    }
+
     fn replace(&self, cursor: &str) -> io::Result<()> {
         let unfinished = with_suffix(&self.path, ".new");
         let mut file = File::create(&unfinished)?;
@@ -64,6 +70,18 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_touch_creates_the_file_or_renews_its_time() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = CursorFile::lock(&dir.path().join("cursor")).unwrap();
+        file.touch("one").unwrap();
+        File::open(&file.path).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+
+        file.touch("one").unwrap();
+        assert!(fs::metadata(&file.path).unwrap().modified().unwrap() > SystemTime::UNIX_EPOCH);
+        assert_eq!(file.read(), Ok(Some("one".to_owned())));
+    }
 
     #[test]
     fn a_save_keeps_the_lock_and_a_failed_one_keeps_the_cursor() {

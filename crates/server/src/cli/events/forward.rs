@@ -75,7 +75,11 @@ pub(super) async fn run(args: &ForwardArgs, mut source: Source, start: &str) -> 
         };
 
         match receiver.post(&page.events).await {
-            Ok(Delivery::Accepted) if page.next == cursor => backoff.succeeded(),
+            Ok(Delivery::Accepted) if page.next == cursor && !page.unavailable.is_empty() => backoff.succeeded(),
+            Ok(Delivery::Accepted) if page.next == cursor => match file.touch(&cursor) {
+                Ok(()) => backoff.succeeded(),
+                Err(cause) => backoff.pause(&cause).await,
+            },
             Ok(Delivery::Accepted) => {
                 cursor = page.next;
                 while let Err(cause) = file.save(&cursor) {

@@ -15,9 +15,6 @@ use crate::admin::operations::feed::{FeedPage, FeedRead, NOW};
 use crate::admin::{AdminRequest, AdminResponse, Reason};
 use crate::args::WhichNode;
 
-/// Stands for the absent cursor.
-pub(super) const OLDEST: &str = "oldest";
-
 /// How long a node may hold a call. It is short, because a node that is cut off from the others says so only then.
 const WAIT_SECONDS: u64 = 5;
 
@@ -85,11 +82,20 @@ impl Source {
         Ok(Source { nodes, unavailable: Vec::new() })
     }
 
+    /// Whether the setting `events` is known to be empty. Only the local node tells.
+    pub async fn records_nothing(&self) -> bool {
+        let Nodes::Local(directory) = &self.nodes else { return false };
+        let Ok(AdminResponse::Settings { settings }) = ask_local(directory.clone(), AdminRequest::Settings).await else {
+            return false;
+        };
+        !settings.iter().any(|line| line.key == "events" && !line.value.is_empty())
+    }
+
     /// If it `waits`, an empty page comes only after a while.
     pub async fn read(&mut self, cursor: &str, limit: usize, waits: bool) -> Result<FeedPage, ReadError> {
         // A retry of `now` would skip the events of the meantime, so get a real cursor first.
         let waits = waits && cursor != NOW;
-        let request = FeedRead { after: (cursor != OLDEST).then(|| cursor.to_owned()), limit, waits };
+        let request = FeedRead { after: Some(cursor.to_owned()), limit, waits };
         let page = match &mut self.nodes {
             Nodes::Local(directory) => read_local(directory.clone(), request).await?,
             Nodes::Api(nodes) => nodes.read(request).await?,
@@ -167,11 +173,14 @@ fn page_of(response: HttpResponse, endpoint: &Endpoint) -> Result<FeedPage, Read
     }
 }
 
-async fn read_local(directory: PathBuf, request: FeedRead) -> Result<FeedPage, ReadError> {
-    let ask = move || AdminClient::connect(&directory)?.ask(&AdminRequest::FeedRead(request));
+async fn ask_local(directory: PathBuf, request: AdminRequest) -> Result<AdminResponse, ReadError> {
+    let ask = move || AdminClient::connect(&directory)?.ask(&request);
     let response = tokio::task::spawn_blocking(ask).await.map_err(|cause| ReadError::Failed(cause.to_string()))?;
+    response.map_err(|cause| ReadError::Failed(cause.to_string()))
+}
 
-    match response.map_err(|cause| ReadError::Failed(cause.to_string()))? {
+async fn read_local(directory: PathBuf, request: FeedRead) -> Result<FeedPage, ReadError> {
+    match ask_local(directory, AdminRequest::FeedRead(request)).await? {
         AdminResponse::Feed(page) => Ok(page),
         AdminResponse::Refused { reason: Reason::Invalid, text } => Err(ReadError::Cursor(text)),
         AdminResponse::Refused { text, .. } => Err(ReadError::Failed(text)),
