@@ -316,7 +316,7 @@ settings! {
     /// The rooms in which a message needs the backend's consent: prefixes of their names, or `*` for all [default: none]
     pub guarded_messages: RoomPrefixes = RoomPrefixes::default(),
         whole_list(RoomPrefixes::parse, RoomPrefixes::texts, "a list of prefixes of room names, or \"*\""), Service, Applications;
-    /// What becomes of a guarded message if the backend is down, too slow or answers nonsense: refuse or allow. Joins are always
+    /// What becomes of a guarded message if the backend is down, too slow or answers with 5xx: refuse or allow. Joins are always
     /// refused then, and so are messages about which the node could not try to ask [default: refuse]
     pub backend_unreachable: BackendUnreachable = BackendUnreachable::Refuse,
         choice(&[("refuse", BackendUnreachable::Refuse), ("allow", BackendUnreachable::Allow)]), Service, Applications;

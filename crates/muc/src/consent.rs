@@ -98,7 +98,9 @@ pub struct Assignment {
 pub enum NoVerdict {
     /// The node did not try to send the question, for example because it lacks a setting. This is never waived.
     NotAsked,
-    /// The backend is down, too slow, or answered nonsense. `backend_unreachable` may waive this for a message.
+    /// The backend is reachable, but its answer is no verdict. It may have meant a no, so this is never waived.
+    Invalid,
+    /// The backend is down, too slow, or reports a server error. `backend_unreachable` may waive this for a message.
     Failed,
 }
 

@@ -37,6 +37,7 @@ pub(crate) struct Backend {
 
 struct Failure {
     end: QuestionEnd,
+    kind: NoVerdict,
     cause: String,
 }
 
@@ -95,27 +96,31 @@ impl Backend {
         let endpoint = &self.endpoint;
         let secrets = timeout_at(deadline, self.secrets.read()).await;
         let secrets = secrets.unwrap_or_else(|_| Err("timed out reading `backend_secret_file`".to_owned()));
-        let secrets = secrets.map_err(|cause| Failure { end: QuestionEnd::Unsigned, cause })?;
+        let secrets = secrets.map_err(|cause| Failure { end: QuestionEnd::Unsigned, kind: NoVerdict::NotAsked, cause })?;
 
         let body = question_json::question(question);
         let headers = secrets.headers(&seed::fresh(), &body);
+        let failed = |end, cause| Failure { end, kind: NoVerdict::Failed, cause };
         let response = match timeout_at(deadline, endpoint.post_json(&headers, &body)).await {
             Ok(Ok(response)) => response,
-            Ok(Err(cause)) if Instant::now() < deadline => return Err(Failure { end: QuestionEnd::Unreachable, cause }),
-            _ => return Err(Failure { end: QuestionEnd::Timeout, cause: format!("{endpoint} does not answer in time") }),
+            Ok(Err(cause)) if Instant::now() < deadline => return Err(failed(QuestionEnd::Unreachable, cause)),
+            _ => return Err(failed(QuestionEnd::Timeout, format!("{endpoint} does not answer in time"))),
         };
 
-        let invalid = |why| Failure { end: QuestionEnd::Invalid, cause: format!("the answer of {endpoint} is invalid: {why}") };
+        // A proxy answers with 5xx for a backend that is down.
+        let kind = if (500..600).contains(&response.status) { NoVerdict::Failed } else { NoVerdict::Invalid };
+        let invalid =
+            |why| Failure { end: QuestionEnd::Invalid, kind, cause: format!("the answer of {endpoint} is invalid: {why}") };
         question_json::verdict(&response).map_err(invalid)
     }
 
-    fn count_failure(&self, Failure { end, cause }: Failure) -> NoVerdict {
+    fn count_failure(&self, Failure { end, kind, cause }: Failure) -> NoVerdict {
         self.failures.locked().note(&cause);
         self.warnings.note(cause, |cause, number| warn!(number, "a question to the backend has failed: {cause}"));
 
         self.metrics.backend_questions.count(end);
         self.metrics.dependency_failures.note(Dependency::Backend);
-        if end == QuestionEnd::Unsigned { NoVerdict::NotAsked } else { NoVerdict::Failed }
+        kind
     }
 }
 

@@ -36,7 +36,7 @@ pub(super) fn verdict(response: &HttpResponse) -> Result<Verdict, String> {
 
     match answer["allow"].as_bool() {
         Some(true) => Verdict::allow(string(&answer, "nick")?, string(&answer, "role")?),
-        // A no holds whatever its other fields are, because `backend_unreachable` could waive a failure.
+        // A no holds whatever its other fields are, because `wait` would invite a retry.
         Some(false) => Ok(Verdict::deny(answer["reason"].as_str())),
         None => Err("`allow` must be true or false".to_owned()),
     }

@@ -5,6 +5,7 @@ use std::net::Shutdown;
 use conclave_testkit::mock_backend::{MockBackend, SECRET};
 use conclave_testkit::{Execute, WITHOUT_TLS, within};
 use serde_json::json;
+use tempfile::NamedTempFile;
 
 use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient, join};
 
@@ -17,18 +18,47 @@ fn assert_must_wait(client: &mut RawClient) {
     assert!(received.contains("type='wait'") && !received.contains("stanza-id"), "{received}");
 }
 
-#[test]
-fn only_a_valid_yes_in_time_lets_a_message_pass() {
-    let backend = MockBackend::start();
-    let secret = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&secret, SECRET).unwrap();
+fn guarded_server(backend: &MockBackend, secret: &NamedTempFile, if_unreachable: &str) -> DevServer {
+    std::fs::write(secret, SECRET).unwrap();
     let server = DevServer::start_with(&[
         ("CONCLAVE_GUARDED_JOINS", "live"),
         ("CONCLAVE_GUARDED_MESSAGES", "live"),
         ("CONCLAVE_BACKEND_URL", &backend.url),
         ("CONCLAVE_BACKEND_SECRET_FILE", secret.path().to_str().unwrap()),
+        ("CONCLAVE_BACKEND_UNREACHABLE", if_unreachable),
     ]);
     server.dev.on(1, &["room", "create", "live"]);
+    server
+}
+
+#[test]
+fn a_server_error_is_the_only_answer_that_is_waived() {
+    let backend = MockBackend::start();
+    let secret = NamedTempFile::new().unwrap();
+    let server = guarded_server(&backend, &secret, "allow");
+
+    let mut user = server.bind("user", "a");
+    user.send(&join("live", "Ann"));
+    backend.receive().answer(200, YES);
+    user.until("<subject");
+
+    let long_no = json!({"allow": false, "reason": "n".repeat(5000)}).to_string();
+    for (status, body) in [(200, long_no.as_str()), (200, "<html>"), (401, ""), (413, "")] {
+        user.send(MESSAGE);
+        backend.receive().answer(status, body);
+        assert_must_wait(&mut user);
+    }
+
+    user.send(MESSAGE);
+    backend.receive().answer(502, "");
+    user.until("stanza-id");
+}
+
+#[test]
+fn only_a_valid_yes_in_time_lets_a_message_pass() {
+    let backend = MockBackend::start();
+    let secret = NamedTempFile::new().unwrap();
+    let server = guarded_server(&backend, &secret, "refuse");
 
     let mut user = server.bind("user", "a");
     user.send(&join("live", "Wanted"));
@@ -83,6 +113,10 @@ fn guards_without_a_backend_refuse_and_raise_an_alarm() {
 
     let is_raised = || server.metrics().contains(r#"{alarm="backend_missing"} 1"#);
     within(LIMIT, "the alarm", || is_raised().then_some(()));
+
+    let (is_set, said) = CONCLAVE.run(&server.dev.node_dir(1), &["settings", "set", "guarded_joins", "*"]).outcome();
+    assert!(is_set && said.contains("`backend_url` is not set"), "{said}");
+
     server.dev.on(1, &["settings", "set", "guarded_joins", ""]);
     within(LIMIT, "the end of the alarm", || (!is_raised()).then_some(()));
 

@@ -38,6 +38,7 @@ fn only_a_failed_question_about_a_message_is_waived() {
         (true, "bob", say("passes"), FAILED, "passes", 1),
         (true, "bob", say("passes"), NO, "forbidden", 0),
         (true, "bob", say("passes"), Err(NoVerdict::NotAsked), WAIT, 0),
+        (true, "bob", say("passes"), Err(NoVerdict::Invalid), WAIT, 0),
         (true, "eve", join("Eve"), FAILED, WAIT, 0),
     ] {
         let mut bench = guarded();
