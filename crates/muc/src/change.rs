@@ -173,6 +173,8 @@ pub struct Join {
     pub nick: Nick,
     /// The role of a new occupant. An additional session of an occupant shares that occupant's role.
     pub role: Role,
+    /// The [`crate::Occupant::assigned_voice`] of a new occupant.
+    pub assigned_voice: Option<bool>,
     /// Whether the room assigned a different nick than the client requested.
     pub renamed: bool,
     /// The full JID of the seat that this join takes over, under the same nick. `None` if the join adds a new seat.

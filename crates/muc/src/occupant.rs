@@ -45,6 +45,9 @@ pub struct Occupant {
     pub jid: BareJid,
     /// The occupant's role in the room.
     pub role: Role,
+    /// For one who joined as a visitor: whether the role that the backend assigned has voice. The end of a mute follows it. `None`
+    /// if the backend assigned no role, or the role has changed since. Since feature level 18.
+    pub assigned_voice: Option<bool>,
     /// The occupant id (XEP-0421). An account has the same one in this room under every nick.
     pub id: Arc<str>,
     /// One seat for each of the occupant's sessions; never empty. The session that last changed its presence is at the end.

@@ -327,6 +327,7 @@ pub(crate) fn encode_occupant(occupant: &Occupant) -> Vec<u8> {
         nick: occupant.nick.to_string(),
         jid: occupant.jid.to_string(),
         role: role.into(),
+        assigned_voice: occupant.assigned_voice,
         id: occupant.id.to_string(),
         seats: occupant.seats.iter().map(wire_seat).collect(),
     }
@@ -348,6 +349,7 @@ pub(crate) fn decode_occupant(bytes: &[u8]) -> Decoded<Occupant> {
         nick: Nick::from_stored(&occupant.nick),
         jid: BareJid::from_stored(&occupant.jid),
         role,
+        assigned_voice: occupant.assigned_voice,
         id: occupant.id.into(),
         seats: occupant.seats.into_iter().map(read_seat).collect::<Decoded<_>>()?,
     })

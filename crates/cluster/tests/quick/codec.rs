@@ -50,6 +50,7 @@ fn entries_survive_their_encoding() {
         .chain(changes_of_level_12())
         .chain(crate::samples::changes_of_level_13())
         .chain(crate::samples::account_mutes())
+        .chain(crate::samples::assigned_joins())
     {
         for origin in [None, Some(origin(None)), Some(origin(Some("id")))] {
             let entry = entry(ShardChange::Room { room: bare("r@c"), origin, change: change.clone() });

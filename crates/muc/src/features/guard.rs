@@ -74,6 +74,12 @@ pub(crate) fn joining_role(existing: &Existing, request: &RoomRequest, authority
     Some(if is_muted { Role::Visitor } else { role })
 }
 
+/// Whether the assigned role has voice. Only a visitor needs to keep that: a later mute notes the voice of the others.
+pub(crate) fn assigned_voice(request: &RoomRequest, joining_role: Role) -> Option<bool> {
+    let assigned = request.guard.assigned_role()?;
+    (joining_role == Role::Visitor).then_some(assigned > Role::Visitor)
+}
+
 fn denial(request: &RoomRequest, reason: Option<&str>) -> Refusal {
     let refusal = Refusal::new(Condition::Forbidden, reason.unwrap_or("this room does not allow that").to_owned());
     match request.what.stanza() {

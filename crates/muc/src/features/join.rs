@@ -79,7 +79,9 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     let replaces = detached_sessions::comes_back(existing, &request.session, &nick);
     let seat = as_before(existing, &nick, replaces.as_ref(), seat, stanza);
     let history = history::wish(stanza, &existing.config, context);
-    let join = Join { seat, nick, role, renamed, replaces, history, known: NamedVersions::of(stanza), creation: None };
+    let assigned_voice = guard::assigned_voice(request, role);
+    let known = NamedVersions::of(stanza);
+    let join = Join { seat, nick, role, assigned_voice, renamed, replaces, history, known, creation: None };
     Ok(match token {
         Some(token) => Outcome::Log(invite_token::admitted(existing, token, join, context)),
         None => joined(join),
@@ -108,7 +110,9 @@ pub(crate) fn decide_again(
     let replaces = detached_sessions::comes_back(existing, &request.session, &nick).filter(|_| stays);
     let seat = as_before(existing, &nick, replaces.as_ref(), seat, stanza);
     let renamed = nickname::is_changed(stanza, &nick);
-    Ok(joined(Join { seat, nick, role, renamed, replaces, history, known: NamedVersions::of(stanza), creation: None }))
+    let assigned_voice = occupant.assigned_voice;
+    let known = NamedVersions::of(stanza);
+    Ok(joined(Join { seat, nick, role, assigned_voice, renamed, replaces, history, known, creation: None }))
 }
 
 fn joined(join: Join) -> Outcome {
@@ -206,7 +210,14 @@ fn take_seat(existing: &mut Existing, join: &Join) -> Arc<Occupant> {
         (Some(occupant), None) => occupant.with_seat(join.seat.clone()),
         (None, _) => {
             let id = existing.occupant_id(&jid);
-            Occupant { nick: join.nick.clone(), jid, role: join.role, id, seats: vec![join.seat.clone()] }
+            Occupant {
+                nick: join.nick.clone(),
+                jid,
+                role: join.role,
+                assigned_voice: join.assigned_voice,
+                id,
+                seats: vec![join.seat.clone()],
+            }
         }
     };
     existing.sessions.insert_mut(join.seat.session.jid.clone(), join.nick.clone());

@@ -90,7 +90,8 @@ pub(crate) fn apply(
 
 /// Changes the occupant's role in the room's state, and returns the updated occupant.
 fn with_role(existing: &mut Existing, occupant: &Occupant, role: Role) -> Arc<Occupant> {
-    let changed = Arc::new(Occupant { role, ..occupant.clone() });
+    let assigned_voice = occupant.assigned_voice.filter(|_| role == occupant.role);
+    let changed = Arc::new(Occupant { role, assigned_voice, ..occupant.clone() });
     existing.occupants.insert(changed.clone());
     changed
 }

@@ -150,12 +150,12 @@ pub(crate) fn unmuted(existing: &Existing, jid: &BareJid) -> Change {
 }
 
 /// The nicks that get voice when a timed mute ends. They do if the account had voice before the mute, or if its current
-/// affiliation has voice by default.
+/// affiliation has voice by default. A role that the backend has assigned outranks both.
 pub(crate) fn regaining_voice(existing: &Existing, jid: &BareJid) -> Vec<Nick> {
     let had_voice = existing.muted.get(jid).is_some_and(|muted| muted.had_voice);
     let has_voice = had_voice || existing.entry_role(jid, existing.affiliation(jid)) > Role::Visitor;
     let silent = existing.occupants.of_account(jid).filter(|occupant| occupant.role == Role::Visitor);
-    silent.filter(|_| has_voice).map(|occupant| occupant.nick.clone()).collect()
+    silent.filter(|occupant| occupant.assigned_voice.unwrap_or(has_voice)).map(|occupant| occupant.nick.clone()).collect()
 }
 
 pub(crate) fn apply(room: &mut Room, unmute: &Unmute) -> Vec<Effect> {

@@ -245,6 +245,7 @@ fn encode_join(join: &change::Join, level: u32) -> proto::Join {
         seat: Some(seat(&join.seat, level)),
         nick: join.nick.to_string(),
         role: role(join.role).into(),
+        assigned_voice: join.assigned_voice.filter(|_| Feature::Guards.exists_at(level)),
         renamed: join.renamed,
         replaces: join.replaces.as_ref().map(ToString::to_string),
         history_chars: join.history.chars,
@@ -279,6 +280,7 @@ fn decode_join(join: proto::Join) -> Decoded<change::Join> {
         seat: read_seat(join.seat)?,
         nick: Nick::from_stored(&join.nick),
         role: read_role(join.role)?,
+        assigned_voice: join.assigned_voice,
         renamed: join.renamed,
         replaces: join.replaces.as_deref().map(full_jid).transpose()?,
         history: HistoryWish {

@@ -119,6 +119,7 @@ pub fn changes() -> Vec<Change> {
         seat: seat(),
         nick: nick("Ann"),
         role: Role::Visitor,
+        assigned_voice: None,
         renamed: true,
         replaces: FullJid::parse("ann@h/desk").ok(),
         history: HistoryWish { chars: Some(1), stanzas: Some(0), since: Some(Timestamp(3)) },
@@ -328,6 +329,7 @@ fn changes_of_tokens() -> Vec<Change> {
         seat: seat(),
         nick: nick("Ann"),
         role: Role::Participant,
+        assigned_voice: None,
         renamed: false,
         replaces: None,
         history: HistoryWish::default(),
@@ -369,4 +371,12 @@ pub fn account_mutes() -> [Change; 2] {
         let item = Item::Mute { jid: bare("a@h"), muted, reason: Some("spam".into()), roles: vec![(nick("A"), Role::Visitor)] };
         Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: true })
     })
+}
+
+/// Joins with a role that the backend has assigned. No home decides them below feature level 18.
+pub fn assigned_joins() -> [Change; 2] {
+    let Some(Change::Join(join)) = changes().into_iter().find(|change| matches!(change, Change::Join(_))) else {
+        panic!("the samples have no join");
+    };
+    [true, false].map(|has_voice| Change::Join(Join { assigned_voice: Some(has_voice), ..join.clone() }))
 }

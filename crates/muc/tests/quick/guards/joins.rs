@@ -125,6 +125,35 @@ fn the_backend_assigns_the_role_of_all_but_admins_and_the_muted() {
 }
 
 #[test]
+fn the_end_of_a_mute_restores_the_assigned_voice_unless_a_moderator_has_changed_it() {
+    let mute = admin("owner", "<item nick='Ann' role='visitor'><ends xmlns='urn:conclave:moderation:1' after='60'/></item>");
+    let give = |role: &str| admin("owner", &format!("<item nick='Ann' role='{role}'/>"));
+    for (moderated, first, change, second, has_voice) in [
+        ("0", "visitor", String::new(), None, false),
+        ("0", "visitor", give("participant"), None, true),
+        ("0", "participant", String::new(), Some("visitor"), false),
+        ("1", "participant", String::new(), None, true),
+        ("1", "participant", give("visitor"), None, false),
+        ("1", "visitor", String::new(), Some("participant"), true),
+    ] {
+        let mut stage = guarded();
+        stage.play(&configure(&[("muc#roomconfig_moderatedroom", moderated)]));
+        stage.verdict = yes(None, Some(first));
+        stage.play(&(join("ann", "Ann") + &change + &mute));
+        if second.is_some() {
+            stage.verdict = yes(None, second);
+            stage.play("ann: GONE");
+            stage.play(&join("ann", "Ann"));
+        }
+
+        let end = stage.room.next_end().unwrap();
+        stage.happen(stage.room.ended(end).unwrap());
+        let said = stage.play("ann: <message to='r@c' type='groupchat'><body>hi</body></message>");
+        assert_eq!(said.contains("owner < "), has_voice, "{moderated} {first} {change} {second:?}");
+    }
+}
+
+#[test]
 fn a_visitor_gets_no_voice_by_giving_up_its_membership() {
     let mut stage = guarded();
     stage.verdict = yes(None, Some("visitor"));
