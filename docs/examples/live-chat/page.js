@@ -41,6 +41,12 @@ let loginTimer = 0;
  */
 const unsent = [];
 
+/**
+ * The texts of the sent messages that the room has not answered, by id.
+ * @type {Map<string, string>}
+ */
+const pending = new Map();
+
 const userAgent = xml("user-agent", { id: crypto.randomUUID() });
 const xmpp = client({
   service: websockets[node],
@@ -76,26 +82,33 @@ function update() {
   if (!isReady) return;
 
   for (const text of unsent.splice(0)) {
-    const message = xml("message", { to: room, type: "groupchat", id: crypto.randomUUID() }, xml("body", {}, text));
-    xmpp.send(message).catch(unconfirmed);
+    const id = crypto.randomUUID();
+    const message = xml("message", { to: room, type: "groupchat", id }, xml("body", {}, text));
+    pending.set(id, text);
+    xmpp.send(message).catch(() => unconfirmed(id));
   }
 }
 
 /** @param {string} text */
 function notify(text) {
-  element("notice").textContent = text;
+  const notice = element("notice");
+  notice.append(notice.hasChildNodes() ? `\n${text}` : text);
 }
 
-/** The message may still take effect, so an automatic retry could duplicate it. */
-function unconfirmed() {
-  notify("Your message was not confirmed. Send it again if it does not appear.");
+/**
+ * The message may still take effect, so an automatic retry could duplicate it.
+ * @param {string} id
+ */
+function unconfirmed(id) {
+  if (pending.has(id)) notify(`“${pending.get(id)}” was not confirmed. Send it again if it does not appear.`);
+  pending.delete(id);
 }
 
 /** @param {Stanza} stanza */
 function onError(stanza) {
   const error = stanza.getChild("error");
   if (error?.attrs.type !== "wait") notify(error?.getChildText("text") ?? "The room has refused that.");
-  else if (stanza.is("message")) unconfirmed();
+  else if (stanza.is("message")) unconfirmed(stanza.attrs.id);
   else setTimeout(() => isConnected && !isJoined && join(), RETRY_MS * (1 + Math.random()));
 }
 
@@ -163,7 +176,7 @@ xmpp.on("online", () => {
   connected();
 });
 session.on("resumed", connected);
-session.on("fail", (stanza) => stanza.is("message") && unconfirmed());
+session.on("fail", (stanza) => stanza.is("message") && unconfirmed(stanza.attrs.id));
 
 xmpp.on("error", console.warn);
 xmpp.on("stanza", (stanza) => {
@@ -172,6 +185,8 @@ xmpp.on("stanza", (stanza) => {
   if (stanza.attrs.type === "error") onError(stanza);
   else if (stanza.is("presence")) onPresence(stanza);
   else if (stanza.attrs.type === "groupchat") onMessage(stanza);
+
+  pending.delete(stanza.attrs.id);
 });
 
 element("login").addEventListener("submit", (event) => {
@@ -189,7 +204,7 @@ element("compose").addEventListener("submit", (event) => {
   event.preventDefault();
   unsent.push(input("text").value);
   input("text").value = "";
-  notify("");
+  element("notice").replaceChildren();
   update();
 });
 
