@@ -15,9 +15,7 @@ use conclave_xmpp::Feature;
 use tokio::time::Instant;
 
 use super::Backend;
-
-pub(crate) const MISSING: &str = "rooms are guarded, but `backend_url` is not set: this node refuses the guarded requests of \
-    the rooms whose home it is. Set `backend_url` and `backend_secret_file`, and restart it";
+use crate::admin::operations::settings::BACKEND_MISSING;
 
 /// How many questions in a row must fail for the alarm. A restart of the backend may cost one or two.
 const FAILURES_MIN: u32 = 3;
@@ -74,7 +72,7 @@ async fn watch_guards(node: &Node) {
         let cluster = backend_settings_of(meta.borrow().service());
 
         let is_missing = has_guards(&cluster) && node.settings.backend_url.is_none();
-        node.metrics.alarms.set(Alarm::BackendMissing, is_missing.then(|| MISSING.to_owned()));
+        node.metrics.alarms.set(Alarm::BackendMissing, is_missing.then(|| BACKEND_MISSING.to_owned()));
         node.metrics.alarms.set(Alarm::GuardIgnored, ignored_guard(&own, &cluster, level));
 
         if meta.changed().await.is_err() {

@@ -11,8 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use super::in_time;
 use crate::admin::{AdminError, AdminResponse, AdminResult, SettingLine};
-use crate::backend::alarms;
 use crate::upload_host;
+
+pub(crate) const BACKEND_MISSING: &str = "rooms are guarded, but `backend_url` is not set: this node refuses the guarded \
+    requests of the rooms whose home it is. Set `backend_url` and `backend_secret_file`, and restart it";
 
 /// How long a change of the backend's settings waits for the shards. That is enough for a failover.
 const SHARDS_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -68,7 +70,7 @@ fn warning(node: &Node, key: &str, value: &str) -> Option<String> {
     }
 
     let is_guard = matches!(key, "guarded_joins" | "guarded_messages") && !value.is_empty();
-    (is_guard && node.settings.backend_url.is_none()).then(|| alarms::MISSING.to_owned())
+    (is_guard && node.settings.backend_url.is_none()).then(|| BACKEND_MISSING.to_owned())
 }
 
 async fn wait_for_shards(node: &Node) -> Result<(), AdminError> {

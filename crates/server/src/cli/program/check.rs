@@ -19,7 +19,8 @@ use conclave_node::telemetry::logging::escaped;
 use conclave_streams::peers::Setup;
 use conclave_streams::tls::Tls;
 
-use crate::backend::{Backend, alarms};
+use crate::admin::operations::settings::BACKEND_MISSING;
+use crate::backend::Backend;
 use crate::run::root_certificates;
 use crate::upload_host;
 use running_node::RunningNode;
@@ -152,7 +153,7 @@ fn backend(settings: &Settings, cluster: &ServiceSettings, findings: &mut Findin
         Ok(None) => {
             let is_guard = |setting: &InForce| setting.name.starts_with("guarded_") && !setting.value.is_empty();
             if settings.in_force(cluster).iter().any(is_guard) {
-                findings.warn(TOPIC, alarms::MISSING);
+                findings.warn(TOPIC, BACKEND_MISSING);
             }
         }
     }
