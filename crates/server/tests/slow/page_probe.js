@@ -30,7 +30,7 @@ window.WebSocket = class extends WebSocket {
   /** A message such as "fault:drop" triggers its fault once. */
   tamper(frame) {
     const fault = /<body>fault:(\w+)</.exec(frame)?.[1];
-    if (this.held && frame.includes("<body>")) return [frame, ...this.held.splice(0)];
+    if (this.held?.length && frame.includes("<body>")) return [frame, ...this.held.splice(0)];
     if (!fault || fired.has(fault)) return [frame];
     victim ??= this;
     if (victim !== this) return [frame];
