@@ -69,11 +69,15 @@ fn the_feed_outlives_a_killed_home_and_its_disk() {
     owner.say("annals", "rain");
     nodes[home].end(Signal::KILL);
     reader.expect(&nodes[third], "rain");
-    owner.say("annals", "door");
 
-    // After a checkpoint, the new replica gets a snapshot. It must fetch the events, and count on from the right number.
-    for survivor in [second, third] {
-        synced_segment(&nodes[survivor]);
+    // The log is purged between two checkpoints, so the new replica gets a snapshot. It must fetch the events, and count on from
+    // the right number.
+    for word in ["door", "wind"] {
+        owner.say("annals", word);
+        reader.expect(&nodes[third], word);
+        for survivor in [second, third] {
+            synced_segment(&nodes[survivor]);
+        }
     }
     expect(&nodes[second], &format!("cluster remove {home_number}"), true, "");
     fs::remove_dir_all(&nodes[home].dir).unwrap();
@@ -86,8 +90,8 @@ fn the_feed_outlives_a_killed_home_and_its_disk() {
     await_status(&nodes[home], "the home on the new disk", is_home);
 
     let _newcomer = speak(&nodes[home], "Cleo", "dawn");
-    reader.expect(&nodes[home], "door dawn");
-    absent.expect(&nodes[home], "night rain door dawn");
+    reader.expect(&nodes[home], "dawn");
+    absent.expect(&nodes[home], "night rain door wind dawn");
 }
 
 #[test]
