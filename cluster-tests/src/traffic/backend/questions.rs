@@ -33,6 +33,11 @@ pub(crate) async fn serve(listener: TcpListener, context: BackendContext) {
 async fn serve_connection(mut socket: BufReader<TcpStream>, context: BackendContext, mut dice: Dice) -> io::Result<()> {
     loop {
         let question = read_question(&mut socket).await?;
+        if question.kind == "backend.checked" {
+            socket.write_all(response("200 OK", "").as_bytes()).await?;
+            continue;
+        }
+
         let since = context.now();
         let answer = choose(&context, &question, &mut dice);
         match answer {

@@ -1,6 +1,7 @@
 //! The alarms `backend_missing`, `backend_failing` and `guard_ignored`.
 //!
-//! The node sends no probes: a backend could act on a made-up question, and its answer to anything else would prove little.
+//! Only real questions raise `backend_failing`, because a backend could act on a made-up one. A node that has no further question,
+//! as after its homes have moved, ends the alarm by the request that asks nothing.
 
 use std::future::pending;
 use std::time::Duration;
@@ -20,7 +21,10 @@ use crate::admin::operations::settings::BACKEND_MISSING;
 /// How many questions in a row must fail for the alarm. A restart of the backend may cost one or two.
 const FAILURES_MIN: u32 = 3;
 
-/// How long failures count without a further question. It ends the alarm of a node that has become quiet, after the alert is due.
+/// How long after the last failure a node waits for a real question, which proves more than a probe.
+const QUIET_MIN: Duration = Duration::from_secs(20);
+
+/// How long failures count without a further question. It ends the alarm if the backend refuses probes, after the alert is due.
 const REMEMBERED_MAX: Duration = Duration::from_secs(300);
 
 #[derive(Default)]
@@ -39,6 +43,10 @@ impl Failures {
 
     pub fn note_verdict(&mut self) {
         self.in_a_row = 0;
+    }
+
+    fn needs_probe(&self) -> bool {
+        self.check().is_err() && self.last_time.is_some_and(|time| time.elapsed() >= QUIET_MIN)
     }
 
     fn check(&self) -> Result<(), String> {
@@ -61,6 +69,12 @@ pub(crate) async fn watch(node: &Node, backend: Option<&Backend>) {
 
 async fn probe(backend: &Backend) -> Result<(), String> {
     backend.secrets.read().await?;
+
+    let needs_probe = backend.failures.locked().needs_probe();
+    if needs_probe && backend.contact().await.is_ok() {
+        backend.failures.locked().note_verdict();
+    }
+
     backend.failures.locked().check()
 }
 
@@ -142,8 +156,13 @@ mod tests {
         failures.note("c");
         assert!(failures.check().unwrap_err().ends_with(": c"));
 
+        assert!(!failures.needs_probe());
+        tokio::time::advance(QUIET_MIN).await;
+        assert!(failures.needs_probe());
+
         tokio::time::advance(REMEMBERED_MAX).await;
         assert_eq!(failures.check(), Ok(()));
+        assert!(!failures.needs_probe());
 
         failures.note("d");
         assert!(failures.check().is_err());
