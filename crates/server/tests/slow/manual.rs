@@ -72,6 +72,8 @@ const BACKUPS: &[Procedure] = &[
     Procedure("Export an account", accounts::export),
     Procedure("Manage a room", rooms::create),
     Procedure("Kick, mute and ban", rooms::moderate),
+    Procedure("Post a message", rooms::post),
+    Procedure("Turn direct messages off", accounts::close_direct_messages),
     Procedure("New rooms", rooms::set_defaults),
     Procedure("Guests", rooms::admit_guests),
     Procedure("Destroy a room", rooms::destroy),
@@ -95,6 +97,8 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     // These concern one process, whatever its cluster: see the tests `certificate` and `open_files`.
     ("Operations", "conclave reload"),
     ("Alarms", "prlimit "),
+    // This concerns one process and its backend: see the quick tests `backend_questions`.
+    ("Dependencies", "conclave serve --check"),
     // This has no command, and needs the network of `cluster-tests`: see its test `processes::partitions`.
     ("The network is partitioned", ""),
 ];

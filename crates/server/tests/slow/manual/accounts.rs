@@ -50,6 +50,14 @@ pub fn import(site: &mut Site, section: &Section) {
     }
 }
 
+pub fn close_direct_messages(site: &mut Site, section: &Section) {
+    site.run(0, &section.script("direct_messages"));
+    let message = "<message type='chat' to='user2@localhost'><body>Call me</body></message>";
+    site.machines[0].node().bind("user", "direct").ask(message, "<not-allowed");
+
+    site.run(0, "conclave settings set direct_messages true\nconclave settings set room_creation anyone");
+}
+
 /// Exports an account at a node that has no replica of it.
 pub fn export(site: &mut Site, section: &Section) {
     let machine = site.non_voters(Some(user_shard())).pop().unwrap_or(0);

@@ -21,6 +21,16 @@ pub fn moderate(site: &mut Site, section: &Section) {
     assert!(printed.contains("outcast"), "{printed}");
 }
 
+pub fn post(site: &mut Site, section: &Section) {
+    let mut owner = site.machines[MACHINE].node().bind("user", "posts");
+    owner.enter("garden", "Romeo");
+
+    site.run(MACHINE, &section.script("room say").with("juliet@example.org", "user2@localhost"));
+    for part in ["/Gardener'", "urn:xmpp:json:0", "<subject>Roses", "/Juliet'", "Good night!"] {
+        owner.until(part);
+    }
+}
+
 pub fn set_defaults(site: &mut Site, section: &Section) {
     site.run(MACHINE, &section.script("room_defaults"));
 }
