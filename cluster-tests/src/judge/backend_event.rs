@@ -18,7 +18,7 @@ pub enum BackendEvent {
     InForce { settings: ChosenSettings },
     /// A replica has expired or evicted its archive's records up to this log index.
     Expired { shard: u16, through: u64 },
-    /// The backend has handled an event, and has stored the cursor behind it.
+    /// The backend has handled an event, and has stored a cursor that points past this event.
     Handled { payload: Payload },
     /// A call that began at `since` has reached all shards, and has found no further event.
     CaughtUp { since: u64 },

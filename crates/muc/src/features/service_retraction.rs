@@ -35,7 +35,7 @@ pub(super) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     Ok(Outcome::Log(Change::Retract(Retraction { revisions, ..asked })))
 }
 
-/// Whether this is the room's notice of a retraction. An occupant's own retraction is none, because it can carry any text.
+/// Whether this is the room's notice of a retraction. An occupant's own retraction does not count: it can carry text.
 fn is_notice(revision: &Revision) -> bool {
     revision.is_retraction && revision.message.nick.is_none()
 }

@@ -1,7 +1,7 @@
 //! Lets the readers of events at this node share their requests to the homes.
 //!
-//! While there are readers, one task for each shard polls where its feed ends. A reader asks for a page only if it is behind that
-//! end, and readers with the same cursor share the page. So a waiting reader costs a home nothing.
+//! While there are readers, one task for each shard polls the shard's newest cursor. A reader asks for a page only if its own
+//! cursor is older, and readers with the same cursor share the page. So a waiting reader costs a home nothing.
 
 mod reads;
 

@@ -1,5 +1,5 @@
 //! Where messages are guarded, the room removes the text that the backend is not asked about: that of presences, invitations,
-//! declines and errors. What remains is built anew, because any attribute or child could carry text.
+//! declines and errors. The room rebuilds the payloads that it keeps, because any attribute or child could carry text.
 
 use std::sync::Arc;
 

@@ -93,7 +93,7 @@ impl Read {
     fn serves(&self, arrived: Instant) -> bool {
         match self.page.peek() {
             Some(None) => true,
-            // Whoever asks again has seen a newer end.
+            // A reader repeats an empty read only after a poll has shown newer events.
             Some(Some(page)) if page.items.is_empty() => false,
             _ => self.delivered.get().is_none_or(|delivered| *delivered >= arrived),
         }

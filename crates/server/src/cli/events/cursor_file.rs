@@ -37,7 +37,7 @@ impl CursorFile {
 
         read_lines(FLAG, &self.path, |lines| match lines {
             [(_, cursor)] => Ok(Some((*cursor).to_owned())),
-            _ => Err("must have one line, with a cursor; check the path, or delete the file to begin anew".to_owned()),
+            _ => Err("must have one line, with a cursor; check the path, or delete the file to start over".to_owned()),
         })
     }
 

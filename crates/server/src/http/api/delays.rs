@@ -1,5 +1,5 @@
-//! Tells whether a call may have waited so long that its caller gave up. A socket does not show the age of its bytes, so the node
-//! notes when it was frozen.
+//! Detects calls whose caller may have timed out. A socket does not show when a request arrived, so the node records its own
+//! freezes.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
