@@ -210,6 +210,19 @@ features! {
     Guards = 18,
     /// `direct_messages`.
     DirectMessageSwitch = 18,
+
+    /// `web_url`, password resets, and invitations that end with their issuer.
+    WebLinks = 19,
+    /// Groups, with their contacts, members and bookmarks.
+    Teams = 19,
+    /// Console admins and their logins.
+    ConsoleAdmins = 19,
+    /// The token permissions `groups`, `operate`, `settings` and `announce`.
+    ConsoleRights = 19,
+    /// Changes of a setting that name its old value, and drains that leave a node serving.
+    CheckedChanges = 19,
+    /// Announcements to accounts.
+    Announcements = 19,
 }
 
 impl Feature {

@@ -37,6 +37,14 @@ pub enum ApiRight {
     Moderate,
     /// Allows reading the feed of events.
     Events,
+    /// Allows viewing and changing groups.
+    Groups,
+    /// Allows draining nodes.
+    Operate,
+    /// Allows viewing and changing the settings of the service.
+    Settings,
+    /// Allows sending announcements to accounts.
+    Announce,
 }
 
 /// An API token as meta stores it, without its secret.
@@ -52,7 +60,7 @@ pub struct ApiToken {
 
 impl ApiRight {
     /// All permissions, each with its name.
-    pub const ALL: [(&'static str, ApiRight); 7] = [
+    pub const ALL: [(&'static str, ApiRight); 11] = [
         ("rooms", ApiRight::Rooms),
         ("messages", ApiRight::Messages),
         ("accounts", ApiRight::Accounts),
@@ -60,6 +68,10 @@ impl ApiRight {
         ("archive", ApiRight::Archive),
         ("moderate", ApiRight::Moderate),
         ("events", ApiRight::Events),
+        ("groups", ApiRight::Groups),
+        ("operate", ApiRight::Operate),
+        ("settings", ApiRight::Settings),
+        ("announce", ApiRight::Announce),
     ];
 
     /// The name of this permission, such as `rooms`.
@@ -72,6 +84,7 @@ impl ApiRight {
         match self {
             ApiRight::Rooms | ApiRight::Messages | ApiRight::Accounts | ApiRight::Cluster => Feature::ApiTokens,
             ApiRight::Archive | ApiRight::Moderate | ApiRight::Events => Feature::ApplicationRights,
+            ApiRight::Groups | ApiRight::Operate | ApiRight::Settings | ApiRight::Announce => Feature::ConsoleRights,
         }
     }
 }

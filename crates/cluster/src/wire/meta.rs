@@ -236,6 +236,10 @@ fn encode_right(right: ApiRight) -> proto::ApiRight {
         ApiRight::Archive => proto::ApiRight::Archive,
         ApiRight::Moderate => proto::ApiRight::Moderate,
         ApiRight::Events => proto::ApiRight::Events,
+        ApiRight::Groups => proto::ApiRight::Groups,
+        ApiRight::Operate => proto::ApiRight::Operate,
+        ApiRight::Settings => proto::ApiRight::Settings,
+        ApiRight::Announce => proto::ApiRight::Announce,
     }
 }
 
@@ -248,6 +252,10 @@ fn decode_right(right: i32) -> Decoded<ApiRight> {
         Ok(proto::ApiRight::Archive) => Ok(ApiRight::Archive),
         Ok(proto::ApiRight::Moderate) => Ok(ApiRight::Moderate),
         Ok(proto::ApiRight::Events) => Ok(ApiRight::Events),
+        Ok(proto::ApiRight::Groups) => Ok(ApiRight::Groups),
+        Ok(proto::ApiRight::Operate) => Ok(ApiRight::Operate),
+        Ok(proto::ApiRight::Settings) => Ok(ApiRight::Settings),
+        Ok(proto::ApiRight::Announce) => Ok(ApiRight::Announce),
         Ok(proto::ApiRight::Unspecified) | Err(_) => Err(Undecodable::lacks("a known right")),
     }
 }
