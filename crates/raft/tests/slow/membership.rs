@@ -242,7 +242,13 @@ fn a_node_that_came_back_empty_does_not_vote_for_one_that_lacks_what_it_had() {
     let leader = cluster.leader(1);
     let followers: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
     let (away, taken_out) = (followers[0], followers[1]);
+
+    // The group has a leader before this node has an entry, and a restarted node runs only the groups on its disk.
+    cluster.ask_leader_until(1, "put 1 key old", |answer| answer.starts_with("committed"));
+    until(CATCH_UP_LIMIT, "the first write is applied", || cluster.ask(away, "peek 1 key").ends_with(" old"));
+    until(CATCH_UP_LIMIT, "the group is on disk", || cluster.ask(away, "checkpoint 1").starts_with("ok "));
     cluster.kill(&[away]);
+
     join(&cluster, 1, 4);
     change(&cluster, 1, &format!("remove 1 {taken_out}"));
     cluster.ask_leader_until(1, "put 1 key kept", |answer| answer.starts_with("committed"));
@@ -252,6 +258,8 @@ fn a_node_that_came_back_empty_does_not_vote_for_one_that_lacks_what_it_had() {
     let stay: Vec<u64> = [1, 2, 3, 4].into_iter().filter(|id| ![away, taken_out].contains(id)).collect();
     cluster.kill(&stay);
     cluster.start_node(away);
+    until(CATCH_UP_LIMIT, "the node counts by the old voters", || cluster.status(away, 1, "voters") == "1,2,3");
+
     let leads = || cluster.try_ask(away, "lead 1").filter(|answer| answer.starts_with("us "));
     assert_eq!(seen_within(EMPTY_MAJORITY_WAIT, leads), None, "a leader that lacks what was committed");
     stay.iter().for_each(|id| cluster.start_node(*id));
