@@ -34,12 +34,14 @@ pub struct Account {
     pub is_suspended: bool,
     /// Whether an import has set the credentials and the source, so that the next import may replace them.
     pub is_imported: bool,
+    /// Whether it is a console admin, who may log in to the HTTP API with all permissions. Since feature level 19.
+    pub is_admin: bool,
 }
 
 impl Account {
     /// An account that is neither suspended nor imported.
     pub fn new(credentials: Credentials, generation: u64, source: Source) -> Account {
-        Account { credentials: credentials.into(), generation, source, is_suspended: false, is_imported: false }
+        Account { credentials: credentials.into(), generation, source, is_suspended: false, is_imported: false, is_admin: false }
     }
 }
 
@@ -116,6 +118,8 @@ pub enum AccountRefusal {
     OtherSource(BareJid),
     /// The name is `.` or `..`, or that of an admin or a guest, or an invitation or the directory holds it.
     Reserved(BareJid),
+    /// The account is a console admin, which only the admin socket may check or change.
+    ConsoleAdmin(BareJid),
     /// The invitation is unknown, used or expired.
     BadInvitation,
     /// The invitation is only for this account.
@@ -144,8 +148,9 @@ impl Accounts {
         let found = self.accounts.get(jid);
         let generation = found.map_or(next, |account| account.generation);
         let is_suspended = found.is_some_and(|account| account.is_suspended);
+        let is_admin = found.is_some_and(|account| account.is_admin);
         let put = |credentials: &Credentials, source: &Source| {
-            let account = Account { is_suspended, ..Account::new(credentials.clone(), generation, source.clone()) };
+            let account = Account { is_suspended, is_admin, ..Account::new(credentials.clone(), generation, source.clone()) };
             Ok(AccountChange::Put(jid.clone(), account))
         };
         match (request, found) {
@@ -157,7 +162,10 @@ impl Accounts {
             (Import(_, _, false), Some(account)) if !account.is_imported => Err(AccountRefusal::Exists(jid.clone())),
             (Import(_, file, _), _) => {
                 let is_suspended = is_suspended || file.is_suspended;
-                Ok(AccountChange::Put(jid.clone(), Account { generation, is_suspended, is_imported: true, ..file.clone() }))
+                Ok(AccountChange::Put(
+                    jid.clone(),
+                    Account { generation, is_suspended, is_admin, is_imported: true, ..file.clone() },
+                ))
             }
             (&SetSuspended(_, is_suspended), Some(account)) => {
                 Ok(AccountChange::Put(jid.clone(), Account { is_suspended, ..account.clone() }))
@@ -267,6 +275,11 @@ impl fmt::Display for AccountRefusal {
             AccountRefusal::OtherSource(jid) => {
                 write!(f, "another source verifies the logins of {jid}; change the password there")
             }
+            AccountRefusal::ConsoleAdmin(jid) => write!(
+                f,
+                "{jid} is a console admin, so this needs the command `conclave user` on a node; admins change their own \
+                 password in the console"
+            ),
             AccountRefusal::Reserved(jid) => write!(f, "the name {jid} is reserved; choose another one"),
             AccountRefusal::BadInvitation => f.write_str("the invitation is unknown, used or expired; ask for a new one"),
             AccountRefusal::InvitedAs(jid) => write!(f, "the invitation is only valid for the account {jid}"),

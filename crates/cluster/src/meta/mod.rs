@@ -7,6 +7,7 @@
 mod absence;
 mod account_invitations;
 mod account_requests;
+mod actor;
 mod api_tokens;
 mod balance;
 pub mod decide;
@@ -47,6 +48,7 @@ use crate::meta::token_deletions::TokenDeletions;
 
 pub use absence::{Absence, AbsenceTimers, DueAbsences};
 pub use account_invitations::{AccountInvitation, InvitationDigest, InvitationId, InvitationUse, PendingInvitation};
+pub use actor::Actor;
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use deleted_accounts::{Deletion, OpenDeletions};
 pub use drain::StopWishes;

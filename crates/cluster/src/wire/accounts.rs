@@ -41,7 +41,7 @@ pub fn encode_change(change: &AccountChange) -> Vec<u8> {
     use proto::change::Change as To;
     let change = match change {
         AccountChange::Begin(secret) => To::Begin(proto::Begin { secret: secret.0.to_vec() }),
-        AccountChange::Put(jid, Account { credentials, generation, source, is_suspended, is_imported }) => {
+        AccountChange::Put(jid, Account { credentials, generation, source, is_suspended, is_imported, is_admin }) => {
             To::Put(proto::Account {
                 jid: jid.to_string(),
                 credentials: Some(from_credentials(credentials)),
@@ -49,6 +49,7 @@ pub fn encode_change(change: &AccountChange) -> Vec<u8> {
                 source: from_source(source),
                 suspended: *is_suspended,
                 imported: *is_imported,
+                admin: *is_admin,
             })
         }
         AccountChange::Delete(jid) => To::Delete(jid.to_string()),
@@ -62,11 +63,12 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<AccountChange> {
     let change = proto::Change::decode(bytes).map_err(malformed)?.change.ok_or_else(|| lacks("a known change type"))?;
     Ok(match change {
         From::Begin(begin) => AccountChange::Begin(to_secret(&begin.secret)?),
-        From::Put(proto::Account { jid, credentials, generation, source, suspended, imported }) => AccountChange::Put(
+        From::Put(proto::Account { jid, credentials, generation, source, suspended, imported, admin }) => AccountChange::Put(
             BareJid::from_stored(&jid),
             Account {
                 is_suspended: suspended,
                 is_imported: imported,
+                is_admin: admin,
                 ..Account::new(to_credentials(credentials)?, generation, to_source(source))
             },
         ),
@@ -151,7 +153,7 @@ mod tests {
         let jid = BareJid::parse("user@localhost").unwrap();
         for change in [
             AccountChange::Begin(Secret([3; 32])),
-            AccountChange::Put(jid.clone(), Account { generation: 4, ..first(credentials()) }),
+            AccountChange::Put(jid.clone(), Account { generation: 4, is_admin: true, ..first(credentials()) }),
             AccountChange::Put(jid.clone(), Account { is_suspended: true, ..first(Credentials { sha1: None, ..credentials() }) }),
             AccountChange::Put(
                 jid.clone(),

@@ -124,7 +124,9 @@ fn refusal(error: AccountError) -> StanzaError {
         AccountError::Unreachable(_) => {
             StanzaError::wait("the other nodes cannot be reached; whether the account was changed is not known")
         }
-        AccountError::Refused(AccountRefusal::OtherSource(_)) => StanzaError::new(Condition::NotAllowed).text(error.to_string()),
+        AccountError::Refused(AccountRefusal::OtherSource(_) | AccountRefusal::ConsoleAdmin(_)) => {
+            StanzaError::new(Condition::NotAllowed).text(error.to_string())
+        }
         error => StanzaError::new(Condition::NotAcceptable).text(error.to_string()),
     }
 }

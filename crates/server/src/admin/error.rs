@@ -42,6 +42,8 @@ pub enum Reason {
     Exists,
     /// There is no such account, room, occupant or session.
     Absent,
+    /// The caller of the HTTP API may not do this. The admin socket may do everything.
+    Forbidden,
     /// The request cannot be carried out now, or not by this node.
     Unavailable,
 }

@@ -1,5 +1,6 @@
 //! The protocol of the admin socket: all requests and responses, with the handler and the log message of each request.
 
+use conclave_cluster::meta::Actor;
 use conclave_config::Addresses;
 use conclave_node::Node;
 use serde::{Deserialize, Serialize};
@@ -254,11 +255,12 @@ impl Target for Node {
 }
 
 impl AdminRequest {
+    /// Handles a request from the admin socket.
     pub(crate) async fn answer(self, target: &dyn Target) -> AdminResponse {
-        self.run(target).await.unwrap_or_else(Into::into)
+        self.run(target, &Actor::Socket).await.unwrap_or_else(Into::into)
     }
 
-    pub(crate) async fn run(self, target: &dyn Target) -> AdminResult {
+    pub(crate) async fn run(self, target: &dyn Target, actor: &Actor) -> AdminResult {
         match self {
             Self::Status => Ok(upkeep::status(target.node())),
             Self::UserAdd(request) => request.add(target.node()).await,
@@ -316,7 +318,7 @@ impl AdminRequest {
             Self::RoomMessage(request) => request.run(target.node()).await,
             Self::RoomRetract(request) => request.run(target.rooms()).await,
             Self::RoomIdle(request) => request.run(target.rooms()).await,
-            Self::UserCheck(request) => request.check(target.node()).await,
+            Self::UserCheck(request) => request.check(target.node(), actor).await,
             Self::UserRooms(request) => request.run(target.node()).await,
             Self::UserExport(request) => request.run(target.node()).await,
             Self::SessionList(request) => request.run(target.node()).await,

@@ -5,7 +5,7 @@ use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::request::Search;
-use conclave_cluster::meta::ApiRight;
+use conclave_cluster::meta::{Actor, ApiRight};
 use conclave_node::Node;
 use conclave_node::membership::accounts::AccountError;
 use conclave_xmpp::BareJid;
@@ -45,7 +45,13 @@ impl UserPassword {
         Ok(done(&account))
     }
 
-    pub(crate) async fn check(self, node: &Node) -> AdminResult {
+    pub(crate) async fn check(self, node: &Node, actor: &Actor) -> AdminResult {
+        // No brake slows this check down, so it could serve to guess an admin's password.
+        let account = node.accounts.account(&self.name)?;
+        if *actor != Actor::Socket && node.accounts.get(&account).is_some_and(|found| found.is_admin) {
+            return Err(AccountError::Refused(AccountRefusal::ConsoleAdmin(account)).into());
+        }
+
         Ok(AdminResponse::Checked { fits: node.accounts.check(&self.name, &self.password).await? })
     }
 }
@@ -155,6 +161,7 @@ impl From<AccountError> for AdminError {
     fn from(error: AccountError) -> AdminError {
         let reason = match &error {
             AccountError::Refused(AccountRefusal::Exists(_)) => Reason::Exists,
+            AccountError::Refused(AccountRefusal::ConsoleAdmin(_)) => Reason::Forbidden,
             AccountError::Refused(AccountRefusal::Absent(_)) => Reason::Absent,
             AccountError::Refused(AccountRefusal::BeingDeleted(_)) | AccountError::Unreachable(_) => Reason::Unavailable,
             AccountError::Name(_) | AccountError::Password(_) | AccountError::Refused(_) => Reason::Invalid,

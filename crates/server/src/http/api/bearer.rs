@@ -1,13 +1,13 @@
 //! Authentication with the bearer token in `Authorization` (RFC 6750 §2.1).
 
-use conclave_cluster::meta::{ApiRight, Meta};
+use conclave_cluster::meta::{Actor, ApiRight, Meta};
 use hyper::header::AUTHORIZATION;
 use hyper::{HeaderMap, StatusCode};
 
 use super::problem::Problem;
 
-/// Returns the token's name if the token is valid and grants `right`. `now` is in Unix seconds.
-pub fn check(headers: &HeaderMap, right: ApiRight, meta: &Meta, now: u64) -> Result<String, Problem> {
+/// Returns the caller if the token is valid and grants `right`. `now` is in Unix seconds.
+pub fn check(headers: &HeaderMap, right: ApiRight, meta: &Meta, now: u64) -> Result<Actor, Problem> {
     let Some(given) = headers.get(AUTHORIZATION) else {
         let text = "missing token: send the header Authorization: Bearer TOKEN. Create a token with `conclave token add`";
         return Err(stranger("Bearer realm=\"conclave\"", text));
@@ -30,7 +30,7 @@ pub fn check(headers: &HeaderMap, right: ApiRight, meta: &Meta, now: u64) -> Res
         let scope = format!("Bearer realm=\"conclave\", error=\"insufficient_scope\", scope=\"{right}\"");
         return Err(Problem::new(StatusCode::FORBIDDEN, text).with("www-authenticate", scope));
     }
-    Ok(name.to_owned())
+    Ok(Actor::Token(name.to_owned()))
 }
 
 fn stranger(challenge: &str, text: &str) -> Problem {
@@ -49,7 +49,7 @@ mod tests {
         let token = ApiToken::new("secret", &["rooms".to_owned()], 1, 0).unwrap();
         meta.apply(&MetaChange::ApiToken("billing".to_owned(), Some(token)));
         let headers = HeaderMap::from_iter([(AUTHORIZATION, "bearer  secret".parse().unwrap())]);
-        assert_eq!(check(&headers, ApiRight::Rooms, &meta, 86_399).as_deref(), Ok("billing"));
+        assert_eq!(check(&headers, ApiRight::Rooms, &meta, 86_399), Ok(Actor::Token("billing".to_owned())));
         let refused = check(&headers, ApiRight::Rooms, &meta, 86_400).unwrap_err();
         assert_eq!(refused.status, StatusCode::UNAUTHORIZED);
         assert_eq!(refused.detail, "the token billing has expired; create a new one with `conclave token add`");

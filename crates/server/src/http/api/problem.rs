@@ -62,6 +62,7 @@ impl Problem {
             Reason::Malformed => StatusCode::BAD_REQUEST,
             Reason::Invalid => StatusCode::UNPROCESSABLE_ENTITY,
             Reason::Exists => StatusCode::CONFLICT,
+            Reason::Forbidden => StatusCode::FORBIDDEN,
             Reason::Absent => StatusCode::NOT_FOUND,
             Reason::Unavailable => return Problem::later(text),
         };

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
+use conclave_cluster::meta::Actor;
 use conclave_node::Node;
 use conclave_node::locks::Locked;
 use conclave_node::tasks;
@@ -79,7 +80,7 @@ pub async fn respond(request: Request, reply: Reply) -> Response {
 async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api, slot: &ApiSlot) -> Result<Reply, Problem> {
     let received = Instant::now();
     let in_path = percent::path(call.path, head.uri.path())?;
-    let token = bearer::check(&head.headers, call.right, &api.node.cluster.meta().borrow(), now())?;
+    let actor = bearer::check(&head.headers, call.right, &api.node.cluster.meta().borrow(), now())?;
     let in_body = if call.has_body() { Some(body::read(&head.headers, body).await?) } else { None };
     let arguments = validate::arguments(call, in_path, percent::query(head.uri.query())?, in_body)?;
     for right in call.further_rights(&arguments) {
@@ -96,7 +97,7 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api, s
         if !request.wait().is_zero() {
             slot.move_to(&api.readers)?;
         }
-        let reply = carry_out(call, work, &arguments, &token, &api.node).await;
+        let reply = carry_out(call, work, &arguments, &actor, &api.node).await;
 
         // The token may have been revoked during the wait.
         bearer::check(&head.headers, call.right, &api.node.cluster.meta().borrow(), now())?;
@@ -110,7 +111,7 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api, s
 
     let node = api.node.clone();
     let done = tasks::spawn(async move {
-        let done = carry_out(call, work, &arguments, &token, &node).await;
+        let done = carry_out(call, work, &arguments, &actor, &node).await;
         drop(permit);
         done
     });
@@ -127,15 +128,15 @@ fn check_caller(call: &Call, head: &Parts) -> Result<(), Problem> {
     Ok(())
 }
 
-async fn carry_out(call: &'static Call, work: Work, arguments: &CallArgs, token: &str, node: &Node) -> Result<Reply, Problem> {
+async fn carry_out(call: &'static Call, work: Work, arguments: &CallArgs, actor: &Actor, node: &Node) -> Result<Reply, Problem> {
     let is_change = call.verb != Verb::Get && !matches!(work, Work::Request(AdminRequest::UserCheck(_)));
-    let done = work::carry_out(work, &call.gives, limit(arguments), token, node).await;
+    let done = work::carry_out(work, &call.gives, limit(arguments), actor, node).await;
     if is_change {
         let status = match &done {
             Ok(reply) => reply.status,
             Err(problem) => problem.status,
         };
-        info!(token, call = call.id, status = status.as_u16(), "HTTP API: {}", call.loggable(arguments));
+        info!(token = actor.to_string(), call = call.id, status = status.as_u16(), "HTTP API: {}", call.loggable(arguments));
     }
     done
 }

@@ -1,5 +1,6 @@
 //! Executes an API call. Execution continues if the client disconnects, because a change must not be left half done.
 
+use conclave_cluster::meta::Actor;
 use conclave_node::Node;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -64,14 +65,14 @@ pub struct DestroyIdle {
     reason: Option<String>,
 }
 
-/// Executes `work`. `limit` is the page size, and `token` is the name of the caller's token.
-pub async fn carry_out(work: Work, gives: &Gives, limit: usize, token: &str, node: &Node) -> Result<Reply, Problem> {
+/// Executes `work`. `limit` is the page size.
+pub async fn carry_out(work: Work, gives: &Gives, limit: usize, actor: &Actor, node: &Node) -> Result<Reply, Problem> {
     match work {
-        Work::Request(request) => reply(request.run(node).await?, gives, limit),
+        Work::Request(request) => reply(request.run(node, actor).await?, gives, limit),
         Work::ListMessages(request) => reply(RoomMessages { limit, ..request }.run(node).await?, gives, limit),
         Work::ShowRoom(request) => show_room(request, node).await,
         Work::ListEvents(request) => Ok(Reply::json(json!(request.run(node, limit).await?))),
-        Work::DestroyIdle(request) => destroy_idle(request, limit, token, node).await,
+        Work::DestroyIdle(request) => destroy_idle(request, limit, actor, node).await,
     }
 }
 
@@ -85,7 +86,7 @@ async fn show_room(request: RoomShow, node: &Node) -> Result<Reply, Problem> {
 }
 
 /// Lists idle rooms and destroys them. The home rechecks that each room is idle, as a user may have joined in between.
-async fn destroy_idle(request: DestroyIdle, limit: usize, token: &str, node: &Node) -> Result<Reply, Problem> {
+async fn destroy_idle(request: DestroyIdle, limit: usize, actor: &Actor, node: &Node) -> Result<Reply, Problem> {
     let DestroyIdle { idle_days: days, after, reason } = request;
     let idle = RoomIdle { days, after }.run(node).await?;
     let AdminResponse::IdleRooms { mut rooms, more } = idle else { return Err(Problem::strange()) };
@@ -95,7 +96,7 @@ async fn destroy_idle(request: DestroyIdle, limit: usize, token: &str, node: &No
         let destroy = RoomDestroy { room: row.room.clone(), reason: reason.clone(), alternate: None, idle_days: Some(days) };
         match destroy.run(node).await {
             Ok(_) => {
-                info!(token, room = row.room, "HTTP API: idle room destroyed");
+                info!(token = actor.to_string(), room = row.room, "HTTP API: idle room destroyed");
                 destroyed.push(row.room);
             }
             // Skip a room that was used or destroyed after it was listed as idle.

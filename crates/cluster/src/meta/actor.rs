@@ -1,0 +1,48 @@
+//! Who asks for a change.
+
+use std::fmt;
+
+use conclave_xmpp::BareJid;
+
+use super::Meta;
+
+/// The authenticated origin of a request.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Actor {
+    /// A command on a node's admin socket, which may do everything.
+    Socket,
+    /// The API token of this name.
+    Token(String),
+    /// This console admin.
+    Admin(BareJid),
+    /// This account, from an XMPP client.
+    User(BareJid),
+}
+
+impl Meta {
+    /// Whether the account exists, has the flag of a console admin, and is not suspended.
+    pub fn is_console_admin(&self, account: &BareJid) -> bool {
+        self.accounts.get(account).is_some_and(|found| found.is_admin && !found.is_suspended)
+    }
+
+    /// Whether the actor has lost its access. An expired token does not count, because meta has no clock.
+    pub fn is_revoked(&self, actor: &Actor) -> bool {
+        match actor {
+            Actor::Socket => false,
+            Actor::Token(name) => !self.api_tokens.contains_key(name),
+            Actor::Admin(account) => !self.is_console_admin(account),
+            Actor::User(account) => self.accounts.get(account).is_none_or(|found| found.is_suspended),
+        }
+    }
+}
+
+/// The kinds cannot be confused, because a token's name has no space and no `@`.
+impl fmt::Display for Actor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Actor::Socket => f.write_str("admin socket"),
+            Actor::Token(name) => f.write_str(name),
+            Actor::Admin(account) | Actor::User(account) => f.write_str(account.as_str()),
+        }
+    }
+}
