@@ -6,6 +6,7 @@ pub mod answer;
 pub mod frame;
 pub mod request;
 pub mod room_list;
+pub mod teams;
 pub mod view_set;
 
 use std::sync::{Arc, OnceLock};

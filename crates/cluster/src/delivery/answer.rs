@@ -8,6 +8,7 @@ use conclave_muc::{BackendSettings, Letter, Listing, RoomPage};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, Timestamp};
 
+use super::teams::TeamProgress;
 use crate::feed::ShardPage;
 use crate::gateway::gaps;
 use crate::gateway::takeover::RemotePage;
@@ -107,6 +108,8 @@ pub enum Verdict {
     Events(Box<ShardPage>),
     /// The shard's settings for the backend.
     BackendSettings(Box<BackendSettings>),
+    /// How far the shard has followed the groups.
+    Teams(Box<TeamProgress>),
     /// The home has given notices of a gap.
     Notified {
         /// The number of notices.

@@ -14,6 +14,7 @@ use conclave_muc::{RequestBody, RoomQuery};
 use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
 
 use super::room_list::WhichRooms;
+use super::teams::TeamQuery;
 use crate::feed::FeedQuery;
 
 /// A numbered request of a session. The home recognises a retry by its session and number.
@@ -105,6 +106,8 @@ pub enum RequestKind {
     Events(FeedQuery),
     /// Asks which settings for the backend the shard has logged.
     BackendSettings,
+    /// Asks how far the shard has followed the groups. Since feature level 19.
+    Teams(Box<TeamQuery>),
 }
 
 /// A node's request to take over a session from another node (XEP-0198).
@@ -176,6 +179,7 @@ impl RequestKind {
             | RequestKind::Gap(_)
             | RequestKind::Events(_)
             | RequestKind::BackendSettings
+            | RequestKind::Teams(_)
             | RequestKind::EndSessions(_) => None,
         }
     }

@@ -6,6 +6,7 @@ mod blocking;
 mod letters;
 mod listings;
 mod parts;
+mod teams;
 
 use std::sync::Arc;
 
@@ -356,6 +357,7 @@ fn encode_request(request: &Request) -> proto::Request {
         RequestKind::RemoteSessions(after) => To::RemoteSessions(after.as_ref().map(ToString::to_string).unwrap_or_default()),
         RequestKind::Events(query) => To::Events(events::pages::encode_query(query).into()),
         RequestKind::BackendSettings => To::BackendSettings(proto::Nothing {}),
+        RequestKind::Teams(query) => To::Teams(teams::encode_query(query)),
         RequestKind::Gap(gap) => To::Gap(proto::Gap { domain: gap.domain.as_ref().map(ToString::to_string), age_ms: gap.age_ms }),
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
         RequestKind::FastTokens(request) => To::FastTokens(account_steps::fast_tokens::encode_request(request)),
@@ -454,6 +456,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::RemoteSessions(after) => RequestKind::RemoteSessions(FullJid::from_stored(&after)),
         From::Events(query) => RequestKind::Events(events::pages::decode_query(&query)?),
         From::BackendSettings(_) => RequestKind::BackendSettings,
+        From::Teams(query) => RequestKind::Teams(Box::new(teams::decode_query(&query))),
         From::Gap(gap) => RequestKind::Gap(Gap { domain: gap.domain.as_deref().map(BareJid::from_stored), age_ms: gap.age_ms }),
         From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),
         From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),

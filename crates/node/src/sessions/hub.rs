@@ -6,6 +6,7 @@ mod fast_tokens;
 mod feed;
 mod pushes;
 mod remote;
+pub mod teams;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -3,7 +3,7 @@
 use conclave_xmpp::{BareJid, Encoded, Fragment, FullJid, Nick, StanzaName, Timestamp};
 
 use super::blocking::{decode_addresses, encode_addresses};
-use super::{Decoded, accounts, card, letters, listings, proto, read_session, session};
+use super::{Decoded, accounts, card, letters, listings, proto, read_session, session, teams};
 use crate::delivery::answer::{Answer, BoundAt, FoundRoom, Replayed, RoomLine, Verdict};
 use crate::gateway::takeover::{RemotePage, RemoteSeat};
 use crate::wire::account_steps::fast_tokens;
@@ -40,6 +40,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::Notified { count, .. } => Some(To::Notified(*count)),
         Verdict::Events(page) => Some(To::Events(events::pages::encode_page(page).into())),
         Verdict::BackendSettings(settings) => Some(To::BackendSettings(events::encode_settings(settings).into())),
+        Verdict::Teams(progress) => Some(To::Teams(teams::encode_progress(progress))),
         Verdict::Missed => Some(To::Missed(proto::Nothing {})),
         Verdict::Moved => Some(To::Moved(proto::Nothing {})),
         Verdict::RoomPage(page) => Some(To::RoomPage(listings::encode_page(page))),
@@ -108,6 +109,9 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::Events(page)) => events::pages::decode_page(&page).map(Box::new).map_or(Verdict::Unreadable, Verdict::Events),
         Some(From::BackendSettings(settings)) => {
             events::decode_settings(&settings).map(Box::new).map_or(Verdict::Unreadable, Verdict::BackendSettings)
+        }
+        Some(From::Teams(progress)) => {
+            teams::decode_progress(&progress).map(Box::new).map_or(Verdict::Unreadable, Verdict::Teams)
         }
         Some(From::Missed(_)) => Verdict::Missed,
         Some(From::Moved(_)) => Verdict::Moved,
