@@ -1,6 +1,6 @@
 //! Requests about accounts, and the rules for the names of new accounts.
 
-use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest};
+use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest, Source};
 use conclave_xmpp::{BareJid, Feature, is_dot_segment};
 
 use super::decide::Decided;
@@ -44,7 +44,13 @@ impl Meta {
                 return Err(AccountRefusal::Reserved(jid).into());
             }
         }
-        let follows = if matches!(change, AccountChange::Delete(_)) { self.deletion(&jid) } else { Vec::new() };
+        let follows = match &change {
+            AccountChange::Delete(_) => self.deletion(&jid),
+            AccountChange::Put(_, new) if matches!(new.source, Source::Ldap(_)) && self.accounts.get(&jid).is_none() => {
+                self.teams.add_new_account(&jid, &self.teams.for_ldap())
+            }
+            _ => Vec::new(),
+        };
 
         let mut changes = vec![MetaChange::Account(change)];
         changes.extend(follows);

@@ -44,6 +44,7 @@ impl Meta {
                 return Ok((knows.then_some(MetaChange::BackedUp(*seconds)).into_iter().collect(), MetaDone::Done));
             }
             MetaRequest::Account(request) => return self.decide_account(request),
+            MetaRequest::Team(request) => return self.decide_team(request),
             MetaRequest::AdmitAll { logins, now } => return self.admit_all(logins, *now),
             MetaRequest::DeleteAccount { account, now } => return self.delete_account(account, *now),
             MetaRequest::AddInvitation(digest, invitation) => return self.add_invitation(digest, invitation),

@@ -30,6 +30,7 @@ mod service_settings;
 mod stored;
 mod succession;
 mod targets;
+mod teams;
 #[cfg(test)]
 mod tests;
 mod token_deletions;
@@ -65,6 +66,7 @@ pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};
 pub use restore::{NewCluster, archived_in, for_backup, generation_in, is_account, is_room, last_change, node_in, with_archive};
 pub use service_settings::ServiceSettings;
 pub use stored::StoredMeta;
+pub use teams::{Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams};
 pub use zones::{Location, ZONES_MIN, Zones};
 
 /// The state of the meta group.
@@ -88,6 +90,7 @@ pub struct Meta {
     /// Deleted accounts that some shard has yet to remove from its rooms.
     pub(crate) deleted_accounts: OpenDeletions,
     pub(crate) token_deletions: TokenDeletions,
+    pub(crate) teams: Teams,
     pub(crate) service: ServiceSettings,
     /// The tokens for the HTTP API, by name.
     pub(crate) api_tokens: BTreeMap<String, ApiToken>,
@@ -164,6 +167,8 @@ pub enum MetaChange {
     Invitation(InvitationDigest, Option<AccountInvitation>),
     /// Records when the account of a token was deleted, in seconds since 1970; `None` removes the record. Since feature level 18.
     TokenDeletion(BareJid, Option<u64>),
+    /// A change of the teams. Since feature level 19.
+    Team(TeamChange),
 }
 
 impl Meta {
@@ -255,6 +260,7 @@ impl Meta {
             }
             MetaChange::FeatureLevel(level) => self.feature_level = *level,
             MetaChange::Account(change) => self.accounts.apply(change),
+            MetaChange::Team(change) => self.teams.apply(change),
             MetaChange::Service(settings) => self.service.extend(settings.clone()),
             MetaChange::Deletion(account, deletion) => {
                 self.deletions = self.deletions.max(deletion.number);

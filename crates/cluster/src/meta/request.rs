@@ -7,7 +7,7 @@ use conclave_xmpp::BareJid;
 
 use super::{
     AccountInvitation, ApiToken, Authority, Deletion, FirstLogin, InvitationDigest, InvitationId, InvitationUse, Location, Move,
-    ServiceSettings,
+    ServiceSettings, TeamRefusal, TeamRequest,
 };
 use crate::incarnation::Incarnation;
 
@@ -114,6 +114,8 @@ pub enum MetaRequest {
     },
     /// A request that concerns user accounts.
     Account(AccountRequest),
+    /// A request that concerns teams.
+    Team(TeamRequest),
     /// Creates the accounts of first logins, and skips the refused ones. The asking node finds the results in its replica.
     AdmitAll {
         /// The logins, in the order of their arrival.
@@ -266,6 +268,8 @@ pub enum MetaRefusal {
     Lasting(String),
     /// Meta refuses an `AccountRequest`, for the given reason.
     Account(AccountRefusal),
+    /// Meta refuses a `TeamRequest`, for the given reason.
+    Team(TeamRefusal),
     /// A node cannot be drained yet: other nodes are down or draining, or its shards need it for a majority.
     Away {
         /// The id of the node that cannot be drained yet.
@@ -350,6 +354,7 @@ impl fmt::Display for MetaRefusal {
                 write!(f, "`{key}` cannot be changed after the cluster is created: it is part of every account or room address")
             }
             MetaRefusal::Account(refusal) => refusal.fmt(f),
+            MetaRefusal::Team(refusal) => refusal.fmt(f),
             MetaRefusal::Away { node, away } if away.is_empty() => {
                 write!(f, "node {node} cannot be drained now: some of its shards need it for a majority")
             }

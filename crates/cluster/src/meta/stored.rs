@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use conclave_accounts::AccountChange;
 use conclave_xmpp::BareJid;
 
-use super::{ApiToken, Deletion, Meta, MetaChange};
+use super::{ApiToken, Deletion, Meta, MetaChange, Team, TeamChange};
 use crate::shard::stored::{RecordChange, StoredPair};
 use crate::wire::{self, Undecodable, accounts};
 
@@ -18,6 +18,7 @@ const DEPARTED: &[u8] = b"departed/";
 const API_TOKEN: &[u8] = b"token/";
 const INVITATION: &[u8] = b"invitation/";
 const TOKEN_DELETION: &[u8] = b"token-deletion/";
+const TEAM: &[u8] = b"team/";
 
 impl Meta {
     /// The whole state, as key-value pairs for a checkpoint.
@@ -26,6 +27,7 @@ impl Meta {
         let of_accounts = self.accounts.changes().filter(|change| !matches!(change, AccountChange::Begin(_)));
         records.extend(of_accounts.map(|change| account_record(&change)));
         records.extend(self.token_deletions.accounts().filter_map(|account| self.token_deletion_record(account)));
+        records.extend(self.teams.iter().map(team_record));
         records
     }
 
@@ -84,6 +86,8 @@ impl Meta {
                 meta.apply(&MetaChange::Invitation(digest, Some(invitation)));
             } else if key.starts_with(TOKEN_DELETION) {
                 meta.apply(&wire::meta::decode_token_deletion_record(value)?);
+            } else if key.starts_with(TEAM) {
+                meta.teams.apply(&TeamChange::Create(wire::meta::decode_team_record(value)?));
             } else if key == SECRET || key.starts_with(ACCOUNT) {
                 meta.accounts.apply(&accounts::decode_change(value).map_err(Undecodable::garbled)?);
             } else {
@@ -127,11 +131,13 @@ impl StoredMeta {
     /// The records of meta that have changed since the last call, for the next checkpoint.
     pub fn changes(&mut self) -> Vec<RecordChange> {
         let (stored, accounts) = (std::mem::replace(&mut self.stored, self.meta.clone()), std::mem::take(&mut self.accounts));
+        let team_ids = self.meta.teams.changed_since(&stored.teams);
         let records = |meta: &Meta| -> BTreeMap<_, _> {
             let put = |jid: &BareJid| Some(AccountChange::Put(jid.clone(), meta.accounts.get(jid)?.clone()));
             let existing = accounts.iter().filter_map(put).map(|put| account_record(&put));
             let deleted = accounts.iter().filter_map(|account| meta.token_deletion_record(account));
-            existing.chain(deleted).chain(meta.records_but_accounts()).collect()
+            let teams = team_ids.iter().filter_map(|id| meta.teams.get(*id)).map(team_record);
+            existing.chain(deleted).chain(teams).chain(meta.records_but_accounts()).collect()
         };
         let (before, after) = (records(&stored), records(&self.meta));
         let gone = before.keys().filter(|key| !after.contains_key(*key)).map(|key| (key.clone(), None)).collect::<Vec<_>>();
@@ -146,6 +152,10 @@ fn account_record(change: &AccountChange) -> StoredPair {
         AccountChange::Put(jid, _) | AccountChange::Delete(jid) => key(ACCOUNT, jid.as_str().as_bytes()),
     };
     (key, accounts::encode_change(change))
+}
+
+fn team_record(team: &Team) -> StoredPair {
+    (key(TEAM, &team.id.to_be_bytes()), wire::meta::encode_team_record(team))
 }
 
 fn key(kind: &[u8], which: &[u8]) -> Vec<u8> {

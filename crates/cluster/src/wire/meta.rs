@@ -2,13 +2,14 @@
 
 mod logins;
 mod requests;
+mod teams;
 
 use conclave_xmpp::BareJid;
 use prost::Message;
 
 use crate::meta::{
     Absence, ApiRight, ApiToken, Authority, Deletion, Location, Meta, MetaChange, NodeEntry, NodeState, Placement,
-    ServiceSettings,
+    ServiceSettings, TeamChange,
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
@@ -16,6 +17,7 @@ pub(crate) use logins::{
     decode_invitation_record, decode_token_deletion_record, encode_invitation_record, encode_token_deletion_record,
 };
 pub use requests::{decode_outcome, decode_request, encode_outcome, encode_request};
+pub(crate) use teams::{decode_team_record, encode_team_record};
 
 #[allow(missing_docs, clippy::all)]
 mod proto {
@@ -46,6 +48,7 @@ fn encode_change(change: &MetaChange) -> proto::change::Change {
         MetaChange::Place(shard, placement) => To::Place(encode_place(*shard, placement)),
         MetaChange::FeatureLevel(level) => To::FeatureLevel(*level),
         MetaChange::Account(change) => To::Account(accounts::encode_change(change)),
+        MetaChange::Team(change) => teams::encode_change(change),
         MetaChange::Service(settings) => To::Service(proto::Service { settings: encode_service(settings) }),
         MetaChange::Deletion(account, deletion) => To::Departed(encode_deletion(account, deletion)),
         MetaChange::ApiToken(name, Some(token)) => To::ApiToken(encode_api_token(name, token)),
@@ -73,6 +76,10 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         }
         From::FeatureLevel(level) => MetaChange::FeatureLevel(level),
         From::Account(change) => MetaChange::Account(accounts::decode_change(&change).map_err(Undecodable::garbled)?),
+        From::Team(team) => MetaChange::Team(TeamChange::Create(teams::decode_team(team))),
+        From::TeamEdit(edit) => MetaChange::Team(TeamChange::Edit(edit.id, teams::decode_edit(edit))),
+        From::TeamGone(id) => MetaChange::Team(TeamChange::Delete(id)),
+        From::TeamRevision(revision) => MetaChange::Team(TeamChange::Revision(revision)),
         From::Service(service) => MetaChange::Service(decode_service(service.settings)),
         From::Departed(deleted) => {
             let (account, deletion) = decode_deletion(deleted)?;
@@ -274,7 +281,8 @@ pub(crate) fn encode_head(meta: &Meta) -> Vec<u8> {
     let meta_voters = meta.meta_voters.clone();
     let service = encode_service(&meta.service);
     let Meta { feature_level, last_node, deletions, last_backup, .. } = *meta;
-    proto::Head { begin, feature_level, last_node, meta_voters, service, deletions, last_backup }.encode_to_vec()
+    let team_revision = meta.teams.revision();
+    proto::Head { begin, feature_level, last_node, meta_voters, service, deletions, last_backup, team_revision }.encode_to_vec()
 }
 
 pub(crate) fn decode_head(bytes: &[u8], meta: &mut Meta) -> Decoded<()> {
@@ -286,5 +294,6 @@ pub(crate) fn decode_head(bytes: &[u8], meta: &mut Meta) -> Decoded<()> {
     (meta.feature_level, meta.last_node, meta.meta_voters) = (head.feature_level, head.last_node, head.meta_voters);
     (meta.deletions, meta.last_backup) = (head.deletions, head.last_backup);
     meta.service = decode_service(head.service);
+    meta.teams.apply(&TeamChange::Revision(head.team_revision));
     Ok(())
 }

@@ -6,11 +6,12 @@ use prost::Message;
 
 use super::{
     decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token, encode_begin, encode_deletion,
-    encode_node, encode_service, logins, proto, shard,
+    encode_node, encode_service, logins, proto, shard, teams,
 };
 use crate::incarnation::Incarnation;
 use crate::meta::{
     EndReason, FEATURE_LEVEL_FIRST, InvitationId, Location, MetaDone, MetaRefusal, MetaRequest, Move, NewNode, NodeEntry,
+    TeamRefusal, TeamRequest,
 };
 use crate::wire::{Decoded, Undecodable};
 
@@ -59,6 +60,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::AddApiToken { name, token } => To::AddApiToken(encode_api_token(name, token)),
         MetaRequest::DeleteApiToken { name } => To::DeleteApiToken(name.clone()),
         MetaRequest::BackedUp { seconds } => To::BackedUp(*seconds),
+        MetaRequest::Team(request) => teams::encode_request(request),
         MetaRequest::Remove { node } => To::Remove(*node),
         MetaRequest::Made { shard, voters } => To::Made(proto::Made { shard: (*shard).into(), voters: voters.clone() }),
         MetaRequest::Account(request) => logins::encode_account(request),
@@ -127,6 +129,11 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         }
         From::DeleteApiToken(name) => MetaRequest::DeleteApiToken { name },
         From::BackedUp(seconds) => MetaRequest::BackedUp { seconds },
+        From::CreateTeam(team) => MetaRequest::Team(TeamRequest::Create(teams::decode_team(team))),
+        From::EditTeam(edit) => MetaRequest::Team(TeamRequest::Edit(edit.id, teams::decode_edit(edit))),
+        From::DeleteTeam(id) => MetaRequest::Team(TeamRequest::Delete(id)),
+        From::RaiseTeamRevision(logged) => MetaRequest::Team(TeamRequest::RaiseRevision { logged }),
+        From::DetachTeamRoom(room) => MetaRequest::Team(teams::decode_detachment(&room)),
         From::Remove(node) => MetaRequest::Remove { node },
         From::Made(made) => MetaRequest::Made { shard: shard(made.shard)?, voters: made.voters },
         From::Account(account) => MetaRequest::Account(logins::decode_account(&account)?),
@@ -196,6 +203,9 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
         MetaRefusal::NoSuchApiToken(name) => To::NoSuchApiToken(name.clone()),
         MetaRefusal::TooManyApiTokens { max } => To::TooManyApiTokens(*max),
         MetaRefusal::LevelTooLow { is, needs } => To::LevelTooLow(proto::LevelTooLow { is: *is, needs: *needs }),
+        MetaRefusal::Team(TeamRefusal::Absent(id)) => To::NoSuchTeam(*id),
+        MetaRefusal::Team(TeamRefusal::Exists(name)) => To::TeamExists(name.clone()),
+        MetaRefusal::Team(TeamRefusal::Invalid(text)) => To::InvalidTeam(text.clone()),
         MetaRefusal::Account(AccountRefusal::Exists(jid)) => To::AccountExists(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::Absent(jid)) => To::AccountAbsent(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::BeingDeleted(jid)) => To::AccountDeparting(jid.to_string()),
@@ -247,6 +257,9 @@ fn decode_refusal(refusal: proto::refusal::Refusal) -> MetaRefusal {
         From::NoSuchApiToken(name) => MetaRefusal::NoSuchApiToken(name),
         From::TooManyApiTokens(max) => MetaRefusal::TooManyApiTokens { max },
         From::LevelTooLow(level) => MetaRefusal::LevelTooLow { is: level.is, needs: level.needs },
+        From::NoSuchTeam(id) => MetaRefusal::Team(TeamRefusal::Absent(id)),
+        From::TeamExists(name) => MetaRefusal::Team(TeamRefusal::Exists(name)),
+        From::InvalidTeam(text) => MetaRefusal::Team(TeamRefusal::Invalid(text)),
         From::AccountExists(jid) => MetaRefusal::Account(AccountRefusal::Exists(BareJid::from_stored(&jid))),
         From::AccountAbsent(jid) => MetaRefusal::Account(AccountRefusal::Absent(BareJid::from_stored(&jid))),
         From::AccountDeparting(jid) => MetaRefusal::Account(AccountRefusal::BeingDeleted(BareJid::from_stored(&jid))),

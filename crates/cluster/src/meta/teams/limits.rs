@@ -1,0 +1,99 @@
+//! The limits of teams, and the rules for their names.
+
+use conclave_xmpp::{BareJid, is_dot_segment};
+
+use super::{Team, TeamRefusal, Teams};
+
+/// The maximum number of teams. One reply lists them all.
+const TEAMS_MAX: usize = 500;
+
+/// The maximum length of a name, in characters. Each roster item repeats it.
+const NAME_CHARS_MAX: usize = 64;
+
+/// The maximum number of rooms of a team. A client joins them all at each login.
+const ROOMS_MAX: usize = 50;
+
+/// The maximum number of members who are contacts of each other. They make 39,800 roster items.
+const MEMBERS_WITH_CONTACTS_MAX: usize = 200;
+
+/// The maximum number of members of any team. One record holds them, and each room lists them.
+const MEMBERS_MAX: usize = 5_000;
+
+/// The maximum number of teams of an account. Its home reads them before a bind.
+const TEAMS_PER_ACCOUNT_MAX: usize = 16;
+
+/// The maximum number of contacts that an account gets from teams. The rest of the roster is the user's.
+const CONTACTS_PER_ACCOUNT_MAX: usize = 500;
+
+/// The maximum number of roster items, bookmarks and affiliations of all teams. Replicas keep them in memory.
+const ITEMS_MAX: usize = 1_000_000;
+
+impl Teams {
+    /// Fails unless this state, in which `team` is new or has grown, is within all limits.
+    pub(super) fn check_limits(&self, team: &Team, added: &[&BareJid]) -> Result<(), TeamRefusal> {
+        let group = format!("group {:?}", team.name);
+        check("the cluster", self.by_id.size(), "groups", TEAMS_MAX)?;
+        check(&group, team.rooms.len(), "rooms", ROOMS_MAX)?;
+        check(&group, team.members.len(), "members", MEMBERS_MAX)?;
+
+        for account in added {
+            check(account.as_str(), self.of_account(account).count(), "groups", TEAMS_PER_ACCOUNT_MAX)?;
+        }
+        if team.has_contacts {
+            check(&group, team.members.len(), "members who are contacts", MEMBERS_WITH_CONTACTS_MAX)?;
+            team.members.iter().try_for_each(|member| self.check_contacts(member))?;
+        }
+
+        let items = self.iter().map(Team::items).sum();
+        check("all groups", items, "contacts, bookmarks and affiliations", ITEMS_MAX)
+    }
+
+    fn check_contacts(&self, account: &BareJid) -> Result<(), TeamRefusal> {
+        // The sum is an upper bound, and much cheaper than the union.
+        if self.of_account(account).map(Team::contacts_per_member).sum::<usize>() <= CONTACTS_PER_ACCOUNT_MAX {
+            return Ok(());
+        }
+        check(account.as_str(), self.contacts_of(account).len(), "contacts from groups", CONTACTS_PER_ACCOUNT_MAX)
+    }
+}
+
+impl Team {
+    fn contacts_per_member(&self) -> usize {
+        if self.has_contacts { self.members.len().saturating_sub(1) } else { 0 }
+    }
+
+    /// A room makes a bookmark and an affiliation for each member. A member who gets nothing still takes memory in meta.
+    fn items(&self) -> usize {
+        let per_member = self.contacts_per_member() + 2 * self.rooms.len();
+        self.members.len() * per_member.max(1)
+    }
+}
+
+fn check(owner: &str, count: usize, unit: &str, max: usize) -> Result<(), TeamRefusal> {
+    if count > max {
+        return Err(TeamRefusal::Invalid(format!("{owner} would have {count} {unit}, but the maximum is {max}")));
+    }
+    Ok(())
+}
+
+/// Markup is allowed: a name is text wherever it appears.
+pub(super) fn check_name(name: &str) -> Result<(), TeamRefusal> {
+    let length = name.chars().count();
+    let fault = if !(1..=NAME_CHARS_MAX).contains(&length) {
+        format!("must have 1 to {NAME_CHARS_MAX} characters, not {length}")
+    } else if let Some(character) = name.chars().find(|character| is_forbidden(*character)) {
+        format!("must not contain the character U+{:04X}", u32::from(character))
+    } else if name.trim() != name {
+        "must not begin or end with a space".to_owned()
+    } else if is_dot_segment(name) {
+        format!("must not be {name:?}")
+    } else {
+        return Ok(());
+    };
+    Err(TeamRefusal::Invalid(format!("the name of a group {fault}")))
+}
+
+/// Whether XML lacks the character, or it breaks or reorders the line that shows it.
+fn is_forbidden(character: char) -> bool {
+    character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
+}

@@ -1,0 +1,187 @@
+//! Decides requests about teams, and what the creation or deletion of an account means for them.
+
+use std::fmt;
+
+use conclave_accounts::AccountRefusal;
+use conclave_xmpp::{BareJid, Feature, Timestamp};
+
+use super::limits::check_name;
+use super::{Team, TeamChange, TeamEdit, TeamId, Teams};
+use crate::meta::decide::Decided;
+use crate::meta::{Meta, MetaChange, MetaDone, MetaRefusal};
+
+/// A request about teams. Each is carried out whole or not at all.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum TeamRequest {
+    /// Creates a team. Meta assigns the id, and the asking node finds the team by its `nonce`.
+    Create(Team),
+    /// Changes a team. The asking node has checked the rooms to attach.
+    Edit(TeamId, TeamEdit),
+    /// Deletes a team, if it exists.
+    Delete(TeamId),
+    /// From a home whose shard has logged a higher revision than its node's meta has. If meta's leader lacks it too, a restore
+    /// or an accepted loss took it back, and the leader goes above it.
+    RaiseRevision {
+        /// The revision in the shard's log.
+        logged: u64,
+    },
+    /// From a home that finds no such room: detaches it from each team that names it with this `created`.
+    DetachRoom {
+        /// The room's address.
+        room: BareJid,
+        /// The `created` that meta has, not that of a later room.
+        created: Option<Timestamp>,
+    },
+}
+
+/// Why meta refuses a `TeamRequest`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum TeamRefusal {
+    /// No team has this id.
+    Absent(TeamId),
+    /// Another team has this name.
+    Exists(String),
+    /// The name is invalid, or a limit would be exceeded. The string says which.
+    Invalid(String),
+}
+
+impl Meta {
+    /// Fails unless the cluster's feature level has teams.
+    pub fn check_level_of_teams(&self) -> Result<(), MetaRefusal> {
+        self.check_level(Feature::Teams)
+    }
+
+    pub(in crate::meta) fn decide_team(&self, request: &TeamRequest) -> Decided {
+        self.check_level_of_teams()?;
+        let teams = &self.teams;
+
+        let changes = match request {
+            TeamRequest::Create(team) => {
+                self.check_accounts_exist(&team.members)?;
+                teams.with_revision(teams.decide_creation(team)?)
+            }
+            TeamRequest::Edit(id, edit) => {
+                self.check_accounts_exist(&edit.add)?;
+                teams.with_revision(teams.decide_edit(*id, edit)?)
+            }
+            TeamRequest::Delete(id) => teams.with_revision(teams.get(*id).map(|team| TeamChange::Delete(team.id))),
+            TeamRequest::RaiseRevision { logged } => teams.raise_revision(*logged),
+            TeamRequest::DetachRoom { room, created } => teams.detach_room(room, *created),
+        };
+        Ok((changes, MetaDone::Done))
+    }
+
+    fn check_accounts_exist<'a>(&self, accounts: impl IntoIterator<Item = &'a BareJid>) -> Result<(), AccountRefusal> {
+        match accounts.into_iter().find(|account| self.accounts.get(account).is_none()) {
+            Some(missing) => Err(AccountRefusal::Absent(missing.clone())),
+            None => Ok(()),
+        }
+    }
+}
+
+impl Teams {
+    /// The ids of the teams that take each new LDAP account.
+    pub fn for_ldap(&self) -> Vec<TeamId> {
+        self.iter().filter(|team| team.takes_ldap).map(|team| team.id).collect()
+    }
+
+    /// Adds a new account to these teams. It skips a full or deleted one, which must not keep a person from logging in.
+    pub(in crate::meta) fn add_new_account(&self, account: &BareJid, ids: &[TeamId]) -> Vec<MetaChange> {
+        let edit = TeamEdit { add: [account.clone()].into(), ..TeamEdit::default() };
+        let mut after = self.clone();
+        let mut changes = Vec::new();
+
+        for id in ids {
+            let Ok(Some(change)) = after.decide_edit(*id, &edit) else { continue };
+            after.apply(&change);
+            changes.push(change);
+        }
+        self.with_revision(changes)
+    }
+
+    /// Removes a deleted account from all teams. Otherwise the next account of its name would be a member.
+    pub(in crate::meta) fn remove_account(&self, account: &BareJid) -> Vec<MetaChange> {
+        let edit = TeamEdit { remove: [account.clone()].into(), ..TeamEdit::default() };
+        self.with_revision(self.of_account(account).map(|team| TeamChange::Edit(team.id, edit.clone())))
+    }
+
+    fn decide_creation(&self, new: &Team) -> Result<Option<TeamChange>, TeamRefusal> {
+        let is_retry = self.named(&new.name).is_some_and(|team| team.nonce == new.nonce);
+        if is_retry {
+            return Ok(None);
+        }
+
+        let team = Team { id: self.next_revision(), ..new.clone() };
+        self.check_new_name(team.id, &team.name)?;
+
+        let mut after = self.clone();
+        after.create(&team);
+        after.check_limits(&team, &Vec::from_iter(&team.members))?;
+        Ok(Some(TeamChange::Create(team)))
+    }
+
+    fn decide_edit(&self, id: TeamId, edit: &TeamEdit) -> Result<Option<TeamChange>, TeamRefusal> {
+        let mut after = self.clone();
+        after.edit(id, edit);
+        let team = after.get(id).ok_or(TeamRefusal::Absent(id))?;
+        if self.get(id) == Some(team) {
+            return Ok(None);
+        }
+
+        if let Some(name) = &edit.name {
+            self.check_new_name(id, name)?;
+        }
+        after.check_limits(team, &Vec::from_iter(&edit.add))?;
+        Ok(Some(TeamChange::Edit(id, edit.clone())))
+    }
+
+    fn check_new_name(&self, id: TeamId, name: &str) -> Result<(), TeamRefusal> {
+        check_name(name)?;
+        match self.named(name) {
+            Some(other) if other.id != id => Err(TeamRefusal::Exists(other.name.clone())),
+            _ => Ok(()),
+        }
+    }
+
+    fn raise_revision(&self, logged: u64) -> Vec<MetaChange> {
+        if logged <= self.revision {
+            return Vec::new();
+        }
+        vec![MetaChange::Team(TeamChange::Revision(logged.saturating_add(1)))]
+    }
+
+    fn detach_room(&self, room: &BareJid, created: Option<Timestamp>) -> Vec<MetaChange> {
+        let edit = TeamEdit { detach: [room.clone()].into(), ..TeamEdit::default() };
+        let stale = self.of_room(room).filter(|team| team.rooms.get(room) == Some(&created));
+        self.with_revision(stale.map(|team| TeamChange::Edit(team.id, edit.clone())))
+    }
+
+    /// Appends the next revision, unless nothing changes.
+    fn with_revision(&self, changes: impl IntoIterator<Item = TeamChange>) -> Vec<MetaChange> {
+        let mut changes: Vec<MetaChange> = changes.into_iter().map(MetaChange::Team).collect();
+        if !changes.is_empty() {
+            changes.push(MetaChange::Team(TeamChange::Revision(self.next_revision())));
+        }
+        changes
+    }
+
+    fn next_revision(&self) -> u64 {
+        self.revision.saturating_add(1)
+    }
+}
+
+impl From<TeamRefusal> for MetaRefusal {
+    fn from(refusal: TeamRefusal) -> MetaRefusal {
+        MetaRefusal::Team(refusal)
+    }
+}
+
+impl fmt::Display for TeamRefusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            TeamRefusal::Absent(id) => write!(f, "there is no group {id}; `conclave group list` shows all groups"),
+            TeamRefusal::Exists(name) => write!(f, "a group named {name:?} already exists"),
+            TeamRefusal::Invalid(text) => f.write_str(text),
+        }
+    }
+}

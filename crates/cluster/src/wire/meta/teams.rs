@@ -1,0 +1,108 @@
+//! Teams in meta's log, records and requests.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use conclave_xmpp::{BareJid, Timestamp};
+use prost::Message;
+
+use super::proto;
+use crate::meta::{Team, TeamChange, TeamEdit, TeamId, TeamRequest};
+use crate::wire::{Decoded, Undecodable};
+
+pub(crate) fn encode_team_record(team: &Team) -> Vec<u8> {
+    encode_team(team).encode_to_vec()
+}
+
+pub(crate) fn decode_team_record(bytes: &[u8]) -> Decoded<Team> {
+    proto::Team::decode(bytes).map(decode_team).map_err(Undecodable::garbled)
+}
+
+pub(super) fn encode_change(change: &TeamChange) -> proto::change::Change {
+    use proto::change::Change as To;
+    match change {
+        TeamChange::Create(team) => To::Team(encode_team(team)),
+        TeamChange::Edit(id, edit) => To::TeamEdit(encode_edit(*id, edit)),
+        TeamChange::Delete(id) => To::TeamGone(*id),
+        TeamChange::Revision(revision) => To::TeamRevision(*revision),
+    }
+}
+
+pub(super) fn encode_request(request: &TeamRequest) -> proto::request::Request {
+    use proto::request::Request as To;
+    match request {
+        TeamRequest::Create(team) => To::CreateTeam(encode_team(team)),
+        TeamRequest::Edit(id, edit) => To::EditTeam(encode_edit(*id, edit)),
+        TeamRequest::Delete(id) => To::DeleteTeam(*id),
+        TeamRequest::RaiseRevision { logged } => To::RaiseTeamRevision(*logged),
+        TeamRequest::DetachRoom { room, created } => To::DetachTeamRoom(encode_room((room, created))),
+    }
+}
+
+fn encode_team(team: &Team) -> proto::Team {
+    proto::Team {
+        id: team.id,
+        name: team.name.clone(),
+        contacts: team.has_contacts,
+        ldap: team.takes_ldap,
+        members: encode_jids(&team.members),
+        rooms: team.rooms.iter().map(encode_room).collect(),
+        nonce: team.nonce,
+    }
+}
+
+pub(super) fn decode_team(team: proto::Team) -> Team {
+    Team {
+        id: team.id,
+        name: team.name,
+        has_contacts: team.contacts,
+        takes_ldap: team.ldap,
+        members: decode_jids(&team.members),
+        rooms: decode_rooms(&team.rooms),
+        nonce: team.nonce,
+    }
+}
+
+fn encode_edit(id: TeamId, edit: &TeamEdit) -> proto::TeamEdit {
+    proto::TeamEdit {
+        id,
+        name: edit.name.clone(),
+        contacts: edit.has_contacts,
+        ldap: edit.takes_ldap,
+        add: encode_jids(&edit.add),
+        remove: encode_jids(&edit.remove),
+        attach: edit.attach.iter().map(encode_room).collect(),
+        detach: encode_jids(&edit.detach),
+    }
+}
+
+pub(super) fn decode_edit(edit: proto::TeamEdit) -> TeamEdit {
+    TeamEdit {
+        name: edit.name,
+        has_contacts: edit.contacts,
+        takes_ldap: edit.ldap,
+        add: decode_jids(&edit.add),
+        remove: decode_jids(&edit.remove),
+        attach: decode_rooms(&edit.attach),
+        detach: decode_jids(&edit.detach),
+    }
+}
+
+pub(super) fn decode_detachment(room: &proto::TeamRoom) -> TeamRequest {
+    TeamRequest::DetachRoom { room: BareJid::from_stored(&room.room), created: room.created_ms.map(Timestamp) }
+}
+
+fn encode_room((room, created): (&BareJid, &Option<Timestamp>)) -> proto::TeamRoom {
+    proto::TeamRoom { room: room.to_string(), created_ms: created.map(|created| created.0) }
+}
+
+fn decode_rooms(rooms: &[proto::TeamRoom]) -> BTreeMap<BareJid, Option<Timestamp>> {
+    rooms.iter().map(|room| (BareJid::from_stored(&room.room), room.created_ms.map(Timestamp))).collect()
+}
+
+fn encode_jids(jids: &BTreeSet<BareJid>) -> Vec<String> {
+    jids.iter().map(BareJid::to_string).collect()
+}
+
+fn decode_jids(jids: &[String]) -> BTreeSet<BareJid> {
+    jids.iter().map(|jid| BareJid::from_stored(jid)).collect()
+}
