@@ -36,12 +36,22 @@ pub struct Account {
     pub is_imported: bool,
     /// Whether it is a console admin, who may log in to the HTTP API with all permissions. Since feature level 19.
     pub is_admin: bool,
+    /// How often a link has reset the password. Sessions that logged in at a lower count end. Since feature level 19.
+    pub resets: u64,
 }
 
 impl Account {
     /// An account that is neither suspended nor imported.
     pub fn new(credentials: Credentials, generation: u64, source: Source) -> Account {
-        Account { credentials: credentials.into(), generation, source, is_suspended: false, is_imported: false, is_admin: false }
+        Account {
+            credentials: credentials.into(),
+            generation,
+            source,
+            is_suspended: false,
+            is_imported: false,
+            is_admin: false,
+            resets: 0,
+        }
     }
 }
 
@@ -128,6 +138,10 @@ pub enum AccountRefusal {
     MayNotInvite,
     /// This maximum of open invitations is reached.
     TooManyInvitations(u32),
+    /// The account is suspended, so it gets no reset.
+    Suspended(BareJid),
+    /// The session that asks logged in before the last reset of the password.
+    ResetSinceLogin,
 }
 
 /// The service's master secret: 32 random bytes that never change.
@@ -149,8 +163,10 @@ impl Accounts {
         let generation = found.map_or(next, |account| account.generation);
         let is_suspended = found.is_some_and(|account| account.is_suspended);
         let is_admin = found.is_some_and(|account| account.is_admin);
+        let resets = found.map_or(0, |account| account.resets);
         let put = |credentials: &Credentials, source: &Source| {
-            let account = Account { is_suspended, is_admin, ..Account::new(credentials.clone(), generation, source.clone()) };
+            let account =
+                Account { is_suspended, is_admin, resets, ..Account::new(credentials.clone(), generation, source.clone()) };
             Ok(AccountChange::Put(jid.clone(), account))
         };
         match (request, found) {
@@ -164,7 +180,7 @@ impl Accounts {
                 let is_suspended = is_suspended || file.is_suspended;
                 Ok(AccountChange::Put(
                     jid.clone(),
-                    Account { generation, is_suspended, is_admin, is_imported: true, ..file.clone() },
+                    Account { generation, is_suspended, is_admin, resets, is_imported: true, ..file.clone() },
                 ))
             }
             (&SetSuspended(_, is_suspended), Some(account)) => {
@@ -284,6 +300,8 @@ impl fmt::Display for AccountRefusal {
             AccountRefusal::BadInvitation => f.write_str("the invitation is unknown, used or expired; ask for a new one"),
             AccountRefusal::InvitedAs(jid) => write!(f, "the invitation is only valid for the account {jid}"),
             AccountRefusal::MayNotInvite => f.write_str("only the admins of this server may create such an invitation"),
+            AccountRefusal::Suspended(jid) => write!(f, "the account {jid} is suspended; end the suspension first"),
+            AccountRefusal::ResetSinceLogin => f.write_str("the password was reset after this session began; log in again"),
             AccountRefusal::TooManyInvitations(max) => {
                 write!(f, "the maximum of {max} open invitations is reached; wait until one is used or expires")
             }

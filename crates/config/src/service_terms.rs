@@ -84,11 +84,12 @@ pub fn check(name: &str, text: &str) -> Result<String, String> {
 /// returned it.
 pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
     let needed = match (name, text) {
-        ("room_defaults" | "files_url", "") => None,
+        ("room_defaults" | "files_url" | "web_url", "") => None,
         ("events" | "guarded_joins" | "guarded_messages", "") => None,
         ("events", _) => Some(Feature::EventFeed),
         ("guarded_joins" | "guarded_messages", _) => Some(Feature::Guards),
         ("files_url", _) => Some(Feature::Files),
+        ("web_url", _) => Some(Feature::WebLinks),
         ("backend_unreachable", "allow") => Some(Feature::Guards),
         ("shard_replicas", "5") => Some(Feature::ReplicaCount),
         ("direct_messages", "false") => Some(Feature::DirectMessageSwitch),

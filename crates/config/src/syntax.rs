@@ -115,6 +115,18 @@ pub(super) fn web_chat(text: &str) -> Parsed<String> {
     (text.is_empty() || is_address && is_whole).then(|| text.to_owned()).ok_or_else(String::new)
 }
 
+/// Returns the origin as browsers send it: in lower case, and without a default port. The empty string means that there is none.
+pub(super) fn web_url(text: &str) -> Parsed<String> {
+    if text.is_empty() {
+        return Ok(String::new());
+    }
+
+    let url = origin(text)?.to_ascii_lowercase();
+    let is_host = after_scheme(&url, "http")?.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
+    let default_port = if url.starts_with("https:") { ":443" } else { ":80" };
+    is_host.then(|| url.trim_end_matches(default_port).to_owned()).ok_or_else(String::new)
+}
+
 pub(super) fn websocket_url(text: &str) -> Parsed<String> {
     after_scheme(text, "ws").map(|_| text.to_owned())
 }

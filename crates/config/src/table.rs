@@ -31,7 +31,7 @@ use crate::parser::{
 use crate::proxy_protocol::ProxiedListener;
 use crate::syntax::{
     address, domain, host_and_port, ldap_url, log_filter, mechanisms, network, one_address, origin, parent_domain, room_defaults,
-    seed, web_chat, websocket_url, word,
+    seed, web_chat, web_url, websocket_url, word,
 };
 use crate::{
     AccountsAt, AdminsInRooms, BackendUnreachable, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network,
@@ -80,6 +80,10 @@ settings! {
     /// Reverse proxies that append the client's address to the header X-Forwarded-For. Limits and logs then use the last address
     /// in it that is not listed here. The node ignores this header from all others [default: none]
     pub(crate) websocket_forwarded_from: Vec<Network> = vec![], list(network, NETWORKS), Node, Web;
+    /// The public URL of the `websocket` port. With it, invitations and password resets get a link for browsers. Its host should
+    /// reach every node [default: none]
+    pub web_url: String = String::new(),
+        text(web_url, "an https or http URL without a path, such as \"https://chat.example.org\""), Service, Web;
     /// The public URL of the path /files on the `websocket` port. It turns uploads on (XEP-0363). Its host should reach every
     /// node, and serve no other site [default: none; no uploads]
     pub files_url: String = String::new(),

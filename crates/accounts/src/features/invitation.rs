@@ -58,11 +58,13 @@ pub fn plan(asked: &Element, domain: &str, may_invite: bool, fresh_id: &str) -> 
 }
 
 /// The form that gives the inviter its link (§5.1).
-pub fn result_form(uri: &str, expiry: Timestamp) -> Element {
-    DataForm::new(FormKind::Result, "urn:xmpp:invite#invitation")
-        .field(Field::new(FieldKind::TextSingle, "uri", uri).label("Link"))
-        .field(Field::new(FieldKind::TextSingle, "expire", &expiry.to_string()).label("Valid until"))
-        .to_element()
+pub fn result_form(uri: &str, landing_url: Option<&str>, expiry: Timestamp) -> Element {
+    let mut form = DataForm::new(FormKind::Result, "urn:xmpp:invite#invitation")
+        .field(Field::new(FieldKind::TextSingle, "uri", uri).label("Link"));
+    if let Some(url) = landing_url {
+        form = form.field(Field::new(FieldKind::TextSingle, "landing-url", url).label("Link for a browser"));
+    }
+    form.field(Field::new(FieldKind::TextSingle, "expire", &expiry.to_string()).label("Valid until")).to_element()
 }
 
 /// The presences that make two accounts contacts, in order, each with its sender. Both approve in advance (RFC 6121 §3.4), so

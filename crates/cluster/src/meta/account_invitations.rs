@@ -7,11 +7,14 @@ use conclave_accounts::{Account, AccountRefusal, AccountRequest};
 use conclave_xmpp::{BareJid, Credentials, Feature};
 
 use super::decide::Decided;
-use super::{Meta, MetaChange, MetaDone, MetaRefusal};
+use super::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal, TeamId};
 use crate::planted::{self, Bug};
 
 /// The lifetime of an invitation: a week, so that a forgotten link does not stay open.
 const VALID_SECONDS: u64 = 7 * 24 * 3600;
+
+/// The lifetime of a reset: only a day, because it opens an account with its messages.
+const RESET_VALID_SECONDS: u64 = 24 * 3600;
 
 /// A client that has shown its token in time may still register after the expiry (XEP-0445). No stream stays open longer than this
 /// without a login.
@@ -36,17 +39,33 @@ pub type InvitationDigest = [u8; 32];
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct InvitationId(pub(crate) u64);
 
+/// What the use of an invitation does.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum InvitationKind {
+    /// It creates an account.
+    #[default]
+    Account,
+    /// It sets the password of an existing account.
+    Reset,
+}
+
 /// An invitation as meta stores it, without its token.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AccountInvitation {
     /// When it was created, in seconds since 1970.
     pub created: u64,
     /// The inviter's account and its generation; `None` for an operator.
     pub inviter: Option<(BareJid, u64)>,
-    /// The only account that it creates; `None` if the invitee chooses the name.
+    /// The only account that it creates or resets; `None` if the invitee chooses the name.
     pub account: Option<BareJid>,
     /// Whether the inviter and the new account become contacts.
     pub subscribes: bool,
+    /// What its use does. Since feature level 19, like the next fields.
+    pub kind: InvitationKind,
+    /// The admin or the token with whose access it ends.
+    pub issuer: Option<Issuer>,
+    /// The ids of the groups that the new account joins.
+    pub teams: Vec<TeamId>,
 }
 
 /// A client's request with the token of an invitation.
@@ -91,7 +110,10 @@ impl fmt::Display for InvitationId {
 impl AccountInvitation {
     /// When it expires, in seconds since 1970.
     pub fn until(&self) -> u64 {
-        self.created.saturating_add(VALID_SECONDS)
+        self.created.saturating_add(match self.kind {
+            InvitationKind::Account => VALID_SECONDS,
+            InvitationKind::Reset => RESET_VALID_SECONDS,
+        })
     }
 }
 
@@ -102,7 +124,7 @@ impl Meta {
         self.check_level_of_logins().is_ok() && (users_invite || self.is_admin(account))
     }
 
-    /// Returns the invitation if it can create `account` now.
+    /// Returns the invitation if it can create or reset `account` now.
     pub fn invitation_for(
         &self,
         digest: &InvitationDigest,
@@ -114,7 +136,7 @@ impl Meta {
         match &invitation.account {
             Some(fixed) if fixed != account => Err(AccountRefusal::InvitedAs(fixed.clone())),
             None if self.is_admin(account) || is_held() => Err(AccountRefusal::Reserved(account.clone())),
-            _ => self.check_free(account).map(|()| invitation),
+            _ => self.check_target(account, invitation).map(|()| invitation),
         }
     }
 
@@ -136,6 +158,12 @@ impl Meta {
         self.check_level(Feature::InvitationWithdrawal)
     }
 
+    /// Fails unless the cluster's feature level has all fields of the invitation.
+    pub fn check_level_of_invitation(&self, invitation: &AccountInvitation) -> Result<(), MetaRefusal> {
+        let is_plain = invitation.kind == InvitationKind::Account && invitation.issuer.is_none() && invitation.teams.is_empty();
+        if is_plain { self.check_level_of_logins() } else { self.check_level(Feature::WebLinks) }
+    }
+
     pub(super) fn withdraw_invitation(&self, id: InvitationId) -> Decided {
         self.check_level_of_withdrawal()?;
         let digest =
@@ -144,15 +172,15 @@ impl Meta {
     }
 
     pub(super) fn add_invitation(&self, digest: &InvitationDigest, new: &AccountInvitation) -> Decided {
-        self.check_level_of_logins()?;
+        self.check_level_of_invitation(new)?;
         // The token is random, so this is the retry of a request whose answer was lost.
         if self.invitations.contains_key(digest) {
             return Ok((Vec::new(), MetaDone::Done));
         }
-        if !self.is_authorized(new) {
+        if !self.is_authorized(new) || new.issuer.as_ref().is_some_and(|issuer| self.is_revoked(&issuer.actor())) {
             return Err(AccountRefusal::MayNotInvite.into());
         }
-        new.account.iter().try_for_each(|account| self.check_free(account))?;
+        new.account.iter().try_for_each(|account| self.check_target(account, new))?;
         self.check_quotas(new)?;
         let ended = self.invitations.iter().filter(|(_, old)| !self.is_open(old, new.created.saturating_sub(GRACE_SECONDS)));
         let replaced = new.account.iter().flat_map(|account| self.end_invitations_for(account));
@@ -165,11 +193,15 @@ impl Meta {
             self.open_invitation(digest, *now)?;
             return Ok((Vec::new(), MetaDone::Done));
         };
-        // The salt is random, so this is the retry of the request that created the account.
+        // The salt is random, so this is the retry of the request that set these credentials.
         if self.accounts.get(jid).is_some_and(|account| *account.credentials == *credentials) {
             return Ok((Vec::new(), MetaDone::Account(jid.clone())));
         }
         let invitation = self.invitation_for(digest, jid, *now)?;
+        if invitation.kind == InvitationKind::Reset {
+            return self.use_reset(jid, credentials);
+        }
+
         let (mut changes, done) = self.decide_account(&AccountRequest::Add(jid.clone(), credentials.clone()))?;
         // An invitation for this name has already ended with the creation of the account.
         if invitation.account.is_none() && !planted::is(Bug::InvitationStays) {
@@ -184,7 +216,20 @@ impl Meta {
         named.map(|(digest, _)| MetaChange::Invitation(*digest, None))
     }
 
+    fn check_target(&self, account: &BareJid, invitation: &AccountInvitation) -> Result<(), AccountRefusal> {
+        match invitation.kind {
+            InvitationKind::Account => self.check_free(account),
+            InvitationKind::Reset if invitation.account.is_none() => Err(AccountRefusal::BadInvitation),
+            InvitationKind::Reset => self.check_resettable(account, invitation),
+        }
+    }
+
     fn check_quotas(&self, new: &AccountInvitation) -> Result<(), AccountRefusal> {
+        // A token that fills the quota must not keep an admin from the console. An account has at most one reset.
+        if new.account.as_ref().is_some_and(|account| self.is_console_admin(account)) {
+            return Ok(());
+        }
+
         let below =
             |count: usize, max: u32| if count < max as usize { Ok(()) } else { Err(AccountRefusal::TooManyInvitations(max)) };
         let open: Vec<_> = self.all_open(new.created).collect();
@@ -195,7 +240,8 @@ impl Meta {
         below(open.len(), OPEN_FOR_USERS_MAX)
     }
 
-    fn open_invitation(&self, digest: &InvitationDigest, now: u64) -> Result<&AccountInvitation, AccountRefusal> {
+    /// Returns the invitation if a client can present its token now.
+    pub fn open_invitation(&self, digest: &InvitationDigest, now: u64) -> Result<&AccountInvitation, AccountRefusal> {
         self.invitations.get(digest).filter(|found| self.is_open(found, now)).ok_or(AccountRefusal::BadInvitation)
     }
 

@@ -51,9 +51,11 @@ impl Meta {
             }
             _ => Vec::new(),
         };
+        let ended_links = self.end_links_of_dismissed(&jid, &change);
 
         let mut changes = vec![MetaChange::Account(change)];
         changes.extend(follows);
+        changes.extend(ended_links);
         // A deletion does this too, because older versions kept the invitation when they created the account another way.
         changes.extend(self.end_invitations_for(&jid));
         Ok((changes, MetaDone::Account(jid)))

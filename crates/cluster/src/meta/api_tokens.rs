@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 use conclave_xmpp::Feature;
 
 use super::decide::Decided;
-use super::{Meta, MetaChange, MetaDone, MetaRefusal};
+use super::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal};
 
 /// The maximum number of tokens. Every node keeps all of them in memory, and each API call scans them.
 pub const TOKENS_MAX: usize = 1_000;
@@ -169,7 +169,10 @@ impl Meta {
         if !self.api_tokens.contains_key(name) {
             return Err(MetaRefusal::NoSuchApiToken(name.to_owned()));
         }
-        Ok((vec![MetaChange::ApiToken(name.to_owned(), None)], MetaDone::Done))
+
+        let mut changes = vec![MetaChange::ApiToken(name.to_owned(), None)];
+        changes.extend(self.end_links_of(&Issuer::Token(name.to_owned())));
+        Ok((changes, MetaDone::Done))
     }
 }
 

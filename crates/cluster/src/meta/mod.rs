@@ -18,6 +18,7 @@ mod first_logins;
 mod formation;
 mod introductions;
 mod invitations;
+mod issuers;
 mod liveness;
 pub mod lives;
 pub mod membership;
@@ -25,6 +26,7 @@ mod moves;
 mod placement;
 mod register;
 mod request;
+mod resets;
 mod restore;
 mod service_settings;
 mod stored;
@@ -48,7 +50,9 @@ use crate::meta::lives::Lives;
 use crate::meta::token_deletions::TokenDeletions;
 
 pub use absence::{Absence, AbsenceTimers, DueAbsences};
-pub use account_invitations::{AccountInvitation, InvitationDigest, InvitationId, InvitationUse, PendingInvitation};
+pub use account_invitations::{
+    AccountInvitation, InvitationDigest, InvitationId, InvitationKind, InvitationUse, PendingInvitation,
+};
 pub use actor::Actor;
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use deleted_accounts::{Deletion, OpenDeletions};
@@ -58,6 +62,7 @@ pub use first_logins::FirstLogin;
 pub use formation::{FormationStep, Forming, Newcomer, SeedReply};
 pub use introductions::Acquaintance;
 pub use invitations::OpenInvitations;
+pub use issuers::Issuer;
 pub use liveness::{DeathCause, Liveness, LivenessLimits};
 pub use moves::{DiskBytes, Move, MovePlan, NodeCapacity, Obstacle};
 pub use placement::{REPLICAS, REPLICAS_MAX, SHARD_REPLICAS};

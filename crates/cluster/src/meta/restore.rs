@@ -61,6 +61,8 @@ impl Meta {
             last_backup: backed_up,
             ..self
         };
+        meta.drop_resets();
+
         // An account may have been deleted during the backup. It then still exists in meta, but the shards refuse its generation.
         // To make it usable again, raise all accounts to the highest generation in the shards.
         if new.last_generation > meta.deletions {

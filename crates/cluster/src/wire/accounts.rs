@@ -41,7 +41,7 @@ pub fn encode_change(change: &AccountChange) -> Vec<u8> {
     use proto::change::Change as To;
     let change = match change {
         AccountChange::Begin(secret) => To::Begin(proto::Begin { secret: secret.0.to_vec() }),
-        AccountChange::Put(jid, Account { credentials, generation, source, is_suspended, is_imported, is_admin }) => {
+        AccountChange::Put(jid, Account { credentials, generation, source, is_suspended, is_imported, is_admin, resets }) => {
             To::Put(proto::Account {
                 jid: jid.to_string(),
                 credentials: Some(from_credentials(credentials)),
@@ -50,6 +50,7 @@ pub fn encode_change(change: &AccountChange) -> Vec<u8> {
                 suspended: *is_suspended,
                 imported: *is_imported,
                 admin: *is_admin,
+                resets: *resets,
             })
         }
         AccountChange::Delete(jid) => To::Delete(jid.to_string()),
@@ -63,15 +64,18 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<AccountChange> {
     let change = proto::Change::decode(bytes).map_err(malformed)?.change.ok_or_else(|| lacks("a known change type"))?;
     Ok(match change {
         From::Begin(begin) => AccountChange::Begin(to_secret(&begin.secret)?),
-        From::Put(proto::Account { jid, credentials, generation, source, suspended, imported, admin }) => AccountChange::Put(
-            BareJid::from_stored(&jid),
-            Account {
-                is_suspended: suspended,
-                is_imported: imported,
-                is_admin: admin,
-                ..Account::new(to_credentials(credentials)?, generation, to_source(source))
-            },
-        ),
+        From::Put(proto::Account { jid, credentials, generation, source, suspended, imported, admin, resets }) => {
+            AccountChange::Put(
+                BareJid::from_stored(&jid),
+                Account {
+                    is_suspended: suspended,
+                    is_imported: imported,
+                    is_admin: admin,
+                    resets,
+                    ..Account::new(to_credentials(credentials)?, generation, to_source(source))
+                },
+            )
+        }
 
         From::Delete(jid) => AccountChange::Delete(BareJid::from_stored(&jid)),
     })
@@ -153,7 +157,7 @@ mod tests {
         let jid = BareJid::parse("user@localhost").unwrap();
         for change in [
             AccountChange::Begin(Secret([3; 32])),
-            AccountChange::Put(jid.clone(), Account { generation: 4, is_admin: true, ..first(credentials()) }),
+            AccountChange::Put(jid.clone(), Account { generation: 4, resets: 2, is_admin: true, ..first(credentials()) }),
             AccountChange::Put(jid.clone(), Account { is_suspended: true, ..first(Credentials { sha1: None, ..credentials() }) }),
             AccountChange::Put(
                 jid.clone(),

@@ -9,7 +9,7 @@ fn one_invitation_creates_one_account() {
     crate::bench::finds("invitation-stays", "Err(Account(BadInvitation))", || {
         let (mut meta, digest) = (Meta::default(), [1; 32]);
         let authority = Authority { certificate: String::new(), key: String::new() };
-        let invitation = AccountInvitation { created: 0, inviter: None, account: None, subscribes: false };
+        let invitation = AccountInvitation::default();
         meta.apply(&MetaChange::Begin { cluster: "c".to_owned(), shards: 1, wait_for: 1, authority });
         meta.apply(&MetaChange::Invitation(digest, Some(invitation)));
         let ask = |jid: Option<&str>| -> Result<(), MetaRefusal> {

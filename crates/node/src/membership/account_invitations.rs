@@ -4,14 +4,17 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use conclave_cluster::meta::{AccountInvitation, ApiToken, InvitationId, InvitationUse, MetaRequest, PendingInvitation};
+use conclave_cluster::meta::{
+    AccountInvitation, Actor, ApiToken, InvitationId, InvitationKind, InvitationUse, Issuer, MetaRequest, PendingInvitation,
+    TeamId,
+};
 use conclave_xmpp::BareJid;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::sync::SemaphorePermit;
 use tokio::time::timeout;
 use tracing::info;
 
 use super::accounts::{AccountError, AccountStore};
+use super::links;
 use crate::{seed, ticks};
 
 /// The random bytes in a token. They cannot be guessed, and fit a small QR code.
@@ -19,9 +22,6 @@ const TOKEN_BYTES: usize = 18;
 
 /// How long a request waits for those before it. This outlasts an election of meta's leader.
 const TURN_MAX: Duration = Duration::from_secs(5);
-
-/// What a URI escapes in a bare JID (RFC 5122 §2.2).
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'@').remove(b'.').remove(b'-').remove(b'_');
 
 #[derive(Default)]
 pub struct InvitationTerms {
@@ -31,6 +31,10 @@ pub struct InvitationTerms {
     pub name: Option<String>,
     /// Whether the inviter and the new account become contacts.
     pub subscribes: bool,
+    /// The caller of the HTTP API.
+    pub issuer: Option<Issuer>,
+    /// The ids of the groups that the new account joins.
+    pub teams: Vec<TeamId>,
 }
 
 pub struct NewInvitation {
@@ -38,6 +42,8 @@ pub struct NewInvitation {
     pub token: String,
     /// The link that clients open (XEP-0401).
     pub uri: String,
+    /// The link that browsers open; `None` without `web_url`.
+    pub url: Option<String>,
     /// When the invitation expires, in seconds since 1970.
     pub until: u64,
 }
@@ -57,22 +63,61 @@ impl AccountStore {
 
     pub async fn invite(
         &self,
-        InvitationTerms { inviter, name, subscribes }: InvitationTerms,
+        InvitationTerms { inviter, name, subscribes, issuer, teams }: InvitationTerms,
     ) -> Result<NewInvitation, AccountError> {
         let account = name.map(|name| self.account(&name)).transpose()?;
         if let Some(account) = &account {
             self.wait_until_forgotten(account).await;
         }
+
+        // A token's plain invitation outlives it, so that a program can rotate its tokens.
+        let issuer = issuer.filter(|issuer| matches!(issuer, Issuer::Admin(_)) || !teams.is_empty());
+        let kind = InvitationKind::Account;
+        self.add_invitation(AccountInvitation { created: now(), inviter, account, subscribes, kind, issuer, teams }).await
+    }
+
+    /// Creates the link that sets a new password, in place of the account's last one. The old password works until its use.
+    pub async fn offer_reset(&self, name: &str, actor: &Actor) -> Result<NewInvitation, AccountError> {
+        let reset = AccountInvitation {
+            created: now(),
+            account: Some(self.account(name)?),
+            kind: InvitationKind::Reset,
+            issuer: Issuer::of(actor),
+            ..AccountInvitation::default()
+        };
+        self.add_invitation(reset).await
+    }
+
+    async fn add_invitation(&self, invitation: AccountInvitation) -> Result<NewInvitation, AccountError> {
+        // An older leader would drop the fields that it does not know.
+        self.meta().check_level_of_invitation(&invitation).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
+
         let _turn = self.turn().await?;
         let token = URL_SAFE_NO_PAD.encode(&seed::fresh()[..TOKEN_BYTES]);
-        let invitation = AccountInvitation { created: now(), inviter, account, subscribes };
         let digest = ApiToken::digest_of(&token);
         self.ask(MetaRequest::AddInvitation(digest, invitation.clone())).await?;
 
         let id = InvitationId::of(&digest);
         let account = invitation.account.as_ref().map(|account| account.as_str());
-        info!(name: "account_invited", inviter = inviter_of(&invitation), account, %id, "invitation created");
-        Ok(NewInvitation { id, uri: uri(&invitation, &self.domain, &token), until: invitation.until(), token })
+        let issuer = invitation.issuer.as_ref().map(Issuer::to_string);
+        match invitation.kind {
+            InvitationKind::Account => {
+                info!(name: "account_invited", inviter = inviter_of(&invitation), issuer, account, %id, "invitation created");
+            }
+            InvitationKind::Reset => info!(name: "reset_created", issuer, account, %id, "link for a new password created"),
+        }
+        Ok(self.links_of(&invitation, &token))
+    }
+
+    /// The links of the invitation that has this token.
+    pub fn links_of(&self, invitation: &AccountInvitation, token: &str) -> NewInvitation {
+        NewInvitation {
+            id: InvitationId::of(&ApiToken::digest_of(token)),
+            token: token.to_owned(),
+            uri: links::uri(invitation, &self.domain, token),
+            url: links::landing_url(&self.meta(), token),
+            until: invitation.until(),
+        }
     }
 
     pub fn pending_invitations(&self) -> Vec<PendingInvitation> {
@@ -103,7 +148,7 @@ impl AccountStore {
         Ok(invitation.account.is_none().then_some(account))
     }
 
-    /// Uses a token that has passed `check_invitation`, and creates the account.
+    /// Uses a token that has passed `check_invitation`, and creates the account or sets its password.
     pub async fn redeem(&self, token: &str, name: &str, password: &str) -> Result<Redeemed, AccountError> {
         let (account, digest, now) = (self.account(name)?, ApiToken::digest_of(token), now());
         let turn = self.turn().await?;
@@ -111,7 +156,12 @@ impl AccountStore {
         let invitation = self.meta().invitation_for(&digest, &account, now).map_err(AccountError::Refused)?.clone();
         let new = Some((account.clone(), self.derive(password).await?));
         self.ask(MetaRequest::UseInvitation(InvitationUse { digest, now, account: new })).await?;
-        info!(name: "account_added", %account, inviter = inviter_of(&invitation), "account added by invitation");
+        match invitation.kind {
+            InvitationKind::Account => {
+                info!(name: "account_added", %account, inviter = inviter_of(&invitation), "account added by invitation");
+            }
+            InvitationKind::Reset => info!(name: "password_changed", %account, "password reset by a link"),
+        }
         drop(turn);
 
         self.cluster.wait_for_peers().await;
@@ -123,14 +173,6 @@ impl AccountStore {
         let turn = timeout(TURN_MAX, self.invitation_turn.acquire()).await.ok().and_then(Result::ok);
         turn.ok_or_else(|| AccountError::Unreachable("timed out behind other requests about invitations; retry".to_owned()))
     }
-}
-
-fn uri(invitation: &AccountInvitation, domain: &BareJid, token: &str) -> String {
-    let (target, query) = match (&invitation.account, &invitation.inviter) {
-        (None, Some((inviter, _))) if invitation.subscribes => (inviter, format!("roster;preauth={token};ibr=y")),
-        (account, _) => (account.as_ref().unwrap_or(domain), format!("register;preauth={token}")),
-    };
-    format!("xmpp:{}?{query}", utf8_percent_encode(target.as_str(), ESCAPED))
 }
 
 fn inviter_of(invitation: &AccountInvitation) -> Option<&str> {

@@ -29,6 +29,7 @@ mod introductions;
 mod invitations;
 mod join;
 mod leader_duties;
+pub mod links;
 mod liveness;
 mod meta_task;
 pub mod outside_logins;

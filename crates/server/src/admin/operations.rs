@@ -18,6 +18,7 @@ pub mod logins;
 pub mod messages;
 pub mod mutes;
 pub mod occupants;
+pub mod resets;
 pub mod room_moves;
 pub mod rooms;
 pub mod sessions;

@@ -14,7 +14,7 @@ use super::operations::files::FileDelete;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
-    account_moves, accounts, affiliations, archive, cluster, in_time, invitations, logins, messages, mutes, occupants,
+    account_moves, accounts, affiliations, archive, cluster, in_time, invitations, logins, messages, mutes, occupants, resets,
     room_moves, rooms, sessions, settings, suspensions, tokens, undrain, upkeep,
 };
 use super::rooms::{
@@ -41,6 +41,7 @@ pub enum AdminRequest {
     UserInvite(logins::UserInvite),
     UserInvitations(invitations::UserInvitations),
     UserUninvite(invitations::UserUninvite),
+    UserReset(resets::UserReset),
     ClusterStatus,
     Invite(cluster::Invite),
     Drain(cluster::DrainNode),
@@ -190,6 +191,8 @@ pub enum AdminResponse {
     Source(logins::SourceShown),
     /// A new invitation to create an account. Only this response reveals its token.
     Invitation(logins::InvitationMade),
+    /// A new link that resets a password.
+    Reset(resets::ResetMade),
     /// A page of invitations, sorted by id.
     Invitations { invitations: Vec<invitations::InvitationLine>, more: bool },
     /// The response to `UserUninvite`.
@@ -275,7 +278,8 @@ impl AdminRequest {
             Self::ExportAccount(request) => request.run(target.node()).await,
             Self::UserSource(request) => request.run(target.node()),
             Self::UserSetSource(request) => request.run(target.node()).await,
-            Self::UserInvite(request) => request.run(target.node()).await,
+            Self::UserInvite(request) => request.run(target.node(), actor).await,
+            Self::UserReset(request) => request.run(target.node(), actor).await.map(AdminResponse::Reset),
             Self::UserInvitations(request) => Ok(request.run(target.node())),
             Self::UserUninvite(request) => request.run(target.node()).await,
             Self::ClusterStatus => in_time(target.membership().status()).await.map(AdminResponse::Cluster),

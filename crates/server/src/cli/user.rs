@@ -1,6 +1,7 @@
 //! `conclave user`: the accounts of a running node.
 
 mod invitations;
+mod links;
 #[cfg(test)]
 mod tests;
 
@@ -15,6 +16,7 @@ use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
 use crate::admin::operations::accounts::{UserDel, UserExport, UserList, UserPassword, UserRooms};
 use crate::admin::operations::logins::{SourceKind, UserInvite, UserSetSource, UserSource};
+use crate::admin::operations::resets::UserReset;
 use crate::admin::operations::suspensions::{AccountLine, UserSuspension};
 use crate::admin::rooms::UserRoomLine;
 use crate::admin::{AdminRequest, AdminResponse};
@@ -59,6 +61,8 @@ pub enum UserCommand {
     Source(WithJson<WithSource>),
     /// Print a link with which one person can create an account within 7 days
     Invite(WithJson<UserInvite>),
+    /// Print a link with which a person chooses a new password within a day. Its use closes the sessions of the account
+    Reset(WithJson<UserReset>),
     /// List the unused invitations, without their links
     Invitations(AsJson),
     /// Withdraw an invitation, so that its link creates no account
@@ -108,7 +112,8 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
         UserCommand::Check(account) => check(account.read(Typed::Once)?, node)?,
         UserCommand::Rooms(asked) => rooms(asked, node)?,
         UserCommand::Source(asked) => source(asked, node)?,
-        UserCommand::Invite(asked) => invite(asked, node)?,
+        UserCommand::Invite(asked) => links::invite(asked, node)?,
+        UserCommand::Reset(asked) => links::reset(asked, node)?,
         UserCommand::Invitations(form) => invitations::list(form, node)?,
         UserCommand::Uninvite(asked) => invitations::withdraw(asked, node)?,
     };
@@ -158,14 +163,6 @@ fn source(WithJson { request, form }: &WithJson<WithSource>, node: &WhichNode) -
         SourceKind::Token => format!("token{subject}{}", shown.issuer.map(|issuer| format!(" of {issuer}")).unwrap_or_default()),
     };
     Ok(escaped(&format!("{}: {source}", shown.account)) + "\n")
-}
-
-/// Prints only the link, so that scripts can use the output without parsing it.
-fn invite(WithJson { request, form }: &WithJson<UserInvite>, node: &WhichNode) -> Result<String, CliError> {
-    let AdminResponse::Invitation(made) = obtain(node, &AdminRequest::UserInvite(request.clone()))? else {
-        return Err(CliError::strange());
-    };
-    if form.json { listing::json(&made) } else { Ok(made.uri + "\n") }
 }
 
 /// Lists all accounts. Prints each page of the list as soon as it arrives.

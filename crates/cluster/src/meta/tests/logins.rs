@@ -35,6 +35,7 @@ fn invitation(inviter: Option<&str>, name: Option<&str>) -> AccountInvitation {
         inviter: inviter.map(|name| (jid(name), 0)),
         account: name.map(jid),
         subscribes: name.is_none(),
+        ..AccountInvitation::default()
     }
 }
 

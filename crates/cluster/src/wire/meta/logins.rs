@@ -5,7 +5,7 @@ use conclave_xmpp::{BareJid, Credentials};
 use prost::Message;
 
 use super::{decode_digest, proto};
-use crate::meta::{AccountInvitation, FirstLogin, InvitationDigest, InvitationUse, MetaChange};
+use crate::meta::{AccountInvitation, FirstLogin, InvitationDigest, InvitationKind, InvitationUse, Issuer, MetaChange};
 use crate::wire::{Decoded, Undecodable, accounts};
 
 pub(super) fn encode_account(request: &AccountRequest) -> proto::request::Request {
@@ -75,14 +75,26 @@ pub(super) fn encode_invitation(digest: &InvitationDigest, invitation: &AccountI
         generation: invitation.inviter.as_ref().map_or(0, |(_, generation)| *generation),
         account: invitation.account.as_ref().map(BareJid::to_string),
         subscribes: invitation.subscribes,
+        is_reset: invitation.kind == InvitationKind::Reset,
+        issuer: invitation.issuer.as_ref().map(|issuer| match issuer {
+            Issuer::Token(name) => proto::account_invitation::Issuer::Token(name.clone()),
+            Issuer::Admin(account) => proto::account_invitation::Issuer::Admin(account.to_string()),
+        }),
+        teams: invitation.teams.clone(),
     }
 }
 
 pub(super) fn decode_invitation(invitation: proto::AccountInvitation) -> Decoded<(InvitationDigest, AccountInvitation)> {
-    let proto::AccountInvitation { digest, created, inviter, generation, account, subscribes } = invitation;
+    let proto::AccountInvitation { digest, created, inviter, generation, account, subscribes, is_reset, issuer, teams } =
+        invitation;
     let inviter = inviter.map(|jid| (BareJid::from_stored(&jid), generation));
     let account = account.as_deref().map(BareJid::from_stored);
-    Ok((decode_digest(digest)?, AccountInvitation { created, inviter, account, subscribes }))
+    let kind = if is_reset { InvitationKind::Reset } else { InvitationKind::Account };
+    let issuer = issuer.map(|issuer| match issuer {
+        proto::account_invitation::Issuer::Token(name) => Issuer::Token(name),
+        proto::account_invitation::Issuer::Admin(account) => Issuer::Admin(BareJid::from_stored(&account)),
+    });
+    Ok((decode_digest(digest)?, AccountInvitation { created, inviter, account, subscribes, kind, issuer, teams }))
 }
 
 pub(crate) fn encode_invitation_record(digest: &InvitationDigest, invitation: &AccountInvitation) -> Vec<u8> {

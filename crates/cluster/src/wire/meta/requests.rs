@@ -216,6 +216,8 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
         MetaRefusal::Account(AccountRefusal::BadInvitation) => To::BadInvitation(proto::Nothing {}),
         MetaRefusal::Account(AccountRefusal::MayNotInvite) => To::MayNotInvite(proto::Nothing {}),
         MetaRefusal::Account(AccountRefusal::TooManyInvitations(max)) => To::TooManyInvitations(*max),
+        MetaRefusal::Account(AccountRefusal::Suspended(jid)) => To::AccountSuspended(jid.to_string()),
+        MetaRefusal::Account(AccountRefusal::ResetSinceLogin) => To::ResetSinceLogin(proto::Nothing {}),
     }
 }
 
@@ -269,6 +271,8 @@ fn decode_refusal(refusal: proto::refusal::Refusal) -> MetaRefusal {
         From::InvitedAs(jid) => MetaRefusal::Account(AccountRefusal::InvitedAs(BareJid::from_stored(&jid))),
         From::BadInvitation(_) => MetaRefusal::Account(AccountRefusal::BadInvitation),
         From::MayNotInvite(_) => MetaRefusal::Account(AccountRefusal::MayNotInvite),
+        From::AccountSuspended(jid) => MetaRefusal::Account(AccountRefusal::Suspended(BareJid::from_stored(&jid))),
+        From::ResetSinceLogin(_) => MetaRefusal::Account(AccountRefusal::ResetSinceLogin),
         From::TooManyInvitations(max) => MetaRefusal::Account(AccountRefusal::TooManyInvitations(max)),
     }
 }

@@ -49,9 +49,14 @@ impl Registrar {
         match invitation::plan(asked, account.domain(), self.accounts.may_invite(&account), &id)? {
             InvitationPlan::Reply(payload) => Ok(payload),
             InvitationPlan::Invite { name, subscribes, result } => {
-                let terms = InvitationTerms { inviter: Some((account, asker.generation)), name, subscribes };
+                let terms = InvitationTerms {
+                    inviter: Some((account, asker.generation)),
+                    name,
+                    subscribes,
+                    ..InvitationTerms::default()
+                };
                 let new = self.accounts.invite(terms).await.map_err(refusal)?;
-                Ok(result.with_child(invitation::result_form(&new.uri, Timestamp(new.until * 1000))))
+                Ok(result.with_child(invitation::result_form(&new.uri, new.url.as_deref(), Timestamp(new.until * 1000))))
             }
         }
     }

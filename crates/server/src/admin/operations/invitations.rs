@@ -1,7 +1,7 @@
-//! Lists and withdraws the invitations to create an account.
+//! Lists and withdraws the invitations to create an account, and the resets of passwords.
 
 use conclave_accounts::AccountRefusal;
-use conclave_cluster::meta::{ApiRight, InvitationId, PendingInvitation};
+use conclave_cluster::meta::{ApiRight, InvitationId, InvitationKind, PendingInvitation};
 use conclave_node::Node;
 use conclave_node::membership::accounts::AccountError;
 use schemars::JsonSchema;
@@ -17,7 +17,7 @@ use crate::http::api::schema::{After, Invitation};
 pub struct InvitationLine {
     /// Names the invitation. The link cannot be derived from it
     pub id: String,
-    /// The only account that it creates. Null if the invitee chooses the name
+    /// The only account that it creates or resets. Null if the invitee chooses the name
     pub account: Option<String>,
     /// The account that created it. Null for a command and for the API
     pub inviter: Option<String>,
@@ -25,6 +25,24 @@ pub struct InvitationLine {
     pub until: u64,
     /// False while the inviter is suspended or may not invite, and after the expiry
     pub usable: bool,
+    /// `account` if it creates an account, `reset` if it sets a password
+    // An older node sends none of these three to the command.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    pub kind: LinkKind,
+    /// The console admin or the API token whose revocation ends it. Null if there is none
+    pub issuer: Option<String>,
+    /// The ids of the groups that the new account joins
+    #[serde(default)]
+    pub groups: Vec<u64>,
+}
+
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[serde(rename_all = "snake_case")]
+pub enum LinkKind {
+    #[default]
+    Account,
+    Reset,
 }
 
 impl From<PendingInvitation> for InvitationLine {
@@ -35,6 +53,12 @@ impl From<PendingInvitation> for InvitationLine {
             account: invitation.account.map(|account| account.to_string()),
             inviter: invitation.inviter.map(|(inviter, _)| inviter.to_string()),
             usable: is_open,
+            kind: match invitation.kind {
+                InvitationKind::Account => LinkKind::Account,
+                InvitationKind::Reset => LinkKind::Reset,
+            },
+            issuer: invitation.issuer.map(|issuer| issuer.to_string()),
+            groups: invitation.teams,
         }
     }
 }
@@ -79,7 +103,10 @@ impl UserUninvite {
 }
 
 pub(crate) fn calls() -> Vec<Call> {
-    let line = json!({"id": "5f1c0a7be2d94e63", "account": null, "inviter": null, "until": 1_800_000_000, "usable": true});
+    let line = json!({
+        "id": "5f1c0a7be2d94e63", "account": null, "inviter": null, "until": 1_800_000_000, "usable": true,
+        "kind": "account", "issuer": "juliet@example.org", "groups": [1],
+    });
     vec![
         Call::new(Verb::Get, "/invitations", ApiRight::Accounts, AdminRequest::UserInvitations)
             .named("list_invitations", "user invitations", "List the unused invitations without their links, sorted by id")

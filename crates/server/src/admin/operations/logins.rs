@@ -2,10 +2,11 @@
 
 use clap::{Args, ValueEnum};
 use conclave_accounts::Source;
-use conclave_cluster::meta::ApiRight;
+use conclave_cluster::meta::{Actor, ApiRight, Issuer};
 use conclave_logins::SUBJECT_BYTES_MAX;
 use conclave_node::Node;
 use conclave_node::membership::account_invitations::{InvitationTerms, NewInvitation};
+use conclave_node::membership::links::qr_code;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -101,6 +102,10 @@ pub struct InvitationMade {
     pub token: String,
     /// When the invitation expires, in Unix seconds
     pub until: u64,
+    /// The link for a browser. Null without the setting `web_url`
+    pub url: Option<String>,
+    /// The rows of the QR code of `url`, with 1 for dark and 0 for light, without the quiet zone
+    pub qr: Option<Vec<String>>,
 }
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -112,20 +117,24 @@ pub struct UserInvite {
 }
 
 impl UserInvite {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
         if !node.hub.service().domains.has_accounts {
             return Err(AdminError::invalid("nobody can register here while `accounts` is \"host\"; invite users at the host"));
         }
-        let terms = InvitationTerms { name: self.name, ..InvitationTerms::default() };
-        let NewInvitation { id, token, uri, until } = node.accounts.invite(terms).await?;
-        Ok(AdminResponse::Invitation(InvitationMade { id: id.to_string(), uri, token, until }))
+        let terms = InvitationTerms { name: self.name, issuer: Issuer::of(actor), ..InvitationTerms::default() };
+        let NewInvitation { id, token, uri, url, until } = node.accounts.invite(terms).await?;
+        let qr = url.as_deref().and_then(qr_code);
+        Ok(AdminResponse::Invitation(InvitationMade { id: id.to_string(), uri, token, until, url, qr }))
     }
 }
 
 pub(crate) fn calls() -> Vec<Call> {
     let shown = json!({"account": "romeo@example.org", "source": "ldap", "subject": null, "issuer": null});
     let uri = "xmpp:romeo@example.org?register;preauth=TOKEN";
-    let made = json!({"id": "5f1c0a7be2d94e63", "uri": uri, "token": "TOKEN", "until": 1_800_000_000});
+    let made = json!({
+        "id": "5f1c0a7be2d94e63", "uri": uri, "token": "TOKEN", "until": 1_800_000_000,
+        "url": "https://chat.example.org/join#TOKEN", "qr": ["11111110", "10000010"],
+    });
     vec![
         Call::new(Verb::Get, "/accounts/{account}/source", ApiRight::Accounts, AdminRequest::UserSource)
             .named("show_source", "user source", "Show who verifies the logins of an account")

@@ -5,7 +5,7 @@ use conclave_cluster::meta::{ApiToken, InvitationId};
 use conclave_xmpp::Timestamp;
 
 use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::invitations::{InvitationLine, UserInvitations, UserUninvite};
+use crate::admin::operations::invitations::{InvitationLine, LinkKind, UserInvitations, UserUninvite};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
@@ -17,23 +17,26 @@ pub struct Uninvite {
     pub invitation: String,
 }
 
-/// Lists the oldest invitation first.
+/// Lists the invitations in the order of their expiry.
 pub(super) fn list(form: &AsJson, node: &WhichNode) -> Result<String, CliError> {
     let mut lines: Vec<InvitationLine> = listing::all(node, |after| AdminRequest::UserInvitations(UserInvitations { after }))?;
     lines.sort_by_key(|line| line.until);
 
     listing::print(&lines, form, "there are no unused invitations", |line| {
         let account = line.account.as_deref().unwrap_or("any name");
-        let inviter = line.inviter.as_deref().unwrap_or("an operator");
+        let inviter = line.inviter.as_deref().or(line.issuer.as_deref()).unwrap_or("an operator");
+        let purpose = if line.kind == LinkKind::Reset { "resets" } else { "for" };
         let until = Timestamp(line.until.saturating_mul(1000));
         let remark = if line.usable { "" } else { "; not usable now" };
-        format!("{} for {account}, from {inviter}, until {until}{remark}", line.id)
+        format!("{} {purpose} {account}, from {inviter}, until {until}{remark}", line.id)
     })
 }
 
 pub(super) fn withdraw(asked: &Uninvite, node: &WhichNode) -> Result<String, CliError> {
     let given = asked.invitation.trim();
-    let invitation = match given.split(';').find_map(|part| part.strip_prefix("preauth=")) {
+    let in_uri = given.split(';').find_map(|part| part.strip_prefix("preauth="));
+    let in_url = given.split_once('#').map(|(_, fragment)| fragment);
+    let invitation = match in_uri.or(in_url) {
         Some(token) => InvitationId::of(&ApiToken::digest_of(token)).to_string(),
         None => given.to_owned(),
     };

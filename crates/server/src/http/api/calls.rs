@@ -14,7 +14,8 @@ use super::schema::{CallField, fields_of, schema_of};
 use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{
-    accounts, affiliations, archive, cluster, feed, invitations, logins, messages, mutes, occupants, rooms, sessions, suspensions,
+    accounts, affiliations, archive, cluster, feed, invitations, logins, messages, mutes, occupants, resets, rooms, sessions,
+    suspensions,
 };
 
 /// The maximum number of items in a page. The admin socket has the same limit.
@@ -86,6 +87,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             messages::calls,
             accounts::calls,
             invitations::calls,
+            resets::calls,
             logins::calls,
             suspensions::calls,
             sessions::calls,

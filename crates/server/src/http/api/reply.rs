@@ -150,6 +150,7 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
         AdminResponse::AccountLine(line) => Ok(Reply::json(json!(line))),
         AdminResponse::Source(shown) => Ok(Reply::json(json!(shown))),
         AdminResponse::Invitation(made) => Ok(Reply::json(json!(made))),
+        AdminResponse::Reset(made) => Ok(Reply::json(json!(made))),
         AdminResponse::Invitations { invitations, more } => page("invitations", invitations, more, limit),
         AdminResponse::InvitationWithdrawn { .. } => Ok(Reply::nothing()),
         AdminResponse::Checked { fits } => Ok(Reply::json(json!(Checked { fits }))),

@@ -1,0 +1,77 @@
+//! Creates the link with which a person chooses a new password.
+
+use clap::Args;
+use conclave_accounts::AccountRefusal;
+use conclave_cluster::meta::{Actor, ApiRight};
+use conclave_node::Node;
+use conclave_node::membership::account_invitations::NewInvitation;
+use conclave_node::membership::accounts::AccountError;
+use conclave_node::membership::links::qr_code;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::admin::{AdminError, AdminRequest, Reason};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::AccountName;
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct ResetMade {
+    /// Names the reset in the list of invitations, and for its withdrawal
+    pub id: String,
+    /// The link for a browser. It cannot be shown again. Null without the setting `web_url`
+    pub url: Option<String>,
+    /// The rows of the QR code of `url`, with 1 for dark and 0 for light, without the quiet zone
+    pub qr: Option<Vec<String>>,
+    /// The link for a client that takes invitations (XEP-0401)
+    pub uri: String,
+    /// When the links expire, in Unix seconds
+    pub expires: u64,
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserReset {
+    /// romeo or romeo@example.org
+    #[schemars(with = "AccountName")]
+    pub name: String,
+}
+
+impl UserReset {
+    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> Result<ResetMade, AdminError> {
+        if !node.hub.service().domains.has_accounts {
+            return Err(AdminError::invalid("nobody logs in here while `accounts` is \"host\"; reset the password at the host"));
+        }
+
+        let NewInvitation { id, uri, url, until, .. } = node.accounts.offer_reset(&self.name, actor).await.map_err(refusal)?;
+        let qr = url.as_deref().and_then(qr_code);
+        Ok(ResetMade { id: id.to_string(), url, qr, uri, expires: until })
+    }
+}
+
+fn refusal(error: AccountError) -> AdminError {
+    match error {
+        // The request is valid, but conflicts with the account as it exists.
+        AccountError::Refused(AccountRefusal::OtherSource(_) | AccountRefusal::Suspended(_)) => {
+            AdminError { reason: Reason::Exists, text: error.to_string() }
+        }
+        _ => error.into(),
+    }
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    let made = json!({
+        "id": "5f1c0a7be2d94e63",
+        "url": "https://chat.example.org/join#TOKEN",
+        "qr": ["11111110", "10000010"],
+        "uri": "xmpp:romeo@example.org?register;preauth=TOKEN",
+        "expires": 1_800_000_000,
+    });
+    vec![
+        Call::new(Verb::Post, "/accounts/{account}/reset", ApiRight::Accounts, AdminRequest::UserReset)
+            .named("reset_password", "user reset", "Create a link with which a person chooses a new password within a day")
+            .rename("name", "account")
+            .gives::<ResetMade>(made)
+            .fails(&[404, 409, 422]),
+    ]
+}

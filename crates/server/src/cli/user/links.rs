@@ -1,0 +1,75 @@
+//! `conclave user invite` and `conclave user reset`.
+
+use std::io::{IsTerminal, stdout};
+
+use conclave_node::membership::links::qr_code;
+
+use crate::admin::call::{CliError, obtain};
+use crate::admin::operations::logins::UserInvite;
+use crate::admin::operations::resets::UserReset;
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::args::{WhichNode, WithJson};
+use crate::cli::listing;
+use crate::terminal;
+
+/// The light margin that scanners need around a QR code, in modules.
+const QUIET_ZONE: usize = 4;
+
+/// The code sets its own colours, because many scanners cannot read light on dark.
+const BLACK_ON_WHITE: &str = "\u{1b}[38;5;16;48;5;231m";
+const DEFAULT_COLOURS: &str = "\u{1b}[0m";
+
+pub(super) fn invite(WithJson { request, form }: &WithJson<UserInvite>, node: &WhichNode) -> Result<String, CliError> {
+    let AdminResponse::Invitation(made) = obtain(node, &AdminRequest::UserInvite(request.clone()))? else {
+        return Err(CliError::strange());
+    };
+    if form.json { listing::json(&made) } else { Ok(show(&made.url.unwrap_or(made.uri))) }
+}
+
+pub(super) fn reset(WithJson { request, form }: &WithJson<UserReset>, node: &WhichNode) -> Result<String, CliError> {
+    let AdminResponse::Reset(made) = obtain(node, &AdminRequest::UserReset(request.clone()))? else {
+        return Err(CliError::strange());
+    };
+    if form.json { listing::json(&made) } else { Ok(show(&made.url.unwrap_or(made.uri))) }
+}
+
+/// A terminal also gets the QR code. A script gets only the link, and so need not parse the output.
+pub(super) fn show(link: &str) -> String {
+    let rows = qr_code(link).filter(|_| stdout().is_terminal());
+    rows.as_deref().map(draw).unwrap_or_default() + &terminal::line(link)
+}
+
+/// Draws two rows in each line, because a character is about twice as high as it is wide.
+fn draw(rows: &[String]) -> String {
+    let module = |x: usize, y: usize| rows.get(y.checked_sub(QUIET_ZONE)?)?.as_bytes().get(x.checked_sub(QUIET_ZONE)?).copied();
+    let block = |x: usize, y: usize| match (module(x, y), module(x, y + 1)) {
+        (Some(b'1'), Some(b'1')) => '█',
+        (Some(b'1'), _) => '▀',
+        (_, Some(b'1')) => '▄',
+        _ => ' ',
+    };
+
+    let size = rows.len() + 2 * QUIET_ZONE;
+    let mut drawn = String::new();
+    for y in (0..size).step_by(2) {
+        drawn.push_str(BLACK_ON_WHITE);
+        drawn.extend((0..size).map(|x| block(x, y)));
+        drawn.push_str(DEFAULT_COLOURS);
+        drawn.push('\n');
+    }
+    drawn
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_code_is_drawn_in_half_blocks_inside_its_quiet_zone() {
+        let drawn = draw(&["110", "101", "010"].map(str::to_owned));
+
+        let plain = drawn.replace(BLACK_ON_WHITE, "").replace(DEFAULT_COLOURS, "").replace(' ', ".");
+        let margin = "...........";
+        assert_eq!(plain.lines().collect::<Vec<_>>(), [margin, margin, "....█▀▄....", ".....▀.....", margin, margin]);
+    }
+}
