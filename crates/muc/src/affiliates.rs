@@ -13,6 +13,10 @@ pub(crate) struct AffiliateIndex {
     pub owners: usize,
     /// An upper bound on the total size of the JIDs, nicks and reasons in the room's affiliations, in bytes of escaped XML.
     pub bytes: usize,
+    /// How many of the affiliations are a group's.
+    pub team_members: usize,
+    /// The bytes of their JIDs. Nicks and reasons come from users, not from the group.
+    pub team_bytes: usize,
     /// The timed bans, ordered by expiry.
     pub ban_ends: RedBlackTreeSetSync<(ClockTime, BareJid)>,
     /// The accounts and domains whose `Affiliate` record was changed by the last log entry.
@@ -23,6 +27,10 @@ impl AffiliateIndex {
     pub fn add(&mut self, jid: &BareJid, affiliate: &Affiliate) {
         self.bytes += bytes(jid, affiliate);
         self.owners += usize::from(affiliate.affiliation == Affiliation::Owner);
+        if affiliate.is_of_team {
+            self.team_members += 1;
+            self.team_bytes += jid.as_str().len();
+        }
         if let Some(until) = affiliate.until {
             self.ban_ends.insert_mut((until.clock, jid.clone()));
         }
@@ -31,6 +39,10 @@ impl AffiliateIndex {
     pub fn remove(&mut self, jid: &BareJid, affiliate: &Affiliate) {
         self.bytes -= bytes(jid, affiliate);
         self.owners -= usize::from(affiliate.affiliation == Affiliation::Owner);
+        if affiliate.is_of_team {
+            self.team_members -= 1;
+            self.team_bytes -= jid.as_str().len();
+        }
         if let Some(until) = affiliate.until {
             self.ban_ends.remove_mut(&(until.clock, jid.clone()));
         }

@@ -63,15 +63,23 @@ pub struct Affiliate {
     pub reason: Option<String>,
     /// When the ban expires, if this affiliation is a timed ban. Since feature level 4.
     pub until: Option<Expiry>,
+    /// The mark of a membership that a group has granted, and may take back. Since feature level 19.
+    pub is_of_team: bool,
 }
 
 impl Affiliate {
+    /// A record that has nothing but the affiliation.
+    pub fn plain(affiliation: Affiliation) -> Affiliate {
+        Affiliate { affiliation, nick: None, reason: None, until: None, is_of_team: false }
+    }
+
     /// For a loaded record. Nearly all are of members without a nick or a reason, and those share one allocation.
     pub fn into_shared(self) -> Arc<Affiliate> {
-        static MEMBER: LazyLock<Arc<Affiliate>> =
-            LazyLock::new(|| Arc::new(Affiliate { affiliation: Affiliation::Member, nick: None, reason: None, until: None }));
+        static MEMBERS: LazyLock<[Arc<Affiliate>; 2]> = LazyLock::new(|| {
+            [false, true].map(|is_of_team| Arc::new(Affiliate { is_of_team, ..Affiliate::plain(Affiliation::Member) }))
+        });
 
-        if self == **MEMBER { MEMBER.clone() } else { Arc::new(self) }
+        MEMBERS.iter().find(|member| ***member == self).cloned().unwrap_or_else(|| Arc::new(self))
     }
 }
 

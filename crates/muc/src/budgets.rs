@@ -124,7 +124,9 @@ impl Room {
     /// exist or has no known creator.
     pub fn held_for_creator(&self) -> Option<(&BareJid, Holdings)> {
         let existing = self.existing.as_deref()?;
-        let affiliation_bytes = (existing.affiliates.size() * AFFILIATE_BYTES + existing.index.bytes) as u64;
+        // The creator did not ask for the members of groups.
+        let count = existing.affiliates.size() - existing.index.team_members;
+        let affiliation_bytes = (count * AFFILIATE_BYTES + existing.index.bytes - existing.index.team_bytes) as u64;
         Some((existing.creator.as_ref()?, Holdings { rooms: 1, seat_bytes: 0, affiliation_bytes }))
     }
 

@@ -83,6 +83,7 @@ pub use features::post_ids::PostId;
 pub use features::private_message::private_undelivered;
 pub use features::room_tombstone::{KeptArchive, RoomTombstone};
 pub use features::slow_mode::SlowedSender;
+pub use features::teams::{MemberUpdate, RoomTeams};
 pub use features::timed::Muted;
 pub use features::versions;
 pub use lazy_queue::{LazyQueue, QueueItem};

@@ -120,10 +120,12 @@ impl Room {
     /// The room without its archive, if it exists. The result does not depend on the settings of the service.
     pub fn head(&self) -> Option<RoomHead> {
         let existing = self.existing.as_deref()?;
+        // After an import, no group could take its memberships back.
+        let own = existing.affiliates.iter().filter(|(_, affiliate)| !affiliate.is_of_team);
         Some(RoomHead {
             jid: self.jid().clone(),
             form: form::without_labels(existing.config.form(&Service::default())),
-            items: existing.affiliates.iter().map(|(jid, affiliate)| affiliation_change::listed(jid, affiliate)).collect(),
+            items: own.map(|(jid, affiliate)| affiliation_change::listed(jid, affiliate)).collect(),
             vcard: existing.vcard.as_ref().and_then(|vcard| stanza_text::element(vcard.content.as_str().as_bytes()).ok()),
             subject: existing
                 .subject

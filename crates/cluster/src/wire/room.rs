@@ -235,6 +235,7 @@ fn wire_affiliate(jid: &BareJid, affiliate: &Affiliate) -> proto::Affiliate {
         nick: affiliate.nick.as_ref().map(Nick::to_string),
         reason: affiliate.reason.clone(),
         until: affiliate.until.map(wire_end),
+        is_of_team: affiliate.is_of_team,
     }
 }
 
@@ -257,7 +258,8 @@ fn read_affiliate(affiliate: proto::Affiliate) -> Decoded<(BareJid, Affiliate)> 
     };
     let nick = affiliate.nick.as_deref().map(Nick::from_stored);
     let until = affiliate.until.map(read_end);
-    Ok((BareJid::from_stored(&affiliate.jid), Affiliate { affiliation, nick, reason: affiliate.reason, until }))
+    let record = Affiliate { affiliation, nick, reason: affiliate.reason, until, is_of_team: affiliate.is_of_team };
+    Ok((BareJid::from_stored(&affiliate.jid), record))
 }
 
 pub(crate) fn encode_moderated(moderated: &Moderated) -> Vec<u8> {

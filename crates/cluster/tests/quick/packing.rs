@@ -46,6 +46,7 @@ fn member(number: usize, text: Option<usize>) -> Item {
         evicted: None,
         roles: Vec::new(),
         until: None,
+        is_of_team: false,
     }
 }
 

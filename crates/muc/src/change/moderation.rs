@@ -89,5 +89,7 @@ pub enum Item {
         roles: Vec<(Nick, Role)>,
         /// When a timed ban expires. Since feature level 4.
         until: Option<Expiry>,
+        /// Whether the membership is a group's. Since feature level 19.
+        is_of_team: bool,
     },
 }

@@ -53,8 +53,14 @@ pub(crate) fn without_duplicate(existing: &Existing, asker: &Asker, item: &Eleme
 /// Exception: if the user is in the room, an unchanged affiliation other than `none` is still announced. Other servers resend the
 /// user's presence in that case, and clients wait for it.
 pub(crate) fn is_no_news(existing: &Existing, item: &Item) -> bool {
-    let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } = item else { return false };
-    let after = Affiliate { affiliation: *affiliation, nick: nick.clone(), reason: reason.clone(), until: *until };
+    let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until, is_of_team } = item else { return false };
+    let after = Affiliate {
+        affiliation: *affiliation,
+        nick: nick.clone(),
+        reason: reason.clone(),
+        until: *until,
+        is_of_team: *is_of_team,
+    };
     let is_stored = existing.affiliates.get(jid).map_or(*affiliation == Affiliation::None, |before| **before == after);
     let has_role = |(nick, role): &(Nick, Role)| existing.occupants.get(nick).is_some_and(|occupant| occupant.role == *role);
     let shows_nobody = roles.is_empty() || (*affiliation == Affiliation::None && roles.iter().all(has_role));
@@ -84,7 +90,7 @@ pub(crate) fn with_consequences(
     let bearer = nick.as_ref().and_then(|nick| nickname::other_bearer(existing, &jid, nick));
     let evicted = bearer.map(|bearer| bearer.nick.clone());
     let mut after = existing.clone();
-    after.set_affiliate(&jid, Affiliate { affiliation, nick: nick.clone(), reason: None, until: None });
+    after.set_affiliate(&jid, Affiliate { nick: nick.clone(), ..Affiliate::plain(affiliation) });
     let role = |occupant: Arc<Occupant>| {
         let (old, new) = (existing.affiliation(&occupant.jid), after.affiliation(&occupant.jid));
         let role = timed::role_of(existing, &occupant.jid, role_after(&after, &occupant, old, new));
@@ -93,14 +99,26 @@ pub(crate) fn with_consequences(
         (occupant.nick.clone(), role)
     };
     let roles = existing.governed_by(&jid).into_iter().map(role).collect();
-    Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until: None }
+
+    // Clients resubmit whole member lists. That must not turn a group's membership into the account's own.
+    let is_of_team = affiliation == Affiliation::Member && existing.is_team_member(&jid);
+    Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until: None, is_of_team }
 }
 
 /// Builds a change that removes an affiliation or a ban. The actor is the service, not a user. `roles` are the new roles of the
 /// affected occupants.
 pub(crate) fn revocation(jid: &BareJid, reason: &str, roles: Vec<(Nick, Role)>) -> Change {
     let (jid, reason) = (jid.clone(), Some(reason.to_owned()));
-    let item = Item::Affiliation { jid, affiliation: Affiliation::None, nick: None, reason, evicted: None, roles, until: None };
+    let item = Item::Affiliation {
+        jid,
+        affiliation: Affiliation::None,
+        nick: None,
+        reason,
+        evicted: None,
+        roles,
+        until: None,
+        is_of_team: false,
+    };
     Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: false })
 }
 
@@ -204,11 +222,14 @@ pub(crate) fn listed(jid: &BareJid, affiliate: &Affiliate) -> Element {
 ///
 /// The new affiliation is stored before any presence is built. So even the presence of a removed occupant shows it.
 pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
-    let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } = item else { return Vec::new() };
+    let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until, is_of_team } = item else { return Vec::new() };
     let mut effects = evicted.as_ref().map(|nick| evict(room, existing, nick)).unwrap_or_default();
     let former = existing.affiliates.get(jid).cloned();
     let (nick, reason, until) = (nick.clone(), reason.clone(), *until);
-    existing.set_affiliate(jid, Affiliate { affiliation: *affiliation, nick, reason: reason.clone(), until });
+    existing.set_affiliate(
+        jid,
+        Affiliate { affiliation: *affiliation, nick, reason: reason.clone(), until, is_of_team: *is_of_team },
+    );
     if roles.is_empty() {
         effects.push(notice(room, existing, jid, *affiliation, reason.clone()));
         effects.extend(show_absent(room, existing, jid, former.as_deref()));

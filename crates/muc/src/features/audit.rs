@@ -136,9 +136,9 @@ fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Granted) -
             let until = muted.map(|muted| muted.until.shown);
             Some(Moderated { nick, reason: reason.clone(), until, ..begin(jid.clone(), Granted::Role(role)) })
         }
-        Item::Affiliation { jid, affiliation, nick, reason, until, .. } => {
+        Item::Affiliation { jid, affiliation, nick, reason, until, is_of_team, .. } => {
             let (affiliation, nick, reason, until) = (*affiliation, nick.clone(), reason.clone(), *until);
-            let after = Affiliate { affiliation, nick: nick.clone(), reason: reason.clone(), until };
+            let after = Affiliate { affiliation, nick: nick.clone(), reason: reason.clone(), until, is_of_team: *is_of_team };
             let is_new = match existing.affiliates.get(jid) {
                 Some(before) => **before != after,
                 None => affiliation != Affiliation::None,

@@ -134,7 +134,7 @@ fn empty(config: &RoomConfig, occupant_key: [u8; 32]) -> Existing {
 
 /// Builds the state of a newly created room: it is locked, and its creator is the only owner.
 pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing {
-    let owner = Affiliate { affiliation: Affiliation::Owner, nick: None, reason: None, until: None };
+    let owner = Affiliate::plain(Affiliation::Owner);
     let mut existing = Existing {
         locked: Some(entry.time),
         locked_until: creation.locked_until,

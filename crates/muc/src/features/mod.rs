@@ -39,6 +39,7 @@
 //! | XEP-0424, 0425 | retracting messages | `retraction`, `correction` |
 //! | none | timed bans and mutes | `timed`, `account_mute` |
 //! | none | the moderation log | `audit` |
+//! | none | members through groups | `teams` |
 //! | none | accounts that were deleted | `deleted_account` |
 //! | none | requests that only the service can make | `by_service`, `service_retraction` |
 //! | none | messages of the room itself | `announcement`, `post_ids` |
@@ -117,6 +118,7 @@ pub mod room_tombstone;
 mod service_retraction;
 pub(crate) mod slow_mode;
 pub(crate) mod subject;
+pub(crate) mod teams;
 pub(crate) mod timed;
 pub mod versions;
 pub(crate) mod voice_request;

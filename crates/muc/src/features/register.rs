@@ -117,7 +117,8 @@ pub(crate) fn apply(room: &mut Room, jid: &BareJid, nick: &Nick, affiliation: Af
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     let former = existing.affiliates.get(jid).cloned();
     let reason = former.as_ref().and_then(|affiliate| affiliate.reason.clone());
-    existing.set_affiliate(jid, Affiliate { affiliation, nick: Some(nick.clone()), reason, until: None });
+    let is_of_team = existing.is_team_member(jid);
+    existing.set_affiliate(jid, Affiliate { affiliation, nick: Some(nick.clone()), reason, until: None, is_of_team });
     let occupants = existing.governed_by(jid);
     if occupants.is_empty() {
         return affiliation_change::show_absent(&address, existing, jid, former.as_deref());

@@ -54,7 +54,7 @@ fn a_change_covers_both_records_of_an_older_version() {
         let mut stage = Stage::opened();
         let mut state = stage.room.state().unwrap();
         for jid in [UNICODE, ASCII] {
-            let record = Affiliate { affiliation: Affiliation::Admin, nick: None, reason: None, until: None };
+            let record = Affiliate::plain(Affiliation::Admin);
             state.affiliates.insert_mut(BareJid::from_stored(jid), record.into());
         }
         stage.room = state.into();

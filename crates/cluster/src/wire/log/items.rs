@@ -28,7 +28,7 @@ pub(super) fn encode_item(item: &Item, level: u32) -> proto::Item {
             reason: reason.clone(),
             roles: encode_roles(roles),
         }),
-        Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } => {
+        Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until, is_of_team } => {
             proto::item::Item::Affiliation(proto::AffiliationItem {
                 jid: jid.to_string(),
                 affiliation: encode_affiliation(*affiliation).into(),
@@ -37,6 +37,8 @@ pub(super) fn encode_item(item: &Item, level: u32) -> proto::Item {
                 evicted: evicted.as_ref().map(Nick::to_string),
                 roles: encode_roles(roles),
                 until: until.map(encode_end).filter(|_| Feature::TimedModeration.exists_at(level)),
+                // A mark proves that the cluster has its level, even if this home has not heard of that yet.
+                is_of_team: *is_of_team,
             })
         }
     };
@@ -65,6 +67,7 @@ pub(super) fn decode_item(item: proto::Item) -> Decoded<Item> {
             roles: item.roles.into_iter().map(decode_nick_role).collect::<Decoded<_>>()?,
             reason: item.reason,
             until: item.until.map(decode_end),
+            is_of_team: item.is_of_team,
         },
     })
 }

@@ -135,6 +135,7 @@ pub fn changes() -> Vec<Change> {
         evicted: None,
         roles: Vec::new(),
         until: None,
+        is_of_team: false,
     };
     let items = vec![
         Item::Role { nick: nick("Bob"), role: Role::Moderator, reason: None, mute: None },
@@ -156,6 +157,7 @@ pub fn changes() -> Vec<Change> {
             evicted: Some(nick("A")),
             roles: vec![(nick("Ann"), Role::None), (nick("Bob"), Role::Participant)],
             until: Some(end()),
+            is_of_team: false,
         },
     ];
     let actor = Some(Actor { nick: Some(nick("Ann")), jid: session().jid });
@@ -218,6 +220,7 @@ pub fn changes_of_level_3() -> Vec<Change> {
         evicted: None,
         roles: Vec::new(),
         until: None,
+        is_of_team: false,
     };
     vec![
         Change::Announce(Announcement {
@@ -287,6 +290,7 @@ pub fn changes_of_level_6() -> Vec<Change> {
         evicted: None,
         roles: Vec::new(),
         until: None,
+        is_of_team: false,
     };
     let invited = Invited { number: 3, inviter: bare("ann@h"), nick: nick("Ann"), invitee: bare("a@h"), until: Timestamp(9) };
     let invite = |is_noted| {
@@ -324,6 +328,7 @@ fn changes_of_tokens() -> Vec<Change> {
         evicted: None,
         roles: vec![(nick("Ann"), Role::Participant)],
         until: None,
+        is_of_team: false,
     };
     let join = Join {
         seat: seat(),
