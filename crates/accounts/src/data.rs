@@ -13,6 +13,7 @@ use crate::features::pending::Pending;
 use crate::features::pep::{Item, NodeConfig};
 use crate::features::push::{self, PhoneRooms, PushRegistration, PushTarget};
 use crate::features::roster::Contact;
+use crate::features::teams::BookmarkOrigin;
 use crate::shared_map::SharedMap;
 
 /// The data of one account. It outlives the account's sessions. Cloning must be cheap, because the home clones the data for each
@@ -40,6 +41,8 @@ pub struct AccountData {
     /// The JIDs that have subscribed explicitly to a PEP node, by node and account. Each list has the oldest first, and is never
     /// empty. Below feature level 15 it has one JID.
     pub subscribers: SharedMap<(Arc<str>, BareJid), Arc<[Jid]>>,
+    /// The rooms of the account's teams whose bookmarks are settled. Since feature level 19.
+    pub team_bookmarks: SharedMap<BareJid, BookmarkOrigin>,
     /// The id of the account's archive, which is the log index of its first message.
     pub archive: Option<u64>,
     /// Which messages the archive takes; `None` means all.
@@ -74,6 +77,8 @@ pub enum DataChange {
     Node(Arc<str>, Option<NodeConfig>),
     Item((Arc<str>, Arc<str>), Option<Item>),
     Subscriber((Arc<str>, BareJid), Option<Arc<[Jid]>>),
+    /// Since feature level 19.
+    TeamBookmark(BareJid, Option<BookmarkOrigin>),
     Archive(Option<u64>),
     Preferences(Option<Arc<Preferences>>),
     Offline(u64, Option<u32>),
@@ -105,6 +110,7 @@ impl AccountData {
             }
             DataChange::Item(key, item) => self.items.set(&key, item),
             DataChange::Subscriber(key, jids) => self.subscribers.set(&key, jids),
+            DataChange::TeamBookmark(room, origin) => self.team_bookmarks.set(&room, origin),
             DataChange::Archive(archive) => self.archive = archive,
             DataChange::Preferences(preferences) => self.preferences = preferences,
             DataChange::Offline(index, bytes) => self.offline.set(&index, bytes),
@@ -131,6 +137,7 @@ impl AccountData {
             nodes,
             items,
             subscribers,
+            team_bookmarks,
             archive,
             preferences,
             offline,
@@ -149,6 +156,7 @@ impl AccountData {
         all.extend(self.nodes.changes_to(nodes).map(|(name, config)| DataChange::Node(name, config)));
         all.extend(self.items.changes_to(items).map(|(key, item)| DataChange::Item(key, item)));
         all.extend(self.subscribers.changes_to(subscribers).map(|(key, jids)| DataChange::Subscriber(key, jids)));
+        all.extend(self.team_bookmarks.changes_to(team_bookmarks).map(|(room, origin)| DataChange::TeamBookmark(room, origin)));
         all.extend(changed(&self.archive, archive).map(DataChange::Archive));
         all.extend(changed(&self.preferences, preferences).map(DataChange::Preferences));
         all.extend(self.offline.changes_to(offline).map(|(index, bytes)| DataChange::Offline(index, bytes)));

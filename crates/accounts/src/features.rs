@@ -24,6 +24,7 @@ pub mod remote_rooms;
 pub mod roster;
 pub(crate) mod spellings;
 pub mod subscription;
+pub mod teams;
 pub mod vcard;
 
 use conclave_xmpp::{Condition, Element, Jid, Session, StanzaError, ns};

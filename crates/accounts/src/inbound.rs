@@ -26,6 +26,7 @@ impl Decision {
             Content::Presence(stanza) => presence::deliver(self, &to, Some(&from.to_bare()), stanza),
             Content::Unavailable(stanza) => presence::deliver(self, &to, None, stanza),
             Content::Probe => to.iter().for_each(|to| presence::answer_probe(self, &to.to_bare(), from)),
+            Content::TeamProbe => to.iter().for_each(|to| presence::answer_team_probe(self, &to.to_bare(), from)),
             Content::Blocked => to.iter().for_each(|to| blocking::withdraw_presences(self, &to.to_bare(), &from.to_bare())),
             Content::Withdrawn => presence::deliver(self, &to, None, &presence::plain(from, PresenceKind::Unavailable)),
             Content::ItemProbe(nodes) => {

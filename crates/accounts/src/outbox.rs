@@ -46,6 +46,9 @@ pub enum Content {
     Unavailable(Encoded),
     /// Asks for the presences of the receivers (RFC 6121 §4.3).
     Probe,
+    /// A probe of contacts that only a team gives. Only available sessions answer. Nobody answers `unsubscribed`: the receiver
+    /// may get the team later, and that stanza would cancel the sender's own request. Since feature level 19.
+    TeamProbe,
     /// The sender has blocked the receivers. Their homes answer with `Withdrawn`. Since feature level 15.
     Blocked,
     /// The receiver has blocked the sender, a session that it saw. It gets an unavailable presence. Since feature level 15.
@@ -70,7 +73,7 @@ impl Envelope {
             Content::Stanza(stanza) | Content::Presence(stanza) | Content::Unavailable(stanza) => stanza.rest.len(),
             Content::Event { node, stanza, .. } => node.len() + stanza.rest.len(),
             Content::ItemProbe(nodes) => nodes.len(),
-            Content::Probe | Content::Blocked | Content::Withdrawn => 0,
+            Content::Probe | Content::TeamProbe | Content::Blocked | Content::Withdrawn => 0,
         };
         content
             + self.to.iter().chain(&self.except).chain([&self.from]).map(|jid| FIELD_BYTES + jid.as_str().len()).sum::<usize>()

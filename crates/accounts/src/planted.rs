@@ -35,6 +35,8 @@ switch::bugs! {
         ParkedPhonesGetNoPush = "parked-phones-get-no-push",
         /// Planted bug: one push of a roster or blocklist in four is not sent.
         PushSkipped = "push-skipped",
+        /// Planted bug: the end of a shared team also removes a contact that the user has made or edited.
+        TeamTakesOwnContact = "team-takes-own-contact",
         /// Planted bug: contacts are not told when a session ends without an unavailable presence.
         UnavailableUnsent = "unavailable-unsent",
         /// Planted bug: a client that acknowledges one message counts as having taken all in its queue.

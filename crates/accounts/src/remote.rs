@@ -134,7 +134,7 @@ impl Decision {
                     presence::answer_probe(self, &account, from);
                     // A probe stands for a login (XEP-0163 §4.3.4). We do not ask which nodes the client wants.
                     if self.data(&account).subscription(&from.to_bare()).from {
-                        pep::events::send_due_items(self, &account, from, |_, when| when == pep::LastItem::OnPresence);
+                        pep::events::send_due_items(self, &account, from_ref(from), |_, when| when == pep::LastItem::OnPresence);
                     }
                 }
                 Ok(())
@@ -204,7 +204,7 @@ impl Decision {
             // The other server asks the client for its caps, and sends the items by itself.
             Content::ItemProbe(_) => return,
             // XMPP has no stanza for these.
-            Content::Blocked | Content::Withdrawn => return,
+            Content::TeamProbe | Content::Blocked | Content::Withdrawn => return,
         };
         envelope.to.iter().for_each(|to| self.send(from_ref(gateway), Delivery::Refusable(to.clone()), &stanza));
     }

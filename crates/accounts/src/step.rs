@@ -109,7 +109,10 @@ impl AccountStep {
                 }
                 AccountStep::Post(
                     _,
-                    probe @ Envelope { content: Content::Probe | Content::ItemProbe(_) | Content::Blocked, .. },
+                    probe @ Envelope {
+                        content: Content::Probe | Content::TeamProbe | Content::ItemProbe(_) | Content::Blocked,
+                        ..
+                    },
                 ) => probe.bytes() + probe.to.len() * ANSWER_BYTES,
                 AccountStep::Post(_, envelope) => envelope.bytes(),
                 AccountStep::State(.., state) => state.bytes(),

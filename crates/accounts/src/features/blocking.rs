@@ -6,7 +6,7 @@ use conclave_xmpp::element::escaped_len;
 use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, Feature, Jid, Limit, PresenceKind, Stanza, StanzaError, ns};
 
 use super::subscription::Subscription;
-use super::{AccountFeature, bad_request, check_name, jid_of, messages, presence, subscription};
+use super::{AccountFeature, bad_request, caps, check_name, jid_of, messages, presence, subscription};
 use crate::blocklist::sender_of;
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, BoundSession, BoundSessions, Content, Decision, Delivery, QueryOutcome};
@@ -166,15 +166,10 @@ fn reconnect(decision: &mut Decision, account: &BareJid, before: &AccountData) {
     let available = decision.sessions(account, BoundSession::is_available);
     for session in &available {
         presence::probe(decision, session, |contact| contacts.contains(contact));
-
-        let state = decision.state.get(session).and_then(|bound| bound.state.clone()).unwrap_or_default();
-        if !state.wanted.is_empty() {
-            let publishers = contacts.iter().filter(|contact| is_unblocked(contact)).cloned().map(Jid::from);
-            decision.post(&session.jid, publishers, &Content::ItemProbe(state.wanted.clone()));
-        }
+        caps::probe_items(decision, session, contacts.iter().filter(|contact| is_unblocked(contact)).cloned().map(Jid::from));
     }
 
-    for (_, request) in after.requests.entries().iter().filter(|(contact, _)| is_unblocked(contact)) {
+    for (_, request) in after.shown_requests(account).filter(|(contact, _)| is_unblocked(contact)) {
         decision.send(&available, Delivery::Account, request);
     }
 }

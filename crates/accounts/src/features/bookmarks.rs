@@ -8,7 +8,7 @@ use conclave_xmpp::{BareJid, Condition, Element, Fragment, Jid, Limit, StanzaErr
 use super::pep::publishing::{self, INLINE_BYTES_MAX};
 use super::pep::{self, Item, NodeConfig, Payload, events};
 use super::push::Notify;
-use super::{bad_request, jid_of, private_xml};
+use super::{bad_request, jid_of, private_xml, teams};
 use crate::{AccountData, DataChange, Decision};
 
 /// The id of the only item of the old node.
@@ -126,7 +126,11 @@ pub(super) fn replace_all(decision: &mut Decision, account: &BareJid, list: &Ele
         None => jid_of(decision, room).map(|jid| jid.to_bare().to_string()),
     };
     let rooms = rooms.into_iter().map(|room| Ok((id_of(room)?, room))).collect::<Result<BTreeMap<String, _>, StanzaError>>()?;
-    for ((_, id), _) in data.items.under(ns::BOOKMARKS).iter().filter(|((_, id), _)| !rooms.contains_key(&**id)) {
+
+    // The client may have read its list before a team added a bookmark.
+    let omitted = data.items.under(ns::BOOKMARKS).iter().map(|((_, id), _)| &**id).filter(|id| !rooms.contains_key(*id));
+    let (kept, dropped): (Vec<&str>, Vec<&str>) = omitted.partition(|id| data.is_team_bookmark(id));
+    for id in dropped {
         publishing::remove(decision, account, ns::BOOKMARKS, id);
         publishing::announce_retraction(decision, account, ns::BOOKMARKS, id);
     }
@@ -144,15 +148,20 @@ pub(super) fn replace_all(decision: &mut Decision, account: &BareJid, list: &Ele
         Some(others) => check_one(&publishing::store(decision, account, (private_xml::NODE, OTHERS_ID), &others)?)?,
         None => decision.change(account, DataChange::Item((private_xml::NODE.into(), OTHERS_ID.into()), None)),
     }
-    if decision.steps.len() > steps {
+    if decision.steps.len() > steps || !kept.is_empty() {
         note_change(decision, account, ns::BOOKMARKS);
     }
     Ok(())
 }
 
-/// If `node` has the bookmarks, sends the whole list to the sessions that want the old node.
+/// If `node` has the bookmarks, updates the marks of teams, and sends the whole list to the sessions that want the old node.
 pub(super) fn note_change(decision: &mut Decision, account: &BareJid, node: &str) {
-    if node == ns::BOOKMARKS && decision.state.of(account).any(|bound| bound.is(|state| state.wants(ns::BOOKMARKS_OLD))) {
+    if node != ns::BOOKMARKS {
+        return;
+    }
+
+    teams::bookmarks::note_retractions(decision, account);
+    if decision.state.of(account).any(|bound| bound.is(|state| state.wants(ns::BOOKMARKS_OLD))) {
         let list = list(&decision.data(account)).unwrap_or_else(|| Fragment::standalone(&storage()));
         send_list(decision, account, list);
     }

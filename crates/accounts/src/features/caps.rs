@@ -57,3 +57,11 @@ pub(crate) fn note_features(decision: &mut Decision, session: &Session, result: 
         decision.post(&session.jid, contacts, &Content::ItemProbe(new.into()));
     }
 }
+
+/// Asks `publishers` for the last items of all nodes that the session wants.
+pub(super) fn probe_items(decision: &mut Decision, session: &Session, publishers: impl Iterator<Item = Jid>) {
+    let state = decision.state.get(session).and_then(|bound| bound.state.clone()).unwrap_or_default();
+    if !state.wanted.is_empty() {
+        decision.post(&session.jid, publishers, &Content::ItemProbe(state.wanted.clone()));
+    }
+}

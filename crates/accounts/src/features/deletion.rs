@@ -44,7 +44,7 @@ impl BoundSessions {
 }
 
 fn has_trace(data: &AccountData, deleted: &BareJid) -> bool {
-    data.subscription(deleted) != Subscription::default()
+    data.own_subscription(deleted) != Subscription::default()
         || data.requests.get(deleted).is_some()
         || data.subscribers.entries().iter().any(|((_, subscriber), _)| subscriber == deleted)
 }
@@ -57,7 +57,7 @@ impl Decision {
     /// Cancels all subscriptions, requests and pre-approvals between `account` and `deleted`.
     pub fn forget(&mut self, account: &BareJid, deleted: &BareJid) {
         let data = self.data(account);
-        let Subscription { to, from, is_asked, .. } = data.subscription(deleted);
+        let Subscription { to, from, is_asked, .. } = data.own_subscription(deleted);
         let told = [
             (from || data.requests.get(deleted).is_some(), PresenceKind::Unsubscribe),
             (to || is_asked, PresenceKind::Unsubscribed),

@@ -1,5 +1,7 @@
 //! Exports an account as an XEP-0227 document, in pages. Joined in order, the pages are well-formed XML, even if the account
 //! changes between them. The limits of an account bound the first two pages; only the archive takes more.
+//!
+//! An export omits what teams have given, because an import would make it the user's own.
 
 use std::fmt;
 
@@ -65,7 +67,7 @@ impl ExportPage {
         let mut xml = format!("<?xml version='1.0' encoding='UTF-8'?>\n<server-data xmlns='{PIE}'>");
         Element::new("host", PIE).with("jid", account.domain()).write_start(&mut xml, PIE);
         Element::new("user", PIE).with_some("name", account.local()).write_start(&mut xml, PIE);
-        let contacts = data.contacts.entries().iter().map(|(jid, contact)| contact.to_element(jid));
+        let contacts = data.contacts.entries().iter().filter_map(|(jid, contact)| Some(contact.own_part()?.to_element(jid)));
         Element::new("query", ns::ROSTER).with_children(contacts).write(new_line(&mut xml), PIE);
         for (_, request) in data.requests.entries() {
             request.write_nested(new_line(&mut xml), account.as_str());
@@ -78,6 +80,7 @@ impl ExportPage {
 
     /// The page [`ExportCursor::Storage`].
     pub fn storage(data: &AccountData, payloads: &Payloads) -> ExportPage {
+        let data = &data.without_team_bookmarks();
         let mut xml = String::new();
         // Anybody may read an imported vCard. So it has only a public avatar; any other is among the PEP items alone.
         if let Some(vcard) = data.vcard_for(None, payloads) {

@@ -64,7 +64,8 @@ impl Decision {
         }
         let AccountData { vcard, contacts, requests, blocked, nodes, items, subscribers, preferences, .. } = file;
         let (present, roster_version) = (self.data(account), Some(format!("{:016x}", self.random()).into()));
-        let emptied = AccountData { items: Default::default(), ..present.clone() };
+        // The marks of teams go with the contacts and items. The home then applies the teams again.
+        let emptied = AccountData { items: Default::default(), team_bookmarks: Default::default(), ..present.clone() };
         let target = AccountData {
             vcard,
             contacts,

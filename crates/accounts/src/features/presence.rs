@@ -66,7 +66,7 @@ fn announce(decision: &mut Decision, before: &BoundSession, sent: &Presence, pri
     tell_subscribers(decision, session, stanza);
     if !before.is_available() {
         probe(decision, session, |_| true);
-        for (_, request) in data.requests.entries().iter().filter(|(contact, _)| !data.blocks(&account, contact)) {
+        for (_, request) in data.shown_requests(&account) {
             decision.send(from_ref(session), Delivery::Account, request);
         }
     }
@@ -137,7 +137,19 @@ pub(crate) fn probe(decision: &mut Decision, session: &Session, which: impl Fn(&
     let account = session.jid.to_bare();
     let data = decision.data(&account);
     let contacts = data.contacts_with(&account, |subscription| subscription.to).filter(|contact| which(contact));
-    decision.post(&session.jid, contacts.cloned().map(Jid::from), &Content::Probe);
+    let (own, of_teams): (Vec<&BareJid>, Vec<&BareJid>) = contacts.partition(|contact| data.own_subscription(contact).to);
+
+    decision.post(&session.jid, own.into_iter().cloned().map(Jid::from), &Content::Probe);
+    if !of_teams.is_empty() {
+        decision.post(&session.jid, of_teams.into_iter().cloned().map(Jid::from), &Content::TeamProbe);
+    }
+}
+
+/// Answers [`Content::TeamProbe`].
+pub(crate) fn answer_team_probe(decision: &mut Decision, account: &BareJid, prober: &Jid) {
+    if decision.state.stored_data(account).is_some_and(|data| data.subscription(&prober.to_bare()).from) {
+        show_to(decision, account, prober);
+    }
 }
 
 /// §4.3.2. The answer goes through the outbox, so it cannot overtake a later change of presence.
@@ -162,21 +174,28 @@ pub(super) fn visible(decision: &Decision, account: &BareJid) -> Vec<BoundSessio
 
 /// Sends a subscriber the presences of `account`. Returns whether there are any.
 pub(super) fn show_to(decision: &mut Decision, account: &BareJid, subscriber: &Jid) -> bool {
+    show_to_all(decision, account, from_ref(subscriber))
+}
+
+pub(super) fn show_to_all(decision: &mut Decision, account: &BareJid, subscribers: &[Jid]) -> bool {
     let sessions = visible(decision, account);
     for (bound, stanza) in sessions.iter().filter_map(|bound| Some((bound, bound.last_presence()?))) {
-        decision.post(&bound.session.jid, [subscriber.clone()], &Content::Presence(stanza));
+        decision.post(&bound.session.jid, subscribers.iter().cloned(), &Content::Presence(stanza));
     }
     !sessions.is_empty()
 }
 
 /// Tells a former subscriber that all sessions of `account` are unavailable (§3.2.2). A blocked one believes that already.
 pub(super) fn hide_from(decision: &mut Decision, account: &BareJid, subscriber: &Jid) {
-    if account == subscriber || decision.state.blocks(account, subscriber) {
-        return;
+    if account != subscriber && !decision.state.blocks(account, subscriber) {
+        hide_from_all(decision, account, from_ref(subscriber));
     }
+}
+
+pub(super) fn hide_from_all(decision: &mut Decision, account: &BareJid, subscribers: &[Jid]) {
     for bound in visible(decision, account) {
         let jid = &bound.session.jid;
-        decision.post(jid, [subscriber.clone()], &Content::Unavailable(plain(jid, PresenceKind::Unavailable)));
+        decision.post(jid, subscribers.iter().cloned(), &Content::Unavailable(plain(jid, PresenceKind::Unavailable)));
     }
 }
 

@@ -6,6 +6,7 @@ use conclave_xmpp::element::escaped_len;
 use conclave_xmpp::{BareJid, Condition, Element, Limit, StanzaError, ns};
 
 use super::subscription::{self, Subscription};
+use super::teams::TeamMark;
 use super::{AccountFeature, bad_request, check_name, jid_of, pep, spellings};
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, DataChange, Decision, QueryOutcome};
@@ -37,23 +38,57 @@ pub struct Contact {
     pub name: Option<Arc<str>>,
     /// The groups that the user put the contact in.
     pub groups: Arc<[Box<str>]>,
-    /// Who sees whose presence.
+    /// Who sees whose presence, by the two users' own choice. See [`Contact::effective_subscription`].
     pub subscription: Subscription,
+    /// `None` unless the user shares a team with the contact.
+    pub team: Option<Arc<TeamMark>>,
 }
 
 impl Contact {
     /// The `<item/>` element.
     pub fn to_element(&self, jid: &BareJid) -> Element {
-        item(jid, self.subscription.as_str())
+        let subscription = self.effective_subscription();
+        item(jid, subscription.as_str())
             .with_some("name", self.name.as_deref())
-            .with_some("ask", self.subscription.is_asked.then_some("subscribe"))
-            .with_some("approved", self.subscription.is_approved.then_some("true"))
-            .with_children(self.groups.iter().map(|group| Element::new("group", ns::ROSTER).with_text(group)))
+            .with_some("ask", subscription.is_asked.then_some("subscribe"))
+            .with_some("approved", subscription.is_approved.then_some("true"))
+            .with_children(self.shown_groups().map(|group| Element::new("group", ns::ROSTER).with_text(group)))
     }
 
-    fn bytes(&self, jid: &BareJid) -> usize {
-        let groups: usize = self.groups.iter().map(|group| GROUP_BYTES + escaped_len(group)).sum();
+    pub(super) fn bytes(&self, jid: &BareJid) -> usize {
+        let groups: usize = self.shown_groups().map(|group| GROUP_BYTES + escaped_len(group)).sum();
         ITEM_BYTES + jid.as_str().len() + self.name.as_deref().map_or(0, escaped_len) + groups
+    }
+
+    fn shown_groups(&self) -> impl Iterator<Item = &str> {
+        self.groups.iter().map(|group| &**group).chain(self.team_groups())
+    }
+}
+
+/// What a roster counts towards its limits.
+#[derive(Clone, Copy)]
+pub(super) struct RosterSize {
+    contacts: usize,
+    pub bytes: usize,
+}
+
+impl RosterSize {
+    pub fn of(data: &AccountData) -> RosterSize {
+        let contacts = data.contacts.entries();
+        RosterSize { contacts: contacts.len(), bytes: contacts.iter().map(|(jid, contact)| contact.bytes(jid)).sum() }
+    }
+
+    pub fn replacing(self, jid: &BareJid, old: Option<&Contact>, new: Option<&Contact>) -> RosterSize {
+        let bytes = |contact: Option<&Contact>| contact.map_or(0, |contact| contact.bytes(jid));
+        RosterSize {
+            contacts: self.contacts + usize::from(new.is_some()) - usize::from(old.is_some()),
+            bytes: self.bytes + bytes(new) - bytes(old),
+        }
+    }
+
+    pub fn check(self) -> Result<(), StanzaError> {
+        CONTACTS.check_len(self.contacts)?;
+        Ok(ROSTER.check_len(self.bytes)?)
     }
 }
 
@@ -64,11 +99,21 @@ fn item(jid: &BareJid, subscription: &str) -> Element {
 impl AccountData {
     /// Most contacts of a roster are in the same few groups. A list for each would take a quarter of the account's memory.
     pub(crate) fn sharing_groups(&self, contact: Contact) -> Contact {
-        let same = self.contacts.entries().iter().map(|(_, other)| &other.groups).find(|groups| **groups == contact.groups);
-        Contact { groups: same.cloned().unwrap_or(contact.groups), ..contact }
+        let others = || self.contacts.entries().iter().map(|(_, other)| other);
+        let groups = others().map(|other| &other.groups).find(|groups| **groups == contact.groups);
+        let team =
+            contact.team.as_ref().and_then(|mark| others().filter_map(|other| other.team.as_ref()).find(|other| *other == mark));
+
+        Contact { groups: groups.cloned().unwrap_or(contact.groups), team: team.cloned().or(contact.team), ..contact }
     }
 
+    /// The subscription that is in force.
     pub(crate) fn subscription(&self, contact: &BareJid) -> Subscription {
+        self.contacts.get(contact).map(Contact::effective_subscription).unwrap_or_default()
+    }
+
+    /// The subscription without teams. A rule that stores a subscription must read this one.
+    pub(crate) fn own_subscription(&self, contact: &BareJid) -> Subscription {
         self.contacts.get(contact).map(|contact| contact.subscription).unwrap_or_default()
     }
 
@@ -78,7 +123,7 @@ impl AccountData {
         account: &'a BareJid,
         has: fn(Subscription) -> bool,
     ) -> impl Iterator<Item = &'a BareJid> {
-        let contacts = self.contacts.entries().iter().filter(move |(_, contact)| has(contact.subscription));
+        let contacts = self.contacts.entries().iter().filter(move |(_, contact)| has(contact.effective_subscription()));
         contacts.map(|(jid, _)| jid).filter(move |jid| *jid != account && !self.blocks(account, jid))
     }
 }
@@ -106,25 +151,42 @@ fn set(decision: &mut Decision, request: &AccountIq, query: &Element) -> Result<
     }
     let (jid, data) = (spellings::as_listed(decision, account, &jid.to_bare()), decision.data(account));
     if item.attribute("subscription") == Some("remove") {
-        data.contacts
-            .get(&jid)
-            .ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text(format!("{jid} is not in the roster")))?;
+        check_removal(&data, &jid)?;
         subscription::cancel_all(decision, account, &jid);
         store(decision, account, &jid, None);
         return Ok(None);
     }
     let name = item.attribute("name").filter(|name| !name.is_empty());
     NAME.check(name.unwrap_or_default())?;
-    let contact = Contact { name: name.map(Arc::from), groups: groups(item)?, subscription: data.subscription(&jid) };
+
+    let before = data.contacts.get(&jid).cloned().unwrap_or_default();
+    let mut contact = Contact { name: name.map(Arc::from), groups: own_groups(item, &before)?, ..before.clone() };
+    if contact != before {
+        contact = contact.edited();
+    }
+
     check_room(decision, &data, &jid, &contact)?;
     store(decision, account, &jid, Some(contact));
     Ok(None)
 }
 
-/// §2.3.3 prescribes the errors.
-fn groups(item: &Element) -> Result<Arc<[Box<str>]>, StanzaError> {
-    let groups: Vec<Box<str>> =
+fn check_removal(data: &AccountData, jid: &BareJid) -> Result<(), StanzaError> {
+    let Some(contact) = data.contacts.get(jid) else {
+        return Err(StanzaError::new(Condition::ItemNotFound).text(format!("{jid} is not in the roster")));
+    };
+    let Some(mark) = &contact.team else { return Ok(()) };
+
+    let team = mark.names.first().map_or_else(|| "a group".to_owned(), |name| format!("the group {name:?}"));
+    let text = format!("{jid} stays in the roster while you share {team}; you can block the contact");
+    Err(StanzaError::new(Condition::NotAllowed).text(text))
+}
+
+/// The groups of a roster set, without the names of teams that the client only echoes. §2.3.3 prescribes the errors.
+fn own_groups(item: &Element, before: &Contact) -> Result<Arc<[Box<str>]>, StanzaError> {
+    let mut groups: Vec<Box<str>> =
         item.children().filter(|group| group.is("group", ns::ROSTER)).map(|group| group.text().into()).collect();
+    groups.retain(|group| !before.team_groups().any(|name| *name == **group));
+
     GROUPS.check_len(groups.len())?;
     for (at, group) in groups.iter().enumerate() {
         NAME.check(group)?;
@@ -140,23 +202,33 @@ fn groups(item: &Element) -> Result<Arc<[Box<str>]>, StanzaError> {
 
 /// Checks that the roster and the disk have room for `contact`.
 pub(super) fn check_room(decision: &Decision, data: &AccountData, jid: &BareJid, contact: &Contact) -> Result<(), StanzaError> {
-    let others = || data.contacts.entries().iter().filter(|(other, _)| other != jid);
-    CONTACTS.check_len(others().count() + 1)?;
-    ROSTER.check_len(others().map(|(jid, other)| other.bytes(jid)).sum::<usize>() + contact.bytes(jid))?;
+    RosterSize::of(data).replacing(jid, data.contacts.get(jid), Some(contact)).check()?;
     decision.check_disk()
 }
 
 /// Replaces or removes a contact, and pushes the change (§2.1.6).
 pub(super) fn store(decision: &mut Decision, account: &BareJid, jid: &BareJid, contact: Option<Contact>) {
+    store_all(decision, account, &[(jid.clone(), contact)]);
+}
+
+/// Like [`store`], for several contacts under one new version.
+pub(super) fn store_all(decision: &mut Decision, account: &BareJid, changes: &[(BareJid, Option<Contact>)]) {
     // A counter would repeat its values after a restore, or for the next account of this name.
     let version = format!("{:016x}", decision.random());
-    let item = contact.as_ref().map_or_else(|| item(jid, "remove"), |contact| contact.to_element(jid));
-    decision.change(account, DataChange::Contact(jid.clone(), contact));
+    for (jid, contact) in changes {
+        decision.change(account, DataChange::Contact(jid.clone(), contact.clone()));
+    }
     decision.change(account, DataChange::RosterVersion(Some(version.as_str().into())));
     pep::subscribers::cancel_unauthorized(decision, account);
-    decision.send_push(
-        account,
-        |state| state.has_roster,
-        &Element::new("query", ns::ROSTER).with("ver", &version).with_child(item),
-    );
+
+    if !decision.state.of(account).any(|bound| bound.is(|state| state.has_roster)) {
+        return;
+    }
+    for (at, (jid, contact)) in changes.iter().enumerate() {
+        // Only the last push has the stored version. A client that misses it fetches the whole roster.
+        let shown = if at + 1 == changes.len() { version.clone() } else { format!("{version}-{at}") };
+        let item = contact.as_ref().map_or_else(|| item(jid, "remove"), |contact| contact.to_element(jid));
+        let query = Element::new("query", ns::ROSTER).with("ver", &shown).with_child(item);
+        decision.send_push(account, |state| state.has_roster, &query);
+    }
 }

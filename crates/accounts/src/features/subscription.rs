@@ -32,6 +32,8 @@ pub struct Subscription {
 }
 
 impl Subscription {
+    pub(super) const BOTH: Subscription = Subscription { to: true, from: true, is_asked: false, is_approved: false };
+
     pub(super) fn as_str(self) -> &'static str {
         match (self.to, self.from) {
             (false, false) => "none",
@@ -39,6 +41,14 @@ impl Subscription {
             (false, true) => "from",
             (true, true) => "both",
         }
+    }
+}
+
+impl AccountData {
+    /// The unanswered requests that the user gets. One from a team's contact waits for the team's end: a client that sees the
+    /// subscription `both` may approve it without asking its user.
+    pub(super) fn shown_requests<'a>(&'a self, account: &'a BareJid) -> impl Iterator<Item = &'a (BareJid, Encoded)> {
+        self.requests.entries().iter().filter(move |(contact, _)| !self.blocks(account, contact) && !self.shares_team(contact))
     }
 }
 
@@ -70,7 +80,7 @@ fn after_receiving(kind: PresenceKind, (now, is_pending): State) -> (State, bool
 }
 
 fn state(data: &AccountData, contact: &BareJid) -> State {
-    (data.subscription(contact), data.requests.get(contact).is_some())
+    (data.own_subscription(contact), data.requests.get(contact).is_some())
 }
 
 pub(crate) fn is_one(presence: &Presence) -> bool {
@@ -97,7 +107,7 @@ pub(crate) fn outbound(
     }
     decision.check_outbox(contact)?;
     store(decision, account, contact, after, None);
-    if before.0.from && !after.0.from {
+    if before.0.from && !after.0.from && !data.shares_team(contact) {
         presence::hide_from(decision, account, contact);
     }
     if sent.kind == Subscribe && !before.0.to && decision.at.directory.is_being_deleted(contact) {
@@ -142,7 +152,8 @@ pub(crate) fn inbound(
     {
         return refuse(decision, account, contact, &error);
     }
-    if let Some(stanza) = stanza.filter(|_| is_delivered) {
+    // While a team is shared, the stanza would contradict the roster that the client has.
+    if let Some(stanza) = stanza.filter(|_| is_delivered && !data.shares_team(contact)) {
         // A session gets the unanswered requests when it becomes available, so it must not get them before.
         let to =
             decision.sessions(account, |bound| bound.is_available() || (kind != Subscribe && bound.is(|state| state.has_roster)));
@@ -158,7 +169,7 @@ pub(crate) fn inbound(
         } else if contact != account {
             presence::show_to(decision, account, contact);
         }
-    } else if before.0.from && !after.0.from {
+    } else if before.0.from && !after.0.from && !data.shares_team(contact) {
         presence::hide_from(decision, account, contact);
     }
 }
@@ -250,7 +261,7 @@ pub(super) fn store(
     }
     if subscription != before.0 {
         let item = Contact { subscription, ..data.contacts.get(contact).cloned().unwrap_or_default() };
-        roster::store(decision, account, contact, Some(item));
+        roster::store(decision, account, contact, Some(item.edited()));
     }
 }
 

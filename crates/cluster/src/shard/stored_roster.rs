@@ -50,10 +50,12 @@ pub(super) fn read(
     let StoredRoster { account, mut contacts } = roster::unpack(record)?;
 
     let mut groups = Interner::new(contacts.len());
+    let mut marks = Interner::new(contacts.len());
     for (jid, contact) in &mut contacts {
         jids.intern(jid);
         contact.name.iter_mut().for_each(|name| names.intern(name));
         groups.intern(&mut contact.groups);
+        contact.team.iter_mut().for_each(|mark| marks.intern(mark));
     }
 
     let contacts = Roster::from_sorted(contacts).ok_or_else(|| Undecodable::lacks("a sorted roster"))?;

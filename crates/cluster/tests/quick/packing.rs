@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
+use conclave_accounts::features::teams::TeamMark;
 use conclave_accounts::{AccountStep, DataChange};
 use conclave_cluster::Shard;
 use conclave_cluster::home::HomeSettings;
@@ -110,6 +111,7 @@ impl Stored {
             name: Some("n".repeat(length).into()),
             groups: (0..item % 3).map(|group| group.to_string().into_boxed_str()).collect(),
             subscription: Subscription { to: item == 1, ..Subscription::default() },
+            team: (item == 2).then(|| TeamMark { names: vec!["Sales".into()], is_own: true }.into()),
         });
         self.change_account(AccountStep::Data(account(owner), DataChange::Contact(account(item), contact)));
     }

@@ -99,7 +99,8 @@ impl NodeConfig {
     pub(crate) fn admits(&self, contact: Option<&Contact>) -> bool {
         match self.access {
             Access::Open => true,
-            Access::Presence => contact.is_some_and(|contact| contact.subscription.from),
+            Access::Presence => contact.is_some_and(|contact| contact.effective_subscription().from),
+            // Only the user's own groups count. Otherwise an admin could open the node by renaming a team.
             Access::Roster => contact.is_some_and(|contact| contact.groups.iter().any(|group| self.groups.contains(group))),
             Access::Whitelist => false,
         }

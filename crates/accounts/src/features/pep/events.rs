@@ -1,6 +1,7 @@
 //! Notifications (XEP-0163 §4.3). The publisher's home checks who may read the node, and each receiver's home picks the sessions.
 
 use std::collections::BTreeSet;
+use std::slice::from_ref;
 
 use conclave_xmpp::delay::delay;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, StanzaName, StanzaWriter, ns};
@@ -109,7 +110,9 @@ pub(super) fn last_item(data: &AccountData, account: &BareJid, (node, config): (
 /// asked for, one a line. Without it, `to` is a new contact, and gets all nodes.
 pub(crate) fn send_last_items(decision: &mut Decision, account: &BareJid, to: &Jid, nodes: Option<&str>) {
     let is_asked = |node: &str| nodes.is_some_and(|nodes| nodes.lines().any(|asked| asked == node));
-    send_due_items(decision, account, to, |node, when| nodes.is_none() || (when == LastItem::OnPresence && is_asked(node)));
+    send_due_items(decision, account, from_ref(to), |node, when| {
+        nodes.is_none() || (when == LastItem::OnPresence && is_asked(node))
+    });
 
     if to.to_bare() == *account
         && is_asked(ns::BOOKMARKS_OLD)
@@ -119,18 +122,19 @@ pub(crate) fn send_last_items(decision: &mut Decision, account: &BareJid, to: &J
     }
 }
 
-/// Sends the last items of the nodes that `is_due` picks by name and option, as far as `to` may read them.
-pub(crate) fn send_due_items(decision: &mut Decision, account: &BareJid, to: &Jid, is_due: impl Fn(&str, LastItem) -> bool) {
+/// Sends the last items of the nodes that `is_due` picks by name and option, to those of `to` that may read them.
+pub(crate) fn send_due_items(decision: &mut Decision, account: &BareJid, to: &[Jid], is_due: impl Fn(&str, LastItem) -> bool) {
     let data = decision.data(account);
     let mut room = LAST_ITEMS_BYTES_MAX;
     for (node, config) in data.nodes.entries() {
+        let mut readers = to.iter().filter(|to| may_read(&data, account, config, to)).peekable();
         if is_due(node, config.last_item)
-            && may_read(&data, account, config, to)
+            && readers.peek().is_some()
             && let Some(stanza) = last_item(&data, account, (node, config))
             && let Some(left) = room.checked_sub(stanza.rest.len())
         {
             room = left;
-            send(decision, (account, node), [to], false, &stanza);
+            send(decision, (account, node), readers, false, &stanza);
         }
     }
 }

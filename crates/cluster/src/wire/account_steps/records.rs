@@ -8,6 +8,7 @@ use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Paylo
 use conclave_accounts::features::push::PushRegistration;
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
+use conclave_accounts::features::teams::{BookmarkOrigin, TeamMark};
 use conclave_accounts::{DataChange, Serial};
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, StanzaName, Timestamp};
 
@@ -56,6 +57,9 @@ pub(super) fn encode_record(change: &DataChange) -> proto::Record {
         DataChange::Subscriber((node, account), jids) => {
             record(Kind::Subscriber, node, account.as_str(), jids.as_deref().map(encode_subscribers))
         }
+        DataChange::TeamBookmark(room, origin) => {
+            record(Kind::TeamBookmark, "", room.as_str(), origin.map(|origin| Value::Flag(origin == BookmarkOrigin::Team)))
+        }
         DataChange::Archive(archive) => single(Kind::Archive, archive.map(Value::Number)),
         DataChange::Preferences(preferences) => single(Kind::Preferences, preferences.as_deref().map(encode_preferences)),
         DataChange::Offline(index, bytes) => {
@@ -98,6 +102,10 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
         Kind::Node => DataChange::Node(node.into(), value!(Config).map(decode_config).transpose()?),
         Kind::Item => DataChange::Item((node.into(), name.into()), value!(Item).map(decode_item).transpose()?),
         Kind::Subscriber => DataChange::Subscriber((node.into(), bare()), value.map(decode_subscribers).transpose()?),
+        Kind::TeamBookmark => {
+            let origin = value!(Flag).map(|is_of_team| if is_of_team { BookmarkOrigin::Team } else { BookmarkOrigin::User });
+            DataChange::TeamBookmark(bare(), origin)
+        }
         Kind::Archive => DataChange::Archive(value!(Number)),
         Kind::Preferences => DataChange::Preferences(value!(Preferences).map(decode_preferences).transpose()?),
         Kind::Offline => DataChange::Offline(index, value!(Number).map(|bytes| bytes as u32)),
@@ -110,14 +118,17 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
     })
 }
 
-pub(super) fn encode_contact(Contact { name, groups, subscription }: &Contact) -> proto::Contact {
+pub(super) fn encode_contact(Contact { name, groups, subscription, team }: &Contact) -> proto::Contact {
     let Subscription { to, from, is_asked, is_approved } = *subscription;
-    proto::Contact { name: name.as_deref().map(str::to_owned), groups: texts(groups), to, from, is_asked, is_approved }
+    let team = team.as_ref().map(|mark| proto::TeamMark { names: texts(&mark.names), is_own: mark.is_own });
+    proto::Contact { name: name.as_deref().map(str::to_owned), groups: texts(groups), to, from, is_asked, is_approved, team }
 }
 
-pub(super) fn decode_contact(proto::Contact { name, groups, to, from, is_asked, is_approved }: proto::Contact) -> Contact {
+pub(super) fn decode_contact(proto::Contact { name, groups, to, from, is_asked, is_approved, team }: proto::Contact) -> Contact {
     let groups = decode_groups(groups);
-    Contact { name: name.map(Arc::from), groups, subscription: Subscription { to, from, is_asked, is_approved } }
+    let team =
+        team.map(|mark| Arc::new(TeamMark { names: mark.names.into_iter().map(Arc::from).collect(), is_own: mark.is_own }));
+    Contact { name: name.map(Arc::from), groups, subscription: Subscription { to, from, is_asked, is_approved }, team }
 }
 
 /// The empty default needs no allocation.

@@ -11,6 +11,7 @@ use conclave_accounts::features::push::PushRegistration;
 use conclave_accounts::features::remote_rooms::{SeatAbroad, SeatStage};
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
+use conclave_accounts::features::teams::{BookmarkOrigin, TeamMark};
 use conclave_accounts::{AccountStep, Content, DataChange, Delivery, Envelope, Serial, SessionChange, SessionState};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
@@ -65,7 +66,8 @@ fn record(d: &mut Dice) -> DataChange {
     let default = d.pick([Archiving::Always, Archiving::Never, Archiving::Roster]);
     let (xml, time) = (Fragment::from_stored("<x/>"), Timestamp(d.number()));
     let payload = d.pick([Payload::Inline(xml.clone()), Payload::Value { bytes: 5000 }]);
-    let contact = Contact { name: d.some(Dice::text), groups: d.list(|d| Box::from(&*d.text())).into(), subscription };
+    let team = d.some(|d| TeamMark { names: d.list(Dice::text), is_own: d.flag() }.into());
+    let contact = Contact { name: d.some(Dice::text), groups: d.list(|d| Box::from(&*d.text())).into(), subscription, team };
     let config = NodeConfig {
         access,
         max_items: d.number() as u32,
@@ -81,7 +83,8 @@ fn record(d: &mut Dice) -> DataChange {
         description: d.text(),
         payload_type: d.text(),
     };
-    match d.below(16) {
+    match d.below(17) {
+        16 => DataChange::TeamBookmark(d.bare(), d.some(|d| d.pick([BookmarkOrigin::Team, BookmarkOrigin::User]))),
         15 => DataChange::TrackedSince(d.some(Dice::number)),
         14 => {
             let pending = Pending { last: d.number(), resent: d.some(Dice::number), is_newest: d.flag(), tracking: tracking(d) };
@@ -145,7 +148,7 @@ fn state(d: &mut Dice) -> SessionState {
 
 fn envelope(d: &mut Dice, stanza: Encoded) -> Envelope {
     let content = match d.below(6) {
-        0 => d.pick([Content::Probe, Content::Blocked, Content::Withdrawn]),
+        0 => d.pick([Content::Probe, Content::TeamProbe, Content::Blocked, Content::Withdrawn]),
         1 => Content::ItemProbe(d.text()),
         2 => Content::Event { node: d.text(), is_explicit: d.flag(), stanza },
         _ => d.pick([Content::Stanza, Content::Presence, Content::Unavailable])(stanza),
