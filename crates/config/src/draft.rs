@@ -56,6 +56,9 @@ impl Draft {
         if has_no_clients && !serves_rooms_only {
             complain("`c2s` and `c2s_tls` are both empty; clients need an address to connect to".to_owned());
         }
+        if self.settings.web_chat_dir.is_some() && websocket.addresses.is_empty() && !self.wrong.contains(&"websocket") {
+            complain("`web_chat_dir` needs `websocket`, the port that serves the web chat".to_owned());
+        }
         let entering = self.entering(&mut complain);
         // The HTTP API carries API tokens and chat messages, which must not cross a network in cleartext.
         if let Some(open) = api.iter().find(|address| lacks_certificate && !address.ip().is_loopback()) {

@@ -84,6 +84,9 @@ settings! {
     /// reach every node [default: none]
     pub web_url: String = String::new(),
         text(web_url, "an https or http URL without a path, such as \"https://chat.example.org\""), Service, Web;
+    /// The folder with the files of Converse.js. The node reads it at its start, and serves a web chat at /chat/ on the
+    /// `websocket` port [default: none; no web chat]
+    pub web_chat_dir: Option<PathBuf> = None, optional(path("the folder `dist` of Converse.js")), Node, Web;
     /// The public URL of the path /files on the `websocket` port. It turns uploads on (XEP-0363). Its host should reach every
     /// node, and serve no other site [default: none; no uploads]
     pub files_url: String = String::new(),
@@ -338,7 +341,7 @@ settings! {
              feedback, sales, security, status and support"),
         Service, Information;
     /// The URL of a web client for rooms that are open to everyone; {room} is replaced with the room's address. Any client can
-    /// query it [default: none]
+    /// query it [default: the chat at `web_url` if `web_chat_dir` is set; otherwise none]
     pub web_chat: String = String::new(),
         text(web_chat, "an http or https URL that contains {room}, such as \"https://chat.example.org/#{room}\""),
         Service, Information;

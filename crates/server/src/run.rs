@@ -32,6 +32,7 @@ use conclave_node::{Node, listeners, vital};
 use conclave_streams::connection::Entrance;
 use conclave_streams::peers::{Listener, Setup, Transport};
 use conclave_streams::tls::Renewal;
+use conclave_streams::web_chat::WebChat;
 use conclave_streams::{clients, gateway};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -154,6 +155,7 @@ impl Running {
         let setup = Setup::load(&settings, tls.as_ref()).map_err(StartError::Peers)?;
         setup.warnings.iter().for_each(|warning| warn!("{warning}"));
         root_certificates::findings(&settings, &sources).into_iter().filter_map(Result::err).for_each(|text| warn!("{text}"));
+        let web_chat = WebChat::load(&settings).map_err(StartError::WebChat)?.map(Arc::new);
         let c2s = listen(&settings.c2s).await?;
         let c2s_tls = listen(&settings.c2s_tls).await?;
         let websocket = listen(&settings.websocket.addresses).await?;
@@ -257,7 +259,7 @@ impl Running {
         let transport = Transport::start(&running.node, setup, &forwarding, for_peers);
         vital::spawn("the probes of the dependencies", dependencies::watch_all(running.node.clone(), transport.clone(), backend));
         gateway::start(&running.node, transport);
-        clients::take(&running.node, tls.as_ref(), entrances);
+        clients::take(&running.node, tls.as_ref(), web_chat, entrances);
         health.serves(&running.node);
         given_up.disarm();
         running.say_where();

@@ -29,6 +29,7 @@ use crate::logins::Logins;
 use crate::slots::ConnectionSlots;
 use crate::tls::Tls;
 use crate::turned_away::Farewells;
+use crate::web_chat::WebChat;
 
 /// The maximum nesting depth of XML elements before the login. SASL and binding need three levels.
 const DEPTH_BEFORE_LOGIN: usize = 8;
@@ -87,7 +88,12 @@ fn look_up(node: &Node, account: &BareJid) -> Option<Account> {
 }
 
 /// Starts accepting clients on `listeners`, until the node's `shutdown` is cancelled.
-pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: impl Iterator<Item = (TcpListener, Entrance)>) {
+pub fn take(
+    node: &Arc<Node>,
+    tls: Option<&watch::Receiver<Tls>>,
+    web_chat: Option<Arc<WebChat>>,
+    listeners: impl Iterator<Item = (TcpListener, Entrance)>,
+) {
     let Limits { connections_max, connections_per_address_max, .. } = node.settings.limits;
     let places = ConnectionSlots::for_clients(connections_max, connections_per_address_max);
     descriptors::reserve_for(node.hub.shards().len());
@@ -107,6 +113,7 @@ pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: imp
             farewells: farewells.clone(),
             logins: logins.clone(),
             registrar: registrar.clone(),
+            web_chat: web_chat.clone(),
             ..terms(node, tls, entrance, loopback, parking.clone())
         });
         node.connections.spawn(listener::accept(listener, terms, places.clone(), farewells.clone(), node.connections.clone()));
@@ -160,6 +167,7 @@ pub fn terms(
         parking,
         hub: node.hub.clone(),
         transfers: node.transfers.clone(),
+        web_chat: None,
         shutdown: node.shutdown.clone(),
     }
 }

@@ -1,5 +1,6 @@
-//! Uploads and downloads below `/files/` on the `websocket` listener (XEP-0363).
+//! Uploads and downloads below `/files/` on the `websocket` listener (XEP-0363), and the files of the web chat.
 
+mod assets;
 mod body;
 mod request;
 mod response;
@@ -19,7 +20,7 @@ use crate::connection::Terms;
 use crate::web::WebConnection;
 use body::Body;
 pub(crate) use request::FileRequest;
-use request::Wanted;
+use request::{Area, Wanted};
 pub(crate) use response::Failure;
 use response::{Head, Persistence};
 
@@ -52,10 +53,11 @@ impl FileCall {
     pub async fn serve(mut self, terms: &Terms) -> io::Result<Option<WebConnection>> {
         let served = async {
             let outcome = match self.request.method.as_str() {
+                _ if self.request.area == Area::WebChat => self.send_asset(terms).await,
                 "GET" | "HEAD" => self.download(&terms.transfers).await,
                 "PUT" => timeout(UPLOAD_MAX, self.upload(&terms.transfers)).await.unwrap_or_else(|_| Err(Failure::too_slow())),
                 "OPTIONS" => self.send_head(response::preflight()).await,
-                _ => Err(Failure::wrong_method()),
+                _ => Err(Failure::wrong_method(response::METHODS)),
             };
 
             let stays_open = outcome.is_ok() && self.persistence() == Persistence::KeepAlive;

@@ -19,3 +19,4 @@ pub mod slots;
 pub mod tls;
 pub mod turned_away;
 mod web;
+pub mod web_chat;

@@ -93,6 +93,8 @@ impl HomeTerms {
         }
 
         let uploads = upload_terms(&terms, inputs);
+        let web_url = if Feature::WebLinks.exists_at(feature_level) { terms.web_url.clone() } else { String::new() };
+        let links_to_own_chat = terms.web_chat.is_empty() && !web_url.is_empty() && own.web_chat_dir.is_some();
         let ServiceTerms { detach_grace_ms, admins, admins_in_rooms, contacts, web_chat, limits, .. } = terms;
         let admins = match Feature::WiderAddresses.exists_at(feature_level) {
             true => admins.iter().flat_map(|admin| admin.spellings()).collect(),
@@ -135,7 +137,7 @@ impl HomeTerms {
             secret,
             feature_level,
             contacts,
-            web_chat,
+            web_chat: if links_to_own_chat { format!("{web_url}/chat/#room={{room}}") } else { web_chat },
             uploads,
         };
         HomeTerms {

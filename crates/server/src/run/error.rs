@@ -25,6 +25,8 @@ pub enum StartError {
     /// A file for the host, components or other servers cannot be used.
     #[error("{0}")]
     Peers(String),
+    #[error("{0}")]
+    WebChat(String),
     #[error("cannot listen on {0}: {1}{advice}", advice = listen_advice(.0, .1))]
     Listen(SocketAddr, io::Error),
     #[error("cannot create the admin socket {0}: {1}{advice}", advice = socket_advice(.0))]

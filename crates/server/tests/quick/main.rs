@@ -55,6 +55,7 @@ mod terminal;
 mod tls;
 mod two_devices;
 mod upkeep;
+mod web_chat;
 mod web_socket;
 
 /// Settings of the tier's servers, unless a test overrides them. Starting 16 shards takes longer than most of these tests. With

@@ -35,6 +35,7 @@ mod returning;
 mod rolling;
 mod stopping;
 mod watching;
+mod web_chat;
 mod webhooks;
 mod wholeness;
 mod zones;

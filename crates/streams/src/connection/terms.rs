@@ -21,6 +21,7 @@ use super::silence::Pings;
 use crate::logins::Logins;
 use crate::tls::Tls;
 use crate::turned_away::Farewells;
+use crate::web_chat::WebChat;
 
 pub type LookUp = Arc<dyn Fn(&BareJid) -> Option<Account> + Send + Sync>;
 
@@ -63,6 +64,7 @@ pub struct Terms {
     pub parking: Arc<Parking>,
     pub hub: Arc<Hub>,
     pub transfers: Arc<Transfers>,
+    pub web_chat: Option<Arc<WebChat>>,
     /// Cancelled when the node is drained or stops.
     pub shutdown: CancellationToken,
 }

@@ -11,10 +11,17 @@ use crate::web::FIELDS_MAX;
 
 pub(crate) struct FileRequest {
     pub(super) method: String,
-    /// The path below `/files/`.
+    pub(super) area: Area,
+    /// What follows `/files/` or `/chat`.
     pub(super) path: String,
     fields: Vec<(String, String)>,
     is_http_1_1: bool,
+}
+
+#[derive(PartialEq, Eq)]
+pub(super) enum Area {
+    Uploads,
+    WebChat,
 }
 
 #[derive(PartialEq, Eq, Debug)]
@@ -33,11 +40,11 @@ impl FileRequest {
         let mut fields = [EMPTY_HEADER; FIELDS_MAX];
         let mut request = Request::new(&mut fields);
         let Ok(Status::Complete(length)) = request.parse(input) else { return None };
-        let path = request.path?.strip_prefix("/files/")?.to_owned();
+        let (area, path) = locate(request.path?)?;
         let fields =
             request.headers.iter().map(|field| (field.name.to_owned(), String::from_utf8_lossy(field.value).into_owned()));
         let is_http_1_1 = request.version == Some(1);
-        let taken = FileRequest { method: request.method?.to_owned(), path, fields: fields.collect(), is_http_1_1 };
+        let taken = FileRequest { method: request.method?.to_owned(), area, path, fields: fields.collect(), is_http_1_1 };
 
         input.advance(length);
         Some(taken)
@@ -86,6 +93,15 @@ impl FileRequest {
             Some(range) => Wanted::Part(range),
         }
     }
+}
+
+fn locate(target: &str) -> Option<(Area, String)> {
+    if let Some(path) = target.strip_prefix("/files/") {
+        return Some((Area::Uploads, path.to_owned()));
+    }
+
+    let path = target.split('?').next()?.strip_prefix("/chat")?;
+    (path.is_empty() || path.starts_with('/')).then(|| (Area::WebChat, path.to_owned()))
 }
 
 /// One byte range (RFC 9110 §14.1.2). `None` for several or invalid ones, which §14.2 lets a server ignore.

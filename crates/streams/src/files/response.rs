@@ -1,4 +1,5 @@
-//! The heads of the responses about files. None repeats anything of the request.
+//! The heads of the responses about files. None repeats anything of the request, but for the checked host in the
+//! web chat's policy.
 
 use std::io;
 use std::ops::Range;
@@ -8,15 +9,16 @@ use conclave_accounts::files::FileRecord;
 use conclave_node::sessions::transfers::TransferError;
 
 use super::IDLE_MAX;
+use crate::web_chat::Asset;
 
 /// Pages of any origin may use the files, but no file may run as a page (XEP-0363 §8 and §9). A browser's player fetches
 /// its file again, under this policy.
-const ALWAYS: &str = "Access-Control-Allow-Origin: *\r\n\
+const SANDBOX: &str = "Access-Control-Allow-Origin: *\r\n\
                       Access-Control-Expose-Headers: Accept-Ranges, Content-Disposition, Content-Range, ETag\r\n\
                       X-Content-Type-Options: nosniff\r\n\
                       Content-Security-Policy: default-src 'none'; media-src 'self'; sandbox\r\n";
 
-const METHODS: &str = "GET, HEAD, PUT, OPTIONS";
+pub(super) const METHODS: &str = "GET, HEAD, PUT, OPTIONS";
 
 /// A shared cache would go on serving a deleted file.
 const CACHING: &str = "Cache-Control: private, max-age=86400\r\n";
@@ -38,7 +40,7 @@ impl Head {
             Persistence::KeepAlive => format!("keep-alive\r\nKeep-Alive: timeout={}", IDLE_MAX.as_secs()),
             Persistence::Close => "close".to_owned(),
         };
-        format!("{}{ALWAYS}Date: {date}\r\nConnection: {connection}\r\n\r\n", self.0)
+        format!("{}Date: {date}\r\nConnection: {connection}\r\n\r\n", self.0)
     }
 }
 
@@ -63,6 +65,10 @@ impl Failure {
         Failure::new("400 Bad Request", text)
     }
 
+    pub(super) fn not_found(text: &str) -> Failure {
+        Failure::new("404 Not Found", text)
+    }
+
     pub(super) fn too_slow() -> Failure {
         Failure::new("408 Request Timeout", "the upload has stalled or outlasted its slot")
     }
@@ -71,8 +77,8 @@ impl Failure {
         Failure::new("411 Length Required", "an upload must have either a Content-Length or the Transfer-Encoding chunked")
     }
 
-    pub(super) fn wrong_method() -> Failure {
-        Failure::Refused("405 Method Not Allowed", format!("Allow: {METHODS}\r\n"), format!("only {METHODS} are allowed"))
+    pub(super) fn wrong_method(allowed: &str) -> Failure {
+        Failure::Refused("405 Method Not Allowed", format!("Allow: {allowed}\r\n"), format!("only {allowed} are allowed"))
     }
 
     pub(super) fn beyond(size: u64) -> Failure {
@@ -107,7 +113,7 @@ impl From<TransferError> for Failure {
         match error {
             TransferError::TooShort(_) => Failure::bad_request(text),
             TransferError::Forbidden | TransferError::Suspended => Failure::new("403 Forbidden", text),
-            TransferError::Absent => Failure::new("404 Not Found", text),
+            TransferError::Absent => Failure::not_found(text),
             TransferError::Conflict(_) => Failure::new("409 Conflict", text),
             TransferError::TooLong(_) => Failure::new("413 Content Too Large", text),
             TransferError::Unavailable(_) => Failure::unavailable(text),
@@ -140,6 +146,20 @@ pub(super) fn file(record: &FileRecord, tag: &str, part: Option<Range<u64>>) -> 
     head("206 Partial Content", &format!("{fields}Content-Range: bytes {start}-{last}/{size}\r\nContent-Length: {length}\r\n"))
 }
 
+pub(super) fn redirect(location: &str) -> Head {
+    head("302 Found", &format!("Location: {location}\r\nContent-Length: 0\r\n"))
+}
+
+/// The head for a file of the web chat. The names have no version, so browsers must revalidate. A 304 has the same fields, and so
+/// updates the policy of a cached page.
+pub(super) fn asset(status: &str, Asset { media_type, tag, body }: &Asset, policy: &str) -> Head {
+    let length = body.len();
+    Head(format!(
+        "HTTP/1.1 {status}\r\nContent-Type: {media_type}\r\nContent-Length: {length}\r\nETag: {tag}\r\nCache-Control: no-cache\r\n\
+         X-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\nContent-Security-Policy: {policy}\r\n"
+    ))
+}
+
 fn head(status: &str, fields: &str) -> Head {
-    Head(format!("HTTP/1.1 {status}\r\n{fields}"))
+    Head(format!("HTTP/1.1 {status}\r\n{fields}{SANDBOX}"))
 }

@@ -18,6 +18,7 @@ use conclave_node::listeners::descriptors::{self, Purpose};
 use conclave_node::telemetry::logging::escaped;
 use conclave_streams::peers::Setup;
 use conclave_streams::tls::Tls;
+use conclave_streams::web_chat::WebChat;
 
 use crate::admin::operations::settings::BACKEND_MISSING;
 use crate::backend::Backend;
@@ -81,6 +82,7 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
         None => {}
     }
     uploads::check(settings, &mut findings)?;
+    web_chat(settings, &mut findings);
     peers(settings, &mut findings);
     ports::check(settings, member.as_ref(), running.as_ref(), &mut findings)?;
     open_files(settings, &mut findings);
@@ -158,6 +160,15 @@ fn backend(settings: &Settings, cluster: &ServiceSettings, findings: &mut Findin
         }
     }
     Ok(())
+}
+
+fn web_chat(settings: &Settings, findings: &mut Findings) {
+    const TOPIC: &str = "web chat";
+    match WebChat::load(settings) {
+        Err(cause) => findings.fail(TOPIC, cause),
+        Ok(Some(_)) => findings.ok(TOPIC, "`web_chat_dir` has the files of Converse.js"),
+        Ok(None) => {}
+    }
 }
 
 /// Checks the files for the host, components and other servers. Connecting to the host would displace the running gateway.

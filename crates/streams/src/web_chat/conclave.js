@@ -1,0 +1,140 @@
+// Starts Converse.js 14 with the settings of the page. A plugin makes up for what that version loses when it reconnects.
+
+/**
+ * @typedef {{ name: string | null, ns?: string | null, type?: string | null }} Handler
+ *
+ * @typedef {object} Connection
+ * @property {(run: (stanza: Element) => boolean, namespace: string | null, name: string, type?: string) => object} addHandler
+ *   The handler stays while it returns true, and until the connection breaks.
+ * @property {Handler[]} addHandlers The handlers that were added since the last stanza.
+ *
+ * @typedef {object} Api
+ * @property {{ on(event: string, listener: () => unknown): void, once(event: string, listener: () => unknown): void }} listen
+ * @property {{ get(): Connection }} connection
+ * @property {{ open(room: string, attributes: object, show: boolean): Promise<unknown> }} rooms
+ * @property {(event: string) => Promise<void>} waitUntil
+ *
+ * @typedef {object} Client The part of Converse that only a plugin gets.
+ * @property {Api} api
+ * @property {{ save(key: string, value: boolean): void }} session
+ * @property {{ chatboxes: { registerHandlers?: () => void }[] }} state
+ * @property {{ handleMessageStanza(stanza: Element): Promise<void> }} exports
+ */
+
+/** @type {{ initialize(settings: object): Promise<void>, plugins: { add(name: string, plugin: object): void } }} */
+const converse = Reflect.get(window, "converse");
+
+/** After this silence Converse pings the node. Only so does it notice a machine that has lost power. */
+const PING_SECONDS = 20;
+
+/**
+ * Converse would discard a session that it has resumed before, with the messages that no node has acknowledged.
+ * @param {Client} client
+ */
+function resumeEveryTime(client) {
+  client.api.listen.on("beforeTearDown", () => client.session.save("smacks_resumed", false));
+}
+
+/**
+ * The node sends the missed messages right after `<resumed/>`. Converse would acknowledge them before its chats listen again.
+ * @param {Client} client
+ */
+function receiveMissedMessages(client) {
+  const { api } = client;
+  let chatsListen = true;
+
+  /** @param {Element} stanza */
+  function receiveDirect(stanza) {
+    if (!chatsListen) client.exports.handleMessageStanza(stanza);
+    return !chatsListen;
+  }
+
+  api.listen.on("will-reconnect", () => (chatsListen = false));
+  api.listen.on("presencesInitialized", () => (chatsListen = true));
+  api.listen.on("beforeResourceBinding", () => {
+    client.state.chatboxes.forEach((chat) => chat.registerHandlers?.());
+    api.connection.get().addHandler(receiveDirect, null, "message", "chat");
+  });
+}
+
+/**
+ * Converse listens for new bookmarks and OMEMO devices only on its first connection. The handler for devices has no filter.
+ * @param {Client} client
+ */
+function keepEventHandlers({ api }) {
+  /** @type {Handler[]} */
+  let kept = [];
+
+  /** @param {Handler} handler */
+  const isForEvents = ({ name, ns, type }) => name === "message" && (ns ? ns.includes("bookmarks") : !type);
+
+  api.listen.on("connected", () => (kept = api.connection.get().addHandlers.filter(isForEvents)));
+  api.listen.on("disconnected", () => (kept = []));
+  api.listen.on("beforeResourceBinding", () => api.connection.get().addHandlers.push(...kept));
+}
+
+/**
+ * A room's archive names the sender's full JID (XEP-0313 §6.1.2), but Converse finds an OMEMO session only by the bare one.
+ * @param {Client} client
+ */
+function decryptRoomArchives({ api }) {
+  /** @param {Element} result */
+  function dropResource(result) {
+    const sender = result.querySelector("forwarded > message[type=groupchat] > x > item")?.getAttributeNode("jid");
+    if (sender) sender.value = sender.value.split("/")[0];
+    return true;
+  }
+
+  api.listen.on("beforeResourceBinding", () => api.connection.get().addHandler(dropResource, "urn:xmpp:mam:2", "message"));
+}
+
+/**
+ * Follows a link with `#room=ADDRESS`. Converse's own links cannot hold an address that needs percent-encoding.
+ * @param {Client} client
+ */
+function openLinkedRoom({ api }) {
+  const room = new URLSearchParams(location.hash.slice(1)).get("room");
+  if (!room) return;
+
+  api.listen.once("roomsAutoJoined", async () => {
+    await api.waitUntil("bookmarksInitialized");
+    await api.rooms.open(room, {}, true);
+  });
+}
+
+converse.plugins.add("conclave", {
+  /** @this {{ _converse: Client }} */
+  initialize() {
+    resumeEveryTime(this._converse);
+    receiveMissedMessages(this._converse);
+    keepEventHandlers(this._converse);
+    decryptRoomArchives(this._converse);
+    openLinkedRoom(this._converse);
+  },
+});
+
+const { domain, roomsDomain, websocketUrl } = document.body.dataset;
+
+converse.initialize({
+  whitelisted_plugins: ["conclave"],
+  view_mode: "fullscreen",
+  loglevel: "warn",
+  assets_path: new URL(".", location.href).pathname,
+  notification_icon: "images/logo/conversejs-filled-192.png",
+
+  websocket_url: websocketUrl || new URL("../xmpp-websocket", location.href).href.replace(/^http/, "ws"),
+  discover_connection_methods: false,
+  auto_reconnect: true,
+  ping_interval: PING_SECONDS,
+
+  locked_domain: domain,
+  allow_registration: false,
+
+  muc_domain: roomsDomain,
+  muc_nickname_from_jid: true,
+  muc_respect_autojoin: true,
+
+  // These would contact third parties.
+  muc_search_service: "",
+  embed_3rd_party_media_players: false,
+});
