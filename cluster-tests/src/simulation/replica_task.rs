@@ -249,6 +249,7 @@ impl ReplicaTask {
                 ReplicaDriverOutput::Push(to, request) => self.dispatches.push(Dispatch::Push { to, request }),
                 ReplicaDriverOutput::Letter(letter) => self.dispatches.push(Dispatch::Letter(letter)),
                 ReplicaDriverOutput::Bounce(bounce) => self.dispatches.push(Dispatch::Bounce(bounce)),
+                ReplicaDriverOutput::AskMeta(request) => unreachable!("this meta has no groups, but a home asks {request:?}"),
                 ReplicaDriverOutput::Cleared(account, number) => self.dispatches.push(Dispatch::Cleared { account, number }),
             }
         }

@@ -5,7 +5,7 @@
 //! barrier has passed. Each room therefore has a single order of events.
 //!
 //! A home has three parts: `rooms`, `accounts` and `sessions`. Each keeps its fields private, and proposes and answers through one
-//! `HomeContext`. A function that needs a second part takes it as a parameter.
+//! `HomeContext`. A function that needs a second part takes it as a parameter. `teams` makes the first two follow the groups.
 
 mod absent;
 mod accounts;
@@ -29,6 +29,7 @@ mod proposals;
 mod refusal_counts;
 mod rooms;
 mod sessions;
+mod teams;
 mod unlogged_answers;
 
 use std::sync::Arc;
@@ -42,12 +43,14 @@ use crate::delivery::frame::Frame;
 use crate::delivery::request::RequestKind;
 use crate::edge::Bounce;
 use crate::incarnation::Incarnation;
+use crate::meta::TeamRequest;
 use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::shard::{AppliedEntry, Shard};
 use accounts::Accounts;
 use context::{Commit, Shared};
 use rooms::Rooms;
 use sessions::Sessions;
+use teams::Reconciliation;
 
 pub use accounts::queries::{AccountRead, ArchiveJob, ReadJob, ReadResult};
 pub use consultations::{Consulting, QuestionId, VERDICT_MS_MAX};
@@ -85,6 +88,8 @@ pub enum HomeOutput {
     /// Report to meta that this shard has removed a deleted account from all its rooms. The `u64` is the number that meta gave
     /// the deletion.
     Cleared(BareJid, u64),
+    /// Send this request about groups to meta's leader. Nothing waits for its answer.
+    AskMeta(Box<TeamRequest>),
     /// Run a query on the archive files, and pass the result to [`Home::was_read`].
     Read(Reading),
     /// Read a page of the feed from the archive files, and pass it to [`crate::Replica::feed_was_read`].
@@ -156,6 +161,7 @@ struct Parts {
     rooms: Rooms,
     accounts: Accounts,
     sessions: Sessions,
+    teams: Reconciliation,
 }
 
 impl Home {
@@ -165,7 +171,12 @@ impl Home {
         let mut shared = Shared::new(start, settings, shard);
         shared.context(shard, out).propose(ShardChange::Activate { home: me, activation, rewinds, packs: true }, None);
 
-        let parts = Parts { rooms: Rooms::default(), accounts: Accounts::new(), sessions: Sessions::new(shard) };
+        let parts = Parts {
+            rooms: Rooms::default(),
+            accounts: Accounts::new(),
+            sessions: Sessions::new(shard),
+            teams: Reconciliation::default(),
+        };
         Home { activation, shared, parts, next_pack: 0 }
     }
 
@@ -220,7 +231,7 @@ impl Home {
         out: &mut Vec<HomeOutput>,
     ) -> bool {
         let home = &mut self.shared.context(shard, out);
-        let Parts { rooms, accounts, sessions } = &mut self.parts;
+        let Parts { rooms, accounts, sessions, teams } = &mut self.parts;
 
         let is_ours = match entry.change {
             ShardChange::Activate { home: node, activation, .. } if node == home.shared.me && activation == self.activation => {
@@ -250,6 +261,7 @@ impl Home {
         let commit = Commit { index, change: &entry.change, applied, is_ours, now };
         sessions.committed(home, &commit);
         rooms.committed(home, &commit);
+        teams.committed(&commit);
         sessions.note_availability(home, commit.change);
         sessions.announce_availability(home);
         self.parts.release(home);
@@ -288,8 +300,11 @@ impl Home {
         parts.sessions.tick(home, &mut parts.accounts, now);
         home.shared.absent.tick(now, home.shared.settings.grace_ms);
 
+        // The revision goes into the log before the deletion that has raised it.
+        parts.teams.follow_meta(home);
+
         // Deletions and expired bans come first, because they change how the held requests are decided.
-        parts.accounts.clear_deleted_accounts(home, &mut parts.rooms, now);
+        parts.accounts.clear_deleted_accounts(home, &mut parts.rooms, parts.teams.compared(), now);
         parts.rooms.expire_bans_and_mutes(home);
         parts.give_up_lookups(home, now);
 
@@ -299,8 +314,14 @@ impl Home {
 
     /// Whether [`Home::tick`] has nothing to do for the next `ms` milliseconds, unless an event arrives.
     pub fn can_rest(&self, ms: u64) -> bool {
-        let Parts { rooms, accounts, sessions } = &self.parts;
-        let deadlines = [self.shared.next_deadline(), rooms.next_deadline(), accounts.next_deadline(), sessions.next_deadline()];
+        let Parts { rooms, accounts, sessions, teams } = &self.parts;
+        let deadlines = [
+            self.shared.next_deadline(),
+            rooms.next_deadline(),
+            accounts.next_deadline(),
+            sessions.next_deadline(),
+            teams.next_deadline(&self.shared.directory),
+        ];
         deadlines.into_iter().flatten().all(|deadline| deadline > self.shared.clock.plus(ms))
     }
 

@@ -384,6 +384,13 @@ impl Replica {
         }
     }
 
+    /// Logs some more differences from meta's groups, if this replica is the home. Call this after each tick.
+    pub fn follow_teams(&mut self, context: &Context, out: &mut Vec<HomeOutput>) {
+        if let Some(home) = &mut self.home {
+            home.follow_teams(&self.shard, context, out);
+        }
+    }
+
     /// Deletes expired messages from the rooms' histories, if this replica is the home. See [`Home::trim_histories`].
     pub fn trim_histories(&mut self, service: &Service, now: u64, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {

@@ -74,6 +74,7 @@ pub struct Shard {
     pub(crate) has_archives: bool,
     packed: PackCursor,
     pub(crate) backend: events::BackendState,
+    team_revision: u64,
     pub(crate) ring: Ring,
     pub(crate) dirty: Dirty,
     /// What this shard adds to the node's count of each account's rooms, seats and affiliations.
@@ -107,6 +108,11 @@ impl Shard {
     /// The index of the last entry that changed a room's archive; 0 if no entry has done so.
     pub fn archived(&self) -> u64 {
         self.archived
+    }
+
+    /// The highest revision of the groups that a home has begun to follow.
+    pub fn team_revision(&self) -> u64 {
+        self.team_revision
     }
 
     /// The shard's current epoch.
@@ -188,6 +194,7 @@ impl Shard {
                 }
             }
             ShardChange::BackendSettings(settings) => self.backend.apply_settings(settings, &mut applied),
+            ShardChange::TeamRevision(revision) => self.team_revision = *revision,
             ShardChange::Pack { up_to } => self.apply_pack(up_to.clone()),
             ShardChange::Room { room, origin, change } => {
                 let (origin, change) = (origin.clone(), change.clone());

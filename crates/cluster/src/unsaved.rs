@@ -49,7 +49,7 @@ pub struct UnsavedWrites {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Writer {
     Account(BareJid),
-    /// All imports of accounts and rooms together.
+    /// All imports of accounts and rooms together, and what groups add.
     Imports,
     /// The packing of all shards together.
     Packing,

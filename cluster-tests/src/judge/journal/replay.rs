@@ -101,6 +101,7 @@ fn deed(stanza_id: &str, iq: Option<&str>, change: &ShardChange) -> Deed {
         ShardChange::Moved { from, to } => Deed::Moved { from: life(*from), to: life(*to) },
         ShardChange::Resumed { session, attachment, .. } => reattach(session.id, *attachment),
         ShardChange::BackendSettings(settings) => Deed::BackendSettings { settings: ChosenSettings::of(settings) },
+        ShardChange::TeamRevision(_) => other("team revision"),
         ShardChange::Pack { .. } => other("pack"),
         ShardChange::User { .. } => other("user"),
         ShardChange::Session { .. } => other("session"),

@@ -72,9 +72,22 @@ impl HomeContext<'_> {
         writes.push_back(Write { index, reservation });
     }
 
+    /// Whether imports and groups, which have one share together, may add records.
+    pub fn has_room_for_bulk_writes(&self) -> bool {
+        self.shared.backpressure.unsaved.as_ref().is_none_or(|unsaved| unsaved.has_room_for_imports())
+    }
+
+    /// Counts `bytes` of the newest proposal against that share.
+    pub fn count_bulk_write(&mut self, bytes: usize) {
+        if let Some(unsaved) = self.shared.backpressure.unsaved.as_ref().filter(|_| bytes > 0) {
+            let reservation = unsaved.force_reserve(bytes);
+            self.hold_until_saved(reservation);
+        }
+    }
+
     /// Whether the import of another account may begin. Counts a refusal otherwise.
     pub fn admit_import(&mut self) -> bool {
-        let has_room = self.shared.backpressure.unsaved.as_ref().is_none_or(|unsaved| unsaved.has_room_for_imports());
+        let has_room = self.has_room_for_bulk_writes();
         self.shared.refused.unsaved += u64::from(!has_room);
         has_room
     }

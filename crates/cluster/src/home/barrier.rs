@@ -19,6 +19,7 @@ use super::sessions::resumption::caught_up;
 use super::{HomeOutput, Parts};
 use crate::delivery::answer::Answer;
 use crate::delivery::frame::{Direct, Frame};
+use crate::meta::TeamRequest;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
 
@@ -37,6 +38,8 @@ pub struct Unlogged {
     pub letters: Vec<Letter>,
     /// Reports that this shard has removed a deleted account from all its rooms. The `u64` is meta's number for the deletion.
     pub cleared: Option<(BareJid, u64)>,
+    /// Requests to meta about groups.
+    pub team_requests: Vec<TeamRequest>,
     /// A query to a room's archive.
     pub reading: Option<Reading>,
     /// A read of the feed of events.
@@ -170,6 +173,7 @@ impl Parts {
     pub fn release(&mut self, home: &mut HomeContext) {
         while let Some(mut unlogged) = home.shared.barrier.pop(home.shared.ahead.committed()) {
             home.out.extend(unlogged.cleared.take().map(|(account, number)| HomeOutput::Cleared(account, number)));
+            home.out.extend(unlogged.team_requests.drain(..).map(Box::new).map(HomeOutput::AskMeta));
             home.out.extend(unlogged.reading.take().map(|reading| HomeOutput::Read(reading.of_committed(home.shard))));
             home.out.extend(unlogged.looking_up.take().map(|asked| HomeOutput::LookUp(asked.of_committed(home.shard))));
             home.out.extend(std::mem::take(&mut unlogged.letters).into_iter().map(Box::new).map(HomeOutput::Letter));

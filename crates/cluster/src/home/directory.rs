@@ -5,7 +5,7 @@ use conclave_muc::OwnDomains;
 use conclave_xmpp::{BareJid, Jid};
 
 use crate::ShardMap;
-use crate::meta::{Meta, OpenDeletions};
+use crate::meta::{Meta, OpenDeletions, Teams};
 
 /// The accounts of the service, as one shard sees them.
 #[derive(Clone, Debug)]
@@ -20,13 +20,22 @@ pub struct Directory {
     pub being_deleted: OpenDeletions,
     /// Which addresses are remote.
     pub domains: OwnDomains,
+    /// The groups of accounts.
+    pub teams: Teams,
 }
 
 impl Directory {
     /// The directory for `shard`.
     pub fn of(meta: &Meta, shard: u16, domains: OwnDomains) -> Directory {
         let being_deleted = meta.deleted_accounts().clone();
-        Directory { shard, map: ShardMap::new(meta.shards()), accounts: meta.accounts().clone(), being_deleted, domains }
+        Directory {
+            shard,
+            map: ShardMap::new(meta.shards()),
+            accounts: meta.accounts().clone(),
+            being_deleted,
+            domains,
+            teams: meta.teams().clone(),
+        }
     }
 }
 
@@ -39,6 +48,7 @@ impl Default for Directory {
             accounts: Accounts::default(),
             being_deleted: OpenDeletions::default(),
             domains: OwnDomains::default(),
+            teams: Teams::default(),
         }
     }
 }

@@ -60,6 +60,8 @@ impl Parts {
             // A request of these kinds shows that the session is no longer parked: it reconnected, ended or changed nodes.
             self.rooms.unpark(session);
         }
+
+        self.reconcile_for(home, request, context);
         self.dispatch(home, asking, found, context);
     }
 
@@ -106,7 +108,7 @@ impl Parts {
             ),
             RequestKind::Events(query) => home.ask_feed(*query, asking),
             RequestKind::BackendSettings => home.tell_backend_settings(asking),
-            RequestKind::Teams(_) => home.tell(asking, Verdict::Declined),
+            RequestKind::Teams(query) => self.teams.tell_progress(home, query, asking),
             RequestKind::Gap(gap) => self.accounts.notify_of_gap(home, gap, asking, context),
             RequestKind::Envelopes(from, envelopes) => self.accounts.take_envelopes(home, *from, envelopes, asking, context),
             RequestKind::Push(request) => self.accounts.ask_push(home, request, asking),

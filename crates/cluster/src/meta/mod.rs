@@ -224,10 +224,12 @@ impl Meta {
         Lives::new(newest.map(|incarnation| (incarnation, self.is_current(incarnation))), self.last_node)
     }
 
-    /// Whether `other` agrees on the nodes' current incarnations and on the deleted accounts. A shard's replica needs only these
-    /// parts of meta.
+    /// Whether `other` agrees on the nodes' current incarnations, the deleted accounts and the groups. A shard's replica needs
+    /// only these parts of meta.
     pub fn has_lives_of(&self, other: &Meta) -> bool {
-        self.incarnations() == other.incarnations() && self.deleted_accounts.is_clone_of(&other.deleted_accounts)
+        self.incarnations() == other.incarnations()
+            && self.deleted_accounts.is_clone_of(&other.deleted_accounts)
+            && self.teams.revision() == other.teams.revision()
     }
 
     /// Whether `other` has the same nodes, meta voters and placements. Leaders of Raft groups need only these parts of meta.

@@ -323,6 +323,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.replica.tick(at.now, at.time, &mut self.decided);
         let context = self.context(at);
         self.replica.expire_questions(&context, &mut self.decided);
+        self.replica.follow_teams(&context, &mut self.decided);
         self.replica.trim_histories(&self.service, at.now, &mut self.decided);
         self.replica.expire_files(self.service.uploads.days, &mut self.decided);
         // The state store grows before it reuses the space of the old records.

@@ -59,6 +59,8 @@ pub enum ShardChange {
     },
     /// The shard takes these settings for the backend. Since feature level 18.
     BackendSettings(BackendSettings),
+    /// The home begins to follow this revision of the groups. Since feature level 19.
+    TeamRevision(u64),
     /// One change of one room.
     Room {
         /// The JID of the room that changes.

@@ -81,6 +81,7 @@ impl Shard {
             has_archives,
             packed,
             backend,
+            team_revision: self.team_revision,
         })
     }
 
@@ -158,13 +159,23 @@ impl Shard {
         shard.dirty.sessions = shard.sessions.clone();
         for (key, value) in records() {
             if key == HEAD {
-                let wire::shard::ShardHeader { epoch, number, time, clock, archived, has_archives, packed, backend } =
-                    wire::shard::decode_head(value)?;
+                let wire::shard::ShardHeader {
+                    epoch,
+                    number,
+                    time,
+                    clock,
+                    archived,
+                    has_archives,
+                    packed,
+                    backend,
+                    team_revision,
+                } = wire::shard::decode_head(value)?;
                 (shard.epoch, shard.number, shard.archived) = (epoch, number, archived);
                 (shard.time, shard.clock, shard.has_archives) = (time, clock, has_archives);
                 shard.dirty.packed = packed.clone();
                 shard.packed = packed;
                 shard.backend = backend;
+                shard.team_revision = team_revision;
             } else if let Some(session) = key.strip_prefix(REPEATS) {
                 let session = session.try_into().map_err(|_| Undecodable::lacks("an 8-byte session id"))?;
                 shard.repeats.put(u64::from_be_bytes(session), wire::shard::decode_repeats(value)?);

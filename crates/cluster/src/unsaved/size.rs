@@ -34,7 +34,8 @@ fn is_single_ban(moderation: &Moderation) -> bool {
     matches!(moderation.items[..], [Item::Affiliation { affiliation: Affiliation::Outcast, .. }])
 }
 
-fn of_items(items: &[Item]) -> usize {
+/// The size of changes of roles and affiliations.
+pub(crate) fn of_items(items: &[Item]) -> usize {
     let of_item = |item: &Item| match item {
         Item::Role { .. } | Item::Mute { .. } | Item::Affiliation { affiliation: Affiliation::None, .. } => 0,
         Item::Affiliation { reason, .. } => RECORD_BYTES + reason.as_ref().map_or(0, String::len),

@@ -43,6 +43,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
             encode_change(change, level)
         }
         ShardChange::BackendSettings(settings) => To::BackendSettings(events::encode_settings(settings)),
+        ShardChange::TeamRevision(revision) => To::TeamRevision(*revision),
         ShardChange::Pack { up_to } => To::Pack(proto::Pack { up_to: up_to.as_ref().map(BareJid::to_string) }),
         ShardChange::Ended(attachment) => To::Ended(attachment.0),
         ShardChange::Lost(attachment) => To::Lost(attachment.0),
@@ -103,6 +104,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
             packs: activate.packs,
         },
         From::BackendSettings(settings) => ShardChange::BackendSettings(events::decode_settings(&settings)?),
+        From::TeamRevision(revision) => ShardChange::TeamRevision(revision),
         From::Pack(pack) => ShardChange::Pack { up_to: pack.up_to.as_deref().map(BareJid::from_stored) },
         From::Ended(attachment) => ShardChange::Ended(Attachment(attachment)),
         From::Lost(attachment) => ShardChange::Lost(Attachment(attachment)),

@@ -33,6 +33,8 @@ pub struct ShardHeader {
     pub packed: PackCursor,
     /// The settings for the backend, and the newest event.
     pub(crate) backend: BackendState,
+    /// The highest revision of the groups that a home has begun to follow.
+    pub team_revision: u64,
 }
 
 /// Encodes the header record.
@@ -47,13 +49,14 @@ pub fn encode_head(head: &ShardHeader) -> Vec<u8> {
         packed_up_to: head.packed.jid().map(BareJid::to_string),
         is_packed: head.packed == PackCursor::Done,
         backend: events::encode_state(&head.backend),
+        team_revision: head.team_revision,
     }
     .encode_to_vec()
 }
 
 /// Decodes the header record.
 pub fn decode_head(bytes: &[u8]) -> Result<ShardHeader, Undecodable> {
-    let proto::Head { epoch, number, time_ms, clock_ms, archived, has_archives, packed_up_to, is_packed, backend } =
+    let proto::Head { epoch, number, time_ms, clock_ms, archived, has_archives, packed_up_to, is_packed, backend, team_revision } =
         Message::decode(bytes).map_err(Undecodable::garbled)?;
     let packed = match packed_up_to {
         _ if is_packed => PackCursor::Done,
@@ -70,6 +73,7 @@ pub fn decode_head(bytes: &[u8]) -> Result<ShardHeader, Undecodable> {
         has_archives,
         packed,
         backend,
+        team_revision,
     })
 }
 

@@ -65,6 +65,7 @@ fn entries_of_the_shard_itself_do_as_well() {
         ShardChange::Activate { home: Incarnation { node: 3, number: 4 }, activation: 5, rewinds: true, packs: true },
         ShardChange::Pack { up_to: Some(bare("r@c")) },
         ShardChange::Pack { up_to: None },
+        ShardChange::TeamRevision(7),
         ShardChange::Ended(Attachment(6)),
         ShardChange::Lost(Attachment(7)),
         ShardChange::Moved { from: Attachment(8), to: Attachment(9) },

@@ -34,9 +34,22 @@ pub struct MemberUpdate {
 }
 
 impl MemberUpdate {
-    /// The change to log, if any. It stays out of the moderation log, where a large group would displace all else.
-    pub fn change(&self) -> Option<Change> {
-        (!self.items.is_empty()).then(|| Change::Moderate(Moderation { actor: None, items: self.items.clone(), is_noted: false }))
+    /// The changes to log, of up to `items_max` items each. They stay out of the moderation log, where a large group would displace
+    /// all else.
+    pub fn changes(&self, items_max: usize) -> impl Iterator<Item = Change> {
+        self.items
+            .chunks(items_max)
+            .map(|items| Change::Moderate(Moderation { actor: None, items: items.to_vec(), is_noted: false }))
+    }
+}
+
+impl Moderation {
+    /// Whether a group may have to grant or take back memberships afterwards: a record goes, or that of a domain changes.
+    pub fn matters_to_teams(&self) -> bool {
+        self.items.iter().any(|item| match item {
+            Item::Affiliation { jid, affiliation, .. } => *affiliation == Affiliation::None || jid.local().is_none(),
+            Item::Role { .. } | Item::Mute { .. } => false,
+        })
     }
 }
 

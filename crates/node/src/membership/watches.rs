@@ -13,7 +13,7 @@ use tokio::time::sleep;
 /// makes one per shard.
 const PLACES_PAUSE: Duration = Duration::from_millis(100);
 
-/// A watch of meta that fires only when the live incarnations or the deleted accounts change.
+/// A watch of meta that fires only when the live incarnations, the deleted accounts or the groups change.
 pub fn lives(meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<Arc<Meta>> {
     narrowed(meta, Meta::has_lives_of, None)
 }

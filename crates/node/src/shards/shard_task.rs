@@ -5,6 +5,7 @@ mod group;
 mod reads;
 mod replicas;
 mod streams;
+mod teams;
 
 use std::collections::VecDeque;
 use std::future::{Future, pending};
@@ -120,7 +121,7 @@ pub struct ShardContext {
     pub cluster: Cluster,
     pub me: watch::Receiver<Incarnation>,
     pub meta: watch::Receiver<Arc<Meta>>,
-    /// A watch of meta that fires only when the live incarnations or the deleted accounts change.
+    /// A watch of meta that fires only when the live incarnations, the deleted accounts or the groups change.
     pub lives: watch::Receiver<Arc<Meta>>,
     /// The queue of the task that returns undelivered user-to-user stanzas to their senders.
     pub bounces: mpsc::Sender<Bounce>,
@@ -455,6 +456,7 @@ impl ShardTask {
                     // report later.
                     let _ = self.shared.cleared.try_send((account, number, self.shard));
                 }
+                ReplicaDriverOutput::AskMeta(request) => self.ask_meta(*request),
                 ReplicaDriverOutput::Read(reading) => self.read(reading),
                 ReplicaDriverOutput::ReadFeed(read) => self.read_feed(read),
                 ReplicaDriverOutput::ConfirmSettings { epoch } => self.confirm_settings(epoch),

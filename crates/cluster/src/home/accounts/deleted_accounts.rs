@@ -68,6 +68,8 @@ struct Report {
     told: Option<u64>,
     /// The envelopes from before the removal that are still unconfirmed. They must not reach the next account of that name.
     unconfirmed: Vec<(u16, u64)>,
+    /// A revision of the groups that lacks the account, until the home has compared it. The next account must find no mark.
+    team_revision: Option<u64>,
 }
 
 impl Accounts {
@@ -109,8 +111,8 @@ impl Accounts {
     }
 
     /// Continues to remove deleted accounts from this shard, and reports each finished one to meta. `now` is the home's monotonic
-    /// time in milliseconds.
-    pub fn clear_deleted_accounts(&mut self, home: &mut HomeContext, rooms: &mut Rooms, now: u64) {
+    /// time in milliseconds. `teams_compared` is the revision of the groups up to which all removals are proposed.
+    pub fn clear_deleted_accounts(&mut self, home: &mut HomeContext, rooms: &mut Rooms, teams_compared: u64, now: u64) {
         if !home.serves() {
             return;
         }
@@ -123,21 +125,28 @@ impl Accounts {
 
             if self.clear_account(home, rooms, &account, number) {
                 let unconfirmed = self.unconfirmed(home, None);
-                self.deleted_accounts.cleared.insert(number, Report { account, told: None, unconfirmed });
+                let team_revision = Some(home.shared.directory.teams.revision()).filter(|due| *due > teams_compared);
+                self.deleted_accounts.cleared.insert(number, Report { account, told: None, unconfirmed, team_revision });
             } else {
                 self.deleted_accounts.clearing.insert(number, account);
             }
         }
 
-        self.report_cleared(home, now);
+        self.report_cleared(home, teams_compared, now);
     }
 
-    fn report_cleared(&mut self, home: &mut HomeContext, now: u64) {
+    fn report_cleared(&mut self, home: &mut HomeContext, teams_compared: u64, now: u64) {
         for (number, mut report) in self.deleted_accounts.take_reports(home.shared.directory.shard) {
+            if report.team_revision.take_if(|due| *due <= teams_compared).is_some() {
+                // Until now, the account's colleagues have sent it their presences.
+                report.unconfirmed = self.unconfirmed(home, None);
+            }
+            let is_unmarked = report.team_revision.is_none();
+
             report.unconfirmed = self.unconfirmed(home, Some(report.unconfirmed.as_slice()));
             let is_confirmed = report.unconfirmed.is_empty() || planted::is(Bug::ClearedEarly);
 
-            if is_confirmed && report.told.is_none_or(|told| now >= told + TELL_AGAIN_MS) {
+            if is_unmarked && is_confirmed && report.told.is_none_or(|told| now >= told + TELL_AGAIN_MS) {
                 // Tell meta that the account is removed, but only after a barrier. Another replica may have become the home
                 // unnoticed, and may have added the account to more rooms.
                 home.queue(Unlogged { cleared: Some((report.account.clone(), number)), ..Unlogged::default() });

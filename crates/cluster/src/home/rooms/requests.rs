@@ -18,6 +18,7 @@ use crate::home::consultations;
 use crate::home::context::HomeContext;
 use crate::home::full_disk;
 use crate::home::lookups::Found;
+use crate::home::teams::AttachedTeams;
 use crate::room_quota::{Claim, RoomCount};
 use crate::shard::entry::ShardChange;
 use crate::unsaved::size;
@@ -64,7 +65,8 @@ impl Rooms {
         let guard = Guard { verdict, ..home.guard(room) };
         let asked = conclave_muc::RoomRequest { revisions, guard, ..request.as_room_request(at, stanza.clone()) };
 
-        match judged.decide(&asked, &at_entry) {
+        let teams = AttachedTeams { teams: &home.shared.directory.teams, room: &judged };
+        match judged.decide(&asked, &at_entry).and_then(|outcome| teams.check(outcome)) {
             Ok(Outcome::Send(_)) if is_delivered => home.done(asking),
             Ok(Outcome::Send(_)) if home.replies_with_stanza_id(stanza) => {
                 home.answer_retried_post(room, stanza, &asked, asking, &at_entry)

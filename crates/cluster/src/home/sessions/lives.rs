@@ -145,6 +145,7 @@ fn changes_of(change: &ShardChange, room: &Room) -> Vec<Change> {
         ShardChange::Activate { .. }
         | ShardChange::Pack { .. }
         | ShardChange::BackendSettings(_)
+        | ShardChange::TeamRevision(_)
         | ShardChange::Room { .. }
         | ShardChange::Resumed { .. }
         | ShardChange::Session { .. }

@@ -57,6 +57,7 @@ impl Sessions {
             ShardChange::Activate { .. }
             | ShardChange::Pack { .. }
             | ShardChange::BackendSettings(_)
+            | ShardChange::TeamRevision(_)
             | ShardChange::Room { .. }
             | ShardChange::Lost(_)
             | ShardChange::User { .. } => return,

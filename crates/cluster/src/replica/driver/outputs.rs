@@ -11,6 +11,7 @@ use crate::delivery::request::RequestKind;
 use crate::edge::Bounce;
 use crate::feed::ShardPage;
 use crate::home::{self, AccountRead, Counting, FeedRead, LookingUp, ReadResult, Reading};
+use crate::meta::TeamRequest;
 use crate::room_quota::ReplicaCount;
 use crate::wire::delivery::ToEdge;
 
@@ -42,6 +43,8 @@ pub enum ReplicaDriverOutput<O> {
     Letter(Box<Letter>),
     /// Report to meta that all rooms of this shard have forgotten this deleted account. The `u64` identifies the deletion.
     Cleared(BareJid, u64),
+    /// Send this request about groups to meta's leader. Nothing waits for its answer.
+    AskMeta(Box<TeamRequest>),
     /// Run a query on the archive files, and pass the result to [`ReplicaDriver::was_read`].
     Read(Reading),
     /// Read a page of the feed from the archive files, and pass it to [`ReplicaDriver::feed_was_read`].
@@ -151,6 +154,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                 (home::HomeOutput::Cleared(account, number), _) => {
                     self.out.push_back(ReplicaDriverOutput::Cleared(account, number))
                 }
+                (home::HomeOutput::AskMeta(request), _) => self.out.push_back(ReplicaDriverOutput::AskMeta(request)),
                 (home::HomeOutput::ReadAccount(read), _) => self.out.push_back(ReplicaDriverOutput::ReadAccount(read)),
                 (home::HomeOutput::ReadFeed(read), _) => self.out.push_back(ReplicaDriverOutput::ReadFeed(read)),
                 (home::HomeOutput::ConfirmSettings { epoch }, _) => {

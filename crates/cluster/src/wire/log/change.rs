@@ -205,6 +205,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
         From::Activate(_)
         | From::Pack(_)
         | From::BackendSettings(_)
+        | From::TeamRevision(_)
         | From::Ended(_)
         | From::Lost(_)
         | From::Moved(_)

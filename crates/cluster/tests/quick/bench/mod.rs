@@ -216,6 +216,7 @@ impl Bench {
                     self.frames.extend(frame.index.map(|_| self.last_frame.clone()));
                 }
                 HomeOutput::Cleared(account, _) => delivered.push(format!("cleared: {account}")),
+                HomeOutput::AskMeta(request) => delivered.push(format!("meta: {request:?}")),
                 HomeOutput::Read(reading) => {
                     let Ok(answer) = archive::answer(&reading.query, &InMemory(self.kept()));
                     delivered.extend(answer.iter().map(|stanza| format!("read: {stanza:?}")));

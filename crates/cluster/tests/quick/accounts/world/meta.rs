@@ -64,7 +64,14 @@ impl World {
         let domains = self.context.service.domains.clone();
         let lives = Lives::new(self.nodes.values().map(|node| (node.me, node.is_living)), 2);
         self.at_home(shard, |replica, out| {
-            replica.note_directory(Directory { shard: shard as u16, map: ShardMap::new(2), accounts, being_deleted, domains });
+            replica.note_directory(Directory {
+                shard: shard as u16,
+                map: ShardMap::new(2),
+                accounts,
+                being_deleted,
+                domains,
+                teams: Default::default(),
+            });
             replica.note_deleted_accounts(deleted);
             replica.living(lives, out);
         });
