@@ -130,6 +130,10 @@ pub enum AccountRefusal {
     Reserved(BareJid),
     /// The account is a console admin, which only the admin socket may check or change.
     ConsoleAdmin(BareJid),
+    /// The account would be a console admin whose source is tokens.
+    AdminByToken(BareJid),
+    /// The account of a console admin has changed since a node checked its password, or its login has ended.
+    StaleLogin,
     /// The invitation is unknown, used or expired.
     BadInvitation,
     /// The invitation is only for this account.
@@ -296,6 +300,12 @@ impl fmt::Display for AccountRefusal {
                 "{jid} is a console admin, so this needs the command `conclave user` on a node; admins change their own \
                  password in the console"
             ),
+            AccountRefusal::AdminByToken(jid) => write!(
+                f,
+                "{jid} cannot be a console admin with the source token, because the issuer can sign for any name; use another \
+                 account, or an API token"
+            ),
+            AccountRefusal::StaleLogin => f.write_str("the account has just changed; log in again"),
             AccountRefusal::Reserved(jid) => write!(f, "the name {jid} is reserved; choose another one"),
             AccountRefusal::BadInvitation => f.write_str("the invitation is unknown, used or expired; ask for a new one"),
             AccountRefusal::InvitedAs(jid) => write!(f, "the invitation is only valid for the account {jid}"),

@@ -117,6 +117,9 @@ settings! {
     /// uses TLS, with `certificate` [default: none]
     pub api: Vec<SocketAddr> = vec![],
         list(address, "a list of IP addresses with ports, such as \"127.0.0.1:9280\" or \"[::]:9280\""), Node, Monitoring + 1;
+    /// Load balancers that send the PROXY protocol to `api`. Connections from these addresses must start with a PROXY header; all
+    /// others must not. Without it, all callers behind a load balancer share the limits of one address [default: none]
+    pub api_proxy_protocol_from: Vec<Network> = vec![], list(network, NETWORKS), Node, Monitoring + 1;
     /// Load balancers that send the client's address by the PROXY protocol, version 1 or 2. Connections from these addresses must
     /// start with a PROXY header; all others must not [default: none]
     pub proxy_protocol_from: Vec<Network> = vec![], list(network, NETWORKS), Node, Listeners;

@@ -231,8 +231,9 @@ impl Running {
         };
         let running = Running { node: Arc::new(node), _socket: socket };
         tasks::spawn(admin::listener::serve(admin, running.node.clone()));
+        let logins = clients::logins(&running.node);
         for listener in for_api {
-            api::start(listener, &running.node, tls.as_ref());
+            api::start(listener, &running.node, tls.as_ref(), &logins);
         }
         vital::spawn("the account deletion watcher", clients::end_deleted(running.node.clone()));
         vital::spawn("the drain watcher", drain::follow(running.node.clone()));
@@ -259,7 +260,7 @@ impl Running {
         let transport = Transport::start(&running.node, setup, &forwarding, for_peers);
         vital::spawn("the probes of the dependencies", dependencies::watch_all(running.node.clone(), transport.clone(), backend));
         gateway::start(&running.node, transport);
-        clients::take(&running.node, tls.as_ref(), web_chat, entrances);
+        clients::take(&running.node, tls.as_ref(), web_chat, &logins, entrances);
         health.serves(&running.node);
         given_up.disarm();
         running.say_where();

@@ -12,7 +12,7 @@ pub enum RemoteEnd {
 
 impl RemoteEnd {
     /// The client's own address, unless a proxy hides it.
-    pub(crate) fn address(self) -> Option<IpAddr> {
+    pub fn address(self) -> Option<IpAddr> {
         matches!(self, RemoteEnd::At(_)).then(|| self.peer())
     }
 

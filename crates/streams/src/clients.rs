@@ -92,12 +92,12 @@ pub fn take(
     node: &Arc<Node>,
     tls: Option<&watch::Receiver<Tls>>,
     web_chat: Option<Arc<WebChat>>,
+    logins: &Arc<Logins>,
     listeners: impl Iterator<Item = (TcpListener, Entrance)>,
 ) {
     let Limits { connections_max, connections_per_address_max, .. } = node.settings.limits;
     let places = ConnectionSlots::for_clients(connections_max, connections_per_address_max);
     descriptors::reserve_for(node.hub.shards().len());
-    let logins = logins(node);
     let registrar = registrar(node);
     let parking = node.new_parking();
     tasks::spawn(parking.clone().take_migrations(node.hub.peers.standby.migrations()));
@@ -181,7 +181,8 @@ fn registrar(node: &Node) -> Arc<Registrar> {
     )
 }
 
-fn logins(node: &Node) -> Arc<Logins> {
+/// Creates a rate limiter for logins. The listeners of clients and of the HTTP API share one.
+pub fn logins(node: &Node) -> Arc<Logins> {
     Arc::new(Logins::new(&node.settings.limits, node.metrics.clone()))
 }
 

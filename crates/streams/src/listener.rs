@@ -23,7 +23,7 @@ use crate::turned_away::Farewells;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Timeout for reading the PROXY header. A load balancer sends the header at once, but packets may be lost.
-const HEADER_MAX: Duration = Duration::from_secs(5);
+pub const HEADER_MAX: Duration = Duration::from_secs(5);
 
 /// What a listener does with its connections.
 pub trait Service: Send + Sync + 'static {

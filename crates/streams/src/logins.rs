@@ -67,7 +67,7 @@ impl Logins {
     }
 
     /// Runs `check` only after the rate limiter, so a directory or an issuer gets no guess that the limiter refuses.
-    pub(crate) async fn check_in_turn<T>(
+    pub async fn check_in_turn<T>(
         &self,
         client: RemoteEnd,
         account: Option<&BareJid>,

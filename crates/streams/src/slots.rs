@@ -80,7 +80,7 @@ impl ConnectionSlots {
 
 impl ConnectionSlot {
     /// Counts the connection against the limit of its address, unless that is unknown or has been done.
-    pub(crate) fn count_for(&mut self, address: Option<IpAddr>) -> Result<(), TurnedAway> {
+    pub fn count_for(&mut self, address: Option<IpAddr>) -> Result<(), TurnedAway> {
         let Some(source) = address.filter(|_| self.source.is_none()).map(LoginSource::of) else { return Ok(()) };
 
         let mut by_source = self.by_source.locked();

@@ -269,11 +269,13 @@ mod tests {
         };
         assert_eq!(
             new(&["rooms", "all"], 1),
-            "unknown permission \"all\"; valid permissions are rooms, messages, accounts, cluster, archive, moderate, events"
+            "unknown permission \"all\"; valid permissions are rooms, messages, accounts, cluster, archive, moderate, events, \
+             groups, operate, settings, announce"
         );
         assert_eq!(
             new(&[], 1),
-            "a token needs at least one of these permissions: rooms, messages, accounts, cluster, archive, moderate, events"
+            "a token needs at least one of these permissions: rooms, messages, accounts, cluster, archive, moderate, events, \
+             groups, operate, settings, announce"
         );
         assert_eq!(new(&["rooms"], 0), "a token must be valid for 1 to 3650 days, not 0");
         assert_eq!(new(&["rooms"], 3_651), "a token must be valid for 1 to 3650 days, not 3651");

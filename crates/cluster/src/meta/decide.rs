@@ -16,6 +16,13 @@ pub(super) type Decided = Result<(Vec<MetaChange>, MetaDone), MetaRefusal>;
 impl Meta {
     /// Decides a request. The returned changes form one log entry; they are empty if the state is already as requested.
     pub fn decide(&self, request: &MetaRequest) -> Decided {
+        let (mut changes, done) = self.dispatch(request)?;
+        let ended_logins = self.protect_admins(request, &changes)?;
+        changes.extend(ended_logins);
+        Ok((changes, done))
+    }
+
+    fn dispatch(&self, request: &MetaRequest) -> Decided {
         if !self.has_begun() && !matches!(request, MetaRequest::Begin { .. }) {
             return Err(MetaRefusal::NotBegun);
         }
@@ -37,6 +44,7 @@ impl Meta {
             MetaRequest::Cleared { account, cleared } => return Ok((self.cleared(account, cleared), MetaDone::Done)),
             MetaRequest::AddApiToken { name, token } => return self.add_api_token(name, token),
             MetaRequest::DeleteApiToken { name } => return self.delete_api_token(name),
+            MetaRequest::Console(request) => return self.decide_console(request),
             MetaRequest::BackedUp { seconds } => {
                 // Record the backup's time only from this feature level on, because older nodes cannot decode
                 // `MetaChange::BackedUp`.

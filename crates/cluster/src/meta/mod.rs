@@ -10,6 +10,8 @@ mod account_requests;
 mod actor;
 mod api_tokens;
 mod balance;
+mod console_admins;
+mod console_logins;
 pub mod decide;
 mod deleted_accounts;
 mod drain;
@@ -55,6 +57,8 @@ pub use account_invitations::{
 };
 pub use actor::Actor;
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
+pub use console_admins::ConsoleRequest;
+pub use console_logins::{CheckedLogin, ConsoleLogin, LoginDigest};
 pub use deleted_accounts::{Deletion, OpenDeletions};
 pub use drain::StopWishes;
 pub use feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST};
@@ -97,6 +101,8 @@ pub struct Meta {
     pub(crate) token_deletions: TokenDeletions,
     pub(crate) teams: Teams,
     pub(crate) service: ServiceSettings,
+    /// The logins of console admins.
+    pub(crate) console_logins: Arc<BTreeMap<LoginDigest, ConsoleLogin>>,
     /// The tokens for the HTTP API, by name.
     pub(crate) api_tokens: BTreeMap<String, ApiToken>,
     /// The invitations to create accounts. Clones share them, because each entry clones this state.
@@ -166,6 +172,8 @@ pub enum MetaChange {
     Deletion(BareJid, Deletion),
     /// Sets the API token of this name; `None` deletes it. Since feature level 3.
     ApiToken(String, Option<ApiToken>),
+    /// Adds the login of a console admin; `None` ends it. Since feature level 19.
+    ConsoleLogin(LoginDigest, Option<ConsoleLogin>),
     /// Records the time of the latest backup, in seconds since 1970. Since feature level 3.
     BackedUp(u64),
     /// Adds an invitation to create an account; `None` removes it. Since feature level 12.
@@ -275,6 +283,7 @@ impl Meta {
             }
             MetaChange::ApiToken(name, Some(token)) => drop(self.api_tokens.insert(name.clone(), token.clone())),
             MetaChange::ApiToken(name, None) => drop(self.api_tokens.remove(name)),
+            MetaChange::ConsoleLogin(digest, login) => self.set_console_login(digest, login.as_ref()),
             MetaChange::BackedUp(seconds) => self.last_backup = *seconds,
             MetaChange::TokenDeletion(account, time) => self.token_deletions.set(account, *time),
             MetaChange::Invitation(digest, Some(new)) => drop(Arc::make_mut(&mut self.invitations).insert(*digest, new.clone())),

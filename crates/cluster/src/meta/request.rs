@@ -6,8 +6,8 @@ use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::BareJid;
 
 use super::{
-    AccountInvitation, ApiToken, Authority, Deletion, FirstLogin, InvitationDigest, InvitationId, InvitationUse, Location, Move,
-    ServiceSettings, TeamRefusal, TeamRequest,
+    AccountInvitation, ApiToken, Authority, ConsoleRequest, Deletion, FirstLogin, InvitationDigest, InvitationId, InvitationUse,
+    Location, Move, ServiceSettings, TeamRefusal, TeamRequest,
 };
 use crate::incarnation::Incarnation;
 
@@ -163,6 +163,8 @@ pub enum MetaRequest {
         /// The name of the API token to revoke.
         name: String,
     },
+    /// A request that concerns console admins.
+    Console(Box<ConsoleRequest>),
     /// A backup of the cluster was made.
     BackedUp {
         /// When the backup was made, in seconds since 1970.

@@ -54,6 +54,8 @@ impl Meta {
             // Meta waits for only one node to register before it places the shards that the backup lacks.
             wait_for: 1,
             authority: Some(new.authority),
+            // They may have ended since the backup.
+            console_logins: Default::default(),
             last_node: node,
             nodes: [(node, NodeEntry::invited(new.peer))].into(),
             meta_voters: vec![node],
@@ -157,7 +159,7 @@ fn is_room_part(key: &[u8], part: &[u8]) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use conclave_muc::Origin;
     use conclave_xmpp::{FullJid, Session};
 
@@ -166,7 +168,7 @@ mod tests {
     use super::*;
     use crate::shard::entry::{ShardChange, ShardEntry};
 
-    fn new_cluster(shards: &[u16], last_node: u32) -> NewCluster {
+    pub(in crate::meta) fn new_cluster(shards: &[u16], last_node: u32) -> NewCluster {
         NewCluster {
             name: "new".to_owned(),
             authority: Authority { certificate: "new".to_owned(), key: "new".to_owned() },

@@ -15,6 +15,7 @@ const NODE: &[u8] = b"node/";
 const PLACE: &[u8] = b"place/";
 const ACCOUNT: &[u8] = b"account/";
 const DEPARTED: &[u8] = b"departed/";
+const CONSOLE_LOGIN: &[u8] = b"console-login/";
 const API_TOKEN: &[u8] = b"token/";
 const INVITATION: &[u8] = b"invitation/";
 const TOKEN_DELETION: &[u8] = b"token-deletion/";
@@ -50,6 +51,9 @@ impl Meta {
             (key(DEPARTED, account.as_str().as_bytes()), wire::meta::encode_deletion_record(account, deletion))
         };
         records.extend(self.deleted_accounts.iter().map(deleted));
+        for (digest, login) in self.console_logins.iter() {
+            records.push((key(CONSOLE_LOGIN, digest), wire::meta::encode_console_login_record(digest, login)));
+        }
         let token = |(name, token): (&String, &ApiToken)| {
             (key(API_TOKEN, name.as_bytes()), wire::meta::encode_api_token_record(name, token))
         };
@@ -78,6 +82,8 @@ impl Meta {
             } else if key.starts_with(DEPARTED) {
                 let (account, deletion) = wire::meta::decode_deletion_record(value)?;
                 meta.deleted_accounts.set(account, deletion);
+            } else if key.starts_with(CONSOLE_LOGIN) {
+                meta.apply(&wire::meta::decode_console_login_record(value)?);
             } else if key.starts_with(API_TOKEN) {
                 let (name, token) = wire::meta::decode_api_token_record(value)?;
                 meta.api_tokens.insert(name, token);

@@ -1,5 +1,6 @@
 //! The log entries and stored records of the meta group as bytes (`proto/meta.proto`). The generated types never leave this module.
 
+mod console;
 mod logins;
 mod requests;
 mod teams;
@@ -13,6 +14,7 @@ use crate::meta::{
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
+pub(crate) use console::{decode_console_login_record, encode_console_login_record};
 pub(crate) use logins::{
     decode_invitation_record, decode_token_deletion_record, encode_invitation_record, encode_token_deletion_record,
 };
@@ -53,6 +55,8 @@ fn encode_change(change: &MetaChange) -> proto::change::Change {
         MetaChange::Deletion(account, deletion) => To::Departed(encode_deletion(account, deletion)),
         MetaChange::ApiToken(name, Some(token)) => To::ApiToken(encode_api_token(name, token)),
         MetaChange::ApiToken(name, None) => To::ApiTokenGone(name.clone()),
+        MetaChange::ConsoleLogin(digest, Some(login)) => To::ConsoleLogin(console::encode_login(digest, login)),
+        MetaChange::ConsoleLogin(digest, None) => To::ConsoleLoginGone(digest.to_vec()),
         MetaChange::BackedUp(seconds) => To::BackedUp(*seconds),
         MetaChange::TokenDeletion(account, time) => To::TokenDeletion(logins::encode_token_deletion(account, *time)),
         MetaChange::Invitation(digest, Some(invitation)) => To::AccountInvitation(logins::encode_invitation(digest, invitation)),
@@ -90,6 +94,8 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
             MetaChange::ApiToken(name, Some(token))
         }
         From::ApiTokenGone(name) => MetaChange::ApiToken(name, None),
+        From::ConsoleLogin(login) => console::decode_login(login)?,
+        From::ConsoleLoginGone(digest) => MetaChange::ConsoleLogin(decode_digest(digest)?, None),
         From::BackedUp(seconds) => MetaChange::BackedUp(seconds),
         From::TokenDeletion(deletion) => logins::decode_token_deletion(deletion),
         From::AccountInvitation(invitation) => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_accounts::{Account, AccountRefusal, AccountRequest, Source};
-use conclave_cluster::meta::{Meta, MetaRefusal, MetaRequest};
+use conclave_cluster::meta::{Actor, ConsoleRequest, Meta, MetaRefusal, MetaRequest};
 use conclave_xmpp::sasl::{Decoy, SALT_BYTES};
 use conclave_xmpp::{BareJid, Credentials, CredentialsError, Feature};
 use tokio::sync::{Semaphore, watch};
@@ -126,19 +126,20 @@ impl AccountStore {
     }
 
     /// Changes an account's password. Its sessions stay connected.
-    pub async fn set_password(&self, name: &str, password: &str) -> Result<BareJid, AccountError> {
+    pub async fn set_password(&self, name: &str, password: &str, actor: &Actor) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
         let credentials = self.derive(password).await?;
-        self.change(AccountRequest::SetPassword(account.clone(), credentials)).await?;
+        self.change_as(AccountRequest::SetPassword(account.clone(), credentials), actor).await?;
         info!(name: "password_changed", %account, "password changed");
         Ok(account)
     }
 
     /// Sets who verifies an account's logins, and creates an outside account if needed. Its sessions stay connected.
-    pub async fn set_source(&self, name: &str, source: Source) -> Result<BareJid, AccountError> {
+    pub async fn set_source(&self, name: &str, source: Source, actor: &Actor) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
         self.wait_until_forgotten(&account).await;
-        self.change(AccountRequest::SetSource(account.clone(), self.without_password(&account), source.clone())).await?;
+        let request = AccountRequest::SetSource(account.clone(), self.without_password(&account), source.clone());
+        self.change_as(request, actor).await?;
         info!(name: "account_source_set", %account, ?source, "source of logins set");
         Ok(account)
     }
@@ -154,9 +155,9 @@ impl AccountStore {
     }
 
     /// Suspends an account, or ends its suspension. Every node ends the account's sessions when it learns of a suspension.
-    pub async fn set_suspended(&self, name: &str, is_suspended: bool) -> Result<BareJid, AccountError> {
+    pub async fn set_suspended(&self, name: &str, is_suspended: bool, actor: &Actor) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
-        self.change(AccountRequest::SetSuspended(account.clone(), is_suspended)).await.map(|()| account)
+        self.change_as(AccountRequest::SetSuspended(account.clone(), is_suspended), actor).await.map(|()| account)
     }
 
     /// Creates or updates an account from its file, and returns its generation.
@@ -176,9 +177,13 @@ impl AccountStore {
     }
 
     /// Deletes an account. Every node ends the account's sessions when it learns of the deletion.
-    pub async fn delete(&self, name: &str) -> Result<BareJid, AccountError> {
+    pub async fn delete(&self, name: &str, actor: &Actor) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
         let request = match self.meta().has(Feature::TokenDeletionTimes) {
+            // The source of an admin is never tokens, so meta needs no time.
+            _ if *actor == Actor::Socket && self.has_admin_flag(&account) => {
+                ConsoleRequest::Change(AccountRequest::Delete(account.clone())).into()
+            }
             true => MetaRequest::DeleteAccount { account: account.clone(), now: now() },
             false => MetaRequest::Account(AccountRequest::Delete(account.clone())),
         };
@@ -223,7 +228,7 @@ impl AccountStore {
         }
     }
 
-    async fn change(&self, request: AccountRequest) -> Result<(), AccountError> {
+    pub(super) async fn change(&self, request: AccountRequest) -> Result<(), AccountError> {
         // An older leader could not decode the request.
         self.meta().check_level_of_account(&request).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
         self.ask(MetaRequest::Account(request)).await?;

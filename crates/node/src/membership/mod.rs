@@ -20,6 +20,7 @@ pub mod accounts;
 pub(crate) mod authority;
 mod balance;
 mod calls;
+pub mod console_admins;
 pub(crate) mod creation;
 mod decisions;
 pub(crate) mod error;

@@ -10,6 +10,7 @@ use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::features::registration::Registration;
 use conclave_cluster::delivery::request::WhichSessions;
+use conclave_cluster::meta::Actor;
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Condition, Element, Iq, Session, Stanza, StanzaError};
 use tokio::time::{Instant, sleep, timeout};
@@ -75,10 +76,12 @@ impl Registrar {
             Registration::Remove if self.accounts.get(&account).is_some_and(|now| now.source.is_outside()) => {
                 return Err(StanzaError::new(Condition::NotAllowed).text("only an operator can delete this account"));
             }
-            Registration::Remove => _ = self.accounts.delete(account.as_str()).await.map_err(refusal)?,
+            Registration::Remove => {
+                _ = self.accounts.delete(account.as_str(), &Actor::User(account.clone())).await.map_err(refusal)?
+            }
             Registration::Password(password) => {
                 self.count_change(&account)?;
-                self.accounts.set_password(account.as_str(), &password).await.map_err(refusal)?;
+                self.accounts.set_password(account.as_str(), &password, &Actor::User(account.clone())).await.map_err(refusal)?;
 
                 let ending = tasks::spawn(end_other_sessions(self.hub.clone(), asker.session.clone()));
                 _ = timeout(REPLY_DELAY_MAX, ending).await;

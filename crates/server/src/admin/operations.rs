@@ -8,6 +8,7 @@
 
 pub mod account_moves;
 pub mod accounts;
+pub mod admins;
 pub mod affiliations;
 pub mod archive;
 pub mod cluster;

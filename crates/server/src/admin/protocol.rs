@@ -9,6 +9,7 @@ use super::backup::BackupSpace;
 use super::cluster::{ClusterStatus, Membership, Upgraded};
 use super::events::NodeEvent;
 use super::message_json::MessageJson;
+use super::operations::admins::{AdminGranted, GrantAdmin, RevokeAdmin};
 use super::operations::feed::{FeedPage, FeedRead};
 use super::operations::files::FileDelete;
 use super::operations::sessions::SessionLine;
@@ -30,6 +31,8 @@ pub enum AdminRequest {
     Status,
     UserAdd(accounts::UserPassword),
     UserPasswd(accounts::UserPassword),
+    GrantAdmin(GrantAdmin),
+    RevokeAdmin(RevokeAdmin),
     UserDel(accounts::UserDel),
     UserList(accounts::UserList),
     UserLines(accounts::UserList),
@@ -120,6 +123,10 @@ pub enum AdminResponse {
     AccountLines { accounts: Vec<suspensions::AccountLine>, more: bool },
     /// The response to `UserSuspension`.
     AccountLine(suspensions::AccountLine),
+    /// The response to `GrantAdmin`.
+    AdminGranted(AdminGranted),
+    /// `GrantAdmin` has changed nothing: no link can set the password, so the request must have one.
+    PasswordNeeded,
     /// The response to `ImportAccount`.
     AccountImport(account_moves::AccountImport),
     /// The response to `ClusterStatus`.
@@ -267,17 +274,19 @@ impl AdminRequest {
         match self {
             Self::Status => Ok(upkeep::status(target.node())),
             Self::UserAdd(request) => request.add(target.node()).await,
-            Self::UserPasswd(request) => request.set(target.node()).await,
-            Self::UserDel(request) => request.run(target.node()).await,
+            Self::UserPasswd(request) => request.set(target.node(), actor).await,
+            Self::GrantAdmin(request) => request.run(target.node()).await,
+            Self::RevokeAdmin(request) => request.run(target.node()).await,
+            Self::UserDel(request) => request.run(target.node(), actor).await,
             Self::UserList(request) => request.run(target.node()),
             Self::UserLines(request) => Ok(request.lines(target.node())),
-            Self::UserSuspend(request) => request.set(target.node(), true).await,
-            Self::UserUnsuspend(request) => request.set(target.node(), false).await,
+            Self::UserSuspend(request) => request.set(target.node(), true, actor).await,
+            Self::UserUnsuspend(request) => request.set(target.node(), false, actor).await,
             Self::UserSuspension(request) => request.show(target.node()),
             Self::ImportAccount(request) => request.run(target.node()).await,
             Self::ExportAccount(request) => request.run(target.node()).await,
             Self::UserSource(request) => request.run(target.node()),
-            Self::UserSetSource(request) => request.run(target.node()).await,
+            Self::UserSetSource(request) => request.run(target.node(), actor).await,
             Self::UserInvite(request) => request.run(target.node(), actor).await,
             Self::UserReset(request) => request.run(target.node(), actor).await.map(AdminResponse::Reset),
             Self::UserInvitations(request) => Ok(request.run(target.node())),

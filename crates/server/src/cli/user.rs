@@ -1,5 +1,6 @@
 //! `conclave user`: the accounts of a running node.
 
+mod admins;
 mod invitations;
 mod links;
 #[cfg(test)]
@@ -43,6 +44,8 @@ pub enum UserCommand {
     Import(UserImport),
     /// Change the password of an account
     Passwd(WithPassword),
+    /// Make an account a console admin, and create it if needed. Prints a link for its new password; without `web_url`, asks for one
+    Admin(admins::UserAdmin),
     /// Delete an account and close its sessions
     Del(UserDel),
     /// List all accounts, one per line
@@ -100,6 +103,7 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
         UserCommand::Passwd(account) => {
             change(&AdminRequest::UserPasswd(account.read(Typed::Twice)?), "has a new password", node)?
         }
+        UserCommand::Admin(asked) => admins::run(asked, node)?,
         UserCommand::Del(request) => change(&AdminRequest::UserDel(request.clone()), "deleted", node)?,
         UserCommand::Suspend(request) => change(&AdminRequest::UserSuspend(request.clone()), "suspended", node)?,
         UserCommand::Unsuspend(request) => change(&AdminRequest::UserUnsuspend(request.clone()), "can log in again", node)?,

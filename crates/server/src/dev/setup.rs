@@ -11,10 +11,11 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::net::TcpListener;
 
 use super::members::{FILES_OFFSET, NodeLayout};
-use super::{ACCOUNTS, DOMAIN, DevError, PASSWORD, page};
+use super::{ACCOUNTS, ADMIN, DOMAIN, DevError, PASSWORD, page};
 use crate::admin::client::AdminClient;
 use crate::admin::cluster::ClusterStatus;
 use crate::admin::operations::accounts::{UserList, UserPassword};
+use crate::admin::operations::admins::GrantAdmin;
 use crate::admin::operations::settings::SetSetting;
 use crate::admin::{AdminRequest, AdminResponse, NodeStatus, Reason};
 use crate::args::DevArgs;
@@ -59,7 +60,18 @@ pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &DevArgs) -> Re
         let dir = dir.clone();
         blocking(move || add(&dir, &name, &password, until))
     });
-    added.buffered(ADDING_MAX).try_collect().await
+    added.buffered(ADDING_MAX).try_collect::<()>().await?;
+
+    blocking(move || grant_console(&dir)).await
+}
+
+fn grant_console(dir: &Path) -> Result<(), DevError> {
+    let grant = GrantAdmin { name: ADMIN.to_owned(), password: None, keeps_password: true };
+    match ask_leader(dir, &AdminRequest::GrantAdmin(grant), Instant::now() + COMPLETE_MAX)? {
+        AdminResponse::Refused { reason: Reason::Unavailable, text } => Err(DevError::Account(text)),
+        // The cluster of an older directory refuses the flag until it is upgraded.
+        _ => Ok(()),
+    }
 }
 
 fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), DevError> {

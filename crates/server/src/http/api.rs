@@ -8,9 +8,12 @@ mod caller;
 pub(crate) mod calls;
 mod components;
 mod delays;
+mod login;
 mod openapi;
+mod passwords;
 mod percent;
 mod problem;
+mod proxy;
 pub(crate) mod reply;
 mod routes;
 pub(crate) mod schema;
@@ -29,7 +32,9 @@ use axum::Router;
 use axum::body::Body;
 use conclave_node::Node;
 use conclave_node::tasks;
-use conclave_streams::slots::ConnectionSlots;
+use conclave_streams::client::RemoteEnd;
+use conclave_streams::logins::Logins;
+use conclave_streams::slots::{ConnectionSlot, ConnectionSlots};
 use conclave_streams::tls::Tls;
 use hyper::Request;
 use hyper::body::Incoming;
@@ -47,6 +52,7 @@ use tracing::{debug, info, warn};
 use super::listener::accept;
 use caller::Caller;
 use delays::Delays;
+use passwords::Passwords;
 use service::Api;
 use slot::{ApiSlot, WAITING_READERS_MAX};
 
@@ -73,7 +79,7 @@ const HEAD_BYTES_MAX: usize = 32 * 1024;
 const HEADERS_MAX: usize = 64;
 
 /// Serves the API on this socket until the node shuts down.
-pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>) {
+pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, logins: &Arc<Logins>) {
     let Ok(address) = listener.local_addr() else { return };
     let tls = if address.ip().is_loopback() { None } else { tls.cloned() };
     // Without TLS, tokens would cross the network in plain text. Settings validation already rejects this case; this is a second
@@ -87,31 +93,37 @@ pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiv
         work: Arc::new(Semaphore::new(service::WORK_MAX)),
         readers: ConnectionSlots::new(WAITING_READERS_MAX, 0),
         delays: Delays::watch(),
+        passwords: Passwords::new(logins.clone()),
     };
     let (router, shutdown) = (routes::router(api), node.ended.clone());
     let slots = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
-    tasks::spawn(accept(listener, slots, node.ended.clone(), "the HTTP API", move |stream, slot| {
+    let balancers = node.settings.api_proxy_protocol_from.clone();
+    tasks::spawn(accept(listener, slots, balancers, node.ended.clone(), "the HTTP API", move |stream, peer, slot| {
         // New connections get the newest certificate.
-        secure(
-            stream,
-            tls.as_ref().map(|tls| tls.borrow().clone()),
-            router.clone(),
-            Arc::new(ApiSlot::new(slot)),
-            shutdown.clone(),
-        )
+        secure(stream, peer, tls.as_ref().map(|tls| tls.borrow().clone()), router.clone(), slot, shutdown.clone())
     }));
 }
 
-async fn secure(stream: TcpStream, tls: Option<Tls>, router: Router, slot: Arc<ApiSlot>, shutdown: CancellationToken) {
+async fn secure(
+    mut stream: TcpStream,
+    peer: RemoteEnd,
+    tls: Option<Tls>,
+    router: Router,
+    mut slot: ConnectionSlot,
+    shutdown: CancellationToken,
+) {
+    let Some(client) = proxy::client(&mut stream, peer, &mut slot).await else { return };
+    let slot = Arc::new(ApiSlot::new(slot));
+
     let caller = match Caller::of(&stream) {
         Ok(caller) => Arc::new(caller),
         Err(cause) => return warn!("could not accept a connection for the HTTP API: {cause}"),
     };
 
-    let Some(tls) = tls else { return converse(stream, router, &slot, &caller, &shutdown).await };
+    let Some(tls) = tls else { return converse(stream, client, router, &slot, &caller, &shutdown).await };
     // HTTPS reuses the `starttls` acceptor, because that one does not require XMPP's ALPN protocol.
     match timeout(HEAD_MAX, tls.starttls.accept(stream)).await {
-        Ok(Ok(stream)) => converse(stream, router, &slot, &caller, &shutdown).await,
+        Ok(Ok(stream)) => converse(stream, client, router, &slot, &caller, &shutdown).await,
         Ok(Err(cause)) => debug!("TLS handshake with an HTTP API client failed: {cause}"),
         Err(_) => debug!("TLS handshake with an HTTP API client timed out"),
     }
@@ -120,6 +132,7 @@ async fn secure(stream: TcpStream, tls: Option<Tls>, router: Router, slot: Arc<A
 /// Serves one connection. It uses hyper directly, because `axum::serve` cannot set timeouts and header limits.
 async fn converse(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send,
+    client: RemoteEnd,
     router: Router,
     slot: &Arc<ApiSlot>,
     caller: &Arc<Caller>,
@@ -134,6 +147,7 @@ async fn converse(
         }
         request.extensions_mut().insert(slot.clone());
         request.extensions_mut().insert(caller.clone());
+        request.extensions_mut().insert(client);
         router.call(request).await
     });
     let mut http = http1::Builder::new();

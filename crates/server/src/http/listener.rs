@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use conclave_config::Network;
 use conclave_node::tasks;
+use conclave_streams::client::RemoteEnd;
 use conclave_streams::slots::{ConnectionSlot, ConnectionSlots};
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -45,30 +47,36 @@ pub(crate) trait Routes: Send + Sync + 'static {
 /// Serves `routes` until `shutdown`.
 pub(crate) async fn serve<R: Routes>(listener: TcpListener, routes: Arc<R>, shutdown: CancellationToken) {
     let slots = ConnectionSlots::for_monitoring(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
-    let connection = |stream, slot| {
+    let connection = |stream, _, slot| {
         let (routes, shutdown) = (routes.clone(), shutdown.clone());
         async move {
             let _ = shutdown.run_until_cancelled(timeout(CONNECTION_MAX, serve_connection(stream, &*routes))).await;
             drop(slot);
         }
     };
-    accept(listener, slots, shutdown.clone(), R::PURPOSE, connection).await;
+    accept(listener, slots, Vec::new(), shutdown.clone(), R::PURPOSE, connection).await;
 }
 
 /// Accepts clients until `shutdown`, and spawns `connection` for each that `slots` admits. Logs call the listener `purpose`.
+/// The limit per address does not apply to `balancers`.
 pub(super) async fn accept<F: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
     slots: ConnectionSlots,
+    balancers: Vec<Network>,
     shutdown: CancellationToken,
     purpose: &'static str,
-    connection: impl Fn(TcpStream, ConnectionSlot) -> F,
+    connection: impl Fn(TcpStream, RemoteEnd, ConnectionSlot) -> F,
 ) {
     while let Some(accepted) = shutdown.run_until_cancelled(listener.accept()).await {
         match accepted {
-            Ok((stream, from)) => match slots.take().and_then(|slot| slots.take_for(slot, from.ip())) {
-                Ok(slot) => drop(tasks::spawn(connection(stream, slot))),
-                Err(_) => debug!(%from, "too many connections for {purpose}; closing this one"),
-            },
+            Ok((stream, from)) => {
+                let is_balancer = balancers.iter().any(|network| network.contains(from.ip()));
+                let client = if is_balancer { RemoteEnd::Behind(from) } else { RemoteEnd::At(from) };
+                match slots.take().and_then(|slot| slots.take_for(slot, client.address())) {
+                    Ok(slot) => drop(tasks::spawn(connection(stream, client, slot))),
+                    Err(_) => debug!(%from, "too many connections for {purpose}; closing this one"),
+                }
+            }
             Err(cause) => {
                 warn!("could not accept a connection for {purpose}: {cause}; retrying");
                 tokio::time::sleep(Duration::from_millis(100)).await;

@@ -1,5 +1,6 @@
 //! The HTTP API as programs use it.
 
+mod admins;
 mod archive;
 mod posts;
 mod rights;
@@ -42,8 +43,12 @@ fn address(said: &str) -> String {
 
 impl Api {
     fn start() -> Api {
+        Api::with_settings("")
+    }
+
+    fn with_settings(settings: &str) -> Api {
         let dir = tempfile::tempdir().unwrap();
-        let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}api = [\"127.0.0.1:0\"]\n"));
+        let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}api = [\"127.0.0.1:0\"]\n{settings}"));
         let address = address(&node.await_said("HTTP API on http://"));
         Api { node, address, _dir: dir }
     }

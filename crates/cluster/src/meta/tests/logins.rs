@@ -1,5 +1,6 @@
 //! The sources of accounts, and the invitations that create accounts.
 
+mod console;
 mod first_logins;
 
 use conclave_accounts::AccountRefusal::{self, *};

@@ -36,13 +36,13 @@ pub(super) fn decode_account(request: &proto::AccountRequest) -> Decoded<Account
     })
 }
 
-fn encode_put(jid: &BareJid, credentials: &Credentials, source: &Source) -> Vec<u8> {
+pub(super) fn encode_put(jid: &BareJid, credentials: &Credentials, source: &Source) -> Vec<u8> {
     // Generation 0 is a placeholder: meta's leader chooses the account's real generation.
     let account = Account::new(credentials.clone(), 0, source.clone());
     accounts::encode_change(&AccountChange::Put(jid.clone(), account))
 }
 
-pub(super) fn decode_put<T>(bytes: &[u8], build: fn(BareJid, Credentials, Source) -> T) -> Decoded<T> {
+pub(super) fn decode_put<T>(bytes: &[u8], build: impl FnOnce(BareJid, Credentials, Source) -> T) -> Decoded<T> {
     read_put(bytes).map(|(jid, account)| build(jid, (*account.credentials).clone(), account.source))
 }
 

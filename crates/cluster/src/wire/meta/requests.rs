@@ -5,7 +5,7 @@ use conclave_xmpp::BareJid;
 use prost::Message;
 
 use super::{
-    decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token, encode_begin, encode_deletion,
+    console, decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token, encode_begin, encode_deletion,
     encode_node, encode_service, logins, proto, shard, teams,
 };
 use crate::incarnation::Incarnation;
@@ -59,6 +59,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         }
         MetaRequest::AddApiToken { name, token } => To::AddApiToken(encode_api_token(name, token)),
         MetaRequest::DeleteApiToken { name } => To::DeleteApiToken(name.clone()),
+        MetaRequest::Console(request) => To::Console(console::encode_request(request)),
         MetaRequest::BackedUp { seconds } => To::BackedUp(*seconds),
         MetaRequest::Team(request) => teams::encode_request(request),
         MetaRequest::Remove { node } => To::Remove(*node),
@@ -128,6 +129,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             MetaRequest::AddApiToken { name, token }
         }
         From::DeleteApiToken(name) => MetaRequest::DeleteApiToken { name },
+        From::Console(request) => console::decode_request(request)?.into(),
         From::BackedUp(seconds) => MetaRequest::BackedUp { seconds },
         From::CreateTeam(team) => MetaRequest::Team(TeamRequest::Create(teams::decode_team(team))),
         From::EditTeam(edit) => MetaRequest::Team(TeamRequest::Edit(edit.id, teams::decode_edit(edit))),
@@ -211,6 +213,8 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
         MetaRefusal::Account(AccountRefusal::BeingDeleted(jid)) => To::AccountDeparting(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::OtherSource(jid)) => To::OtherSource(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::ConsoleAdmin(jid)) => To::ConsoleAdmin(jid.to_string()),
+        MetaRefusal::Account(AccountRefusal::AdminByToken(jid)) => To::AdminByToken(jid.to_string()),
+        MetaRefusal::Account(AccountRefusal::StaleLogin) => To::StaleLogin(proto::Nothing {}),
         MetaRefusal::Account(AccountRefusal::Reserved(jid)) => To::NameReserved(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::InvitedAs(jid)) => To::InvitedAs(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::BadInvitation) => To::BadInvitation(proto::Nothing {}),
@@ -267,6 +271,8 @@ fn decode_refusal(refusal: proto::refusal::Refusal) -> MetaRefusal {
         From::AccountDeparting(jid) => MetaRefusal::Account(AccountRefusal::BeingDeleted(BareJid::from_stored(&jid))),
         From::OtherSource(jid) => MetaRefusal::Account(AccountRefusal::OtherSource(BareJid::from_stored(&jid))),
         From::ConsoleAdmin(jid) => MetaRefusal::Account(AccountRefusal::ConsoleAdmin(BareJid::from_stored(&jid))),
+        From::AdminByToken(jid) => MetaRefusal::Account(AccountRefusal::AdminByToken(BareJid::from_stored(&jid))),
+        From::StaleLogin(_) => MetaRefusal::Account(AccountRefusal::StaleLogin),
         From::NameReserved(jid) => MetaRefusal::Account(AccountRefusal::Reserved(BareJid::from_stored(&jid))),
         From::InvitedAs(jid) => MetaRefusal::Account(AccountRefusal::InvitedAs(BareJid::from_stored(&jid))),
         From::BadInvitation(_) => MetaRefusal::Account(AccountRefusal::BadInvitation),

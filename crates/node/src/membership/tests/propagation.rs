@@ -1,5 +1,6 @@
 //! An acknowledged change of an account holds at every sound node.
 
+use conclave_cluster::meta::Actor;
 use conclave_cluster::meta::MetaRequest;
 use conclave_xmpp::BareJid;
 use futures_util::FutureExt;
@@ -17,12 +18,12 @@ async fn a_new_password_holds_at_every_node_and_needs_no_dead_one() {
     assert!(stores.iter().all(|store| store.exists(&ann)));
 
     for changer in stores.iter().cycle().take(9) {
-        changer.set_password("ann", "next").await.unwrap();
+        changer.set_password("ann", "next", &Actor::Socket).await.unwrap();
         assert!(stores.iter().all(|store| store.credentials(&ann) == changer.credentials(&ann)));
     }
 
     cluster.kill(3).await;
-    stores[0].set_password("ann", "last").await.unwrap();
+    stores[0].set_password("ann", "last", &Actor::Socket).await.unwrap();
     assert_eq!(stores[1].check("ann", "last").await, Ok(true));
     cluster.end_all().await;
 }

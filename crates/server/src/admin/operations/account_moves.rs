@@ -57,6 +57,11 @@ impl ImportAccount {
         }
         let (account, plan) = self.plan(node, jid.clone(), present.clone()).await?;
         let differs = present.as_ref() != Some(&account) || pages(node, &jid).await? != plan.pages();
+        // The file's password may be that of another person with the same name.
+        if differs && account.is_admin {
+            let text = "the account is a console admin, which no file replaces; run `conclave user admin --revoke` first";
+            return Err(AdminError { reason: Reason::Exists, text: text.to_owned() });
+        }
         let mut overwrites = false;
         if let Some(present) = present.as_ref().filter(|_| differs) {
             match check_unused(node, &jid, present).await {

@@ -39,8 +39,8 @@ impl UserPassword {
         Ok(done(&node.accounts.add(&self.name, &self.password).await?))
     }
 
-    pub(crate) async fn set(self, node: &Node) -> AdminResult {
-        let account = node.accounts.set_password(&self.name, &self.password).await?;
+    pub(crate) async fn set(self, node: &Node, actor: &Actor) -> AdminResult {
+        let account = node.accounts.set_password(&self.name, &self.password, actor).await?;
         node.hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
         Ok(done(&account))
     }
@@ -48,7 +48,7 @@ impl UserPassword {
     pub(crate) async fn check(self, node: &Node, actor: &Actor) -> AdminResult {
         // No brake slows this check down, so it could serve to guess an admin's password.
         let account = node.accounts.account(&self.name)?;
-        if *actor != Actor::Socket && node.accounts.get(&account).is_some_and(|found| found.is_admin) {
+        if *actor != Actor::Socket && node.accounts.has_admin_flag(&account) {
             return Err(AccountError::Refused(AccountRefusal::ConsoleAdmin(account)).into());
         }
 
@@ -65,8 +65,8 @@ pub struct UserDel {
 }
 
 impl UserDel {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        Ok(done(&node.accounts.delete(&self.name).await?))
+    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
+        Ok(done(&node.accounts.delete(&self.name, actor).await?))
     }
 }
 

@@ -73,7 +73,7 @@ pub struct UserSetSource {
 }
 
 impl UserSetSource {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
         if self.subject.as_ref().is_some_and(|subject| !(1..=SUBJECT_BYTES_MAX).contains(&subject.len())) {
             return Err(AdminError::invalid(format!("a subject must have 1 to {SUBJECT_BYTES_MAX} bytes")));
         }
@@ -85,7 +85,7 @@ impl UserSetSource {
             (SourceKind::Token, None) => Source::Token(String::new()),
             (SourceKind::Token, Some(sub)) => Source::Token(node.outside.token_subject(&sub).ok_or_else(no_issuer)?),
         };
-        node.accounts.set_source(&self.name, source).await?;
+        node.accounts.set_source(&self.name, source, actor).await?;
         UserSource { name: self.name }.run(node)
     }
 }

@@ -3,7 +3,7 @@
 use clap::Args;
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{AccountRefusal, Source};
-use conclave_cluster::meta::ApiRight;
+use conclave_cluster::meta::{Actor, ApiRight};
 use conclave_node::Node;
 use conclave_node::membership::accounts::AccountError;
 use conclave_xmpp::BareJid;
@@ -57,8 +57,8 @@ pub struct UserSuspension {
 }
 
 impl UserSuspension {
-    pub(crate) async fn set(self, node: &Node, is_suspended: bool) -> AdminResult {
-        let account = node.accounts.set_suspended(&self.name, is_suspended).await?;
+    pub(crate) async fn set(self, node: &Node, is_suspended: bool, actor: &Actor) -> AdminResult {
+        let account = node.accounts.set_suspended(&self.name, is_suspended, actor).await?;
         if is_suspended {
             node.hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
         }

@@ -30,7 +30,8 @@ pub struct TokenLine {
 pub struct TokenAdd {
     /// A name for the program that will use it, such as billing
     pub name: String,
-    /// Comma-separated permissions: rooms, messages, accounts, cluster, archive, moderate, events
+    /// Comma-separated permissions: rooms, messages, accounts, cluster, archive, moderate, events, groups, operate, settings,
+    /// announce
     #[arg(long, value_name = "RIGHTS", required = true, value_delimiter = ',')]
     pub may: Vec<String>,
     /// The number of days until the token expires
@@ -41,7 +42,7 @@ pub struct TokenAdd {
 impl TokenAdd {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let TokenAdd { name, may, days } = self;
-        let secret = format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(seed::fresh()));
+        let secret = new_secret();
         let token =
             ApiToken::check_name(&name).and_then(|()| ApiToken::new(&secret, &may, days, now())).map_err(AdminError::invalid)?;
 
@@ -76,6 +77,10 @@ pub(crate) fn list(node: &Node) -> AdminResponse {
         TokenLine { name: name.clone(), may, until: token.until }
     };
     AdminResponse::Tokens { tokens: node.cluster.meta().borrow().api_tokens().iter().map(row).collect() }
+}
+
+pub(crate) fn new_secret() -> String {
+    format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(seed::fresh()))
 }
 
 /// The current time, in Unix seconds.

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use super::login;
 use super::reply::Cursor;
 use super::schema::{CallField, fields_of, schema_of};
 use super::validate::CallArgs;
@@ -34,7 +35,7 @@ pub struct Call {
     pub summary: &'static str,
     /// The equivalent CLI command, without the leading `conclave`.
     pub command: &'static str,
-    pub right: ApiRight,
+    pub access: Access,
     /// The fields that need a further permission.
     restricted: Vec<(&'static str, ApiRight)>,
     /// Optional fields of the body, of which a request needs at least one.
@@ -44,6 +45,20 @@ pub struct Call {
     /// The HTTP error statuses of this endpoint, besides the common ones that `openapi.rs` adds.
     pub fails: &'static [u16],
     work: Box<dyn Fn(Value) -> serde_json::Result<Work> + Send + Sync>,
+}
+
+/// Who may call an endpoint.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    Public,
+    AnyToken,
+    Right(ApiRight),
+}
+
+impl From<ApiRight> for Access {
+    fn from(right: ApiRight) -> Access {
+        Access::Right(right)
+    }
 }
 
 /// Where a field appears in an HTTP request: in the path, the query or the body.
@@ -85,6 +100,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             mutes::calls,
             archive::calls,
             messages::calls,
+            login::calls,
             accounts::calls,
             invitations::calls,
             resets::calls,
@@ -126,7 +142,7 @@ impl Verb {
 impl Call {
     /// Creates an endpoint whose arguments are the fields of `T`. It responds with 204, 404 or 422, unless the builder methods
     /// below set other responses.
-    pub fn new<T, W>(verb: Verb, path: &'static str, right: ApiRight, work: fn(T) -> W) -> Call
+    pub fn new<T, W>(verb: Verb, path: &'static str, access: impl Into<Access>, work: fn(T) -> W) -> Call
     where
         T: JsonSchema + DeserializeOwned + 'static,
         W: Into<Work> + 'static,
@@ -139,7 +155,7 @@ impl Call {
         Call {
             verb,
             path,
-            right,
+            access: access.into(),
             restricted: Vec::new(),
             alternatives: &[],
             work,

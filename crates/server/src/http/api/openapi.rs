@@ -3,7 +3,7 @@
 use hyper::StatusCode;
 use serde_json::{Map, Value, json};
 
-use super::calls::{Call, CallPart, Gives, all};
+use super::calls::{Access, Call, CallPart, Gives, all};
 use super::components;
 use super::routes::BASE;
 use super::schema::{CallField, remove, type_of};
@@ -39,7 +39,7 @@ pub fn document() -> Value {
         "security": [{"token": []}],
         "paths": paths,
         "components": {
-            "securitySchemes": {"token": {"type": "http", "scheme": "bearer", "description": "From `conclave token add`"}},
+            "securitySchemes": {"token": {"type": "http", "scheme": "bearer", "description": "From `conclave token add`, or a login"}},
             "schemas": schemas,
             "responses": FAILURES.iter().map(|status| (name_of(*status), failure(*status))).collect::<Map<_, _>>(),
         },
@@ -49,15 +49,22 @@ pub fn document() -> Value {
 fn operation(call: &Call) -> Value {
     let in_path = call.fields(CallPart::Path).map(|field| parameter(field, "path"));
     let parameters: Vec<Value> = in_path.chain(call.fields(CallPart::Query).map(|field| parameter(field, "query"))).collect();
-    let right = call.right.name();
+    let (tag, needs) = match call.access {
+        Access::Public => ("login", "no token".to_owned()),
+        Access::AnyToken => ("login", "a token".to_owned()),
+        Access::Right(right) => (right.name(), format!("the permission `{}`", right.name())),
+    };
     let mut operation = json!({
         "operationId": call.id,
         "summary": call.summary,
-        "description": format!("Requires the permission `{right}`. Equivalent command: `conclave {}`.", call.command),
-        "tags": [right],
+        "description": format!("Requires {needs}. Equivalent command: `conclave {}`.", call.command),
+        "tags": [tag],
         "parameters": parameters,
         "responses": responses(call),
     });
+    if call.access == Access::Public {
+        operation["security"] = json!([]);
+    }
     if call.has_body() {
         operation["requestBody"] = json!({"required": true, "content": body(call)});
     }
@@ -131,8 +138,8 @@ fn title_of(status: u16) -> &'static str {
 fn failure(status: u16) -> Value {
     let about = match status {
         400 => "The request is malformed or a field is invalid; `errors` lists the fields",
-        401 => "The token is missing, unknown or expired",
-        403 => "The token lacks the required permission",
+        401 => "The token is missing, unknown or expired, or a login is refused",
+        403 => "The token lacks the required permission, only a command may do this, or the old password is wrong",
         404 => "The resource does not exist",
         408 => "Timed out waiting for the body",
         409 => "The resource already exists, a user has the nick, or the change would remove the last owner of a room",
@@ -153,7 +160,8 @@ fn failure(status: u16) -> Value {
     let header = |about: &str, kind: &str| json!({"description": about, "schema": {"type": kind}, "required": true});
     match status {
         401 | 403 => {
-            failure["headers"] = json!({"WWW-Authenticate": header("The authentication challenge (RFC 6750)", "string")})
+            failure["headers"] = json!({"WWW-Authenticate": header("The authentication challenge (RFC 6750)", "string")});
+            failure["headers"]["WWW-Authenticate"]["required"] = (status == 401).into();
         }
         503 => failure["headers"] = json!({"Retry-After": header("Seconds", "integer")}),
         _ => {}

@@ -100,7 +100,7 @@ impl Reply {
         Reply { status: StatusCode::OK, kind: "application/json", body: Some(body), headers: Vec::new() }
     }
 
-    fn nothing() -> Reply {
+    pub fn nothing() -> Reply {
         Reply { status: StatusCode::NO_CONTENT, body: None, ..Reply::json(Value::Null) }
     }
 

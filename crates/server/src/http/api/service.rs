@@ -10,6 +10,7 @@ use conclave_cluster::meta::Actor;
 use conclave_node::Node;
 use conclave_node::locks::Locked;
 use conclave_node::tasks;
+use conclave_streams::client::RemoteEnd;
 use conclave_streams::slots::ConnectionSlots;
 use hyper::StatusCode;
 use hyper::header::EXPECT;
@@ -18,9 +19,12 @@ use tokio::sync::Semaphore;
 use tokio::time::sleep;
 use tracing::{debug, error, info};
 
+use super::bearer::Bearer;
 use super::caller::Caller;
 use super::calls::{Call, Verb, limit};
 use super::delays::Delays;
+use super::login::LoginCall;
+use super::passwords::Passwords;
 use super::problem::Problem;
 use super::reply::Reply;
 use super::slot::ApiSlot;
@@ -43,6 +47,7 @@ pub struct Api {
     pub work: Arc<Semaphore>,
     pub readers: ConnectionSlots,
     pub delays: Arc<Mutex<Delays>>,
+    pub passwords: Passwords,
 }
 
 /// Serves a request that the router has matched with `call`. Holding `slot` keeps the connection counted against the connection
@@ -77,10 +82,16 @@ pub async fn respond(request: Request, reply: Reply) -> Response {
     reply.response()
 }
 
-async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api, slot: &ApiSlot) -> Result<Reply, Problem> {
+async fn handle(
+    call: &'static Call,
+    head: &Parts,
+    body: &mut Body,
+    api: &Arc<Api>,
+    slot: &Arc<ApiSlot>,
+) -> Result<Reply, Problem> {
     let received = Instant::now();
     let in_path = percent::path(call.path, head.uri.path())?;
-    let actor = bearer::check(&head.headers, call.right, &api.node.cluster.meta().borrow(), now())?;
+    let bearer = bearer::check(&head.headers, call.access, &api.node.cluster.meta().borrow(), now())?;
     let in_body = if call.has_body() { Some(body::read(&head.headers, body).await?) } else { None };
     let arguments = validate::arguments(call, in_path, percent::query(head.uri.query())?, in_body)?;
     for right in call.further_rights(&arguments) {
@@ -92,6 +103,11 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api, s
         Problem::strange()
     })?;
 
+    if let Work::Login(request) = work {
+        return serve_login(request, bearer, head, api.clone(), slot.clone()).await;
+    }
+    let actor = bearer.ok_or_else(Problem::strange)?.actor;
+
     // The feed bounds its own work. With permits, readers that wait for events or for a slow shard would block all other calls.
     if let Work::ListEvents(request) = &work {
         if !request.wait().is_zero() {
@@ -100,7 +116,7 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api, s
         let reply = carry_out(call, work, &arguments, &actor, &api.node).await;
 
         // The token may have been revoked during the wait.
-        bearer::check(&head.headers, call.right, &api.node.cluster.meta().borrow(), now())?;
+        bearer::check(&head.headers, call.access, &api.node.cluster.meta().borrow(), now())?;
         return reply;
     }
 
@@ -113,6 +129,23 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api, s
     let done = tasks::spawn(async move {
         let done = carry_out(call, work, &arguments, &actor, &node).await;
         drop(permit);
+        done
+    });
+    done.await.unwrap_or_else(|_| Err(Problem::strange()))
+}
+
+/// Takes no permit, because delayed guesses would block all other calls. A guesser who hangs up frees no slot, and is still counted.
+async fn serve_login(
+    request: LoginCall,
+    bearer: Option<Bearer>,
+    head: &Parts,
+    api: Arc<Api>,
+    slot: Arc<ApiSlot>,
+) -> Result<Reply, Problem> {
+    let client = *head.extensions.get::<RemoteEnd>().ok_or_else(Problem::strange)?;
+    let done = tasks::spawn(async move {
+        let done = request.run(&api, client, bearer).await;
+        drop(slot);
         done
     });
     done.await.unwrap_or_else(|_| Err(Problem::strange()))

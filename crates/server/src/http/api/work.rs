@@ -8,6 +8,7 @@ use serde_json::json;
 use tracing::info;
 
 use super::calls::Gives;
+use super::login::LoginCall;
 use super::problem::Problem;
 use super::reply::{Cursor, Destroyed, Reply, reply, room, shorten};
 use super::schema::{After, IdleDays, ReasonText};
@@ -20,6 +21,8 @@ use crate::admin::{AdminError, AdminRequest, AdminResponse, Reason};
 pub enum Work {
     /// Run one admin request.
     Request(AdminRequest),
+    /// Needs the connection and the token, so `service` runs it.
+    Login(LoginCall),
     /// List messages. The home cuts the page, because its cursor need not be the last row.
     ListMessages(RoomMessages),
     /// Show a room together with its configuration options.
@@ -69,6 +72,7 @@ pub struct DestroyIdle {
 pub async fn carry_out(work: Work, gives: &Gives, limit: usize, actor: &Actor, node: &Node) -> Result<Reply, Problem> {
     match work {
         Work::Request(request) => reply(request.run(node, actor).await?, gives, limit),
+        Work::Login(_) => Err(Problem::strange()),
         Work::ListMessages(request) => reply(RoomMessages { limit, ..request }.run(node).await?, gives, limit),
         Work::ShowRoom(request) => show_room(request, node).await,
         Work::ListEvents(request) => Ok(Reply::json(json!(request.run(node, limit).await?))),

@@ -1,0 +1,85 @@
+//! Sets and removes the flag of console admins. The HTTP API does not have these requests.
+
+use conclave_accounts::{Account, AccountRefusal};
+use conclave_cluster::meta::{Actor, ConsoleRequest};
+use conclave_node::Node;
+use conclave_node::membership::accounts::AccountError;
+use conclave_node::membership::console_admins::AdminPassword;
+use serde::{Deserialize, Serialize};
+use tracing::info;
+
+use crate::admin::{AdminError, AdminResponse, AdminResult};
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GrantAdmin {
+    pub name: String,
+    /// The new password, in plain text.
+    pub password: Option<String>,
+    pub keeps_password: bool,
+}
+
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct AdminGranted {
+    pub account: String,
+    /// The link at which the admin chooses a password.
+    pub url: Option<String>,
+}
+
+impl GrantAdmin {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let checked = node.cluster.meta().borrow().check_level_of_console();
+        checked.map_err(|refusal| AdminError::invalid(refusal.to_string()))?;
+
+        let account = node.accounts.account(&self.name)?;
+        let found = node.accounts.get(&account);
+        let is_outside = found.as_ref().is_some_and(|found| found.source.is_outside());
+        let refused = |refusal| Err(AdminError::from(AccountError::Refused(refusal)));
+        match &found {
+            None if self.keeps_password => return refused(AccountRefusal::Absent(account)),
+            Some(found) if found.is_suspended => return refused(AccountRefusal::Suspended(account)),
+            Some(_) if is_outside && self.password.is_some() => return refused(AccountRefusal::OtherSource(account)),
+            _ => {}
+        }
+
+        let needs_link = self.password.is_none() && !self.keeps_password && !is_outside;
+        if needs_link && !has_reset_page(node) {
+            return Ok(AdminResponse::PasswordNeeded);
+        }
+
+        node.accounts.grant_admin(&account, self.password_for(found.as_ref())).await?;
+        info!(name: "admin_granted", %account, "console admin added");
+
+        let url = if needs_link { node.accounts.offer_reset(account.as_str(), &Actor::Socket).await?.url } else { None };
+        Ok(AdminResponse::AdminGranted(AdminGranted { account: account.to_string(), url }))
+    }
+
+    fn password_for(&self, found: Option<&Account>) -> AdminPassword<'_> {
+        match &self.password {
+            Some(password) => AdminPassword::New(password),
+            None if self.keeps_password || found.is_some_and(|found| found.is_admin) => AdminPassword::Kept,
+            // A token may have set it, or an invitee may have taken the name.
+            None => AdminPassword::Removed,
+        }
+    }
+}
+
+fn has_reset_page(node: &Node) -> bool {
+    let has_url = node.cluster.meta().borrow().service().get("web_url").is_some_and(|url| !url.is_empty());
+    has_url && node.hub.service().domains.has_accounts
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RevokeAdmin {
+    pub name: String,
+}
+
+impl RevokeAdmin {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let account = node.accounts.account(&self.name)?;
+        node.accounts.ask_console(ConsoleRequest::Revoke(account.clone())).await?;
+        info!(name: "admin_revoked", %account, "console admin removed");
+        Ok(AdminResponse::Done { account: account.to_string() })
+    }
+}

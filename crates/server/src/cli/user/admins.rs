@@ -1,0 +1,47 @@
+//! `conclave user admin`.
+
+use clap::Args;
+
+use super::{Typed, WithPassword, change};
+use crate::admin::call::{CliError, obtain};
+use crate::admin::operations::admins::{GrantAdmin, RevokeAdmin};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::args::WhichNode;
+use crate::terminal;
+
+#[derive(Args, Debug)]
+pub struct UserAdmin {
+    #[command(flatten)]
+    pub account: WithPassword,
+    /// Keep the password of an existing account. Whoever has set it gains the console
+    #[arg(long, conflicts_with = "password_file")]
+    pub keep_password: bool,
+    /// Take the console from the account, and end its console logins and its invitations
+    #[arg(long, conflicts_with_all = ["password_file", "keep_password"])]
+    pub revoke: bool,
+}
+
+pub(super) fn run(asked: &UserAdmin, node: &WhichNode) -> Result<String, CliError> {
+    let name = &asked.account.name;
+    if asked.revoke {
+        return change(&AdminRequest::RevokeAdmin(RevokeAdmin { name: name.clone() }), "is no console admin", node);
+    }
+
+    let read = || asked.account.read(Typed::Twice).map(|read| Some(read.password));
+    let grant = |password| {
+        let request = GrantAdmin { name: name.clone(), password, keeps_password: asked.keep_password };
+        obtain(node, &AdminRequest::GrantAdmin(request))
+    };
+
+    let mut response = grant(if asked.account.password_file.is_some() { read()? } else { None })?;
+    if response == AdminResponse::PasswordNeeded {
+        response = grant(read()?)?;
+    }
+
+    let AdminResponse::AdminGranted(granted) = response else { return Err(CliError::strange()) };
+    let done = format!("{} is a console admin", granted.account);
+    Ok(match granted.url {
+        Some(url) => terminal::line(&format!("{done}; choose the password within a day at")) + &terminal::line(&url),
+        None => terminal::line(&done),
+    })
+}
