@@ -77,6 +77,8 @@ pub struct SessionSnapshot {
 pub struct SnapshotHeader {
     /// The generation of the session's account.
     pub generation: u64,
+    /// How often the account's password had been reset when the client logged in.
+    pub resets: u64,
     /// Whether the session was bound with the account features of level 10.
     pub has_account_features: bool,
     /// Whether the session has enabled push. If so, the standby adopts it first when its node dies.
@@ -207,6 +209,7 @@ mod tests {
         SnapshotHeader {
             jid,
             generation: 2,
+            resets: 4,
             moves: 3,
             seconds: 300,
             priority: Some(-1),

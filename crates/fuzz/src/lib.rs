@@ -55,7 +55,7 @@ fn answer(stream: &mut Stream, action: Action, out: &mut Vec<Action>) {
         Action::LookUp { .. } => stream.credentials(None, out),
         Action::Verify(_) => stream.verified(Err(Denial::Refused), out),
         Action::IssueToken(_) => stream.issued(None, out),
-        Action::Enrol(_) => stream.enrolled(Ok(()), out),
+        Action::Enrol(_) => stream.enrolled(Ok(None), out),
         Action::Bind { .. } => stream.bound(Ok(session()), out),
         Action::Manage(Managing::Enable { .. }) => stream.enabled(Element::new("enabled", "urn:xmpp:sm:3"), out),
         Action::Manage(Managing::Resume { token, .. }) => stream.resumed(&token, Err(None), out),

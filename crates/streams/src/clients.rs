@@ -43,8 +43,8 @@ pub fn session_table(limits: &Limits, node: u32, metrics: Arc<Metrics>) -> Sessi
 /// changes shares one visit.
 const PAUSE_PER_ACCOUNT: Duration = Duration::from_micros(10);
 
-/// Ends the sessions of an account as soon as this node learns of its deletion or suspension, and those of guests when `guests`
-/// is off.
+/// Ends the sessions of an account as soon as this node learns of its deletion, its suspension or a reset of its password, and
+/// those of guests when `guests` is off.
 pub async fn end_deleted(node: Arc<Node>) {
     let (mut meta, mut terms) = (node.cluster.meta(), node.hub.terms.clone());
     loop {
@@ -59,6 +59,11 @@ pub async fn end_deleted(node: Arc<Node>) {
             if found.as_ref().is_some_and(|found| found.is_suspended) {
                 handles.iter().filter(|handle| !handle.is_of_gateway()).for_each(|handle| handle.end(EndCause::AccountSuspended));
             }
+
+            let resets = found.as_ref().map_or(0, |found| found.resets);
+            let older = handles.iter().filter(|handle| handle.predates(resets) && !handle.is_of_gateway());
+            older.for_each(|handle| handle.end(EndCause::ByAdministrator));
+
             let generation = found.map(|found| found.generation);
             let service = node.hub.service();
             let is_guest = generation.is_none() && service.is_guest(&account);

@@ -90,6 +90,7 @@ async fn served(tcp: TcpStream, client: &mut RemoteEnd, slot: Option<&mut Connec
         terms,
         account: None,
         generation: 0,
+        resets: 0,
         checked: None,
         session: None,
         managed: None,
@@ -115,6 +116,8 @@ struct Connection {
     account: Option<BareJid>,
     /// The generation of the account that the client has logged in to.
     generation: u64,
+    /// How often that account's password had been reset at the login.
+    resets: u64,
     /// `None` again once the client has a session.
     checked: Option<Box<login::Checked>>,
     session: Option<OpenSession>,

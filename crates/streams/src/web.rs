@@ -1,10 +1,13 @@
-//! Answers HTTP requests on the `websocket` listener. A request either upgrades the connection (RFC 6455 §4.2) or asks for the
-//! WebSocket URL (XEP-0156).
+//! Answers HTTP requests on the `websocket` listener. A request upgrades the connection (RFC 6455 §4.2), or asks for the
+//! WebSocket URL (XEP-0156) or for the page behind an invitation.
 //!
 //! Such a request is the last on its connection and has no body, so a header parser is enough.
 
+mod join;
+
 use bytes::BytesMut;
 use conclave_config::WebSocket;
+use conclave_node::membership::links::JOIN_PATH;
 use conclave_xmpp::sasl::ChannelBinding;
 use conclave_xmpp::web_socket;
 use httparse::{EMPTY_HEADER, Request, Status};
@@ -33,6 +36,16 @@ pub(crate) struct WebConnection {
     pub is_of_proxy: bool,
 }
 
+/// What the service offers to browsers.
+#[derive(Default)]
+pub struct Site<'a> {
+    /// The setting `web_url`.
+    pub url: Option<&'a str>,
+    pub domain: &'a str,
+    /// Whether this node serves the web chat.
+    pub has_chat: bool,
+}
+
 pub struct Response {
     pub text: String,
     /// The offset of the first WebSocket frame in the received bytes. `None` if there is no upgrade; the connection then closes
@@ -41,7 +54,7 @@ pub struct Response {
 }
 
 /// The response to the HTTP request in `bytes`; `None` if the request is not complete yet.
-pub fn respond(bytes: &[u8], settings: &WebSocket, is_secure: bool) -> Option<Response> {
+pub fn respond(bytes: &[u8], settings: &WebSocket, site: &Site, is_secure: bool) -> Option<Response> {
     let mut fields = [EMPTY_HEADER; FIELDS_MAX];
     let mut request = Request::new(&mut fields);
     let length = match request.parse(bytes) {
@@ -57,7 +70,8 @@ pub fn respond(bytes: &[u8], settings: &WebSocket, is_secure: bool) -> Option<Re
         Err(cause) => return Some(refusal("400 Bad Request", "", &format!("invalid HTTP/1.1 request: {cause}"))),
     };
     Some(match (request.method, request.path.and_then(|path| path.split('?').next()).map(|path| path.trim_end_matches('/'))) {
-        (Some("GET"), Some(PATH)) => upgrade(&request, length, settings),
+        (Some("GET"), Some(PATH)) => upgrade(&request, length, settings, site),
+        (Some("GET"), Some(JOIN_PATH)) if site.url.is_some() => join::page(site),
         (Some("GET"), Some(path @ ("/.well-known/host-meta" | "/.well-known/host-meta.json"))) => {
             match settings.url.clone().or_else(|| url_at_host(&request, is_secure)) {
                 Some(url) => host_meta(&url, path.ends_with(".json")),
@@ -75,7 +89,7 @@ fn values<'a>(request: &'a Request, name: &'a str) -> impl Iterator<Item = &'a s
     fields.flat_map(|field| str::from_utf8(field.value).unwrap_or_default().split(',')).map(str::trim)
 }
 
-fn upgrade(request: &Request, length: usize, settings: &WebSocket) -> Response {
+fn upgrade(request: &Request, length: usize, settings: &WebSocket, site: &Site) -> Response {
     let has = |name, wanted: &str| values(request, name).any(|value| value.eq_ignore_ascii_case(wanted));
     if !(has("Upgrade", "websocket") && has("Connection", "upgrade") && has("Sec-WebSocket-Version", "13")) {
         let text = "this endpoint requires WebSocket version 13. A proxy must forward the Upgrade and Connection headers";
@@ -84,7 +98,8 @@ fn upgrade(request: &Request, length: usize, settings: &WebSocket) -> Response {
     if !has("Sec-WebSocket-Protocol", "xmpp") {
         return refusal("400 Bad Request", "", "Sec-WebSocket-Protocol must include xmpp (RFC 7395)");
     }
-    let is_listed = |origin: &str| settings.origins.iter().any(|listed| listed.eq_ignore_ascii_case(origin));
+    let is_listed =
+        |origin: &str| site.url == Some(origin) || settings.origins.iter().any(|listed| listed.eq_ignore_ascii_case(origin));
     if !settings.origins.is_empty() && !values(request, "Origin").all(is_listed) {
         return refusal("403 Forbidden", "", "this Origin is not listed in `websocket_origins`");
     }
@@ -140,11 +155,16 @@ mod tests {
     #[test]
     fn each_request_has_its_answer() {
         let settings = WebSocket { origins: vec!["https://ours".into()], ..WebSocket::default() };
-        assert!((0..UPGRADE.len()).all(|cut| respond(&UPGRADE.as_bytes()[..cut], &settings, true).is_none()));
+        let site = Site { url: Some("https://chat"), ..Site::default() };
+        assert!((0..UPGRADE.len()).all(|cut| respond(&UPGRADE.as_bytes()[..cut], &settings, &site, true).is_none()));
         for (part, instead, expected) in [
             ("", "", "101"),
             ("Origin:", "Other:", "101"),
             ("Ours", "ours.elsewhere", "403"),
+            ("Ours", "chat", "101"),
+            ("Ours", "chat.elsewhere", "403"),
+            ("xmpp-websocket", "join", "Content-Security-Policy"),
+            ("xmpp-websocket", "join/..", "404"),
             (", xmpp", "", "must include xmpp"),
             ("13", "8", "426"),
             ("dGhl", "", "16 bytes"),
@@ -160,7 +180,7 @@ mod tests {
                 "Host header is missing or invalid",
             ),
         ] {
-            let response = respond(UPGRADE.replace(part, instead).as_bytes(), &settings, true).unwrap();
+            let response = respond(UPGRADE.replace(part, instead).as_bytes(), &settings, &site, true).unwrap();
             assert!(response.text.contains(expected), "{expected}: {}", response.text);
             assert_eq!(response.frames_at.is_some(), expected == "101");
         }

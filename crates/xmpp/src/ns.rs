@@ -123,6 +123,8 @@ namespaces! {
     AVATAR_METADATA = "urn:xmpp:avatar:metadata";
     /// XEP-0012 last activity.
     LAST = "jabber:iq:last";
+    /// The details of an invitation, for the page behind its link.
+    INVITATION = "urn:conclave:invitation:1";
     /// Between nodes only: the real JID of an inviter, for the invitee's blocklist.
     INVITER = "urn:conclave:inviter:1";
     /// Between servers: the sender repeats unacknowledged stanzas on its next stream.

@@ -32,6 +32,7 @@ impl Process {
     pub async fn bind(self: &Rc<Self>, login: Login) -> Option<Rc<HeldSession>> {
         let Login { session, options, is_resumable } = login;
         let header = SnapshotHeader {
+            resets: 0,
             generation: self.generation_of(&session.jid.to_bare())?,
             has_account_features: true,
             has_push: false,

@@ -134,18 +134,16 @@ impl AccountStore {
     }
 
     /// Asks meta's leader, because this node may not know yet that the token was created or used.
-    pub async fn check_invitation(&self, token: &str) -> Result<(), AccountError> {
+    pub async fn check_invitation(&self, token: &str) -> Result<AccountInvitation, AccountError> {
         let _turn = self.turn().await?;
-        self.ask(MetaRequest::UseInvitation(InvitationUse { digest: ApiToken::digest_of(token), now: now(), account: None }))
-            .await
+        let (digest, now) = (ApiToken::digest_of(token), now());
+        self.ask(MetaRequest::UseInvitation(InvitationUse { digest, now, account: None })).await?;
+        self.meta().open_invitation(&digest, now).cloned().map_err(AccountError::Refused)
     }
 
-    /// Returns the account if the invitee has chosen its name, and `None` if an admin has. Fails unless the token can create it.
-    pub fn chosen_by_invitee(&self, token: &str, name: &str) -> Result<Option<BareJid>, AccountError> {
-        let account = self.account(name)?;
-        let meta = self.meta();
-        let invitation = meta.invitation_for(&ApiToken::digest_of(token), &account, now()).map_err(AccountError::Refused)?;
-        Ok(invitation.account.is_none().then_some(account))
+    /// Fails unless the token can create or reset the account, by this node's replica.
+    pub fn invitation_for(&self, token: &str, account: &BareJid) -> Result<AccountInvitation, AccountError> {
+        self.meta().invitation_for(&ApiToken::digest_of(token), account, now()).cloned().map_err(AccountError::Refused)
     }
 
     /// Uses a token that has passed `check_invitation`, and creates the account or sets its password.

@@ -1,6 +1,7 @@
 //! A user changes its password or deletes its account (XEP-0077).
 
 mod invitations;
+mod resets;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -82,14 +83,19 @@ impl Registrar {
             Registration::Password(password) => {
                 self.count_change(&account)?;
                 self.accounts.set_password(account.as_str(), &password, &Actor::User(account.clone())).await.map_err(refusal)?;
-
-                let ending = tasks::spawn(end_other_sessions(self.hub.clone(), asker.session.clone()));
-                _ = timeout(REPLY_DELAY_MAX, ending).await;
-                // Until they have ended, the other sessions could enable push again.
-                self.hub.tell_push(&account, PushRequest::Revoke(account.clone(), Some(asker.session.id))).await;
+                self.lock_out_devices(&account, Some(&asker.session)).await;
             }
         }
         Ok(None)
+    }
+
+    /// Ends the account's sessions and pushes, except those of `asker`.
+    async fn lock_out_devices(&self, account: &BareJid, asker: Option<&Session>) {
+        let ending = tasks::spawn(end_other_sessions(self.hub.clone(), account.clone(), asker.cloned()));
+        _ = timeout(REPLY_DELAY_MAX, ending).await;
+
+        // Until they have ended, the other sessions could enable push again.
+        self.hub.tell_push(account, PushRequest::Revoke(account.clone(), asker.map(|asker| asker.id))).await;
     }
 
     fn count_change(&self, account: &BareJid) -> Result<(), StanzaError> {
@@ -106,12 +112,12 @@ impl Registrar {
 }
 
 /// Whoever knew the old password may have a session. The request to end one is not logged, so this repeats it until all are gone.
-async fn end_other_sessions(hub: Arc<Hub>, asker: Session) {
-    let which = WhichSessions { of: Some(asker.jid.to_bare().into()), after: None, max: u32::MAX };
+async fn end_other_sessions(hub: Arc<Hub>, account: BareJid, asker: Option<Session>) {
+    let which = WhichSessions { of: Some(account.into()), after: None, max: u32::MAX };
     let (until, mut left) = (Instant::now() + ENDING_MAX, None::<Vec<Session>>);
     while Instant::now() < until {
         if let Ok(bound) = hub.bound_sessions(&which).await {
-            let is_old = |session: &Session| left.as_ref().map_or(*session != asker, |left| left.contains(session));
+            let is_old = |session: &Session| left.as_ref().map_or(Some(session) != asker.as_ref(), |left| left.contains(session));
             let old: Vec<Session> = bound.into_iter().map(|bound| bound.session).filter(is_old).collect();
             if old.is_empty() {
                 return;

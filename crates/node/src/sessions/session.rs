@@ -125,6 +125,7 @@ impl OpenSession {
         let header = SnapshotHeader {
             jid,
             generation: handle.generation,
+            resets: handle.resets(),
             has_account_features: handle.has_account_features(),
             has_push: false,
             moves: 0,

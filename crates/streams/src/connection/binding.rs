@@ -41,6 +41,10 @@ impl Connection {
         if self.is_suspended(&account) {
             return self.answer(|stream, out| stream.bound(Err(StanzaError::new(Condition::NotAllowed).text(SUSPENDED)), out));
         }
+        if self.resets < self.resets_of(&account) {
+            let refusal = StanzaError::new(Condition::NotAllowed).text("the password was reset after this login; log in again");
+            return self.answer(|stream, out| stream.bound(Err(refusal), out));
+        }
         if self.stream.is_guest() && !self.terms.logins.admit_guest(self.client) {
             self.terms.hub.metrics.refused.count(Refused::Budget);
             let refusal = StanzaError::wait(
@@ -83,10 +87,21 @@ impl Connection {
         (self.terms.look_up)(account).is_some_and(|found| found.is_suspended)
     }
 
+    fn resets_of(&self, account: &BareJid) -> u64 {
+        (self.terms.look_up)(account).map_or(0, |found| found.resets)
+    }
+
     /// Why the account may no longer have this session.
     pub(super) fn why_locked_out(&self, account: &BareJid, session: &SessionHandle) -> Option<EndCause> {
-        let deleted = self.is_deleted(account, session).then_some(EndCause::AccountDeleted);
-        deleted.or_else(|| self.is_suspended(account).then_some(EndCause::AccountSuspended))
+        if self.is_deleted(account, session) {
+            return Some(EndCause::AccountDeleted);
+        }
+
+        let found = (self.terms.look_up)(account)?;
+        if found.is_suspended {
+            return Some(EndCause::AccountSuspended);
+        }
+        (self.resets < found.resets || session.predates(found.resets)).then_some(EndCause::ByAdministrator)
     }
 
     /// Whether the account has been deleted since this login, or since `session` began. Compares generations, because a new
@@ -101,9 +116,10 @@ impl Connection {
     fn hold(&mut self, account: &BareJid, session: OpenSession) -> FullJid {
         let jid = session.handle().session.jid.clone();
         debug!(session = %jid, "bound");
+        session.handle().set_resets(self.resets);
         if let Some(cause) = self.why_locked_out(account, session.handle()) {
-            // The account was deleted or suspended after the login. A separate task ends its sessions, but it may have run too
-            // early to see this one.
+            // The account was deleted, suspended or reset after the login. A separate task ends its sessions, but it may have run
+            // too early to see this one.
             session.handle().end(cause);
         }
         self.session = Some(session);

@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 use bytes::BytesMut;
 use conclave_cluster::routing;
 use conclave_config::WebSocket;
+use conclave_node::membership::links::web_url;
 use conclave_node::seed;
 use conclave_node::telemetry::metrics::TurnedAway;
 use conclave_xmpp::sasl::ChannelBinding;
@@ -130,7 +131,7 @@ async fn upgrade(
     }
 
     // A proxy's connection serves only one request, so it has only one client.
-    let response = read_head(&mut connection, web).await?;
+    let response = read_head(&mut connection, web, terms).await?;
     if is_forwarded && let Some(named) = forwarded::client(&connection.input, web) {
         *client = RemoteEnd::At(named);
     }
@@ -138,14 +139,17 @@ async fn upgrade(
 }
 
 async fn next_request(mut connection: WebConnection, web: &WebSocket, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Begun> {
-    let response = read_head(&mut connection, web).await?;
+    let response = read_head(&mut connection, web, terms).await?;
     answer(connection, response, terms, out).await
 }
 
 /// Reads until the input has the head of a request, and returns the response to it.
-async fn read_head(connection: &mut WebConnection, web: &WebSocket) -> io::Result<web::Response> {
+async fn read_head(connection: &mut WebConnection, web: &WebSocket, terms: &Terms) -> io::Result<web::Response> {
+    let url = web_url(&terms.hub.peers.meta.borrow()).map(str::to_owned);
+    let site = web::Site { url: url.as_deref(), domain: &terms.stream.domain, has_chat: terms.web_chat.is_some() };
+
     loop {
-        if let Some(response) = web::respond(&connection.input, web, connection.binding.is_some()) {
+        if let Some(response) = web::respond(&connection.input, web, &site, connection.binding.is_some()) {
             connection.requests += 1;
             return Ok(response);
         }

@@ -159,6 +159,7 @@ impl Connection {
 
     pub(super) fn note_checked(&mut self, account: Option<Account>, valid_for: Option<Duration>) {
         self.generation = account.as_ref().map_or(0, |account| account.generation);
+        self.resets = account.as_ref().map_or(0, |account| account.resets);
         let until = valid_for.and_then(|valid_for| Instant::now().checked_add(valid_for));
         self.checked = account.map(|account| Box::new(Checked { account, until }));
     }

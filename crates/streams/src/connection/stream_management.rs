@@ -169,7 +169,7 @@ impl Connection {
         // would miss some. The client would resend those, and they would be delivered twice.
         let (acks, handle) = (parked.ticket.acks.clone(), parked.session.handle().clone());
         if let Some(cause) = self.why_locked_out(account, &handle) {
-            // The account was deleted or suspended while no node had the session.
+            // The account was deleted, suspended or reset while no node had the session.
             handle.end(cause);
             drop(parked.end());
             return Err(session_ended(handle).await);

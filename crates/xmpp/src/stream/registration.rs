@@ -12,6 +12,8 @@ pub struct Enrolment {
     pub token: Hidden,
     /// The name and the password of the new account, as the client sent them. `None` only asks whether the token is valid.
     pub account: Option<(String, Hidden)>,
+    /// Whether the result is to describe the invitation. By the standards it is empty.
+    pub wants_details: bool,
 }
 
 /// Conversations sends its token only if it sees `urn:xmpp:invite`, the name from before XEP-0445.
@@ -21,15 +23,15 @@ pub(super) fn features() -> [Element; 3] {
 }
 
 impl Stream {
-    /// Answers [`Action::Enrol`].
-    pub fn enrolled(&mut self, result: Result<(), StanzaError>, out: &mut Vec<Action>) {
+    /// Answers [`Action::Enrol`] with the payload of the result, if it has one.
+    pub fn enrolled(&mut self, result: Result<Option<Element>, StanzaError>, out: &mut Vec<Action>) {
         let Some(negotiation) = &mut self.negotiation else { return };
         let Some((pending, invitation)) = negotiation.enrolling.take() else { return };
         self.stage = Stage::Elements;
         let answered = match result {
-            Ok(()) => {
+            Ok(payload) => {
                 negotiation.invitation = invitation;
-                out.push(pending.answer("result", None));
+                out.push(pending.answer("result", payload));
                 Ok(())
             }
             Err(refusal) => self.refuse_enrolment(&pending, &refusal, out),
@@ -47,7 +49,7 @@ impl Stream {
         let pending = PendingIq::of(&iq);
         match enrolment(iq.kind, &payload, negotiation.invitation.as_ref()) {
             Ok(None) => out.push(pending.answer("result", fields())),
-            Ok(Some(Enrolment { token, account: None })) if negotiation.invitation.as_ref() == Some(&token) => {
+            Ok(Some(Enrolment { token, account: None, .. })) if negotiation.invitation.as_ref() == Some(&token) => {
                 out.push(pending.answer("result", None))
             }
             Ok(Some(enrolment)) => {
@@ -77,17 +79,18 @@ fn request(mut element: Element, domain: &str) -> Option<(Iq, Element)> {
 /// `None` if the client asks which fields it must send.
 fn enrolment(kind: IqKind, payload: &Element, invitation: Option<&Hidden>) -> Result<Option<Enrolment>, StanzaError> {
     let refusal = |condition, text: &str| StanzaError::new(condition).text(text);
+    let wants_details = payload.child("details", ns::INVITATION).is_some();
     if payload.namespace() == ns::PREAUTH {
         let token = payload.attribute("token").filter(|_| kind == IqKind::Set);
         let token = token.ok_or_else(|| refusal(Condition::BadRequest, "<preauth/> needs a token, in an IQ of type set"))?;
-        return Ok(Some(Enrolment { token: Hidden(token.to_owned()), account: None }));
+        return Ok(Some(Enrolment { token: Hidden(token.to_owned()), account: None, wants_details }));
     }
     let token = invitation.cloned().ok_or_else(|| refusal(Condition::NotAllowed, "you need an invitation to register here"))?;
     let text = |name| payload.child(name, ns::REGISTER).map(Element::text).filter(|text| !text.is_empty());
     match (kind, text("username").zip(text("password").map(Hidden))) {
         (IqKind::Get, _) => Ok(None),
         (_, None) => Err(refusal(Condition::NotAcceptable, "a registration must have a username and a password")),
-        (_, account) => Ok(Some(Enrolment { token, account })),
+        (_, account) => Ok(Some(Enrolment { token, account, wants_details })),
     }
 }
 

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::invitation::{self, InvitationPlan};
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::meta::{AccountInvitation, InvitationKind};
 use conclave_xmpp::stream::Enrolment;
-use conclave_xmpp::{BareJid, Condition, Element, StanzaError, Timestamp};
+use conclave_xmpp::{BareJid, Condition, Element, StanzaError, Timestamp, ns};
 use tokio::time::timeout;
 
 use super::{REPLY_DELAY_MAX, Registrar};
 use crate::membership::account_invitations::{InvitationTerms, Redeemed};
 use crate::membership::accounts::AccountError;
+use crate::membership::links::qr_code;
 use crate::sessions::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
 use crate::sessions::session::proxy_requests::ask_as;
@@ -19,13 +21,39 @@ use crate::tasks;
 
 impl Registrar {
     /// Checks an invitation, or uses it. The error is `item-not-found` exactly if the token is not valid.
-    pub async fn enrol(&self, Enrolment { token, account }: &Enrolment) -> Result<(), StanzaError> {
-        let Some((name, password)) = account else { return self.accounts.check_invitation(&token.0).await.map_err(refusal) };
-        if let Some(chosen) = self.accounts.chosen_by_invitee(&token.0, name).map_err(refusal)? {
-            self.check_not_in_directory(chosen).await?;
+    pub async fn enrol(&self, Enrolment { token, account, wants_details }: &Enrolment) -> Result<Option<Element>, StanzaError> {
+        let Some((name, password)) = account else {
+            let invitation = self.accounts.check_invitation(&token.0).await.map_err(refusal)?;
+            return Ok(wants_details.then(|| self.details(&invitation, &token.0)));
+        };
+
+        let account = self.accounts.account(name).map_err(refusal)?;
+        let invitation = self.accounts.invitation_for(&token.0, &account).map_err(refusal)?;
+        if invitation.account.is_none() {
+            self.check_not_in_directory(account.clone()).await?;
         }
 
-        let Redeemed { account, contact, .. } = self.accounts.redeem(&token.0, name, &password.0).await.map_err(refusal)?;
+        match invitation.kind {
+            InvitationKind::Account => self.create_account(&token.0, name, &password.0).await?,
+            InvitationKind::Reset => self.reset_password(&token.0, &account, &password.0).await.map_err(refusal)?,
+        }
+        Ok(wants_details.then(|| Element::new("details", ns::INVITATION).with("account", account.as_str())))
+    }
+
+    /// What the page behind the link shows. A request by HTTP would put the token into the logs of proxies.
+    fn details(&self, invitation: &AccountInvitation, token: &str) -> Element {
+        let links = self.accounts.links_of(invitation, token);
+        let qr = links.url.as_deref().and_then(qr_code).map(|rows| rows.join(" "));
+        Element::new("details", ns::INVITATION)
+            .with("kind", if invitation.kind == InvitationKind::Reset { "reset" } else { "account" })
+            .with_some("account", invitation.account.as_ref().map(|account| account.as_str()))
+            .with("expire", &Timestamp(links.until * 1000).to_string())
+            .with("uri", &links.uri)
+            .with_some("qr", qr.as_deref())
+    }
+
+    async fn create_account(&self, token: &str, name: &str, password: &str) -> Result<(), StanzaError> {
+        let Redeemed { account, contact, .. } = self.accounts.redeem(token, name, password).await.map_err(refusal)?;
         if let Some(inviter) = contact {
             _ = timeout(REPLY_DELAY_MAX, tasks::spawn(introduce(self.hub.clone(), account, inviter))).await;
         }

@@ -40,6 +40,7 @@ impl Bench {
             SnapshotHeader {
                 jid,
                 generation: 0,
+                resets: 0,
                 moves: 0,
                 seconds: 1,
                 priority: None,

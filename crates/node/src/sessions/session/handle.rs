@@ -29,6 +29,8 @@ use open_iqs::Awaited;
 pub struct SessionHandle {
     pub session: Session,
     pub generation: u64,
+    /// `Account::resets` at the login; unset until the session is bound.
+    resets: OnceLock<u64>,
     /// The session's full JID, escaped for use as a `to` attribute.
     pub to: Bytes,
     /// A counter for the session's request numbers. Some requests take their number from the stanza's stream position instead.
@@ -88,6 +90,7 @@ impl SessionHandle {
         SessionHandle {
             session,
             generation,
+            resets: OnceLock::new(),
             to: Bytes::from(to),
             next_number: AtomicU64::new(1),
             unanswered: Arc::new(Semaphore::new(UNANSWERED_MAX)),
@@ -123,6 +126,20 @@ impl SessionHandle {
     /// Locks the binding state. Requests about the binding are sent under this lock, so that they reach the home in order.
     pub fn standing(&self) -> MutexGuard<'_, BindingState> {
         self.standing.locked()
+    }
+
+    /// How often the account's password had been reset when the client logged in.
+    pub fn resets(&self) -> u64 {
+        self.resets.get().copied().unwrap_or_default()
+    }
+
+    pub fn set_resets(&self, resets: u64) {
+        self.resets.get_or_init(|| resets);
+    }
+
+    /// Whether the client logged in before the account had this many resets.
+    pub fn predates(&self, resets: u64) -> bool {
+        self.resets.get().is_some_and(|own| *own < resets)
     }
 
     /// Whether the session was bound with the account features of level 10.

@@ -24,7 +24,7 @@ pub(super) fn step(stream: &mut Stream, who: &str, what: &str, out: &mut Vec<Act
         ("I: ", _) => {
             stream.issued((what != "none").then(|| IssuedToken { token: Hidden(what.into()), expiry: Timestamp(0) }), out)
         }
-        (_, "yes") => stream.enrolled(Ok(()), out),
+        (_, "yes") => stream.enrolled(Ok(None), out),
         _ => stream.enrolled(Err(StanzaError::new(Condition::ItemNotFound)), out),
     }
 }
