@@ -65,3 +65,24 @@ pub fn furnish(node: &Serving) -> RawClient {
     }
     owner
 }
+
+/// The token in the link of an invitation or a reset, for a browser or for a client.
+pub fn link_token(link: &str) -> String {
+    link.trim().rsplit(['#', '=']).next().unwrap().to_owned()
+}
+
+pub fn preauth(token: &str, content: &str) -> String {
+    format!("<iq type='set' id='p'><preauth xmlns='urn:xmpp:pars:0' token='{token}'>{content}</preauth></iq>")
+}
+
+pub fn registration(name: &str, password: &str) -> String {
+    let fields = format!("<username>{name}</username><password>{password}</password>");
+    format!("<iq type='set' id='r'><query xmlns='jabber:iq:register'>{fields}</query></iq>")
+}
+
+/// Uses the link of an invitation or a reset, on a stream that has not logged in.
+#[track_caller]
+pub fn use_link(mut stranger: RawClient, link: &str, name: &str, password: &str) {
+    stranger.ask(&preauth(&link_token(link), ""), "type='result'/>");
+    stranger.ask(&registration(name, password), "type='result'/>");
+}

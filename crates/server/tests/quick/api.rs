@@ -119,6 +119,32 @@ fn a_program_sets_sources_and_invites_users() {
 }
 
 #[test]
+fn a_reset_ends_with_its_token_but_a_plain_invitation_does_not() {
+    let api = Api::start();
+    let [helpdesk, auditor] = ["helpdesk", "auditor"].map(|name| api.token(name, "accounts"));
+    for (request, body, status, part) in [
+        ("POST /v1/accounts/ann/reset", "", 404, "there is no account"),
+        ("POST /v1/accounts/%3Cb%3E/reset", "", 422, ""),
+        ("PUT /v1/accounts/bob/source", r#"{"source": "ldap"}"#, 200, ""),
+        ("POST /v1/accounts/bob/reset", "", 409, "another source"),
+        ("POST /v1/accounts", r#"{"name": "ann", "password": "secret"}"#, 201, ""),
+        ("PUT /v1/accounts/ann/suspension", "", 204, ""),
+        ("POST /v1/accounts/ann/reset", "", 409, "is suspended"),
+        ("DELETE /v1/accounts/ann/suspension", "", 204, ""),
+        ("POST /v1/accounts/ann/reset", "", 200, "xmpp:ann@localhost?register;preauth="),
+        ("GET /v1/invitations", "", 200, r#""issuer":"helpdesk""#),
+        ("POST /v1/invitations", "{}", 200, ""),
+    ] {
+        let said = api.ask(request, &[&helpdesk, JSON], body.as_bytes());
+        assert!(said.status == status && said.body.contains(part), "{request}: {said:?}");
+    }
+
+    CONCLAVE.run(&api.node.dir, &["token", "del", "helpdesk"]).success();
+    let left = api.ask("GET /v1/invitations", &[&auditor], b"").body;
+    assert!(left.contains(r#""kind":"account""#) && !left.contains("reset"), "{left}");
+}
+
+#[test]
 fn only_a_token_for_accounts_lists_and_withdraws_invitations() {
     let api = Api::start();
     let accounts = api.token("accounts", "accounts");
@@ -127,8 +153,12 @@ fn only_a_token_for_accounts_lists_and_withdraws_invitations() {
 
     let mut made = [(); 2].map(|()| api.ask("POST /v1/invitations", &[&accounts, JSON], b"{}").json());
     made.sort_by_key(|made| made["id"].to_string());
-    let [first, second] =
-        made.map(|made| json!({"id": made["id"], "account": null, "inviter": null, "until": made["until"], "usable": true}));
+    let [first, second] = made.map(|made| {
+        json!({
+            "id": made["id"], "account": null, "inviter": null, "until": made["until"], "usable": true,
+            "kind": "account", "issuer": null, "groups": [],
+        })
+    });
     let id = first["id"].as_str().unwrap();
     let last_page = json!({"invitations": [second], "next": null});
     assert_eq!(list("?limit=1"), json!({"invitations": [first], "next": id}));

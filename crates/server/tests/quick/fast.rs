@@ -7,6 +7,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use rustix::process::Signal;
 use sha2::{Digest, Sha256};
 
+use crate::common::account::use_link;
 use crate::common::{CONCLAVE, DevServer, LIMIT, between};
 use crate::resuming::{enable, resume};
 use crate::tls::Secure;
@@ -74,6 +75,18 @@ fn a_token_works_with_its_own_mechanism_until_the_password_changes() {
     assert_eq!(log_in(connect(&server, 0), NONE, &token, FAST), Err(EXPIRED.into()));
     assert!(server.metrics().contains("\nconclave_login_failures_total 4\n"));
     assert!(!server.dev.said().contains(&token));
+}
+
+#[test]
+fn a_reset_ends_tokens_and_parked_sessions_even_with_the_same_password() {
+    let server = DevServer::start();
+    let token = issue(&server, NONE);
+    let parked = enable(&mut server.bind("user", "phone"));
+
+    use_link(server.open(), &server.dev.user(&["reset", "user"]), "user", "password");
+
+    assert_eq!(log_in(connect(&server, 0), NONE, &token, FAST), Err(EXPIRED.into()));
+    resume(&server, "user", &parked, 0).until("<failed");
 }
 
 #[test]

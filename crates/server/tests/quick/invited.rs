@@ -3,26 +3,24 @@
 use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
 use conclave_testkit::within;
 
-use crate::common::account::request;
+use crate::common::account::{link_token, preauth, registration, request};
 use crate::common::{DevServer, LIMIT, RawClient, between};
 
-fn command(inviter: &mut RawClient, name: &str, form: &str) -> String {
+pub fn command(inviter: &mut RawClient, name: &str, form: &str) -> String {
     let command = format!("<command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:invite#{name}'>{form}</command>");
     inviter.ask(&format!("<iq type='set' id='c' to='localhost'>{command}</iq>"), "</iq>")
 }
 
 /// A client at `node` that has presented the token, and got the `expected` answer.
 #[track_caller]
-fn present(server: &DevServer, node: usize, token: &str, expected: &str) -> RawClient {
+pub fn present(server: &DevServer, node: usize, token: &str, expected: &str) -> RawClient {
     let mut client = RawClient::after(server.dev.address(node, "c2s"), 1, "nobody", "unbound");
-    client.ask(&format!("<iq type='set' id='p'><preauth xmlns='urn:xmpp:pars:0' token='{token}'/></iq>"), expected);
+    client.ask(&preauth(token, ""), expected);
     client
 }
 
 fn register(name: &str) -> String {
-    format!(
-        "<iq type='set' id='r'><query xmlns='jabber:iq:register'><username>{name}</username><password>password</password></query></iq>"
-    )
+    registration(name, "password")
 }
 
 #[test]
@@ -82,7 +80,7 @@ fn an_invitee_chooses_only_a_name_that_the_directory_is_known_to_lack() {
     let directory = MockDirectory::start(person("ann", "1"));
     let settings = [("CONCLAVE_LDAP_URLS", directory.url.as_str()), ("CONCLAVE_LDAP_BASE", "dc=test")];
     let server = DevServer::start_in(tempfile::tempdir().unwrap(), 1, &settings);
-    let token_of = |words: &[&str]| between(&server.dev.user(words), "preauth=", "\n");
+    let token_of = |words: &[&str]| link_token(&server.dev.user(words));
     let attempt = |token: &str, name: &str| present(&server, 0, token, "type='result'/>").ask(&register(name), "/>");
     let for_anybody = token_of(&["invite"]);
 
@@ -103,9 +101,10 @@ fn an_invitee_chooses_only_a_name_that_the_directory_is_known_to_lack() {
 #[test]
 fn a_withdrawal_by_id_or_link_stops_even_an_invitee_who_has_shown_the_token() {
     let server = DevServer::start();
+    server.dev.on(1, &["settings", "set", "web_url", ""]);
     for is_by_link in [false, true] {
         let link = server.dev.user(&["invite", "ann"]);
-        let token = between(&link, "preauth=", "\n");
+        let token = link_token(&link);
         let mut invitee = present(&server, 0, &token, "type='result'/>");
 
         let list = server.dev.user(&["invitations"]);

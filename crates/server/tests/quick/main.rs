@@ -34,6 +34,7 @@ mod guessing;
 mod guests;
 mod host;
 mod invited;
+mod links;
 mod logins;
 mod long_values;
 mod monitoring;

@@ -21,6 +21,7 @@ mod full_disk;
 mod greedy;
 mod hostile;
 mod import;
+mod join_page;
 mod ldap;
 mod live_chat;
 mod manual;

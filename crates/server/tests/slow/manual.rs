@@ -66,6 +66,8 @@ const REPLACEMENTS: &[Procedure] = &[
 const BACKUPS: &[Procedure] = &[
     Procedure("Operations", outages::inspect),
     Procedure("Add an account", accounts::add),
+    Procedure("Invite people", accounts::invite),
+    Procedure("Reset a password", accounts::reset),
     Procedure("Suspension", accounts::suspend),
     Procedure("Passwords and deletion", accounts::delete),
     Procedure("Add accounts from a CSV file", accounts::import),

@@ -9,6 +9,7 @@ use conclave_testkit::{STEP_LIMIT, send_signal, within};
 use conclave_xmpp::{FullJid, ns};
 use rustix::process::Signal;
 
+use crate::common::account::use_link;
 use crate::common::monitor::{Monitor, WITH_METRICS};
 use crate::common::peer::{MUC, SECRET, last};
 use crate::common::sites::{ALLOWS_LOOPBACK, Site, World};
@@ -97,8 +98,11 @@ fn each_state_of_a_session_gets_its_push(site: &Site, mut service: PushService) 
 
     close(phone(&service, "revoked").1);
     CONCLAVE.run(&site.node.dir, &["user", "passwd", "revoked@a.example"]).success();
+    close(phone(&service, "reset").1);
+    let link = CONCLAVE.run(&site.node.dir, &["user", "reset", "reset@a.example"]).success();
+    use_link(log_in("reset", 1), &link, "reset", "new secret");
     close(phone(&service, "gone").1);
-    desk.send(&(chat("revoked", text) + &chat("gone", text)));
+    desk.send(&(chat("revoked", text) + &chat("reset", text) + &chat("gone", text)));
     service.expect_last("gone");
     desk.send(&chat("gone", text));
 

@@ -2,6 +2,7 @@
 
 mod console;
 mod first_logins;
+mod resets;
 
 use conclave_accounts::AccountRefusal::{self, *};
 use conclave_accounts::AccountRequest::{Add, Admit, Delete, Import, SetPassword, SetSource};

@@ -8,6 +8,7 @@ use conclave_xmpp::FullJid;
 use super::content::{DIRECT_MESSAGE, user_shard};
 use super::page::Section;
 use super::site::{META, Site};
+use crate::common::account::use_link;
 use crate::common::{RawClient, Reach};
 
 /// Takes the place of the prompt for a password.
@@ -17,6 +18,23 @@ pub fn add(site: &mut Site, section: &Section) {
     let script = section.script("user add").with("romeo", "mercutio");
     site.run(0, &format!("{SET_PASSWORD}{}", &*script));
     site.machines[0].node().bind("mercutio", "desk");
+}
+
+pub fn invite(site: &mut Site, section: &Section) {
+    let printed = site.run(0, &section.script("user invite").with("juliet", "rosaline"));
+    follow_last_link(site, &printed, "first password");
+}
+
+pub fn reset(site: &mut Site, section: &Section) {
+    let printed = site.run(0, &section.script("user reset").with("juliet", "rosaline"));
+    follow_last_link(site, &printed, "second password");
+}
+
+fn follow_last_link(site: &mut Site, printed: &str, password: &str) {
+    let link = printed.lines().rfind(|line| line.contains("/join#")).unwrap();
+    let c2s = site.machines[0].node().status().addresses.c2s[0];
+    use_link(RawClient::after(c2s, 1, "nobody", "unbound"), link, "rosaline", password);
+    RawClient::logging_in(c2s, 4, &FullJid::parse("rosaline@localhost/desk").unwrap(), password);
 }
 
 pub fn suspend(site: &mut Site, section: &Section) {

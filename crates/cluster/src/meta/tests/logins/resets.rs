@@ -1,0 +1,146 @@
+//! Resets of passwords, and the issuers of links.
+
+use conclave_accounts::AccountChange;
+use conclave_accounts::AccountRequest::SetSuspended;
+
+use super::*;
+
+const DAY: u64 = 24 * 3600;
+
+fn reset(token: u32, name: &str, issuer: Option<Issuer>) -> MetaRequest {
+    let reset = AccountInvitation { kind: InvitationKind::Reset, issuer, ..invitation(None, Some(name)) };
+    MetaRequest::AddInvitation(digest(token), reset)
+}
+
+fn issued(token: u32, issuer: Issuer) -> MetaRequest {
+    MetaRequest::AddInvitation(digest(token), AccountInvitation { issuer: Some(issuer), ..invitation(None, None) })
+}
+
+fn helpdesk() -> Issuer {
+    Issuer::Token("helpdesk".to_owned())
+}
+
+/// Adds the console admin `admin` and the API token `helpdesk`.
+fn grant_access(site: &mut Site) {
+    let admin = Account { is_admin: true, ..Account::new(keys(0), 0, Source::Password) };
+    site.0.apply(&MetaChange::Account(AccountChange::Put(jid("admin"), admin)));
+
+    let token = ApiToken::new("secret", &["accounts".to_owned()], 1, 0).unwrap();
+    site.0.apply(&MetaChange::ApiToken("helpdesk".to_owned(), Some(token)));
+}
+
+fn user_of(site: &Site) -> &Account {
+    site.0.accounts.get(&jid("user")).unwrap()
+}
+
+#[test]
+fn a_reset_sets_one_password_of_one_account_within_a_day() {
+    let mut site = Site::new();
+    site.ask(reset(1, "user", None)).unwrap();
+    assert_eq!([site.check(1, DAY - 1), site.check(1, DAY)], [Ok(()), Err(BadInvitation)]);
+    assert_eq!(site.redeem(1, "admin", 0), Err(InvitedAs(jid("user"))));
+    assert_eq!(*user_of(&site).credentials, keys(0));
+
+    site.redeem(1, "user", 0).unwrap();
+    assert_eq!(site.redeem(1, "user", 0), Ok(()), "a retry succeeds");
+    let rival = InvitationUse { digest: digest(1), now: 0, account: Some((jid("user"), keys(2))) };
+    assert_eq!(site.ask(MetaRequest::UseInvitation(rival)), Err(BadInvitation));
+    assert_eq!(*user_of(&site), Account { resets: 1, ..Account::new(keys(1), 0, Source::Password) });
+}
+
+#[test]
+fn a_change_of_the_account_ends_its_reset_and_keeps_its_count() {
+    for change in [
+        reset(3, "user", None),
+        MetaRequest::WithdrawInvitation(InvitationId::of(&digest(2))),
+        MetaRequest::Account(SetPassword(jid("user"), keys(2))),
+        MetaRequest::Account(SetSource(jid("user"), keys(2), ldap(""))),
+        MetaRequest::Account(SetSuspended(jid("user"), true)),
+        MetaRequest::Account(Import(jid("user"), Account::new(keys(2), 0, Source::Password), true)),
+        MetaRequest::DeleteAccount { account: jid("user"), now: 0 },
+    ] {
+        let mut site = Site::new();
+        site.ask(reset(1, "user", None)).unwrap();
+        site.redeem(1, "user", 0).unwrap();
+        site.ask(reset(2, "user", None)).unwrap();
+
+        site.ask(change.clone()).unwrap();
+        assert_eq!(site.check(2, 0), Err(BadInvitation), "{change:?}");
+        assert!(site.0.accounts.get(&jid("user")).is_none_or(|user| user.resets == 1), "{change:?}");
+    }
+}
+
+#[test]
+fn a_reset_needs_an_active_password_and_for_an_admin_the_socket() {
+    let mut site = Site::new();
+    grant_access(&mut site);
+    site.account(SetSuspended(jid("user"), true)).unwrap();
+    site.account(SetSource(jid("ann"), keys(2), ldap(""))).unwrap();
+
+    for (name, issuer, expected) in [
+        ("nobody", None, Err(Absent(jid("nobody")))),
+        ("user", None, Err(Suspended(jid("user")))),
+        ("ann", None, Err(OtherSource(jid("ann")))),
+        ("admin", Some(helpdesk()), Err(ConsoleAdmin(jid("admin")))),
+        ("admin", Some(Issuer::Admin(jid("admin"))), Err(ConsoleAdmin(jid("admin")))),
+        ("admin", None, Ok(())),
+    ] {
+        assert_eq!(site.ask(reset(1, name, issuer)), expected, "{name}");
+    }
+    site.redeem(1, "admin", 0).unwrap();
+    assert!(site.0.is_console_admin(&jid("admin")));
+}
+
+#[test]
+fn links_end_for_good_with_the_access_of_their_issuer() {
+    for (issuer, revocation) in [
+        (helpdesk(), MetaRequest::DeleteApiToken { name: "helpdesk".to_owned() }),
+        (Issuer::Admin(jid("admin")), MetaRequest::Account(SetSuspended(jid("admin"), true))),
+        (Issuer::Admin(jid("admin")), MetaRequest::Account(Delete(jid("admin")))),
+    ] {
+        let mut site = Site::new();
+        grant_access(&mut site);
+        site.ask(reset(1, "user", Some(issuer.clone()))).unwrap();
+        site.ask(issued(2, issuer.clone())).unwrap();
+        site.invite(3, None, None).unwrap();
+        site.account(SetPassword(jid("admin"), keys(2))).unwrap();
+        site.0 = Meta::read(&site.0.records()).unwrap();
+        assert_eq!([site.check(1, 0), site.check(2, 0)], [Ok(()), Ok(())]);
+
+        site.ask(revocation).unwrap();
+        assert_eq!(site.ask(issued(4, issuer)), Err(MayNotInvite), "a lagging node has admitted the call");
+
+        grant_access(&mut site);
+        assert_eq!([1, 2, 3].map(|token| site.check(token, 0)), [Err(BadInvitation), Err(BadInvitation), Ok(())]);
+    }
+}
+
+#[test]
+fn a_restore_drops_resets_and_keeps_invitations() {
+    let mut site = Site::new();
+    site.ask(reset(1, "user", None)).unwrap();
+    site.invite(2, None, None).unwrap();
+
+    let new = NewCluster {
+        name: "new".to_owned(),
+        authority: site.0.authority().unwrap().clone(),
+        peer: String::new(),
+        shards: Default::default(),
+        last_node: 0,
+        last_generation: 0,
+        backed_up: 0,
+    };
+    let (restored, _) = Meta::read(&site.0.records()).unwrap().restored(new).unwrap();
+    assert_eq!([1, 2].map(|token| restored.open_invitation(&digest(token), 0).is_ok()), [false, true]);
+}
+
+#[test]
+fn older_nodes_get_neither_resets_nor_issuers() {
+    let mut site = Site::new();
+    let needs = conclave_xmpp::Feature::WebLinks.level();
+    site.0.apply(&MetaChange::FeatureLevel(needs - 1));
+
+    for request in [reset(1, "user", None), issued(1, helpdesk())] {
+        assert_eq!(site.0.decide(&request), Err(MetaRefusal::LevelTooLow { is: needs - 1, needs }));
+    }
+}
