@@ -58,6 +58,7 @@ impl Meta {
             MetaRequest::AddInvitation(digest, invitation) => return self.add_invitation(digest, invitation),
             MetaRequest::UseInvitation(used) => return self.use_invitation(used),
             MetaRequest::WithdrawInvitation(id) => return self.withdraw_invitation(*id),
+            MetaRequest::ChangeOwnAccount(change) => return self.change_own_account(change),
         };
         self.follow_up(&mut changes);
         Ok((changes, MetaDone::Done))

@@ -72,6 +72,7 @@ pub use moves::{DiskBytes, Move, MovePlan, NodeCapacity, Obstacle};
 pub use placement::{REPLICAS, REPLICAS_MAX, SHARD_REPLICAS};
 pub use register::{NodeEntry, NodeState};
 pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};
+pub use resets::OwnChange;
 pub use restore::{NewCluster, archived_in, for_backup, generation_in, is_account, is_room, last_change, node_in, with_archive};
 pub use service_settings::ServiceSettings;
 pub use stored::StoredMeta;

@@ -7,7 +7,7 @@ use conclave_xmpp::BareJid;
 
 use super::{
     AccountInvitation, ApiToken, Authority, ConsoleRequest, Deletion, FirstLogin, InvitationDigest, InvitationId, InvitationUse,
-    Location, Move, ServiceSettings, TeamRefusal, TeamRequest,
+    Location, Move, OwnChange, ServiceSettings, TeamRefusal, TeamRequest,
 };
 use crate::incarnation::Incarnation;
 
@@ -136,6 +136,8 @@ pub enum MetaRequest {
     UseInvitation(InvitationUse),
     /// Withdraws such an invitation.
     WithdrawInvitation(InvitationId),
+    /// Changes the password of a session's account, or deletes it, unless it was reset since the login.
+    ChangeOwnAccount(OwnChange),
     /// Reports that shards have removed a deleted account from all their rooms.
     Cleared {
         /// The deleted account.

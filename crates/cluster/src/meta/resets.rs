@@ -8,6 +8,17 @@ use conclave_xmpp::{BareJid, Credentials};
 use super::decide::Decided;
 use super::{AccountInvitation, InvitationKind, Meta, MetaChange};
 
+/// A session's change of its own account (XEP-0077).
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct OwnChange {
+    /// The session's account.
+    pub account: BareJid,
+    /// The account's count of resets at the session's login.
+    pub resets: u64,
+    /// The keys of the new password; `None` deletes the account.
+    pub credentials: Option<Credentials>,
+}
+
 impl Meta {
     pub(super) fn check_resettable(&self, jid: &BareJid, reset: &AccountInvitation) -> Result<(), AccountRefusal> {
         let account = self.accounts.get(jid).ok_or_else(|| AccountRefusal::Absent(jid.clone()))?;
@@ -31,6 +42,22 @@ impl Meta {
             }
         }
         Ok((changes, done))
+    }
+
+    /// XEP-0077 asks for no old password, so a thief's session at a lagging node could otherwise undo a reset.
+    pub(super) fn change_own_account(&self, OwnChange { account, resets, credentials }: &OwnChange) -> Decided {
+        let found = self.accounts.get(account).ok_or_else(|| AccountRefusal::Absent(account.clone()))?;
+        if *resets < found.resets {
+            return Err(AccountRefusal::ResetSinceLogin.into());
+        }
+        if found.source.is_outside() {
+            return Err(AccountRefusal::OtherSource(account.clone()).into());
+        }
+
+        self.decide_account(&match credentials {
+            Some(credentials) => AccountRequest::SetPassword(account.clone(), credentials.clone()),
+            None => AccountRequest::Delete(account.clone()),
+        })
     }
 
     /// A reset in a backup may have been used since, and must not open the account a second time.

@@ -34,6 +34,7 @@ pub mod links;
 mod liveness;
 mod meta_task;
 pub mod outside_logins;
+mod own_accounts;
 mod peers;
 mod propagation;
 mod registration;

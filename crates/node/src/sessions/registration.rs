@@ -11,7 +11,6 @@ use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::features::registration::Registration;
 use conclave_cluster::delivery::request::WhichSessions;
-use conclave_cluster::meta::Actor;
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Condition, Element, Iq, Session, Stanza, StanzaError};
 use tokio::time::{Instant, sleep, timeout};
@@ -77,12 +76,10 @@ impl Registrar {
             Registration::Remove if self.accounts.get(&account).is_some_and(|now| now.source.is_outside()) => {
                 return Err(StanzaError::new(Condition::NotAllowed).text("only an operator can delete this account"));
             }
-            Registration::Remove => {
-                _ = self.accounts.delete(account.as_str(), &Actor::User(account.clone())).await.map_err(refusal)?
-            }
+            Registration::Remove => self.accounts.delete_by_session(&account, asker.resets()).await.map_err(refusal)?,
             Registration::Password(password) => {
                 self.count_change(&account)?;
-                self.accounts.set_password(account.as_str(), &password, &Actor::User(account.clone())).await.map_err(refusal)?;
+                self.accounts.set_password_by_session(&account, asker.resets(), &password).await.map_err(refusal)?;
                 self.lock_out_devices(&account, Some(&asker.session)).await;
             }
         }
@@ -133,9 +130,9 @@ fn refusal(error: AccountError) -> StanzaError {
         AccountError::Unreachable(_) => {
             StanzaError::wait("the other nodes cannot be reached; whether the account was changed is not known")
         }
-        AccountError::Refused(AccountRefusal::OtherSource(_) | AccountRefusal::ConsoleAdmin(_)) => {
-            StanzaError::new(Condition::NotAllowed).text(error.to_string())
-        }
+        AccountError::Refused(
+            AccountRefusal::OtherSource(_) | AccountRefusal::ConsoleAdmin(_) | AccountRefusal::ResetSinceLogin,
+        ) => StanzaError::new(Condition::NotAllowed).text(error.to_string()),
         error => StanzaError::new(Condition::NotAcceptable).text(error.to_string()),
     }
 }

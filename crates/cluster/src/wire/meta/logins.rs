@@ -5,7 +5,9 @@ use conclave_xmpp::{BareJid, Credentials};
 use prost::Message;
 
 use super::{decode_digest, proto};
-use crate::meta::{AccountInvitation, FirstLogin, InvitationDigest, InvitationKind, InvitationUse, Issuer, MetaChange};
+use crate::meta::{
+    AccountInvitation, FirstLogin, InvitationDigest, InvitationKind, InvitationUse, Issuer, MetaChange, OwnChange,
+};
 use crate::wire::{Decoded, Undecodable, accounts};
 
 pub(super) fn encode_account(request: &AccountRequest) -> proto::request::Request {
@@ -65,6 +67,16 @@ pub(super) fn encode_use(used: &InvitationUse) -> proto::UseInvitation {
 pub(super) fn decode_use(used: proto::UseInvitation) -> Decoded<InvitationUse> {
     let account = used.account.map(|put| decode_put(&put, |jid, credentials, _| (jid, credentials))).transpose()?;
     Ok(InvitationUse { digest: decode_digest(used.digest)?, now: used.now, account })
+}
+
+pub(super) fn encode_own_change(OwnChange { account, resets, credentials }: &OwnChange) -> proto::OwnChange {
+    let put = credentials.as_ref().map(|credentials| encode_put(account, credentials, &Source::Password));
+    proto::OwnChange { account: account.to_string(), resets: *resets, put }
+}
+
+pub(super) fn decode_own_change(change: proto::OwnChange) -> Decoded<OwnChange> {
+    let credentials = change.put.map(|put| decode_put(&put, |_, credentials, _| credentials)).transpose()?;
+    Ok(OwnChange { account: BareJid::from_stored(&change.account), resets: change.resets, credentials })
 }
 
 pub(super) fn encode_invitation(digest: &InvitationDigest, invitation: &AccountInvitation) -> proto::AccountInvitation {

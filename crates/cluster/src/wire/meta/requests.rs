@@ -74,6 +74,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::AddInvitation(digest, invitation) => To::AddInvitation(logins::encode_invitation(digest, invitation)),
         MetaRequest::UseInvitation(used) => To::UseInvitation(logins::encode_use(used)),
         MetaRequest::WithdrawInvitation(id) => To::WithdrawInvitation(id.0),
+        MetaRequest::ChangeOwnAccount(change) => To::ChangeOwnAccount(logins::encode_own_change(change)),
         MetaRequest::Cleared { account, cleared } => To::Cleared(encode_deletion(account, cleared)),
         MetaRequest::RaiseFeatureLevel { to } => To::RaiseFeatureLevel(*to),
         MetaRequest::Set { key, value } => To::Set(proto::ServiceSetting { key: key.clone(), value: value.clone() }),
@@ -155,6 +156,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             MetaRequest::AddInvitation(digest, invitation)
         }
         From::UseInvitation(used) => MetaRequest::UseInvitation(logins::decode_use(used)?),
+        From::ChangeOwnAccount(change) => MetaRequest::ChangeOwnAccount(logins::decode_own_change(change)?),
         From::WithdrawInvitation(id) => MetaRequest::WithdrawInvitation(InvitationId(id)),
         From::Cleared(cleared) => {
             let (account, cleared) = decode_deletion(cleared)?;

@@ -49,6 +49,21 @@ fn a_reset_sets_one_password_of_one_account_within_a_day() {
 }
 
 #[test]
+fn a_session_from_before_a_reset_cannot_undo_it() {
+    for credentials in [Some(keys(2)), None] {
+        let mut site = Site::new();
+        site.ask(reset(1, "user", None)).unwrap();
+        site.redeem(1, "user", 0).unwrap();
+        let change =
+            |resets| MetaRequest::ChangeOwnAccount(OwnChange { account: jid("user"), resets, credentials: credentials.clone() });
+
+        assert_eq!(site.ask(change(0)), Err(ResetSinceLogin));
+        site.ask(change(1)).unwrap();
+        assert_eq!(site.0.accounts.credentials(&jid("user")).as_deref(), credentials.as_ref());
+    }
+}
+
+#[test]
 fn a_change_of_the_account_ends_its_reset_and_keeps_its_count() {
     for change in [
         reset(3, "user", None),
@@ -95,15 +110,16 @@ fn a_reset_needs_an_active_password_and_for_an_admin_the_socket() {
 fn links_end_for_good_with_the_access_of_their_issuer() {
     for (issuer, revocation) in [
         (helpdesk(), MetaRequest::DeleteApiToken { name: "helpdesk".to_owned() }),
-        (Issuer::Admin(jid("admin")), MetaRequest::Account(SetSuspended(jid("admin"), true))),
-        (Issuer::Admin(jid("admin")), MetaRequest::Account(Delete(jid("admin")))),
+        (Issuer::Admin(jid("admin")), ConsoleRequest::Change(SetSuspended(jid("admin"), true)).into()),
+        (Issuer::Admin(jid("admin")), ConsoleRequest::Revoke(jid("admin")).into()),
+        (Issuer::Admin(jid("admin")), ConsoleRequest::Change(Delete(jid("admin"))).into()),
     ] {
         let mut site = Site::new();
         grant_access(&mut site);
         site.ask(reset(1, "user", Some(issuer.clone()))).unwrap();
         site.ask(issued(2, issuer.clone())).unwrap();
         site.invite(3, None, None).unwrap();
-        site.account(SetPassword(jid("admin"), keys(2))).unwrap();
+        site.ask(ConsoleRequest::Change(SetPassword(jid("admin"), keys(2))).into()).unwrap();
         site.0 = Meta::read(&site.0.records()).unwrap();
         assert_eq!([site.check(1, 0), site.check(2, 0)], [Ok(()), Ok(())]);
 
