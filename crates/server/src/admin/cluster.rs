@@ -75,7 +75,6 @@ pub struct ClusterStatus {
     pub groups: Vec<GroupLine>,
     /// When the node answered, in Unix seconds, by its clock.
     #[serde(default)]
-    #[schemars(skip)]
     pub time: u64,
     /// Problems that need attention but do not reduce fault tolerance yet.
     #[serde(default)]
@@ -160,7 +159,6 @@ pub struct NodeLine {
     pub http: Option<String>,
     /// Null: the node did not respond, or its version reports no figures.
     #[serde(default)]
-    #[schemars(skip)]
     pub figures: Option<NodeFigures>,
     /// What its replicas have and lack. Null: the node does not run, or its version does not report that.
     #[serde(default)]
@@ -169,10 +167,23 @@ pub struct NodeLine {
 }
 
 /// What a node reports about itself.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
+#[schemars(title = "NodeFigures")]
 pub struct NodeFigures {
     /// When the node started, in Unix milliseconds.
     pub began_ms: u64,
+    /// When the node read its counters, in Unix milliseconds. They count from its start. 0 if its version reports none.
+    #[serde(default)]
+    pub counted_ms: u64,
+    /// The number of stanzas that the node has received from its clients.
+    #[serde(default)]
+    pub stanzas: u64,
+    /// The number of log entries that the homes on the node have committed.
+    #[serde(default)]
+    pub commits: u64,
+    /// The sum of the latencies of these commits, in microseconds.
+    #[serde(default)]
+    pub commit_micros: u64,
     /// The number of sessions whose clients are connected to the node.
     pub sessions: u64,
     /// The number of rooms whose home is on this node.
@@ -192,7 +203,7 @@ pub struct NodeFigures {
     pub files_lost: u64,
     /// When the TLS certificate that the node shows to clients expires, in Unix seconds. Null: the node has no certificate.
     pub certificate_end: Option<u64>,
-    /// The version of the executable on disk, or an empty string if unknown. `None` if the executable has not been replaced since
+    /// The version of the executable on disk, or an empty string if unknown. Null if the executable has not been replaced since
     /// the node started.
     pub installed: Option<String>,
     /// The node's raised alarms, as a map from alarm name to message.
@@ -200,9 +211,11 @@ pub struct NodeFigures {
     pub alarms: std::collections::BTreeMap<String, String>,
     /// `None` unless the node is the gateway.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
     pub gateway: Option<GatewayStatus>,
     /// `None` if the node has just started, is alone, or the cluster's feature level has no scores.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
     pub score: Option<ScoreFigures>,
 }
 

@@ -14,6 +14,7 @@ use conclave_node::sessions::gateway_state::GatewayStatus;
 use conclave_node::shards::probes::Probes;
 use conclave_node::storage::space;
 use conclave_node::telemetry::about::{EVENTS_MAX, NodeEvent};
+use conclave_node::ticks::wall_clock;
 use conclave_raft::{Group, GroupId, Leader, NodeId, RaftNode};
 use futures_util::future::join_all;
 use rustix::fs::statvfs;
@@ -182,6 +183,10 @@ impl NodeFigures {
         let end = (node.about.certificate_end)();
         NodeFigures {
             began_ms: node.about.began_ms,
+            counted_ms: wall_clock().0,
+            stanzas: node.metrics.stanzas_in.get(),
+            commits: node.metrics.commits.get(),
+            commit_micros: node.metrics.commit_seconds.sum_micros(),
             sessions: count(&node.metrics.sessions),
             rooms: count(&node.metrics.rooms),
             disk_free: disk.as_ref().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize)),
@@ -202,6 +207,10 @@ impl From<NodeFigures> for wire::Figures {
     fn from(figures: NodeFigures) -> wire::Figures {
         wire::Figures {
             began_ms: figures.began_ms,
+            counted_ms: figures.counted_ms,
+            stanzas: figures.stanzas,
+            commits: figures.commits,
+            commit_micros: figures.commit_micros,
             sessions: figures.sessions,
             rooms: figures.rooms,
             disk_free: figures.disk_free,
@@ -227,6 +236,10 @@ impl From<wire::Figures> for NodeFigures {
     fn from(figures: wire::Figures) -> NodeFigures {
         NodeFigures {
             began_ms: figures.began_ms,
+            counted_ms: figures.counted_ms,
+            stanzas: figures.stanzas,
+            commits: figures.commits,
+            commit_micros: figures.commit_micros,
             sessions: figures.sessions,
             rooms: figures.rooms,
             disk_free: figures.disk_free,

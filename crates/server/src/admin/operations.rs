@@ -40,7 +40,7 @@ use super::AdminError;
 const ANSWER_MAX: Duration = Duration::from_secs(20);
 
 /// Awaits a cluster request. If the request fails or times out, returns an "unavailable" error.
-pub(super) async fn in_time<T>(request: impl Future<Output = Result<T, String>>) -> Result<T, AdminError> {
+pub(crate) async fn in_time<T>(request: impl Future<Output = Result<T, String>>) -> Result<T, AdminError> {
     let seconds = ANSWER_MAX.as_secs();
     let late = |_| Err(format!("timed out after {seconds} s waiting for the cluster; the request may still take effect"));
     timeout(ANSWER_MAX, request).await.unwrap_or_else(late).map_err(AdminError::unavailable)

@@ -19,6 +19,7 @@ mod routes;
 pub(crate) mod schema;
 mod service;
 mod slot;
+mod status;
 #[cfg(test)]
 mod tests;
 pub(crate) mod validate;
@@ -55,6 +56,7 @@ use delays::Delays;
 use passwords::Passwords;
 use service::Api;
 use slot::{ApiSlot, WAITING_READERS_MAX};
+use status::SharedStatus;
 
 /// The limits on open connections, in total and per address. The server closes any further connections. A client needs only a
 /// few, and the limit per address stops it from taking them all.
@@ -90,6 +92,7 @@ pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiv
     info!("HTTP API on {}://{address}{}", if tls.is_some() { "https" } else { "http" }, routes::BASE);
     let api = Api {
         node: node.clone(),
+        status: SharedStatus::of(node.clone()),
         work: Arc::new(Semaphore::new(service::WORK_MAX)),
         readers: ConnectionSlots::new(WAITING_READERS_MAX, 0),
         delays: Delays::watch(),

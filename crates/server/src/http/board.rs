@@ -19,21 +19,21 @@ pub struct BoardSnapshot {
 }
 
 /// A pending refresh of the status, which queries all nodes. It takes a second if a node does not respond.
-pub type Looking = Pin<Box<dyn Future<Output = BoardSnapshot> + Send>>;
+pub type Looking<T = BoardSnapshot> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The cached cluster status, and the function that refreshes it.
-pub struct Board {
-    look: Box<dyn Fn() -> Looking + Send + Sync>,
-    last: Mutex<Option<(Instant, Arc<BoardSnapshot>)>>,
+pub struct Board<T = BoardSnapshot> {
+    look: Box<dyn Fn() -> Looking<T> + Send + Sync>,
+    last: Mutex<Option<(Instant, Arc<T>)>>,
 }
 
-impl Board {
-    pub fn new(look: Box<dyn Fn() -> Looking + Send + Sync>) -> Board {
+impl<T> Board<T> {
+    pub fn new(look: Box<dyn Fn() -> Looking<T> + Send + Sync>) -> Board<T> {
         Board { look, last: Mutex::default() }
     }
 
     /// The cluster's status, at most a second old. Concurrent callers wait for the same refresh.
-    pub(super) async fn now(&self) -> Arc<BoardSnapshot> {
+    pub(super) async fn now(&self) -> Arc<T> {
         let mut last = self.last.lock().await;
         if let Some((at, view)) = &*last
             && at.elapsed() < FRESH_MAX

@@ -42,6 +42,10 @@ impl Histogram {
         Duration::from_micros((micros - before.micros).checked_div(count - before.count).unwrap_or(0))
     }
 
+    pub fn sum_micros(&self) -> u64 {
+        self.0.micros.load(Ordering::Relaxed)
+    }
+
     pub fn observe(&self, took: Duration) {
         // The cast is safe: 64 bits of microseconds cover more than 500,000 years.
         let micros = took.as_micros() as u64;

@@ -72,14 +72,8 @@ fn three() -> ClusterStatus {
             rooms: 311,
             disk_free: Some(41_000_000_000),
             disk_size: Some(50_000_000_000),
-            disk_reserve: 0,
-            files_missing: 0,
-            files_lost: 0,
-            score: None,
-            gateway: None,
             certificate_end: Some(NOW + 80 * 24 * 3600),
-            installed: None,
-            alarms: Default::default(),
+            ..NodeFigures::default()
         });
         NodeLine { version, feature_level, incarnation, figures, ..NodeLine::for_tests(node, stands) }
     };

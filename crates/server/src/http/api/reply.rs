@@ -155,7 +155,6 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
         AdminResponse::InvitationWithdrawn { .. } => Ok(Reply::nothing()),
         AdminResponse::Checked { fits } => Ok(Reply::json(json!(Checked { fits }))),
         AdminResponse::SessionsEnded { sessions } => Ok(Reply::json(json!(SessionsEnded { sessions }))),
-        AdminResponse::Cluster(status) => Ok(Reply::json(json!(status))),
         _ => Err(Problem::strange()),
     }
 }

@@ -28,6 +28,7 @@ use super::passwords::Passwords;
 use super::problem::Problem;
 use super::reply::Reply;
 use super::slot::ApiSlot;
+use super::status::SharedStatus;
 use super::validate::{self, CallArgs};
 use super::work::Work;
 use super::{bearer, body, percent, work};
@@ -44,6 +45,7 @@ pub const WORK_MAX: usize = 16;
 /// The state that all connections to the HTTP API share.
 pub struct Api {
     pub node: Arc<Node>,
+    pub status: SharedStatus,
     pub work: Arc<Semaphore>,
     pub readers: ConnectionSlots,
     pub delays: Arc<Mutex<Delays>>,
@@ -107,6 +109,11 @@ async fn handle(
         return serve_login(request, bearer, head, api.clone(), slot.clone()).await;
     }
     let actor = bearer.ok_or_else(Problem::strange)?.actor;
+
+    // This takes no permit: the status must be visible while an outage holds up all other calls.
+    if matches!(work, Work::Request(AdminRequest::ClusterStatus)) {
+        return api.status.reply().await;
+    }
 
     // The feed bounds its own work. With permits, readers that wait for events or for a slow shard would block all other calls.
     if let Work::ListEvents(request) = &work {
