@@ -46,7 +46,7 @@ pub(super) fn room(dir: &Path, room: &str) -> Result<RoomShown, String> {
 
 /// The bare JIDs of all accounts that the node knows.
 pub(super) fn accounts(dir: &Path) -> Result<Vec<String>, String> {
-    match ask(dir, &AdminRequest::UserList(UserList { after: None }))? {
+    match ask(dir, &AdminRequest::UserList(UserList { after: None, prefix: None }))? {
         AdminResponse::Accounts { accounts, .. } => Ok(accounts),
         other => Err(strange(&other)),
     }

@@ -18,6 +18,7 @@ pub mod message_json;
 pub mod node_states;
 pub mod operations;
 pub(crate) mod pages;
+mod prefix;
 mod protocol;
 pub mod room_actions;
 pub mod rooms;

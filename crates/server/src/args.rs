@@ -94,6 +94,15 @@ pub struct AsJson {
     pub json: bool,
 }
 
+#[derive(Args, Clone, Debug)]
+pub struct ListArgs {
+    /// Only the JIDs that begin with this text, ignoring case
+    #[arg(long, value_name = "TEXT")]
+    pub prefix: Option<String>,
+    #[command(flatten)]
+    pub form: AsJson,
+}
+
 /// A request whose result can be printed as JSON.
 #[derive(Args, Clone, Debug)]
 pub struct WithJson<T: Args> {

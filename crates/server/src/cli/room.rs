@@ -19,7 +19,7 @@ use crate::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
 use crate::admin::operations::rooms::{OptionValues, RoomCreate, RoomDestroy, RoomIdle, RoomSet, RoomShow};
 use crate::admin::rooms::{RoomRow, RoomShown};
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::args::{AsJson, WhichNode, WithJson};
+use crate::args::{AsJson, ListArgs, WhichNode, WithJson};
 use crate::cli::listing::json;
 use crate::terminal;
 
@@ -34,7 +34,7 @@ pub struct RoomArgs {
 #[derive(Subcommand, Clone, Debug)]
 pub enum RoomCommand {
     /// List all rooms
-    List(AsJson),
+    List(ListArgs),
     /// Show a room and its home node; the home is shown even if the room does not exist yet
     Show(WithJson<RoomShow>),
     /// Create a room with its options and affiliations atomically; users can join it immediately
@@ -130,7 +130,7 @@ pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Resul
         _ => Err(CliError::strange()),
     };
     let text = match command.clone() {
-        RoomCommand::List(form) => lists::rooms(node, &form),
+        RoomCommand::List(asked) => lists::rooms(node, &asked),
         RoomCommand::Show(WithJson { request, form }) => show(request, node, &form),
         RoomCommand::Create { room, options, owner, affiliations } => {
             let create = RoomCreate { room, owner, options: grouped(options), affiliations: affiliations.into_iter().collect() };

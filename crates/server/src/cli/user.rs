@@ -21,7 +21,7 @@ use crate::admin::operations::resets::UserReset;
 use crate::admin::operations::suspensions::{AccountLine, UserSuspension};
 use crate::admin::rooms::UserRoomLine;
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::args::{AsJson, WhichNode, WithJson};
+use crate::args::{AsJson, ListArgs, WhichNode, WithJson};
 use crate::cli::moving::user_import::{self, UserImport};
 use crate::cli::{first_line, listing};
 use crate::terminal::escaped;
@@ -49,7 +49,7 @@ pub enum UserCommand {
     /// Delete an account and close its sessions
     Del(UserDel),
     /// List all accounts, one per line
-    List(AsJson),
+    List(ListArgs),
     /// Close the sessions of an account and refuse its logins. Its data and affiliations stay
     Suspend(UserSuspension),
     /// Let a suspended account log in again
@@ -107,10 +107,11 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
         UserCommand::Del(request) => change(&AdminRequest::UserDel(request.clone()), "deleted", node)?,
         UserCommand::Suspend(request) => change(&AdminRequest::UserSuspend(request.clone()), "suspended", node)?,
         UserCommand::Unsuspend(request) => change(&AdminRequest::UserUnsuspend(request.clone()), "can log in again", node)?,
-        UserCommand::List(form) if form.json => {
-            listing::json(&listing::all::<AccountLine>(node, |after| AdminRequest::UserLines(UserList { after }))?)?
+        UserCommand::List(ListArgs { prefix, form }) if form.json => {
+            let request = |after| AdminRequest::UserLines(UserList { after, prefix: prefix.clone() });
+            listing::json(&listing::all::<AccountLine>(node, request)?)?
         }
-        UserCommand::List(_) => return list(&mut connect(node)?, out),
+        UserCommand::List(asked) => return list(&mut connect(node)?, asked, out),
         UserCommand::Import(asked) => return user_import::run(asked, node, out),
         UserCommand::Export(request) => return export(request.clone(), node, out),
         UserCommand::Check(account) => check(account.read(Typed::Once)?, node)?,
@@ -170,10 +171,10 @@ fn source(WithJson { request, form }: &WithJson<WithSource>, node: &WhichNode) -
 }
 
 /// Lists all accounts. Prints each page of the list as soon as it arrives.
-fn list(client: &mut AdminClient, out: &mut impl Write) -> Result<(), CliError> {
+fn list(client: &mut AdminClient, asked: &ListArgs, out: &mut impl Write) -> Result<(), CliError> {
     let mut after = None;
     loop {
-        let page = client.obtain(&AdminRequest::UserList(UserList { after }))?;
+        let page = client.obtain(&AdminRequest::UserList(UserList { after, prefix: asked.prefix.clone() }))?;
         let AdminResponse::Accounts { accounts, more } = page else { return Err(CliError::strange()) };
         accounts.iter().try_for_each(|account| writeln!(out, "{}", escaped(account))).map_err(CliError::Output)?;
         if !more {

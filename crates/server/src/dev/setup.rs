@@ -162,7 +162,7 @@ fn lacking(status: &ClusterStatus, nodes: usize) -> Option<String> {
 
 /// The first page of a node's account list. The caller compares it between nodes, to see whether the accounts have replicated.
 fn accounts(dir: &Path) -> Result<Vec<String>, DevError> {
-    match ask(dir, &AdminRequest::UserList(UserList { after: None }))? {
+    match ask(dir, &AdminRequest::UserList(UserList { after: None, prefix: None }))? {
         AdminResponse::Accounts { accounts, .. } => Ok(accounts),
         other => Err(DevError::Account(format!("unexpected response {other:?}"))),
     }

@@ -244,10 +244,14 @@ fn a_program_keeps_accounts_and_the_log_tells_who_it_was() {
     assert!(made.head.contains("location: /v1/accounts/rom%C3%A9o@localhost\r\n"), "{made:?}");
     assert_eq!(ask("POST /v1/accounts", r#"{"name": "roméo", "password": "hidden"}"#).status, 409);
     assert_eq!(ask("POST /v1/accounts", r#"{"name": "juliet", "password": "hidden"}"#).status, 201);
+    let details = |jid: &str| json!([{"account": jid, "source": "password", "suspended": false, "admin": false}]);
     let first = ask("GET /v1/accounts?limit=1", "").json();
-    assert_eq!(first, json!({"accounts": ["juliet@localhost"], "next": "juliet@localhost"}));
+    assert_eq!(
+        first,
+        json!({"accounts": ["juliet@localhost"], "details": details("juliet@localhost"), "next": "juliet@localhost"})
+    );
     let second = ask("GET /v1/accounts?limit=1&after=juliet%40localhost", "").json();
-    assert_eq!(second, json!({"accounts": ["roméo@localhost"], "next": null}));
+    assert_eq!(second, json!({"accounts": ["roméo@localhost"], "details": details("roméo@localhost"), "next": null}));
     let changed = ask("PUT /v1/accounts/rom%C3%A9o%40localhost/password", r#"{"password": "hidden too"}"#);
     assert_eq!((changed.status, changed.body.as_str()), (204, ""));
     assert_eq!(ask("DELETE /v1/accounts/rom%C3%A9o", "").status, 204);

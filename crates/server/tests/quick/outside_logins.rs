@@ -192,5 +192,5 @@ fn no_source_logs_a_suspended_account_in() {
     assert_eq!([site.plain("ann", "guess"), site.plain("local", "guess")], [REFUSED; 2]);
     site.user("check local").failure();
     let listed: Value = serde_json::from_str(&site.user("list --json").success()).unwrap();
-    assert_eq!(listed[0], json!({"account": "ann@localhost", "source": "ldap", "suspended": true}));
+    assert_eq!(listed[0], json!({"account": "ann@localhost", "source": "ldap", "suspended": true, "admin": false}));
 }

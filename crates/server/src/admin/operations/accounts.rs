@@ -16,11 +16,12 @@ use tracing::info;
 
 use super::in_time;
 use crate::admin::pages::page;
+use crate::admin::prefix::Prefix;
 use crate::admin::rooms::{Rooms, UserRoomLine};
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, Reason};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::reply::{AccountCreated, Checked, Exported};
-use crate::http::api::schema::{AccountName, After, Password};
+use crate::http::api::reply::{AccountCreated, AccountPage, Checked, Exported};
+use crate::http::api::schema::{AccountName, After, JidPrefix, Password};
 
 /// The request to add an account, to change its password, or to check it.
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -76,12 +77,24 @@ pub struct UserList {
     #[serde(rename = "behind")]
     #[schemars(with = "Option<After>")]
     pub after: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<JidPrefix>")]
+    pub prefix: Option<String>,
 }
 
 impl UserList {
     pub(crate) fn run(self, node: &Node) -> AdminResult {
-        let after = self.after.map(|text| BareJid::from_stored(&text));
-        Ok(page_of(&node.accounts.after(after.as_ref(), LIST_MAX + 1)))
+        Ok(page_of(&self.jids(node)))
+    }
+
+    /// The accounts of the page, and the next one if there is one.
+    pub(super) fn jids(&self, node: &Node) -> Vec<BareJid> {
+        let prefix = Prefix::new(self.prefix.as_deref());
+        let cursor = BareJid::from_stored(prefix.cursor(self.after.as_deref()));
+
+        let mut jids = node.accounts.after(Some(&cursor), LIST_MAX + 1);
+        jids.retain(|jid| prefix.matches(jid.as_str()));
+        jids
     }
 }
 
@@ -172,9 +185,12 @@ impl From<AccountError> for AdminError {
 
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::new(Verb::Get, "/accounts", ApiRight::Accounts, AdminRequest::UserList)
+        Call::new(Verb::Get, "/accounts", ApiRight::Accounts, AdminRequest::UserLines)
             .named("list_accounts", "user list", "List accounts, sorted by JID")
-            .lists::<String>("accounts", json!("romeo@example.org"))
+            .gives::<AccountPage>(json!({
+                "accounts": ["romeo@example.org"], "next": null,
+                "details": [{"account": "romeo@example.org", "source": "password", "suspended": false, "admin": false}],
+            }))
             .fails(&[422]),
         Call::new(Verb::Post, "/accounts", ApiRight::Accounts, AdminRequest::UserAdd)
             .named("add_account", "user add", "Create an account")

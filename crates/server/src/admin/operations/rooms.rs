@@ -15,6 +15,7 @@ use serde_json::json;
 
 use super::{in_time, unix_seconds};
 use crate::admin::pages::page;
+use crate::admin::prefix::Prefix;
 use crate::admin::rooms::{IdleRoomLine, OptionLine, Rooms};
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX};
 use crate::http::api::calls::{Call, Verb};
@@ -30,16 +31,22 @@ pub type OptionValues = BTreeMap<String, Vec<String>>;
 pub struct RoomList {
     #[serde(rename = "behind")]
     pub after: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prefix: Option<String>,
 }
 
 impl RoomList {
     pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+        let prefix = Prefix::new(self.prefix.as_deref());
         // One shard alone must be able to fill the largest page of the HTTP API.
-        let which = WhichRooms { after: self.after.clone().unwrap_or_default(), max: LIST_MAX as u32 + 1 };
-        let (fetched, homes_have_more) = in_time(rooms.list(which)).await?;
+        let which = WhichRooms { after: prefix.cursor(self.after.as_deref()).to_owned(), max: LIST_MAX as u32 + 1 };
+        let (mut fetched, homes_have_more) = in_time(rooms.list(which)).await?;
+
+        let all_match = fetched.iter().all(|row| prefix.matches(&row.room));
+        fetched.retain(|row| prefix.matches(&row.room));
 
         let (rooms, is_cut) = page(fetched, self.after.as_deref());
-        Ok(AdminResponse::Rooms { rooms, more: is_cut || homes_have_more })
+        Ok(AdminResponse::Rooms { rooms, more: is_cut || (homes_have_more && all_match) })
     }
 }
 
@@ -53,6 +60,9 @@ pub struct RoomIdle {
     #[arg(skip)]
     #[serde(rename = "behind")]
     pub after: Option<String>,
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prefix: Option<String>,
 }
 
 impl RoomIdle {
@@ -60,7 +70,10 @@ impl RoomIdle {
         if self.days == 0 {
             return Err(AdminError::invalid("the number of days must be at least 1"));
         }
-        let found = in_time(rooms.search(Search::IdleFor(self.days))).await?.into_iter();
+
+        let prefix = Prefix::new(self.prefix.as_deref());
+        let found =
+            in_time(rooms.search(Search::IdleFor(self.days))).await?.into_iter().filter(|found| prefix.matches(&found.jid));
         let rows = found.map(|found| IdleRoomLine { room: found.jid, used: unix_seconds(found.used.unwrap_or_default()) });
         let (rooms, more) = page(rows, self.after.as_deref());
         Ok(AdminResponse::IdleRooms { rooms, more })

@@ -26,6 +26,9 @@ pub struct AccountLine {
     pub source: SourceKind,
     /// Whether its logins are refused
     pub suspended: bool,
+    /// Whether it is a console admin
+    #[serde(default)]
+    pub admin: bool,
 }
 
 impl AccountLine {
@@ -36,15 +39,15 @@ impl AccountLine {
             Source::Ldap(_) => SourceKind::Ldap,
             Source::Token(_) => SourceKind::Token,
         };
-        Some(AccountLine { account: jid.to_string(), source, suspended: account.is_suspended })
+        Some(AccountLine { account: jid.to_string(), source, suspended: account.is_suspended, admin: account.is_admin })
     }
 }
 
 impl UserList {
     pub(crate) fn lines(self, node: &Node) -> AdminResponse {
-        let jids = node.accounts.after(self.after.as_deref().map(BareJid::from_stored).as_ref(), LIST_MAX);
-        let accounts = jids.iter().filter_map(|jid| AccountLine::of(node, jid)).collect();
-        AdminResponse::AccountLines { accounts, more: jids.len() == LIST_MAX }
+        let jids = self.jids(node);
+        let accounts = jids.iter().take(LIST_MAX).filter_map(|jid| AccountLine::of(node, jid)).collect();
+        AdminResponse::AccountLines { accounts, more: jids.len() > LIST_MAX }
     }
 }
 

@@ -59,7 +59,8 @@ pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
 }
 
 fn export_accounts(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
-    let accounts: Vec<AccountLine> = listing::all(&asked.node, |after| AdminRequest::UserLines(UserList { after }))?;
+    let accounts: Vec<AccountLine> =
+        listing::all(&asked.node, |after| AdminRequest::UserLines(UserList { after, prefix: None }))?;
     in_parallel(progress::bar("exporting accounts", accounts.len() as u64).wrap_iter(accounts.iter()), |line| {
         if line.suspended {
             report.note(Remark::Warning, &line.account, "the account is suspended, which other servers ignore");
@@ -91,7 +92,7 @@ fn export_account(asked: &ExportArgs, name: &str, report: &Report) -> Result<(),
 }
 
 fn export_rooms(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
-    let rooms: Vec<RoomRow> = listing::all(&asked.node, |after| AdminRequest::RoomList(RoomList { after }))?;
+    let rooms: Vec<RoomRow> = listing::all(&asked.node, |after| AdminRequest::RoomList(RoomList { after, prefix: None }))?;
     in_parallel(progress::bar("exporting rooms", rooms.len() as u64).wrap_iter(rooms.iter()), |row| {
         if !row.persistent {
             report.note(Remark::Loss, &row.room, "temporary rooms");

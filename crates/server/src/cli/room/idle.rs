@@ -48,5 +48,5 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
 }
 
 fn rooms(days: u32, node: &WhichNode) -> Result<Vec<IdleRoomLine>, CliError> {
-    listing::all(node, |after| AdminRequest::RoomIdle(RoomIdle { days, after }))
+    listing::all(node, |after| AdminRequest::RoomIdle(RoomIdle { days, after, prefix: None }))
 }

@@ -8,13 +8,14 @@ use crate::admin::operations::occupants::RoomOccupants;
 use crate::admin::operations::rooms::{RoomList, RoomShow};
 use crate::admin::rooms::{AffiliationLine, ModerationLine, OccupantLine, OptionLine, RoomRow};
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::args::{AsJson, WhichNode};
+use crate::args::{AsJson, ListArgs, WhichNode};
 use crate::cli::listing;
 
 /// Lists the rooms, as in `garden@conference.example.org: 3 occupants, 1 of them detached; persistent, members-only`.
-pub(super) fn rooms(node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
-    let rooms: Vec<RoomRow> = listing::all(node, |after| AdminRequest::RoomList(RoomList { after }))?;
-    listing::print(&rooms, form, "there are no rooms", |line| format!("{}: {}", line.room, of_room(line)))
+pub(super) fn rooms(node: &WhichNode, ListArgs { prefix, form }: &ListArgs) -> Result<String, CliError> {
+    let rooms: Vec<RoomRow> = listing::all(node, |after| AdminRequest::RoomList(RoomList { after, prefix: prefix.clone() }))?;
+    let none = if prefix.is_some() { "no room begins with this prefix" } else { "there are no rooms" };
+    listing::print(&rooms, form, none, |line| format!("{}: {}", line.room, of_room(line)))
 }
 
 /// Lists a room's options with their labels, as in `membersonly=0  Only members may enter`.

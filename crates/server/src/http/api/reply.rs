@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::calls::Gives;
 use super::percent::encoded;
 use super::problem::Problem;
+use crate::admin::operations::suspensions::AccountLine;
 use crate::admin::pages::Row;
 use crate::admin::rooms::{OptionLine, RoomRow, RoomShown};
 use crate::admin::{AdminResponse, Reason};
@@ -40,6 +41,24 @@ pub struct RoomCreated {
 pub struct AccountCreated {
     /// The bare JID of the account
     account: String,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub struct AccountPage {
+    /// One page of accounts
+    accounts: Vec<String>,
+    /// The same accounts with their state, in the same order
+    details: Vec<AccountLine>,
+    #[serde(flatten)]
+    cursor: Cursor,
+}
+
+impl AccountPage {
+    fn of(mut details: Vec<AccountLine>, more: bool, limit: usize) -> AccountPage {
+        let next = shorten(&mut details, more, limit);
+        let accounts = details.iter().map(|line| line.account.clone()).collect();
+        AccountPage { accounts, details, cursor: Cursor { next } }
+    }
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -134,7 +153,7 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
         AdminResponse::Affiliations { affiliations, more } => page("affiliations", affiliations, more, limit),
         AdminResponse::Occupants { occupants, more } => page("occupants", occupants, more, limit),
         AdminResponse::Moderations { moderations, more } => page("moderations", moderations, more, limit),
-        AdminResponse::Accounts { accounts, more } => page("accounts", accounts, more, limit),
+        AdminResponse::AccountLines { accounts, more } => Ok(Reply::json(json!(AccountPage::of(accounts, more, limit)))),
         AdminResponse::Sessions { sessions, more } => page("sessions", sessions, more, limit),
         AdminResponse::Done { account } => Ok(done("accounts", &account, AccountCreated { account: account.clone() }, gives)),
         AdminResponse::RoomChanged { room, stanza_id: Some(id) } => {

@@ -59,6 +59,7 @@ schemas! {
     Nick = address(), {"example": "Romeo"};
     ReservedNick = address(), {"minLength": 0, "example": "Juliet"};
     After = address(), {"description": "The `next` value of the previous page; omit it for the first page"};
+    JidPrefix = address(), {"minLength": 0, "description": "Only the JIDs that begin with this text, ignoring case"};
     Password = text(JID_CHARS_MAX), {"format": "password", "example": "correct horse battery"};
     SourceName = one_of(&["password", "ldap", "token"]), {"example": "ldap"};
     Subject = text(conclave_logins::SUBJECT_BYTES_MAX), {};

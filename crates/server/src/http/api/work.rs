@@ -11,7 +11,7 @@ use super::calls::Gives;
 use super::login::LoginCall;
 use super::problem::Problem;
 use super::reply::{Cursor, Destroyed, Reply, reply, room, shorten};
-use super::schema::{After, IdleDays, ReasonText};
+use super::schema::{After, IdleDays, JidPrefix, ReasonText};
 use crate::admin::operations::archive::RoomMessages;
 use crate::admin::operations::feed::ListEvents;
 use crate::admin::operations::rooms::{RoomDestroy, RoomIdle, RoomList, RoomShow};
@@ -45,13 +45,15 @@ pub struct ListRooms {
     /// Return only empty rooms that have had no activity for this number of days
     #[schemars(with = "Option<IdleDays>")]
     idle_days: Option<u32>,
+    #[schemars(with = "Option<JidPrefix>")]
+    prefix: Option<String>,
 }
 
 impl ListRooms {
     pub fn request(self) -> AdminRequest {
         match self.idle_days {
-            Some(days) => AdminRequest::RoomIdle(RoomIdle { days, after: self.after }),
-            None => AdminRequest::RoomList(RoomList { after: self.after }),
+            Some(days) => AdminRequest::RoomIdle(RoomIdle { days, after: self.after, prefix: self.prefix }),
+            None => AdminRequest::RoomList(RoomList { after: self.after, prefix: self.prefix }),
         }
     }
 }
@@ -92,7 +94,7 @@ async fn show_room(request: RoomShow, node: &Node) -> Result<Reply, Problem> {
 /// Lists idle rooms and destroys them. The home rechecks that each room is idle, as a user may have joined in between.
 async fn destroy_idle(request: DestroyIdle, limit: usize, actor: &Actor, node: &Node) -> Result<Reply, Problem> {
     let DestroyIdle { idle_days: days, after, reason } = request;
-    let idle = RoomIdle { days, after }.run(node).await?;
+    let idle = RoomIdle { days, after, prefix: None }.run(node).await?;
     let AdminResponse::IdleRooms { mut rooms, more } = idle else { return Err(Problem::strange()) };
     let mut next = shorten(&mut rooms, more, limit);
     let mut destroyed = Vec::new();
