@@ -347,8 +347,8 @@ impl AdminRequest {
         }
     }
 
-    /// Describes the change for the log, without passwords and message texts. `None` for read-only requests and for those that
-    /// are logged elsewhere.
+    /// Describes a change, an export or a read of an archive for the log, without passwords and message texts. `None` for other
+    /// requests and for those that are logged elsewhere.
     pub(super) fn change(&self) -> Option<String> {
         Some(match self {
             Self::Invite(invite) => format!("invite a node at {}", invite.peer),
@@ -374,6 +374,8 @@ impl AdminRequest {
             Self::RoomKick(kick) => format!("kick {:?} from the room {}", kick.nick, kick.room),
             Self::RoomSay(say) => format!("send a message to the room {}", say.room),
             Self::RoomInvite(invite) => format!("invite {} into the room {}", invite.jid, invite.room),
+            Self::RoomMessages(read) => format!("read the archive of the room {}", read.room),
+            Self::RoomMessage(read) => format!("read the message {:?} in the room {}", read.id, read.room),
             Self::RoomRetract(retract) => format!("retract the message {:?} in the room {}", retract.id, retract.room),
             Self::RoomDestroy(destroy) => format!("destroy the room {}", destroy.room),
             Self::ImportRoom(import) if import.step == room_moves::ImportStep::Finish => {

@@ -209,6 +209,7 @@ pub(crate) fn calls() -> Vec<Call> {
         Call::new(Verb::Get, "/accounts/{account}/export", ApiRight::Accounts, AdminRequest::UserExport)
             .named("export_account", "user export", "Export the data of an account as XEP-0227, page by page")
             .rename("name", "account")
+            .logs_reads()
             .gives::<Exported>(json!({"xml": "</archive></user></host></server-data>", "next": null})),
         Call::new(Verb::Get, "/accounts/{account}/rooms", ApiRight::Accounts, AdminRequest::UserRooms)
             .named("list_rooms_of_account", "user rooms", "List the rooms that an account has joined or is affiliated with")

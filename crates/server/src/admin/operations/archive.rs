@@ -161,9 +161,11 @@ pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::new(Verb::Get, "/rooms/{room}/messages", ApiRight::Archive, Work::ListMessages)
             .named("list_messages", "room messages", "List or search the archived messages of a room")
+            .logs_reads()
             .gives::<MessagePage>(json!({"messages": [message], "next": null})),
         Call::new(Verb::Get, "/rooms/{room}/messages/{id}", ApiRight::Archive, AdminRequest::RoomMessage)
             .named("show_message", "room message", "Show one archived message")
+            .logs_reads()
             .gives::<MessageJson>(message),
         Call::new(Verb::Delete, "/rooms/{room}/messages/{id}", ApiRight::Moderate, AdminRequest::RoomRetract).named(
             "retract_message",

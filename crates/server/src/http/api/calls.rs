@@ -40,6 +40,8 @@ pub struct Call {
     restricted: Vec<(&'static str, ApiRight)>,
     /// Optional fields of the body, of which a request needs at least one.
     pub alternatives: &'static [&'static str],
+    /// Whether the call reads users' messages, and is therefore logged like a change.
+    pub is_logged_read: bool,
     fields: Vec<CallField>,
     pub gives: Gives,
     /// The HTTP error statuses of this endpoint, besides the common ones that `openapi.rs` adds.
@@ -158,6 +160,7 @@ impl Call {
             access: access.into(),
             restricted: Vec::new(),
             alternatives: &[],
+            is_logged_read: false,
             work,
             fields,
             gives: Gives::Nothing,
@@ -193,6 +196,10 @@ impl Call {
 
     pub fn needs_one_of(self, alternatives: &'static [&'static str]) -> Call {
         Call { alternatives, ..self }
+    }
+
+    pub fn logs_reads(self) -> Call {
+        Call { is_logged_read: true, ..self }
     }
 
     pub fn locates(self) -> Call {

@@ -171,7 +171,7 @@ fn check_caller(call: &Call, head: &Parts) -> Result<(), Problem> {
 async fn carry_out(call: &'static Call, work: Work, arguments: &CallArgs, actor: &Actor, node: &Node) -> Result<Reply, Problem> {
     let is_change = call.verb != Verb::Get && !matches!(work, Work::Request(AdminRequest::UserCheck(_)));
     let done = work::carry_out(work, &call.gives, limit(arguments), actor, node).await;
-    if is_change {
+    if is_change || call.is_logged_read {
         let status = match &done {
             Ok(reply) => reply.status,
             Err(problem) => problem.status,
