@@ -26,6 +26,7 @@ mod permissions;
 mod proxy_protocol;
 #[cfg(test)]
 mod reference;
+mod remote_settings;
 mod service_terms;
 mod syntax;
 mod table;
@@ -48,6 +49,7 @@ pub use named_files::{read_lines, read_secret};
 pub use network::Network;
 pub use permissions::Need;
 pub use proxy_protocol::ProxiedListener;
+pub use remote_settings::{SettingDescription, describe_service_settings};
 pub use service_terms::{check as check_service_setting, check_in_cluster, service_keys};
 pub use syntax::{check_directives, is_host_and_port};
 pub use table::{Limits, ServiceTerms, Settings};

@@ -23,7 +23,8 @@ impl Meta {
         }
     }
 
-    pub(super) fn check_level(&self, feature: Feature) -> Result<(), MetaRefusal> {
+    /// Fails unless the cluster's feature level has `feature`.
+    pub fn check_level(&self, feature: Feature) -> Result<(), MetaRefusal> {
         if !self.has(feature) {
             return Err(MetaRefusal::LevelTooLow { is: self.feature_level(), needs: feature.level() });
         }

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use conclave_xmpp::Feature;
+
 use super::{Meta, MetaChange, MetaRefusal, NodeEntry, NodeState};
 
 /// A node that wants to stop asks the meta leader for permission every second. The leader forgets a request that is not repeated
@@ -27,6 +29,22 @@ impl Meta {
             }
         }
         Ok(vec![MetaChange::Node(node, NodeEntry { draining: true, ..entry.clone() })])
+    }
+
+    /// Like `drain_when_safe`, without the exception for a cluster that shuts down.
+    pub(super) fn drain_if_others_serve(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
+        self.check_level(Feature::CheckedChanges)?;
+        let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
+        if entry.draining {
+            return Ok(Vec::new());
+        }
+
+        // The mark would keep the other nodes from replacing a dead node's replicas.
+        if !entry.may_lead() {
+            return Err(MetaRefusal::NotServing(node));
+        }
+        self.check_not_last(node)?;
+        self.drain_when_safe(node, true, &[])
     }
 
     /// The nodes other than `node` that are down or draining, and that no repair has replaced.
@@ -91,6 +109,27 @@ mod tests {
         assert_eq!(ask(&mut meta, 3, false, &[1, 2, 3]), Ok(()));
         assert_eq!(ask(&mut meta, 2, false, &[1, 2, 3]), Ok(()));
         assert_eq!(ask(&mut cluster_of(1), 1, true, &[1]), Ok(()), "a node alone is all of its cluster");
+    }
+
+    #[test]
+    fn a_checked_drain_takes_one_node_and_never_the_last() {
+        let drain = |meta: &mut Meta, node| tests::ask(meta, MetaRequest::DrainIfOthersServe { node }).map(drop);
+        assert_eq!(drain(&mut cluster_of(1), 1), Err(MetaRefusal::LastNode(1)));
+
+        let mut meta = cluster_of(3);
+        assert_eq!(drain(&mut meta, 2), Ok(()));
+        assert_eq!(drain(&mut meta, 2), Ok(()), "a retry");
+        for node in [1, 3, 1] {
+            assert_eq!(drain(&mut meta, node), Err(MetaRefusal::Away { node, away: vec![2] }));
+        }
+
+        let mut meta = cluster_of(3);
+        tests::ask(&mut meta, end(3, 1)).unwrap();
+        assert_eq!(drain(&mut meta, 3), Err(MetaRefusal::NotServing(3)));
+        assert_eq!(drain(&mut meta, 1), Err(MetaRefusal::Away { node: 1, away: vec![3] }));
+
+        meta.apply(&MetaChange::FeatureLevel(18));
+        assert_eq!(drain(&mut meta, 1), Err(MetaRefusal::LevelTooLow { is: 18, needs: 19 }));
     }
 
     #[test]

@@ -100,6 +100,11 @@ pub enum MetaRequest {
         /// The nodes that have recently requested `DrainWhenSafe`. The leader of meta fills this in.
         leaving: Vec<u32>,
     },
+    /// Drains a serving node, unless it is the last one, or another node is down or draining.
+    DrainIfOthersServe {
+        /// The id of the node to drain.
+        node: u32,
+    },
     /// Removes a node permanently.
     Remove {
         /// The id of the node to remove.
@@ -150,6 +155,15 @@ pub enum MetaRequest {
     Set {
         /// The name of the setting to change.
         key: String,
+        /// The setting's new value. The caller has already validated it.
+        value: String,
+    },
+    /// Changes a service setting, unless another change came first.
+    CompareAndSet {
+        /// The name of the setting to change.
+        key: String,
+        /// The value that the caller has seen.
+        old: String,
         /// The setting's new value. The caller has already validated it.
         value: String,
     },
@@ -270,6 +284,15 @@ pub enum MetaRefusal {
     NoSuchSetting(String),
     /// The setting of this name cannot be changed after the cluster is created.
     Lasting(String),
+    /// A setting does not have the value that the request names as the old one.
+    SettingChanged {
+        /// The name of the setting.
+        key: String,
+        /// Its present value.
+        value: String,
+    },
+    /// The node with this id is down or has not joined, so it cannot be drained.
+    NotServing(u32),
     /// Meta refuses an `AccountRequest`, for the given reason.
     Account(AccountRefusal),
     /// Meta refuses a `TeamRequest`, for the given reason.
@@ -354,6 +377,10 @@ impl fmt::Display for MetaRefusal {
             MetaRefusal::NoSuchSetting(key) => {
                 write!(f, "the service has no setting `{key}`; `conclave settings list` shows all settings")
             }
+            MetaRefusal::SettingChanged { key, value } => {
+                write!(f, "`{key}` was changed meanwhile, and is {value:?} now; check that value, and try again")
+            }
+            MetaRefusal::NotServing(node) => write!(f, "node {node} is not running, so it cannot be drained"),
             MetaRefusal::Lasting(key) => {
                 write!(f, "`{key}` cannot be changed after the cluster is created: it is part of every account or room address")
             }

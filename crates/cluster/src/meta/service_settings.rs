@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use conclave_xmpp::Feature;
+
 use super::decide::Decided;
 use super::{Meta, MetaChange, MetaDone, MetaRefusal};
 
@@ -34,6 +36,15 @@ impl Meta {
         let unknown = said.iter().filter(|(key, _)| !self.service.contains_key(*key));
         let new: ServiceSettings = unknown.map(|(key, value)| (key.clone(), value.clone())).collect();
         (!new.is_empty()).then_some(MetaChange::Service(new))
+    }
+
+    /// A setting that has the new value already is no conflict, because the request may be a retry.
+    pub(super) fn compare_and_set(&self, key: &str, old: &str, value: &str) -> Decided {
+        self.check_level(Feature::CheckedChanges)?;
+        match self.service.get(key) {
+            Some(is) if is != old && is != value => Err(MetaRefusal::SettingChanged { key: key.to_owned(), value: is.clone() }),
+            _ => self.set(key, value),
+        }
     }
 
     pub(super) fn set(&self, key: &str, value: &str) -> Decided {

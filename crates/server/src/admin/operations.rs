@@ -19,6 +19,8 @@ pub mod logins;
 pub mod messages;
 pub mod mutes;
 pub mod occupants;
+mod refusals;
+pub mod remote_settings;
 pub mod resets;
 pub mod room_moves;
 pub mod rooms;

@@ -12,6 +12,7 @@ use super::message_json::MessageJson;
 use super::operations::admins::{AdminGranted, GrantAdmin, RevokeAdmin};
 use super::operations::feed::{FeedPage, FeedRead};
 use super::operations::files::FileDelete;
+use super::operations::remote_settings::CompareAndSet;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
@@ -48,6 +49,7 @@ pub enum AdminRequest {
     ClusterStatus,
     Invite(cluster::Invite),
     Drain(cluster::DrainNode),
+    DrainIfSafe(cluster::DrainNode),
     Undrain(undrain::Undrain),
     CanStop(safe_stop::CanStop),
     DrainWhenSafe(safe_stop::DrainWhenSafe),
@@ -71,6 +73,7 @@ pub enum AdminRequest {
     RepairTime(cluster::RepairTime),
     Settings,
     Set(settings::SetSetting),
+    CompareAndSet(CompareAndSet),
     RoomList(rooms::RoomList),
     RoomShow(rooms::RoomShow),
     RoomCreate(rooms::RoomCreate),
@@ -294,6 +297,7 @@ impl AdminRequest {
             Self::ClusterStatus => in_time(target.membership().status()).await.map(AdminResponse::Cluster),
             Self::Invite(request) => request.run(target.membership()).await,
             Self::Drain(request) => request.run(target.membership()).await,
+            Self::DrainIfSafe(request) => request.run_if_safe(target.node()).await,
             Self::Undrain(request) => request.run(target.node()).await,
             Self::CanStop(request) => Ok(request.run(target.node()).await),
             Self::DrainWhenSafe(request) => Ok(request.run(target.node()).await),
@@ -312,6 +316,7 @@ impl AdminRequest {
             Self::RepairTime(request) => request.run(target.node()).await,
             Self::Settings => Ok(settings::list(target.node())),
             Self::Set(request) => request.run(target.node()).await,
+            Self::CompareAndSet(request) => request.run(target.node(), actor).await,
             Self::RoomList(request) => request.run(target.rooms()).await,
             Self::RoomShow(request) => request.run(target.rooms()).await,
             Self::RoomCreate(request) => request.run(target.rooms()).await,
@@ -353,6 +358,7 @@ impl AdminRequest {
         Some(match self {
             Self::Invite(invite) => format!("invite a node at {}", invite.peer),
             Self::Drain(cluster::DrainNode { node }) => format!("drain node {node}"),
+            Self::DrainIfSafe(cluster::DrainNode { node }) => format!("drain node {node} if that is safe"),
             Self::Undrain(undrain) => format!("undrain node {}", undrain.node),
             Self::Remove(cluster::RemoveNode { node }) => format!("remove node {node}"),
             // The URL is a secret, and can carry the key of an encrypted file.
@@ -361,6 +367,7 @@ impl AdminRequest {
             Self::RepairTime(repair) if repair.accept_clocks => "accept the system clocks".to_owned(),
             Self::RepairTime(_) => "repair the time of the shards".to_owned(),
             Self::Set(settings::SetSetting { key, value }) => format!("set {key} to {value:?}"),
+            Self::CompareAndSet(CompareAndSet { key, value, old }) => format!("set {key} from {old:?} to {value:?}"),
             Self::RoomCreate(create) => format!("create the room {}", create.room),
             Self::RoomSet(set) => {
                 format!("set {} of the room {}", set.options.keys().map(String::as_str).collect::<Vec<_>>().join(", "), set.room)

@@ -5,6 +5,7 @@ use std::io::Write;
 use clap::{Args, Subcommand};
 
 use crate::admin::call::{CliError, obtain};
+use crate::admin::operations::remote_settings::CompareAndSet;
 use crate::admin::operations::settings::SetSetting;
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::{AsJson, WhichNode};
@@ -31,6 +32,9 @@ pub enum SettingsCommand {
         /// The new value. Lists, such as `admins` and `room_defaults`, are separated by spaces; "" clears a list
         #[arg(value_name = "VALUE", required = true, allow_negative_numbers = true)]
         values: Vec<String>,
+        /// Exit with 1 unless the setting still has this value, as `settings list` shows it
+        #[arg(long, value_name = "VALUE")]
+        old: Option<String>,
     },
 }
 
@@ -47,8 +51,13 @@ pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) 
                 settings.iter().map(|line| terminal::line(format!("{:width$}  {}", line.key, line.value).trim_end())).collect()
             }
         }
-        SettingsCommand::Set { key, values } => {
-            let ask = AdminRequest::Set(SetSetting { key: key.clone(), value: values.join(" ") });
+        SettingsCommand::Set { key, values, old } => {
+            let value = values.join(" ");
+            let ask = match old.clone() {
+                Some(old) => AdminRequest::CompareAndSet(CompareAndSet { key: key.clone(), value, old }),
+                None => AdminRequest::Set(SetSetting { key: key.clone(), value }),
+            };
+
             let AdminResponse::Set { from, to, warning } = obtain(node, &ask)? else { return Err(CliError::strange()) };
             if let Some(warning) = warning {
                 complain(&format_args!("warning: {}", terminal::escaped(&warning)));

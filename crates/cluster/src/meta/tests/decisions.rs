@@ -179,6 +179,18 @@ fn a_node_of_another_domain_does_not_come() {
 }
 
 #[test]
+fn of_two_changes_from_one_old_value_the_second_is_refused() {
+    let change = |value: &str| MetaRequest::CompareAndSet { key: "admins".into(), old: String::new(), value: value.into() };
+    let mut meta = cluster_of(1);
+    assert_eq!(ask(&mut meta, change("a")), Ok(MetaDone::Set(String::new())));
+    assert_eq!(ask(&mut meta, change("b")), Err(MetaRefusal::SettingChanged { key: "admins".into(), value: "a".into() }));
+    assert_eq!(ask(&mut meta, change("a")), Ok(MetaDone::Set("a".into())), "a retry");
+
+    meta.apply(&MetaChange::FeatureLevel(18));
+    assert_eq!(ask(&mut meta, change("a")), Err(MetaRefusal::LevelTooLow { is: 18, needs: 19 }));
+}
+
+#[test]
 fn the_service_is_as_it_began_until_it_is_set() {
     let mut meta = cluster_of(2);
     assert_eq!(meta.service(), &settings(&[("domain", "example.org"), ("admins", "")]));

@@ -54,6 +54,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
             To::End(proto::End { node: incarnation.node, incarnation: incarnation.number, silent, drained })
         }
         MetaRequest::Drain { node } => To::Drain(*node),
+        MetaRequest::DrainIfOthersServe { node } => To::DrainIfOthersServe(*node),
         MetaRequest::DrainWhenSafe { node, is_safe, leaving } => {
             To::DrainWhenSafe(proto::DrainWhenSafe { node: *node, is_safe: *is_safe, leaving: leaving.clone() })
         }
@@ -77,6 +78,9 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::ChangeOwnAccount(change) => To::ChangeOwnAccount(logins::encode_own_change(change)),
         MetaRequest::Cleared { account, cleared } => To::Cleared(encode_deletion(account, cleared)),
         MetaRequest::RaiseFeatureLevel { to } => To::RaiseFeatureLevel(*to),
+        MetaRequest::CompareAndSet { key, old, value } => {
+            To::CompareAndSet(proto::CompareAndSet { key: key.clone(), old: old.clone(), value: value.clone() })
+        }
         MetaRequest::Set { key, value } => To::Set(proto::ServiceSetting { key: key.clone(), value: value.clone() }),
     };
     proto::Request { request: Some(request) }.encode_to_vec()
@@ -122,6 +126,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             },
         },
         From::Drain(node) => MetaRequest::Drain { node },
+        From::DrainIfOthersServe(node) => MetaRequest::DrainIfOthersServe { node },
         From::DrainWhenSafe(drain) => {
             MetaRequest::DrainWhenSafe { node: drain.node, is_safe: drain.is_safe, leaving: drain.leaving }
         }
@@ -163,6 +168,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             MetaRequest::Cleared { account, cleared }
         }
         From::RaiseFeatureLevel(to) => MetaRequest::RaiseFeatureLevel { to },
+        From::CompareAndSet(proto::CompareAndSet { key, old, value }) => MetaRequest::CompareAndSet { key, old, value },
         From::Set(setting) => MetaRequest::Set { key: setting.key, value: setting.value },
     })
 }
@@ -202,6 +208,10 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
         }
         MetaRefusal::NoSuchSetting(key) => To::NoSuchSetting(key.clone()),
         MetaRefusal::Lasting(key) => To::Lasting(key.clone()),
+        MetaRefusal::SettingChanged { key, value } => {
+            To::SettingChanged(proto::ServiceSetting { key: key.clone(), value: value.clone() })
+        }
+        MetaRefusal::NotServing(node) => To::NotServing(*node),
         MetaRefusal::Away { node, away } => To::Away(proto::Away { node: *node, away: away.clone() }),
         MetaRefusal::ApiTokenExists(name) => To::ApiTokenExists(name.clone()),
         MetaRefusal::NoSuchApiToken(name) => To::NoSuchApiToken(name.clone()),
@@ -260,6 +270,8 @@ fn decode_refusal(refusal: proto::refusal::Refusal) -> MetaRefusal {
         }
         From::NoSuchSetting(key) => MetaRefusal::NoSuchSetting(key),
         From::Lasting(key) => MetaRefusal::Lasting(key),
+        From::SettingChanged(proto::ServiceSetting { key, value }) => MetaRefusal::SettingChanged { key, value },
+        From::NotServing(node) => MetaRefusal::NotServing(node),
         From::Away(away) => MetaRefusal::Away { node: away.node, away: away.away },
         From::ApiTokenExists(name) => MetaRefusal::ApiTokenExists(name),
         From::NoSuchApiToken(name) => MetaRefusal::NoSuchApiToken(name),

@@ -1,14 +1,17 @@
 //! Operations on the whole cluster.
 
 use clap::Args;
-use conclave_cluster::meta::ApiRight;
+use conclave_cluster::meta::{ApiRight, MetaRequest};
 use conclave_node::Node;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::in_time;
+use super::refusals::{ask_meta, conflict, refused};
+use super::undrain::Undrain;
 use crate::admin::cluster::{ClusterStatus, Membership};
+use crate::admin::cluster_of_node::cluster_status_now;
 use crate::admin::{AdminRequest, AdminResponse, AdminResult};
 use crate::http::api::calls::{Call, Verb};
 
@@ -28,15 +31,35 @@ impl Invite {
 }
 
 /// Moves leadership and clients off a node.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DrainNode {
+    /// The node number
+    #[schemars(extend("example" = 2))]
     pub node: u32,
 }
 
 impl DrainNode {
     pub(crate) async fn run(self, membership: &dyn Membership) -> AdminResult {
         in_time(membership.drain(self.node)).await.map(|()| AdminResponse::Decided)
+    }
+
+    /// Drains the node only if it could be stopped now. Meta checks again, so of simultaneous requests only one passes.
+    pub(crate) async fn run_if_safe(self, local: &Node) -> AdminResult {
+        let number = self.node;
+        let request = MetaRequest::DrainIfOthersServe { node: number };
+        let (changes, _) = local.cluster.meta().borrow().decide(&request).map_err(refused)?;
+        if changes.is_empty() {
+            return Ok(AdminResponse::Decided);
+        }
+
+        let status = cluster_status_now(local).await;
+        let reasons = status.against_stopping_after_trial(local, number).await;
+        if !reasons.is_empty() {
+            return Err(conflict(format!("node {number} cannot be drained safely now: {}", reasons.join("; "))));
+        }
+
+        ask_meta(local, request).await.map(|_| AdminResponse::Decided)
     }
 }
 
@@ -70,9 +93,10 @@ impl RepairTime {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct NoFields {}
+pub(super) struct NoFields {}
 
 pub(crate) fn calls() -> Vec<Call> {
+    let undrain = |DrainNode { node }| AdminRequest::Undrain(Undrain { node, force: false });
     vec![
         Call::new(Verb::Get, "/cluster", ApiRight::Cluster, |NoFields {}| AdminRequest::ClusterStatus)
             .named("show_cluster", "cluster status", "Show the status of the cluster, its nodes and its shards")
@@ -89,5 +113,11 @@ pub(crate) fn calls() -> Vec<Call> {
                 }],
             }))
             .fails(&[]),
+        Call::new(Verb::Put, "/nodes/{node}/drain", ApiRight::Operate, AdminRequest::DrainIfSafe)
+            .named("drain_node", "cluster drain", "Move the homes and clients off a node, if the other nodes can do without it")
+            .fails(&[404, 409]),
+        Call::new(Verb::Delete, "/nodes/{node}/drain", ApiRight::Operate, undrain)
+            .named("undrain_node", "cluster undrain", "End a drain; the node restarts itself, and serves again")
+            .fails(&[404, 409]),
     ]
 }

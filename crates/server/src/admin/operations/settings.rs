@@ -9,7 +9,7 @@ use conclave_node::Node;
 use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 
-use super::in_time;
+use super::refusals::ask_meta;
 use crate::admin::{AdminError, AdminResponse, AdminResult, SettingLine};
 use crate::upload_host;
 
@@ -38,6 +38,11 @@ pub struct SetSetting {
 
 impl SetSetting {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        self.replace(node, None).await
+    }
+
+    /// With `old`, meta refuses the change if the setting has another value.
+    pub(super) async fn replace(self, node: &Node, old: Option<String>) -> AdminResult {
         let SetSetting { key, value } = self;
         let meta = node.cluster.meta().borrow().clone();
         let to = check_service_setting(&key, &value).map_err(AdminError::invalid)?;
@@ -51,8 +56,11 @@ impl SetSetting {
 
         let warning = warning(node, &key, &to);
         let is_shard_state = BackendSettings::KEYS.contains(&key.as_str()) && Feature::EventFeed.exists_at(meta.feature_level());
-        let request = MetaRequest::Set { key, value: to.clone() };
-        match in_time(async { node.cluster.ask(request).await.map_err(|error| error.to_string()) }).await? {
+        let request = match old {
+            Some(old) => MetaRequest::CompareAndSet { key, old, value: to.clone() },
+            None => MetaRequest::Set { key, value: to.clone() },
+        };
+        match ask_meta(node, request).await? {
             MetaDone::Set(from) => {
                 if is_shard_state {
                     wait_for_shards(node).await?;

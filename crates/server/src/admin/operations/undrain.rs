@@ -6,6 +6,7 @@ use conclave_cluster::meta::{MetaRefusal, NodeState};
 use conclave_node::Node;
 use serde::{Deserialize, Serialize};
 
+use super::refusals::{conflict, refused};
 use crate::admin::cluster_of_node::cluster_status_now;
 use crate::admin::{AdminError, AdminResponse, AdminResult, node_states};
 use crate::restart;
@@ -25,33 +26,33 @@ pub struct Undrain {
 
 impl Undrain {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        Ok(AdminResponse::Undrains { ending: undrain(self.node, self.force, node).await.map_err(AdminError::unavailable)? })
+        Ok(AdminResponse::Undrains { ending: undrain(self.node, self.force, node).await? })
     }
 }
 
 /// Restarts a drained node. Returns the node's incarnation number from before the restart, or `None` if the node is not drained.
-async fn undrain(number: u32, force: bool, node: &Node) -> Result<Option<u32>, String> {
+async fn undrain(number: u32, force: bool, node: &Node) -> Result<Option<u32>, AdminError> {
     let entry = node.cluster.meta().borrow().nodes().get(&number).cloned();
-    let entry = entry.ok_or_else(|| MetaRefusal::NoSuchNode(number).to_string())?;
+    let entry = entry.ok_or_else(|| refused(MetaRefusal::NoSuchNode(number)))?;
     if entry.state == NodeState::Leaving {
-        return Err(format!("node {number} is being removed, which cannot be undone; add a new node instead"));
+        return Err(conflict(format!("node {number} is being removed, which cannot be undone; add a new node instead")));
     }
     if !entry.runs() {
-        return Err(format!("node {number} is not running; start it, which also ends a drain"));
+        return Err(conflict(format!("node {number} is not running; start it, which also ends a drain")));
     }
     if !entry.draining {
         return Ok(None);
     }
     if !force && let Some(groups) = cluster_status_now(node).await.paused_by_restart(number) {
-        return Err(format!(
+        return Err(conflict(format!(
             "node {number} has to restart, and {groups} would have no quorum until it is back; start the missing nodes first, \
              or accept the pause with --force"
-        ));
+        )));
     }
     if node.cluster.me().borrow().node == number {
-        obey(node, entry.incarnation)?;
+        obey(node, entry.incarnation).map_err(AdminError::unavailable)?;
     } else {
-        node_states::undrain(node.cluster.raft(), number, entry.incarnation).await?;
+        node_states::undrain(node.cluster.raft(), number, entry.incarnation).await.map_err(AdminError::unavailable)?;
     }
     Ok(Some(entry.incarnation))
 }

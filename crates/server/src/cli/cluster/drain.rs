@@ -29,6 +29,9 @@ pub struct ClusterDrain {
     /// First wait until it is safe: the other replicas have all entries, archives and files, and no other node is unavailable
     #[arg(long)]
     pub when_safe: bool,
+    /// Exit with 1 unless it is safe now, as the HTTP API does. Never drains the last node
+    #[arg(long, conflicts_with = "when_safe")]
+    pub if_safe: bool,
     /// Fail /readyz first, so that load balancers react, and disconnect clients this many seconds later. Local node only
     #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=600))]
     pub linger: u32,
@@ -68,6 +71,8 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
     }
     if asked.when_safe {
         drain_when_safe(number, Timeout::NONE, which, out)?;
+    } else if asked.if_safe {
+        obtain(which, &AdminRequest::DrainIfSafe(DrainNode { node: number }))?;
     } else {
         obtain(which, &AdminRequest::Drain(DrainNode { node: number }))?;
     }

@@ -142,7 +142,7 @@ fn failure(status: u16) -> Value {
         403 => "The token lacks the required permission, only a command may do this, or the old password is wrong",
         404 => "The resource does not exist",
         408 => "Timed out waiting for the body",
-        409 => "The resource already exists, a user has the nick, or the change would remove the last owner of a room",
+        409 => "The resource already exists, or the change conflicts with its present state",
         413 => "The body is too large",
         415 => "The Content-Type is not application/json",
         422 => "A value is well-formed, but the service rejects it",

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::calls::Gives;
 use super::percent::encoded;
 use super::problem::Problem;
+use crate::admin::operations::remote_settings::{SettingList, StoredSetting};
 use crate::admin::operations::suspensions::AccountLine;
 use crate::admin::pages::Row;
 use crate::admin::rooms::{OptionLine, RoomRow, RoomShown};
@@ -172,6 +173,9 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
         AdminResponse::Reset(made) => Ok(Reply::json(json!(made))),
         AdminResponse::Invitations { invitations, more } => page("invitations", invitations, more, limit),
         AdminResponse::InvitationWithdrawn { .. } => Ok(Reply::nothing()),
+        AdminResponse::Decided | AdminResponse::Undrains { .. } => Ok(Reply::nothing()),
+        AdminResponse::Settings { settings } => Ok(Reply::json(json!(SettingList::of(&settings)))),
+        AdminResponse::Set { to, .. } => Ok(Reply::json(json!(StoredSetting { value: to }))),
         AdminResponse::Checked { fits } => Ok(Reply::json(json!(Checked { fits }))),
         AdminResponse::SessionsEnded { sessions } => Ok(Reply::json(json!(SessionsEnded { sessions }))),
         _ => Err(Problem::strange()),

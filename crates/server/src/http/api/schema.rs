@@ -22,6 +22,9 @@ const SEARCH_CHARS_MAX: usize = 1_000;
 /// The maximum length of a cursor of events, in characters. It suffices for 1,024 shards, and fits the request line.
 pub const CURSOR_CHARS_MAX: usize = 30_000;
 
+/// The maximum length of a setting's value, in characters. It is ample for the defaults of all room options.
+const SETTING_CHARS_MAX: usize = 8_000;
+
 /// The longest wait for events, in seconds. It is below the time that a closing connection has for its last response.
 const WAIT_SECONDS_MAX: u64 = 25;
 
@@ -80,6 +83,9 @@ schemas! {
     Role = one_of(&["moderator", "participant", "visitor"]), {"example": "visitor"};
     EventCursor = text(CURSOR_CHARS_MAX), {};
     WaitSeconds = json_schema!({"type": "integer"}), {"minimum": 0, "maximum": WAIT_SECONDS_MAX};
+    SettingKey = address(), {"example": "rooms_max"};
+    /// It is logged, because no service setting is secret.
+    SettingValue = address(), {"minLength": 0, "maxLength": SETTING_CHARS_MAX};
     Health = one_of(&["healthy", "degraded", "unavailable"]), {};
     Affiliation = affiliation(), {};
     Affiliations = map_of(affiliation()), {"example": {"juliet@example.org": "member"}};

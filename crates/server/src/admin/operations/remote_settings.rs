@@ -1,0 +1,111 @@
+//! The service settings in the HTTP API, where several admins may edit at once, and not every setting is theirs to change.
+
+use conclave_cluster::meta::{Actor, ApiRight, MetaRefusal};
+use conclave_config::{SettingDescription, describe_service_settings};
+use conclave_node::Node;
+use conclave_xmpp::Feature;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::cluster::NoFields;
+use super::refusals::refused;
+use super::settings::SetSetting;
+use crate::admin::{AdminError, AdminRequest, AdminResult, Reason, SettingLine};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::{SettingKey, SettingValue};
+
+#[derive(Serialize, JsonSchema)]
+pub struct SettingList {
+    /// The settings that all nodes share
+    settings: Vec<DescribedSetting>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[schemars(title = "Setting")]
+struct DescribedSetting {
+    /// The name of the setting
+    key: String,
+    /// Its value. Spaces separate the items of a list
+    value: String,
+    /// Its default value
+    default: String,
+    /// What it does
+    help: String,
+    /// Its valid values, in words
+    allowed: String,
+    /// False if this API cannot change it
+    writable: bool,
+}
+
+impl SettingList {
+    /// Leaves out the settings of newer versions, because this one cannot tell whether they are secret.
+    pub(crate) fn of(lines: &[SettingLine]) -> SettingList {
+        let describe = |SettingDescription { key, default, help, allowed, is_writable }| {
+            let value = lines.iter().find(|line| line.key == key)?.value.clone();
+            Some(DescribedSetting { key: key.to_owned(), value, default, help: help.to_owned(), allowed, writable: is_writable })
+        };
+        SettingList { settings: describe_service_settings().filter_map(describe).collect() }
+    }
+}
+
+/// Changes a setting, unless another change came first.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CompareAndSet {
+    /// The name of the setting
+    #[schemars(with = "SettingKey")]
+    pub key: String,
+    /// The new value. Spaces separate the items of a list
+    #[schemars(with = "SettingValue", extend("example" = "20000"))]
+    pub value: String,
+    /// The value that the list of settings has shown
+    #[schemars(with = "SettingValue", extend("example" = "10000"))]
+    pub old: String,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub struct StoredSetting {
+    /// The new value as the cluster stores it, which is the `old` of the next change
+    pub value: String,
+}
+
+impl CompareAndSet {
+    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
+        let CompareAndSet { key, value, old } = self;
+        if *actor != Actor::Socket {
+            check_writable(&key)?;
+        }
+
+        // An older leader could not decode the request.
+        node.cluster.meta().borrow().check_level(Feature::CheckedChanges).map_err(refused)?;
+        SetSetting { key, value }.replace(node, Some(old)).await
+    }
+}
+
+fn check_writable(key: &str) -> Result<(), AdminError> {
+    match describe_service_settings().find(|setting| setting.key == key) {
+        None => Err(refused(MetaRefusal::NoSuchSetting(key.to_owned()))),
+        Some(setting) if setting.is_writable => Ok(()),
+        Some(_) => {
+            let text = format!("`{key}` affects access, so the HTTP API cannot change it; use `conclave settings set` on a node");
+            Err(AdminError { reason: Reason::Forbidden, text })
+        }
+    }
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    vec![
+        Call::new(Verb::Get, "/settings", ApiRight::Settings, |NoFields {}| AdminRequest::Settings)
+            .named("list_settings", "settings list", "List the settings that all nodes share")
+            .gives::<SettingList>(json!({"settings": [{
+                "key": "rooms_max", "value": "10000", "default": "10000", "help": "Maximum number of rooms in the service.",
+                "allowed": "a number of rooms", "writable": true,
+            }]}))
+            .fails(&[]),
+        Call::new(Verb::Put, "/settings/{key}", ApiRight::Settings, AdminRequest::CompareAndSet)
+            .named("set_setting", "settings set", "Change a setting on all nodes, if it still has the value `old`")
+            .gives::<StoredSetting>(json!({"value": "20000"}))
+            .fails(&[404, 409, 422]),
+    ]
+}
