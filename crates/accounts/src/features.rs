@@ -1,5 +1,7 @@
 //! The features of an account, each in its own file. The home and service discovery both read [`FEATURES`].
 
+pub mod administration;
+pub mod announcement;
 pub mod archive;
 pub mod avatar;
 pub mod blocking;

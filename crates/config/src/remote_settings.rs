@@ -38,7 +38,7 @@ pub fn describe_service_settings() -> impl Iterator<Item = SettingDescription> {
         // The domains have only placeholders.
         default: if key.scope == Scope::Domain { String::new() } else { key.show(&defaults) },
         help: key.help,
-        allowed: key.parser.allowed.to_string(),
+        allowed: key.parser.allowed.clone(),
         is_writable: key.table == Some("limits") || WRITABLE.contains(&key.name),
     })
 }

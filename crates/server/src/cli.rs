@@ -1,5 +1,6 @@
 //! The command line: the arguments of each command, and what it prints.
 
+pub mod announce;
 pub mod args;
 pub mod backup;
 pub mod cluster;

@@ -6,6 +6,7 @@ use conclave_xmpp::{
     PresenceKind, Stanza, StanzaError, Timestamp, ns,
 };
 
+use super::administration::AdminCommand;
 use super::bad_request;
 
 const INVITE: &str = "urn:xmpp:invite#invite";
@@ -30,13 +31,12 @@ pub enum InvitationPlan {
 
 /// The payload of an IQ that lists, describes or runs commands.
 pub fn request(iq: &Iq) -> Option<&Element> {
-    iq.payload().filter(|asked| {
-        matches!(
-            (iq.kind, asked.name(), asked.namespace(), asked.attribute("node")),
-            (IqKind::Set, "command", ns::COMMANDS, _)
-                | (IqKind::Get, "query", ns::DISCO_ITEMS, Some(ns::COMMANDS))
-                | (IqKind::Get, "query", ns::DISCO_INFO, Some(ns::COMMANDS | INVITE | CREATE))
-        )
+    iq.payload().filter(|asked| match (iq.kind, asked.name(), asked.namespace(), asked.attribute("node")) {
+        (IqKind::Set, "command", ns::COMMANDS, _)
+        | (IqKind::Get, "query", ns::DISCO_ITEMS, Some(ns::COMMANDS))
+        | (IqKind::Get, "query", ns::DISCO_INFO, Some(ns::COMMANDS | INVITE | CREATE)) => true,
+        (IqKind::Get, "query", ns::DISCO_INFO, _) => AdminCommand::of(asked).is_some(),
+        _ => false,
     })
 }
 

@@ -13,8 +13,8 @@ pub enum Registration {
     Password(String),
     /// Delete the account (§3.2).
     Remove,
-    /// Answer this [request about invitations](super::invitation::request).
-    Invitation(Element),
+    /// Answer this [request about ad-hoc commands](super::invitation::request).
+    Command(Element),
 }
 
 /// Omits the password, so that it never reaches a log.
@@ -24,7 +24,7 @@ impl std::fmt::Debug for Registration {
             Registration::Show(_) => "Show",
             Registration::Password(_) => "Password",
             Registration::Remove => "Remove",
-            Registration::Invitation(_) => "Invitation",
+            Registration::Command(_) => "Command",
         })
     }
 }

@@ -101,13 +101,13 @@ pub(crate) fn goes_to_account(message: &Message, from: &Jid, to: &Jid) -> bool {
 /// Encodes the stanza for relaying, without the elements that only servers may send. The `from` attribute becomes the sender's
 /// full JID, and `to` is unchanged (§8.5.2.1).
 ///
-/// A sender outside the accounts' domain is a room. In that case the `from` attribute is the room's bare JID.
+/// A room, which is outside the accounts' domain, and the domain itself send from their bare JIDs.
 pub fn relayed(from: &FullJid, stanza: &Stanza) -> Encoded {
     let domain = stanza.head().to.as_ref().unwrap_or(from).domain();
     let stanza = without_servers_words(stanza, |jid| jid.domain() == domain, false);
     let sender = from.to_bare();
     match &stanza.head().to {
-        Some(to) if to.domain() != sender.domain() => stanza.relayed_from(sender.as_str()),
+        Some(to) if to.domain() != sender.domain() || sender.local().is_none() => stanza.relayed_from(sender.as_str()),
         _ => stanza.relayed(from),
     }
 }

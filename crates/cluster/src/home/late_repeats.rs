@@ -14,8 +14,11 @@ impl HomeContext<'_> {
     pub fn is_answered(&self, from: Incarnation, request: &Request) -> bool {
         let session = request.session.id;
         let number = request.number;
-        let is_answered =
-            self.shared.barrier.answers(from.node, session, number) || self.shared.answered.has(from.node, session, number);
+
+        // An admin retries an announcement after its answer has arrived, and needs another answer.
+        let is_announcement = matches!(request.kind, RequestKind::DirectStanza(..)) && request.session.jid.local().is_none();
+        let was_sent = !is_announcement && self.shared.answered.has(from.node, session, number);
+        let is_answered = was_sent || self.shared.barrier.answers(from.node, session, number);
 
         // Decide a retried `LeaveRooms` again, even if it was answered. The edge may have retried an earlier join too, which
         // could have put the session back into a room.

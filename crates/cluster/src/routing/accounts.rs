@@ -76,5 +76,5 @@ pub(super) fn registration(sender: &FullJid, iq: &Iq, context: &RoutingContext) 
 pub(super) fn invitation(iq: &Iq, context: &RoutingContext) -> Option<Destination> {
     let asked = invitation::request(iq).filter(|_| iq.head.to.as_ref().is_some_and(|to| context.domain == to))?;
     ((context.service)().has(Feature::AccountInvitations))
-        .then(|| Destination::Registration(Registration::Invitation(asked.clone()), Iq { payloads: Vec::new(), ..iq.clone() }))
+        .then(|| Destination::Registration(Registration::Command(asked.clone()), Iq { payloads: Vec::new(), ..iq.clone() }))
 }

@@ -1,7 +1,9 @@
 //! Connects this node to the homes of all shards. The home of a shard is the replica that leads its Raft group. An edge is this
 //! node's client-facing side of a shard.
 
+pub mod announcements;
 pub(crate) mod avatars;
+mod closing;
 mod fast_tokens;
 mod feed;
 mod pushes;
@@ -22,7 +24,7 @@ use conclave_cluster::edge::{Bounce, PATIENCE_MS};
 use conclave_muc::{RoomPage, RoomQuery, Service};
 use conclave_xmpp::{BareJid, Feature, FullJid, Session};
 use futures_util::future::join_all;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tokio::time::timeout;
 
 use crate::sessions::bounce;
@@ -70,6 +72,8 @@ pub struct Hub {
     pub(crate) own: Session,
     pub(crate) rebindings: Rebindings,
     began: Instant,
+    /// Held during an announcement. A retry beside its original would share that one's session ids.
+    announcing: Mutex<()>,
     pub(crate) bounces: mpsc::Sender<Bounce>,
 }
 
@@ -112,6 +116,7 @@ impl Hub {
             own,
             rebindings,
             began,
+            announcing: Mutex::default(),
             bounces: back,
         };
         let hub = Arc::new(hub);

@@ -1,5 +1,6 @@
 //! A user changes its password or deletes its account (XEP-0077).
 
+mod administration;
 mod invitations;
 mod resets;
 
@@ -70,7 +71,7 @@ impl Registrar {
             return Err(StanzaError::new(Condition::NotAuthorized).text("your account was deleted"));
         }
         match request {
-            Registration::Invitation(asked) => return self.run_command(asker, &asked).await.map(Some),
+            Registration::Command(asked) => return self.answer_command(asker, &asked).await.map(Some),
             Registration::Show(payload) => return Ok(Some(payload)),
             // The next login would create the account again, without its bans.
             Registration::Remove if self.accounts.get(&account).is_some_and(|now| now.source.is_outside()) => {

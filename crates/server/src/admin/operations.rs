@@ -10,6 +10,7 @@ pub mod account_moves;
 pub mod accounts;
 pub mod admins;
 pub mod affiliations;
+pub mod announcements;
 pub mod archive;
 pub mod cluster;
 pub mod feed;

@@ -10,6 +10,7 @@ use super::cluster::{ClusterStatus, Membership, Upgraded};
 use super::events::NodeEvent;
 use super::message_json::MessageJson;
 use super::operations::admins::{AdminGranted, GrantAdmin, RevokeAdmin};
+use super::operations::announcements::{AnnouncementReport, SendAnnouncement};
 use super::operations::feed::{FeedPage, FeedRead};
 use super::operations::files::FileDelete;
 use super::operations::remote_settings::CompareAndSet;
@@ -98,6 +99,7 @@ pub enum AdminRequest {
     UserExport(accounts::UserExport),
     SessionList(sessions::SessionList),
     SessionEnd(sessions::SessionEnd),
+    Announce(SendAnnouncement),
     TokenAdd(tokens::TokenAdd),
     TokenList,
     TokenDel(tokens::TokenDel),
@@ -217,6 +219,8 @@ pub enum AdminResponse {
     Sessions { sessions: Vec<SessionLine>, more: bool },
     /// The number of sessions that were closed.
     SessionsEnded { sessions: u64 },
+    /// The response to `Announce`.
+    Announced(AnnouncementReport),
     /// The secret of a new API token. Only this response reveals the secret.
     TokenMade { token: String },
     /// All API tokens, sorted by name.
@@ -339,6 +343,7 @@ impl AdminRequest {
             Self::UserCheck(request) => request.check(target.node(), actor).await,
             Self::UserRooms(request) => request.run(target.node()).await,
             Self::UserExport(request) => request.run(target.node()).await,
+            Self::Announce(request) => request.run(target.node()).await,
             Self::SessionList(request) => request.run(target.node()).await,
             Self::SessionEnd(request) => request.run(target.node()).await,
             Self::TokenAdd(request) => request.run(target.node()).await,
@@ -393,6 +398,7 @@ impl AdminRequest {
             Self::UserUnsuspend(user) => format!("unsuspend the account {:?}", user.name),
             Self::ImportAccount(import) if !import.dry_run => format!("import the account {:?}", import.name),
             Self::ExportAccount(export) => format!("export the keys of the account {:?}", export.name),
+            Self::Announce(_) => "send an announcement".to_owned(),
             Self::SessionEnd(end) => format!("close the sessions of {}", end.jid),
             Self::TokenAdd(add) => format!("add the token {:?} for {}", add.name, add.may.join(", ")),
             Self::TokenDel(delete) => format!("delete the token {:?}", delete.name),

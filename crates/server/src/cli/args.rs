@@ -57,6 +57,9 @@ pub enum Command {
     /// List and close client sessions.
     #[command(after_help = NODE_HELP)]
     Session(SessionArgs),
+    /// Send a message from the server to the accounts that are online, or to all.
+    #[command(after_help = NODE_HELP)]
+    Announce(super::announce::AnnounceArgs),
     /// Delete uploaded files.
     #[command(after_help = NODE_HELP)]
     File(super::file::FileArgs),

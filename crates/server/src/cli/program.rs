@@ -16,7 +16,9 @@ use crate::admin::AdminRequest;
 use crate::admin::call::obey;
 use crate::args::Serve;
 use crate::cli::args::{Command, ConclaveArgs};
-use crate::cli::{backup, cluster, disk, events, file, generate, health, moving, prepare, room, session, settings, token, user};
+use crate::cli::{
+    announce, backup, cluster, disk, events, file, generate, health, moving, prepare, room, session, settings, token, user,
+};
 use crate::complaint::complain;
 use crate::dev::{self, demo};
 use crate::run;
@@ -43,6 +45,7 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
         Command::User(asked) => user::run(&asked, out)?,
         Command::File(asked) => file::run(asked, out)?,
         Command::Session(asked) => session::run(&asked, out)?,
+        Command::Announce(asked) => announce::run(asked, out)?,
         Command::Events(asked) => events::run(&asked, out)?,
         Command::Token(asked) => token::run(&asked, out)?,
         Command::Backup(asked) => backup::run(&asked, out)?,

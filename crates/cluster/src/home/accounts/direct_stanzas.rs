@@ -12,11 +12,12 @@ use crate::home::context::HomeContext;
 use crate::shard::entry::ShardChange;
 
 impl Accounts {
-    /// Decides a message that has not passed the outbox: one from a room, a bounce, or one from a session of an earlier feature
-    /// level.
+    /// Decides a message that has not passed the outbox: one from a room, an announcement, a bounce, or one from a session of an
+    /// earlier feature level.
     fn receive_message(&mut self, home: &mut HomeContext, to: &Jid, stanza: &Stanza, asking: Asking<'_>) {
         let sender = &asking.request.session.jid;
-        let from: Jid = if sender.domain() == to.domain() { sender.clone().into() } else { sender.to_bare().into() };
+        let is_user = sender.domain() == to.domain() && sender.local().is_some();
+        let from: Jid = if is_user { sender.clone().into() } else { sender.to_bare().into() };
         let mut decision = self.decision(home, false);
         let decided = decision.inbound(&from, to, stanza, &relayed(sender, stanza));
         self.conclude(home, decided.map(|()| decision), stanza, asking);

@@ -14,8 +14,8 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use super::accounts::UserExport;
+use super::in_time;
 use super::room_moves::shortened;
-use super::{in_time, sessions};
 use crate::admin::room_actions::RETRY_PAUSE;
 use crate::admin::{AdminError, AdminResponse, AdminResult, Reason};
 
@@ -75,7 +75,7 @@ impl ImportAccount {
             if present.is_some() && replaces {
                 // The clients have the old roster, and may belong to another person.
                 node.hub.tell_push(&jid, PushRequest::Revoke(jid.clone(), None)).await;
-                in_time(sessions::end(node, jid.clone().into())).await?;
+                in_time(node.hub.close_sessions(&jid)).await?;
             }
         }
         // The user has chosen such a password and keeps it, unlike one that an exporter has written in the clear.

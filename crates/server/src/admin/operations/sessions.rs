@@ -1,17 +1,14 @@
 //! Operations on the client sessions of all nodes.
 
-use std::time::Duration;
-
 use clap::Args;
 use conclave_cluster::delivery::answer::BoundAt;
 use conclave_cluster::delivery::request::WhichSessions;
 use conclave_cluster::meta::ApiRight;
 use conclave_node::Node;
-use conclave_xmpp::{FullJid, Jid};
+use conclave_xmpp::FullJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use tokio::time::{Instant, sleep};
 
 use super::in_time;
 use crate::admin::cluster::ranges;
@@ -20,12 +17,6 @@ use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MA
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::reply::SessionsEnded;
 use crate::http::api::schema::{Address, After};
-
-/// The timeout for closing sessions. Closing takes a few seconds if a client does not read the end of its stream.
-const END_MAX: Duration = Duration::from_secs(10);
-
-/// How often the operation that closes sessions checks whether they have all ended.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct SessionLine {
@@ -67,7 +58,7 @@ impl SessionEnd {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let jid = node.domains().sessions(&self.jid)?;
         jid.check_at(node.hub.service().feature_level).map_err(|cause| AdminError::invalid(cause.to_string()))?;
-        match in_time(end(node, jid.clone())).await? {
+        match in_time(node.hub.close_sessions(&jid)).await? {
             0 => Err(AdminError { reason: Reason::Absent, text: format!("{jid} is not online") }),
             sessions => Ok(AdminResponse::SessionsEnded { sessions }),
         }
@@ -79,26 +70,6 @@ async fn bound(node: &Node, which: WhichSessions) -> Result<Vec<BoundAt>, String
         let shards = ranges(&shards);
         format!("cannot list all sessions: the homes of shards {shards} are not responding or run an older version; retry")
     })
-}
-
-/// Closes the sessions that exist now, and returns their number. Sessions opened meanwhile are not affected.
-pub(super) async fn end(node: &Node, jid: Jid) -> Result<u64, String> {
-    let which = || WhichSessions { of: Some(jid.clone()), after: None, max: u32::MAX };
-    let first = bound(node, which()).await?;
-    let until = Instant::now() + END_MAX;
-    let mut left = first.clone();
-    while !left.is_empty() {
-        if Instant::now() > until {
-            let nodes: Vec<String> = left.iter().map(|bound| format!("{} on node {}", bound.session.jid, bound.node)).collect();
-            return Err(format!("timed out waiting for these sessions to close: {}", nodes.join(", ")));
-        }
-        // The request is lost if the connection to the session's node breaks, so retry until the session is gone.
-        node.hub.end_sessions(left.into_iter().map(|bound| bound.session).collect()).await;
-        sleep(LOOK_AGAIN).await;
-        left = bound(node, which()).await?;
-        left.retain(|bound| first.iter().any(|first| first.session == bound.session));
-    }
-    Ok(first.len() as u64)
 }
 
 pub(crate) fn calls() -> Vec<Call> {

@@ -15,8 +15,8 @@ use super::schema::{CallField, fields_of, schema_of};
 use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{
-    accounts, affiliations, archive, cluster, feed, invitations, logins, messages, mutes, occupants, remote_settings, resets,
-    rooms, sessions, suspensions,
+    accounts, affiliations, announcements, archive, cluster, feed, invitations, logins, messages, mutes, occupants,
+    remote_settings, resets, rooms, sessions, suspensions,
 };
 
 /// The maximum number of items in a page. The admin socket has the same limit.
@@ -111,6 +111,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             sessions::calls,
             cluster::calls,
             remote_settings::calls,
+            announcements::calls,
             feed::calls,
         ];
         lists.into_iter().flat_map(|calls| calls()).collect()

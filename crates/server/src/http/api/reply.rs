@@ -176,6 +176,7 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
         AdminResponse::Decided | AdminResponse::Undrains { .. } => Ok(Reply::nothing()),
         AdminResponse::Settings { settings } => Ok(Reply::json(json!(SettingList::of(&settings)))),
         AdminResponse::Set { to, .. } => Ok(Reply::json(json!(StoredSetting { value: to }))),
+        AdminResponse::Announced(report) => Ok(Reply::json(json!(report))),
         AdminResponse::Checked { fits } => Ok(Reply::json(json!(Checked { fits }))),
         AdminResponse::SessionsEnded { sessions } => Ok(Reply::json(json!(SessionsEnded { sessions }))),
         _ => Err(Problem::strange()),

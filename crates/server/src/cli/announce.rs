@@ -1,0 +1,39 @@
+//! `conclave announce`: sends a message from the server to many accounts.
+
+use std::io::Write;
+
+use clap::Args;
+
+use crate::admin::call::{CliError, connect};
+use crate::admin::operations::announcements::{AnnouncementReport, SendAnnouncement};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::args::WhichNode;
+
+#[derive(Args, Debug)]
+pub struct AnnounceArgs {
+    #[command(flatten)]
+    pub request: SendAnnouncement,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+pub fn run(AnnounceArgs { request, node }: AnnounceArgs, out: &mut impl Write) -> Result<(), CliError> {
+    // The command chooses the id, so that it can name it even if the node dies.
+    let id = request.id_or_random();
+    let incomplete = |why: String| CliError::NotNow(format!("{why}; to reach the rest, repeat the command with --id {id:?}"));
+    let request = AdminRequest::Announce(SendAnnouncement { id: Some(id.clone()), ..request });
+
+    let response = match connect(&node)?.obtain(&request) {
+        Err(CliError::Client(cause)) => return Err(incomplete(cause.to_string())),
+        response => response?,
+    };
+    let AdminResponse::Announced(AnnouncementReport { recipients, taken, .. }) = response else {
+        return Err(CliError::strange());
+    };
+
+    let report = format!("the announcement has reached {taken} of {recipients} accounts");
+    if taken < recipients {
+        return Err(incomplete(report));
+    }
+    writeln!(out, "{report}").map_err(CliError::Output)
+}
