@@ -1,7 +1,9 @@
 //! The HTTP API as programs use it.
 
 mod admins;
+mod announcements;
 mod archive;
+mod operating;
 mod posts;
 mod rights;
 

@@ -22,6 +22,7 @@ pub struct SendAnnouncement {
     /// Send it also to the accounts that are offline
     #[arg(long)]
     #[serde(default)]
+    #[schemars(extend("example" = true))]
     pub all: bool,
     /// A unique id. A retry with the same id and text within ten minutes reaches no account twice
     #[arg(long)]

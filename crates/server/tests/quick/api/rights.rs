@@ -6,16 +6,22 @@ use std::thread;
 
 use super::{Api, JSON, ask};
 
-const RIGHTS: [&str; 7] = ["rooms", "messages", "accounts", "cluster", "archive", "moderate", "events"];
+const RIGHTS: [&str; 10] =
+    ["rooms", "messages", "accounts", "cluster", "archive", "moderate", "events", "operate", "settings", "announce"];
 
-/// A request, its body, its permission, and its status with that permission. The room does not exist.
-const CALLS: [(&str, &str, &str, u16); 6] = [
+/// A request, its body, its permission, and its status with that permission. The room does not exist, and the node is alone.
+const CALLS: [(&str, &str, &str, u16); 11] = [
     ("GET /v1/rooms/garden/messages", "", "archive", 404),
     ("GET /v1/rooms/garden/messages/1", "", "archive", 404),
     ("DELETE /v1/rooms/garden/messages/1", "", "moderate", 404),
     ("PUT /v1/rooms/garden/mutes/tybalt", r#"{"seconds": 60}"#, "moderate", 404),
     ("DELETE /v1/rooms/garden/mutes/tybalt", "", "moderate", 404),
     ("GET /v1/events", "", "events", 200),
+    ("PUT /v1/nodes/1/drain", "", "operate", 409),
+    ("DELETE /v1/nodes/9/drain", "", "operate", 404),
+    ("GET /v1/settings", "", "settings", 200),
+    ("PUT /v1/settings/rooms_max", r#"{"old": "1", "value": "2"}"#, "settings", 409),
+    ("POST /v1/announcements", r#"{"text": "a"}"#, "announce", 200),
 ];
 
 #[test]
