@@ -36,6 +36,7 @@ mod packing;
 mod phones;
 mod posts;
 mod purity;
+mod reconciliation;
 mod released_log;
 mod resumed;
 mod room_quota;

@@ -30,7 +30,7 @@ fn room_with_events(kinds: &str) -> Bench {
 }
 
 /// Asks the home, and checks that the request and the answer survive the wire.
-fn verdict(bench: &mut Bench, kind: RequestKind) -> Verdict {
+pub fn verdict(bench: &mut Bench, kind: RequestKind) -> Verdict {
     let asked = ToHome::Request(Box::new(request("reader", 1, kind.clone())));
     assert_eq!(ToHome::decode(&asked.encode()).unwrap(), asked);
 
