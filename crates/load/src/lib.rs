@@ -36,6 +36,7 @@ mod sasl;
 mod site;
 mod spectator;
 mod spread;
+mod teams;
 
 use std::error::Error;
 use std::num::NonZeroUsize;
@@ -115,6 +116,9 @@ enum What {
     /// An application's backend on three nodes: the speed, delay and disk space of events, and the delay of guarded messages.
     /// Fails if an event is missing, duplicated or out of order.
     Backend(backend::Backend),
+    /// Groups on three nodes, up to their limits, while a room of each shard talks. Fails if a member lacks a contact, its bookmark
+    /// or its room, or if a message is lost or duplicated
+    Teams(teams::Teams),
     /// Memory per idle session
     Idle,
     /// CPU time per delivery, 100 occupants, 10 senders with 4 messages in flight each: one node and three in turn
@@ -168,6 +172,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Site(site) => site.measure(&clusters, rounds(1)).await,
             What::Day(day) => day.measure(&clusters, rounds(1)).await,
             What::Backend(backend) => backend.measure(&clusters).await,
+            What::Teams(teams) => teams.measure(&clusters).await,
             What::Idle => idle::measure(&clusters, arguments.resumable).await,
             What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
             What::Against { other } => {

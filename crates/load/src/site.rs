@@ -1,7 +1,7 @@
 //! Sites with many idle accounts and rooms on three nodes, and what failures, maintenance and fast writers cost there.
 
 mod backup;
-mod data;
+pub mod data;
 mod import;
 mod keys;
 mod kills;
@@ -10,8 +10,8 @@ mod requests;
 mod returns;
 mod starts;
 mod status;
-mod table;
-mod talk;
+pub mod table;
+pub mod talk;
 mod upgrade;
 mod writers;
 
