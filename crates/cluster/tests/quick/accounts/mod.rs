@@ -21,4 +21,7 @@ mod remote_strangers;
 mod sessions;
 mod stanzas;
 mod storage;
+mod team_bookmarks;
+mod team_contacts;
+mod team_limits;
 mod world;

@@ -115,7 +115,7 @@ fn sees(item: &Element) -> bool {
 }
 
 fn subscription(world: &World, user: &str, contact: &str) -> Subscription {
-    world.data(user).contacts.get(&account(contact)).map(|contact| contact.subscription).unwrap_or_default()
+    world.data(user).contacts.get(&account(contact)).map(|contact| contact.effective_subscription()).unwrap_or_default()
 }
 
 pub fn check(world: &World, history: &History) {

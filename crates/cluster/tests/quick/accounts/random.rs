@@ -91,6 +91,16 @@ impl Run {
         }
     }
 
+    fn change_team(&mut self) {
+        let name = self.dice.pick(["ann", "bob", "cat"]);
+        match self.dice.below(16) {
+            0 | 1 => self.world.join_team(&[name]),
+            2 => self.world.leave_team(&[name]),
+            3 => self.world.held = vec![(self.dice.below(2), Lane::Meta)],
+            _ => {}
+        }
+    }
+
     fn disturb(&mut self) {
         let (Run { world, dice, .. }, lanes) = (self, [Lane::Batches, Lane::Confirmations, Lane::Log, Lane::Disk, Lane::Barrier]);
         let shard = dice.below(2);
@@ -111,13 +121,19 @@ impl Run {
 }
 
 fn play(seed: u64) {
+    play_with(seed, &[("ann", "bob"), ("bob", "cat"), ("cat", "ann")], |_| {});
+}
+
+/// `meanwhile` follows each action.
+fn play_with(seed: u64, friends: &[(&str, &str)], meanwhile: fn(&mut Run)) {
     println!("seed {seed}");
     let history = History { may_cross: seed % 2 == 1, ..History::default() };
     let mut run = Run { world: World::with(&[]), dice: Dice::new(seed), history };
     ACCOUNTS.iter().for_each(|name| (1..=2).for_each(|node| run.log_in(&format!("{name}/{node}"))));
-    [("ann", "bob"), ("bob", "cat"), ("cat", "ann")].iter().for_each(|(one, other)| run.world.befriend(one, other));
+    friends.iter().for_each(|(one, other)| run.world.befriend(one, other));
     for action in 0..ACTIONS {
         run.act(format!("{action:03}"));
+        meanwhile(&mut run);
         run.disturb();
     }
     run.world.release();
@@ -133,4 +149,9 @@ fn random_traffic_keeps_the_five_promises() {
 #[test]
 fn random_traffic_finds_a_missing_push() {
     finds("push-skipped", "I28: ", || (1..3).for_each(play));
+}
+
+#[test]
+fn random_traffic_keeps_the_five_promises_while_a_team_changes() {
+    (0..SEEDS / 2).for_each(|seed| play_with(seed, &[("bob", "cat")], Run::change_team));
 }

@@ -103,6 +103,8 @@ impl World {
                 let number = world.ask_own(to.into(), (*batch).clone());
                 world.batches.insert(number, shard);
             }),
+            // A team keeps its rooms, although none exists here.
+            HomeOutput::AskMeta(_) => {}
             HomeOutput::Bounce(bounce) => self.bounce(&bounce),
             HomeOutput::Cleared(account, _) => self.note_cleared(shard, &account),
             other => panic!("there are no rooms: {other:?}"),

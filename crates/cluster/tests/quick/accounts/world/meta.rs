@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use conclave_accounts::{Account, AccountChange, Accounts};
 use conclave_cluster::home::Directory;
-use conclave_cluster::meta::{Deletion, OpenDeletions};
+use conclave_cluster::meta::{Deletion, OpenDeletions, Team, TeamChange, TeamEdit, TeamId, Teams};
 use conclave_cluster::{Lives, ShardMap};
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 use conclave_xmpp::{BareJid, Credentials};
@@ -15,10 +15,14 @@ use super::{Lane, World, account};
 static CREDENTIALS: LazyLock<Arc<Credentials>> =
     LazyLock::new(|| Credentials::derive("p", b"salt", ITERATIONS_MIN).unwrap().into());
 
+/// The only team.
+const SALES: TeamId = 1;
+
 #[derive(Default)]
 pub struct Meta {
     pub accounts: Accounts,
     deletions: u64,
+    teams: Teams,
     /// The number of each open deletion, and whether each shard has yet to report.
     deleted: BTreeMap<BareJid, (u64, [bool; 2])>,
 }
@@ -35,6 +39,26 @@ impl World {
         self.meta.accounts.apply(&AccountChange::Delete(account(name)));
         self.meta.deletions += 1;
         self.meta.deleted.insert(account(name), (self.meta.deletions, [true; 2]));
+        self.spread_meta();
+    }
+
+    pub fn join_team(&mut self, names: &[&str]) {
+        self.edit_team(TeamEdit { add: names.iter().copied().map(account).collect(), ..TeamEdit::default() });
+    }
+
+    pub fn leave_team(&mut self, names: &[&str]) {
+        self.edit_team(TeamEdit { remove: names.iter().copied().map(account).collect(), ..TeamEdit::default() });
+    }
+
+    /// The first edit creates the team. The homes follow it at their next tick.
+    pub fn edit_team(&mut self, edit: TeamEdit) {
+        let teams = &mut self.meta.teams;
+        if teams.get(SALES).is_none() {
+            teams.apply(&TeamChange::Create(Team { id: SALES, name: "Sales".into(), has_contacts: true, ..Team::default() }));
+        }
+
+        teams.apply(&TeamChange::Edit(SALES, edit));
+        teams.apply(&TeamChange::Revision(teams.revision() + 1));
         self.spread_meta();
     }
 
@@ -60,6 +84,7 @@ impl World {
         }
 
         let accounts = self.meta.accounts.clone();
+        let teams = self.meta.teams.clone();
         let being_deleted = deleted.clone();
         let domains = self.context.service.domains.clone();
         let lives = Lives::new(self.nodes.values().map(|node| (node.me, node.is_living)), 2);
@@ -70,7 +95,7 @@ impl World {
                 accounts,
                 being_deleted,
                 domains,
-                teams: Default::default(),
+                teams,
             });
             replica.note_deleted_accounts(deleted);
             replica.living(lives, out);

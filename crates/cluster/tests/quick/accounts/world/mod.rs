@@ -115,6 +115,9 @@ impl World {
         self.context.now = self.context.now.plus(ms);
         let now = self.context.now;
         (0..2).for_each(|shard| self.at_home(shard, |replica, out| replica.tick(now.0, now, out)));
+
+        let context = self.context.clone();
+        (0..2).for_each(|shard| self.at_home(shard, |replica, out| replica.follow_teams(&context, out)));
         (0..2).for_each(|shard| self.report_taken(shard));
     }
 
