@@ -283,6 +283,11 @@ pub const PLANTED: &[Planted] = &[
         ],
     },
     Planted {
+        name: "old-teams-followed",
+        what: "A new home whose replica of meta lags follows the old groups.",
+        proofs: &[simulated("groups_survive_failovers_old_meta_and_restores", 0, "I37")],
+    },
+    Planted {
         name: "page-torn",
         what: "Queries do not wait for room in the queue, and a crowded session is refused the messages of a page one by one.",
         proofs: &[
@@ -373,6 +378,11 @@ pub const PLANTED: &[Planted] = &[
             promises: &["I1", "I3"],
             complaint: Some("A node must not run after losing data that it acknowledged"),
         }],
+    },
+    Planted {
+        name: "team-takes-own-contact",
+        what: "The end of a shared group also removes a contact that the user has made or edited.",
+        proofs: &[simulated("groups_survive_failovers_old_meta_and_restores", 0, "I37")],
     },
     Planted {
         name: "unavailable-unsent",

@@ -25,6 +25,7 @@ mod replica_task;
 mod resumption;
 pub mod stanzas;
 mod store;
+mod teams;
 #[cfg(test)]
 mod tests;
 mod trials;

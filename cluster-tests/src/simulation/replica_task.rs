@@ -6,7 +6,7 @@ use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::home::{AccountRead, Counting, Directory, HomeSettings};
-use conclave_cluster::meta::OpenDeletions;
+use conclave_cluster::meta::{OpenDeletions, TeamRequest};
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::unsaved::UnsavedWrites;
 use conclave_cluster::wire::delivery::ToHome;
@@ -42,6 +42,7 @@ pub enum Dispatch {
     Letter(Box<Letter>),
     Bounce(Bounce),
     Cleared { account: BareJid, number: u64 },
+    AskMeta(Box<TeamRequest>),
 }
 
 /// A replica on a node.
@@ -249,7 +250,7 @@ impl ReplicaTask {
                 ReplicaDriverOutput::Push(to, request) => self.dispatches.push(Dispatch::Push { to, request }),
                 ReplicaDriverOutput::Letter(letter) => self.dispatches.push(Dispatch::Letter(letter)),
                 ReplicaDriverOutput::Bounce(bounce) => self.dispatches.push(Dispatch::Bounce(bounce)),
-                ReplicaDriverOutput::AskMeta(request) => unreachable!("this meta has no groups, but a home asks {request:?}"),
+                ReplicaDriverOutput::AskMeta(request) => self.dispatches.push(Dispatch::AskMeta(request)),
                 ReplicaDriverOutput::Cleared(account, number) => self.dispatches.push(Dispatch::Cleared { account, number }),
             }
         }

@@ -35,6 +35,7 @@ mod tasks;
 pub(super) use blocking::BlockingPlay;
 pub(super) use contacts::ContactsPlay;
 pub(super) use mailboxes::Mailboxes;
+pub(super) use meta::CREDENTIALS;
 pub(super) use play::{Play, Talk};
 pub(super) use private_group::PrivateGroup;
 

@@ -89,7 +89,8 @@ pub fn kick(room: &str, id: &str, nick: &str) -> Element {
     iq(room, id, Element::new("query", ns::MUC_ADMIN).with_child(item))
 }
 
-fn iq(room: &str, id: &str, query: Element) -> Element {
+/// An IQ set to a room.
+pub fn iq(room: &str, id: &str, query: Element) -> Element {
     Element::new("iq", ns::CLIENT).with("to", room).with("type", "set").with("id", id).with_child(query)
 }
 

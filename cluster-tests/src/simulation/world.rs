@@ -76,6 +76,8 @@ pub(crate) struct Node {
     next_session: u64,
     /// Whether it gets no new entries.
     pub lags: bool,
+    /// Whether it hears no new version of the register.
+    has_old_meta: bool,
 }
 
 /// A cluster and its clients.

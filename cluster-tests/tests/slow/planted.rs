@@ -84,6 +84,8 @@ bugs! {
     heir_unkept: "heir-unkept"
     gap_unreported: "gap-unreported"
     old_settings_logged: "old-settings-logged"
+    old_teams_followed: "old-teams-followed"
+    team_takes_own_contact: "team-takes-own-contact"
     allowed_after_timeout: "allowed-after-timeout"
 }
 

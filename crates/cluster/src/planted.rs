@@ -101,6 +101,8 @@ switch::bugs! {
         GapUnreported = "gap-unreported",
         /// Planted bug: a home logs the backend's settings of its own node, whose replica of meta may lag.
         OldSettingsLogged = "old-settings-logged",
+        /// Planted bug: a home follows the groups of its own node, even if the shard has logged a higher revision.
+        OldTeamsFollowed = "old-teams-followed",
         /// Planted bug: a guarded request passes when the wait for its verdict times out.
         AllowedAfterTimeout = "allowed-after-timeout",
         /// Planted bug: a home frees a deleted account's name while envelopes to it are under way.

@@ -40,6 +40,7 @@ impl Process {
                 self.carry_letter(*letter, numbers::of_letter(self.id, self.next_number(), 0)).await;
             }
             Dispatch::Bounce(bounce) => self.bounce(bounce),
+            Dispatch::AskMeta(request) => unreachable!("this meta has no groups, but a home asks {request:?}"),
             Dispatch::Cleared { account, number } => {
                 if self.cluster.meta.borrow().awaits(&account, number, from) {
                     self.cluster.change_meta(|meta| meta.note_cleared(&account, from));

@@ -16,7 +16,7 @@ use crate::simulation::replica_task::KnownAccounts;
 use crate::traffic::client::SERVER;
 
 /// No play checks a password, and deriving credentials is slow.
-static CREDENTIALS: LazyLock<Credentials> =
+pub static CREDENTIALS: LazyLock<Credentials> =
     LazyLock::new(|| Credentials::derive("password", b"salt", ITERATIONS_MIN).expect("the password is valid"));
 
 #[derive(Default)]

@@ -139,7 +139,7 @@ impl World {
         self.ask(client, RequestKind::Room(room, stanza.into()));
     }
 
-    pub(super) fn ask(&mut self, at: usize, kind: RequestKind) {
+    pub(crate) fn ask(&mut self, at: usize, kind: RequestKind) {
         let client = &mut self.clients[at];
         let number = client.next_number;
         client.next_number += 1;

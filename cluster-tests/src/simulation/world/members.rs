@@ -26,7 +26,17 @@ impl World {
         // No session id is given twice, not even by different processes of a node.
         let given = self.nodes.get(&id).map_or(0, |former| former.next_session);
         let next_session = ((self.net.now + skew) * 1000 + u64::from(id)).max(given);
-        let node = Node { replica, edge, alive: true, store, heard, registered: BTreeSet::new(), next_session, lags: false };
+        let node = Node {
+            replica,
+            edge,
+            alive: true,
+            store,
+            heard,
+            registered: BTreeSet::new(),
+            next_session,
+            lags: false,
+            has_old_meta: false,
+        };
         self.nodes.insert(id, node);
         self.enrol(id);
         for _ in 0..self.register.len() {
@@ -96,6 +106,21 @@ impl World {
         self.publish_version(self.register.last().cloned().unwrap_or_default(), accounts);
     }
 
+    /// Replaces all that meta has ever said about accounts, as a restore does.
+    pub(crate) fn restore_accounts(&mut self, accounts: KnownAccounts) {
+        assert!(self.living().is_empty(), "a restore begins without a running node");
+        self.accounts.fill(accounts);
+    }
+
+    /// Keeps new versions of the register from a node, or lets them through again.
+    pub(crate) fn lag_meta(&mut self, id: u32, lags: bool) {
+        let Some(node) = self.nodes.get_mut(&id) else { return };
+        node.has_old_meta = lags;
+        for _ in node.heard..self.register.len() {
+            self.net.after(0, AgendaEvent::Register(id));
+        }
+    }
+
     fn publish_version(&mut self, living: Register, accounts: KnownAccounts) {
         self.accounts.push(accounts);
         self.register.push(living);
@@ -108,7 +133,7 @@ impl World {
 
     pub(super) fn hear_register(&mut self, id: u32) {
         let World { net, log, nodes, register, accounts, .. } = self;
-        let Some(node) = nodes.get_mut(&id).filter(|node| node.alive) else { return };
+        let Some(node) = nodes.get_mut(&id).filter(|node| node.alive && !node.has_old_meta) else { return };
         let Some(living) = register.get(node.heard).cloned() else { return };
         let accounts = accounts[node.heard].clone();
         node.heard += 1;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
 
 use conclave_xmpp::BareJid;
 
@@ -44,6 +45,18 @@ impl World {
     /// Tells one replica of a higher feature level. Replicas that start later know it too.
     pub fn raise_level(&mut self, id: u32, level: u32) {
         self.home.feature_level = level;
+        self.tell_settings(id);
+    }
+
+    /// Makes an account the only admin of the service.
+    pub fn appoint_admin(&mut self, admin: BareJid) {
+        Arc::make_mut(&mut self.service).admins = [admin].into();
+        for id in self.replica_nodes() {
+            self.tell_settings(id);
+        }
+    }
+
+    fn tell_settings(&mut self, id: u32) {
         let home = self.home;
         let service = self.service.clone();
         self.with_replica(id, |task, net, log| task.set(home, service, net, log));

@@ -20,6 +20,7 @@ use super::context::{Commit, HomeContext};
 use super::deadlines::NEXT_TICK;
 use super::{Directory, Home, HomeOutput};
 use crate::delivery::teams::Unfit;
+use crate::planted::{self, Bug};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 use agenda::{Agenda, Target};
@@ -47,7 +48,8 @@ impl Reconciliation {
         let revision = home.shared.directory.teams.revision();
         self.logged = self.logged.max(home.shard.team_revision());
 
-        if !home.serves() || revision == 0 || revision < self.logged {
+        let is_old = revision < self.logged && !planted::is(Bug::OldTeamsFollowed);
+        if !home.serves() || revision == 0 || is_old {
             self.followed = None;
             return false;
         }

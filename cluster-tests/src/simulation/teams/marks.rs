@@ -1,0 +1,119 @@
+//! Divides a shard into what groups have given and what its users own. It reads only stored fields, and asks no rule.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use conclave_accounts::AccountData;
+use conclave_accounts::features::roster::Contact;
+use conclave_accounts::features::teams::BookmarkOrigin;
+use conclave_cluster::meta::Teams;
+use conclave_cluster::shard::Shard;
+use conclave_muc::{Affiliation, RoomState};
+use conclave_xmpp::{BareJid, Timestamp, ns};
+
+use super::ROOMS;
+
+/// What each revision grants. After a restore, meta uses some numbers again; these have the grants of both uses.
+pub type GrantHistory = BTreeMap<u64, BTreeSet<Mark>>;
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Mark {
+    Contact { account: BareJid, contact: BareJid, team: String },
+    Bookmark { account: BareJid, room: BareJid },
+    Member { account: BareJid, room: BareJid, created: Option<Timestamp> },
+}
+
+impl Mark {
+    pub fn names(&self, jid: &BareJid) -> bool {
+        match self {
+            Mark::Contact { account, contact, .. } => account == jid || contact == jid,
+            Mark::Bookmark { account, .. } | Mark::Member { account, .. } => account == jid,
+        }
+    }
+}
+
+#[derive(Default)]
+pub struct ShardContent {
+    pub marks: BTreeSet<Mark>,
+    /// A description of each record that a user owns.
+    pub own: BTreeSet<String>,
+    /// The memberships that no group can give, because the account has an affiliation of its own.
+    pub overridden: BTreeSet<Mark>,
+}
+
+impl ShardContent {
+    pub fn of(shard: &Shard) -> ShardContent {
+        let mut content = ShardContent::default();
+        for (account, data) in shard.accounts().all_data() {
+            content.add_contacts(account, data);
+            content.add_bookmarks(account, data);
+        }
+        for room in suitable_rooms(shard) {
+            content.add_room(&room);
+        }
+        content
+    }
+
+    fn add_contacts(&mut self, account: &BareJid, data: &AccountData) {
+        for (contact, item) in data.contacts.entries() {
+            for name in item.team_names() {
+                self.marks.insert(Mark::Contact { account: account.clone(), contact: contact.clone(), team: name.to_string() });
+            }
+
+            // No user of the play asks for a subscription.
+            assert!(!item.subscription.to && !item.subscription.from, "I37: {account} now owns the subscription to {contact}");
+
+            let own = Contact { team: None, ..item.clone() };
+            if own != Contact::default() || item.team.as_ref().is_none_or(|mark| mark.is_own) {
+                self.own.insert(format!("{account} lists {contact}: {own:?}"));
+            }
+        }
+    }
+
+    fn add_bookmarks(&mut self, account: &BareJid, data: &AccountData) {
+        let mut items: BTreeMap<&str, _> = data.items.under(ns::BOOKMARKS).iter().map(|((_, id), item)| (&**id, item)).collect();
+        for (room, origin) in data.team_bookmarks.entries() {
+            self.marks.insert(Mark::Bookmark { account: account.clone(), room: room.clone() });
+            if *origin == BookmarkOrigin::Team {
+                let item = items.remove(room.as_str());
+                assert!(item.is_some(), "I37: {account} lacks the bookmark of {room}");
+            }
+        }
+        self.own.extend(items.iter().map(|(room, item)| format!("{account} bookmarks {room}: {item:?}")));
+    }
+
+    fn add_room(&mut self, room: &RoomState) {
+        for (account, record) in &room.affiliates {
+            let mark = Mark::Member { account: account.clone(), room: room.jid.clone(), created: room.created };
+            if record.is_of_team {
+                assert_eq!(record.affiliation, Affiliation::Member, "I37: {mark:?} has another affiliation");
+                self.marks.insert(mark);
+            } else {
+                self.own.insert(format!("{account} is {:?} of {}", record.affiliation, room.jid));
+                self.overridden.insert(mark);
+            }
+        }
+    }
+}
+
+/// The rooms that their owner has configured.
+pub fn suitable_rooms(shard: &Shard) -> Vec<RoomState> {
+    let rooms = ROOMS.into_iter().filter_map(|room| shard.room(&BareJid::from_stored(room))?.state());
+    rooms.filter(|room| room.config.persistent && room.config.members_only).collect()
+}
+
+/// The marks that follow from `teams`.
+pub fn granted(teams: &Teams) -> BTreeSet<Mark> {
+    let mut marks = BTreeSet::new();
+    for team in teams.iter() {
+        for account in &team.members {
+            for contact in team.members.iter().filter(|contact| team.has_contacts && *contact != account) {
+                marks.insert(Mark::Contact { account: account.clone(), contact: contact.clone(), team: team.name.clone() });
+            }
+            for (room, created) in &team.rooms {
+                marks.insert(Mark::Bookmark { account: account.clone(), room: room.clone() });
+                marks.insert(Mark::Member { account: account.clone(), room: room.clone(), created: *created });
+            }
+        }
+    }
+    marks
+}
