@@ -7,9 +7,10 @@
  * @property {(run: (stanza: Element) => boolean, namespace: string | null, name: string, type?: string) => object} addHandler
  *   The handler stays while it returns true, and until the connection breaks.
  * @property {Handler[]} addHandlers The handlers that were added since the last stanza.
+ * @property {() => boolean} hasResumed
  *
  * @typedef {object} Api
- * @property {{ on(event: string, listener: () => unknown): void, once(event: string, listener: () => unknown): void }} listen
+ * @property {Record<"on" | "once", <T extends unknown[]>(event: string, listener: (...values: T) => unknown) => void>} listen
  * @property {{ get(): Connection }} connection
  * @property {{ open(room: string, attributes: object, show: boolean): Promise<unknown> }} rooms
  * @property {(event: string) => Promise<void>} waitUntil
@@ -17,7 +18,7 @@
  * @typedef {object} Client The part of Converse that only a plugin gets.
  * @property {Api} api
  * @property {{ save(key: string, value: boolean): void }} session
- * @property {{ chatboxes: { registerHandlers?: () => void }[] }} state
+ * @property {{ chatboxes: { registerHandlers?: () => void, clearOccupantsCache?: () => void }[] }} state
  * @property {{ handleMessageStanza(stanza: Element): Promise<void> }} exports
  */
 
@@ -55,6 +56,35 @@ function receiveMissedMessages(client) {
     client.state.chatboxes.forEach((chat) => chat.registerHandlers?.());
     api.connection.get().addHandler(receiveDirect, null, "message", "chat");
   });
+}
+
+/**
+ * Converse rejoins its rooms after a resumption too. It would forget their occupants meanwhile, and so drop their OMEMO messages.
+ * @param {Client} client
+ */
+function keepOccupants({ api, state }) {
+  api.listen.on("afterResourceBinding", () => {
+    if (api.connection.get().hasResumed()) state.chatboxes.forEach((chat) => (chat.clearOccupantsCache = () => {}));
+  });
+  api.listen.on("reconnected", () => state.chatboxes.forEach((chat) => delete chat.clearOccupantsCache));
+}
+
+/**
+ * A message can arrive both live and from an archive, but decrypts only once. Converse may store the other copy first.
+ * @param {Client} client
+ */
+function preferDecryptedCopies({ api }) {
+  /**
+   * @param {{ get(key: string): unknown, isRetracted(): boolean }} stored
+   * @param {object} changes
+   * @param {{ from: string, plaintext?: string }} copy
+   */
+  function addPlaintext(stored, changes, { from, plaintext }) {
+    const lacksText = stored.get("is_encrypted") && !stored.get("plaintext") && !stored.isRetracted();
+    return plaintext && lacksText && stored.get("from") === from ? { ...changes, plaintext } : changes;
+  }
+
+  api.listen.on("getUpdatedMessageAttributes", addPlaintext);
 }
 
 /**
@@ -107,6 +137,8 @@ converse.plugins.add("conclave", {
   initialize() {
     resumeEveryTime(this._converse);
     receiveMissedMessages(this._converse);
+    keepOccupants(this._converse);
+    preferDecryptedCopies(this._converse);
     keepEventHandlers(this._converse);
     decryptRoomArchives(this._converse);
     openLinkedRoom(this._converse);
