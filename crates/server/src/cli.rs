@@ -17,5 +17,6 @@ pub mod program;
 pub mod room;
 pub mod session;
 pub mod settings;
+pub mod setup;
 pub mod token;
 pub mod user;

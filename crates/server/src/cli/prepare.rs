@@ -38,7 +38,7 @@ pub struct PrepareArgs {
 }
 
 /// Returns the domain as a certificate spells it.
-fn domain(text: &str) -> Result<String, String> {
+pub(super) fn domain(text: &str) -> Result<String, String> {
     let name = BareJid::parse(text).ok().map(|jid| a_labels(jid.as_str()).into_owned());
     name.filter(|name| ServerName::try_from(name.as_str()).is_ok()).ok_or_else(|| "expected a domain, such as example.org".into())
 }

@@ -17,7 +17,7 @@ use crate::admin::call::obey;
 use crate::args::Serve;
 use crate::cli::args::{Command, ConclaveArgs};
 use crate::cli::{
-    announce, backup, cluster, disk, events, file, generate, health, moving, prepare, room, session, settings, token, user,
+    announce, backup, cluster, disk, events, file, generate, health, moving, prepare, room, session, settings, setup, token, user,
 };
 use crate::complaint::complain;
 use crate::dev::{self, demo};
@@ -39,6 +39,7 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
         Command::Dev { dev, log } => Runtime::new()?.block_on(dev::run(dev, log))?,
         Command::Demo => Runtime::new()?.block_on(demo::run())?,
         Command::Prepare(asked) => prepare::run(&asked, out)?,
+        Command::Setup(asked) => setup::run(&asked, out)?,
         Command::Cluster(asked) => cluster::run(&asked, out)?,
         Command::Settings(asked) => settings::run(&asked, out)?,
         Command::Room(asked) => room::run(&asked, out)?,

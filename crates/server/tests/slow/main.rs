@@ -35,6 +35,7 @@ mod released;
 mod returning;
 mod rolling;
 mod stopping;
+mod team;
 mod watching;
 mod web_chat;
 mod webhooks;

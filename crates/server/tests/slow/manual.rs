@@ -12,7 +12,7 @@ mod hung_disk;
 mod machine;
 mod membership;
 mod outages;
-mod page;
+pub mod page;
 mod restarts;
 mod rooms;
 mod shell;
