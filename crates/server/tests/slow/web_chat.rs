@@ -48,8 +48,10 @@ fn the_chat_works_under_its_policy_and_outlives_its_node() {
     witness.say("hall", "during the failover");
     page.until("resumptions === 1 && copies('during the failover') === 1");
 
-    page.eval("socket.close()");
-    page.until("resumptions === 2");
+    // No chat with the witness is open, so Converse would not find the direct message in an archive.
+    page.eval("socket.onmessage = ({ data }) => data.includes('missed') && socket.close()");
+    witness.send("<message type='chat' id='m' to='user@localhost'><body>missed</body></message>");
+    page.until("resumptions === 2 && one('.open-chat[data-jid^=user2]')");
     bookmark(&mut phone, "annex");
     page.until("one('[data-room-jid^=annex]')");
 
