@@ -93,7 +93,7 @@ impl RepairTime {
 }
 
 #[derive(Deserialize, JsonSchema)]
-pub(super) struct NoFields {}
+pub(crate) struct NoFields {}
 
 pub(crate) fn calls() -> Vec<Call> {
     let undrain = |DrainNode { node }| AdminRequest::Undrain(Undrain { node, force: false });

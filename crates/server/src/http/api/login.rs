@@ -21,6 +21,7 @@ use super::schema::{AccountName, Password};
 use super::service::Api;
 use super::work::Work;
 use crate::admin::AdminError;
+use crate::admin::operations::cluster::NoFields;
 use crate::admin::operations::tokens::{new_secret, now};
 
 pub enum LoginCall {
@@ -49,9 +50,6 @@ pub struct ChangePassword {
     #[schemars(with = "Password")]
     new: String,
 }
-
-#[derive(Deserialize, JsonSchema)]
-struct NoFields {}
 
 #[derive(Serialize, JsonSchema)]
 struct LoggedIn {

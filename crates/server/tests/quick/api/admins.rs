@@ -43,7 +43,7 @@ fn header(login: &Said) -> String {
 
 #[test]
 fn an_admin_changes_the_password_only_with_the_old_one() {
-    let api = Api::start();
+    let api = Api::with_settings("users_delete_accounts = true\n");
     let first = api.console_admin("ann");
     let second = header(&api.log_in("Ann@localhost", "secret"));
     assert_eq!(api.show_login(&first).json()["account"], "ann@localhost");
