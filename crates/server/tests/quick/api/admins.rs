@@ -3,6 +3,9 @@
 use std::io::{BufReader, Write};
 use std::net::TcpStream;
 
+use conclave_server::admin::AdminRequest;
+use conclave_server::admin::client::AdminClient;
+use conclave_server::admin::operations::account_moves::ImportAccount;
 use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
 use conclave_xmpp::FullJid;
 use serde_json::json;
@@ -85,6 +88,20 @@ fn a_new_admin_loses_the_old_password_and_commands_still_manage_the_account() {
         api.user_command(&[command, "ann"]);
         assert_eq!(api.log_in("ann", "secret").status, status, "{command}");
     }
+}
+
+#[test]
+fn no_import_replaces_an_admin_and_the_api_exports_no_keys() {
+    let api = Api::start();
+    let login = api.console_admin("ann");
+
+    let user = "<user xmlns='urn:xmpp:pie:0' name='ann' password='of another'/>".to_owned();
+    let import = AdminRequest::ImportAccount(ImportAccount { name: "ann".to_owned(), user, replaces: true, dry_run: false });
+    let refusal = AdminClient::connect(&api.node.dir).unwrap().obtain(&import).unwrap_err();
+    assert!(refusal.to_string().contains("which no file replaces"), "{refusal}");
+
+    let export = api.ask("GET /v1/accounts/ann/export", &[&login], b"");
+    assert!(export.body.contains("<user") && !export.body.contains("scram"), "{export:?}");
 }
 
 #[test]
