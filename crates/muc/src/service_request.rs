@@ -76,6 +76,8 @@ pub enum ServiceRequest {
     },
     /// Return the configuration form.
     ReadOptions,
+    /// Fail unless the room suits a group of accounts. The answer has the attribute `created`, if the room knows that time.
+    CheckForTeam,
     /// Set the given fields of the room's configuration.
     Configure(RoomOptions),
     /// List a page of the affiliations, sorted by JID. The home of an older version lists all, sorted by rank.
@@ -228,6 +230,7 @@ impl ServiceRequest {
             }
             ServiceRequest::SetVCard(vcard) => (IqKind::Set, vcard.clone()),
             ServiceRequest::ShowAvatar { jid, hash } => (IqKind::Set, own("avatar").with("jid", jid.as_str()).with("hash", hash)),
+            ServiceRequest::CheckForTeam => (IqKind::Get, own("check-for-team")),
             ServiceRequest::ReadOptions => (IqKind::Get, owner()),
             ServiceRequest::Configure(options) => (IqKind::Set, owner().with_child(form(options))),
             ServiceRequest::ListAffiliations { after, max } => {

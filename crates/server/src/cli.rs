@@ -9,6 +9,7 @@ pub mod events;
 pub mod file;
 pub(crate) mod first_line;
 pub mod generate;
+pub mod group;
 pub mod health;
 pub(crate) mod listing;
 pub mod moving;

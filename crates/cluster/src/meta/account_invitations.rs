@@ -203,6 +203,7 @@ impl Meta {
         }
 
         let (mut changes, done) = self.decide_account(&AccountRequest::Add(jid.clone(), credentials.clone()))?;
+        changes.extend(self.teams.add_new_account(jid, &invitation.teams));
         // An invitation for this name has already ended with the creation of the account.
         if invitation.account.is_none() && !planted::is(Bug::InvitationStays) {
             changes.push(MetaChange::Invitation(*digest, None));

@@ -2,7 +2,7 @@
 //! such programs would drop other fields, and then differ from the others.
 
 use conclave_accounts::{Account, AccountRequest, Secret};
-use conclave_cluster::meta::{ApiToken, Authority, Meta, MetaChange, MetaRequest, NewNode};
+use conclave_cluster::meta::{ApiToken, Authority, Meta, MetaChange, MetaRequest, NewNode, Team, TeamRequest};
 use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::wire::log::encode;
 use conclave_cluster::wire::meta::encode_entry;
@@ -75,6 +75,8 @@ fn requests() -> Vec<MetaRequest> {
         register(2),
         MetaRequest::Made { shard: 0, voters: vec![1, 2] },
         MetaRequest::Account(AccountRequest::Add(ann(), credentials.clone())),
+        TeamRequest::Create(Team { name: "Sales".to_owned(), members: [ann()].into(), ..Team::default() }).into(),
+        TeamRequest::RaiseRevision { logged: 7 }.into(),
         MetaRequest::Account(AccountRequest::SetSuspended(ann(), true)),
         MetaRequest::Account(AccountRequest::Import(ann(), Account::new(credentials, 0, Default::default()), true)),
         MetaRequest::Account(AccountRequest::Delete(ann())),

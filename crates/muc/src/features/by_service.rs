@@ -8,7 +8,7 @@ use conclave_xmpp::{BareJid, Element, Feature, Iq, Nick, ns};
 use crate::affiliation::Affiliation;
 use crate::features::{
     account_mute, affiliation_change, announcement, archive, create, idle, import, invitation, occupant_avatar, role_change,
-    service_retraction,
+    service_retraction, teams,
 };
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
@@ -33,6 +33,7 @@ pub(crate) fn decide(
     match asked.name() {
         "affiliations" => Ok(page(iq, affiliations(iq))),
         "occupants" => Ok(page(iq, occupants(iq))),
+        "check-for-team" => teams::decide_check(iq),
         "search" => archive::decide_search(iq),
         "retract" => service_retraction::decide(iq),
         "head" => Ok(import::head(iq)),

@@ -10,8 +10,8 @@ use crate::change::{Change, Item, Moderation};
 use crate::config::RoomConfig;
 use crate::features::{admin, affiliation_change};
 use crate::refusal::Refusal;
-use crate::request::Service;
-use crate::room::{Existing, Room};
+use crate::request::{RoomIq, Service};
+use crate::room::{Existing, Outcome, Room};
 use crate::spellings;
 
 /// The groups to which one room is attached.
@@ -115,6 +115,16 @@ impl Room {
             _ => Ok(()),
         }
     }
+}
+
+/// Tells an operator whether a group can have this room, and what tells it from a later room of its name.
+pub(crate) fn decide_check(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    if let Some(need) = unmet_need(&iq.existing.config) {
+        return Err(Refusal::not_acceptable(format!("the room of a group must be {need}; change its options first")));
+    }
+
+    let created = iq.existing.created.map(|created| created.to_string());
+    Ok(iq.result(Some(&iq.payload.clone().with_some("created", created.as_deref()))))
 }
 
 /// A temporary room would lose the members, an open one would keep a removed member, and no bookmark has the password.

@@ -157,6 +157,7 @@ impl AccountStore {
         match invitation.kind {
             InvitationKind::Account => {
                 info!(name: "account_added", %account, inviter = inviter_of(&invitation), "account added by invitation");
+                self.warn_of_skipped_teams(&account, &invitation.teams);
             }
             InvitationKind::Reset => info!(name: "password_changed", %account, "password reset by a link"),
         }

@@ -138,9 +138,14 @@ impl AccountStore {
     pub async fn set_source(&self, name: &str, source: Source, actor: &Actor) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
         self.wait_until_forgotten(&account).await;
+        let is_new = !self.exists(&account);
         let request = AccountRequest::SetSource(account.clone(), self.without_password(&account), source.clone());
         self.change_as(request, actor).await?;
         info!(name: "account_source_set", %account, ?source, "source of logins set");
+
+        if is_new {
+            self.warn_of_skipped_ldap_teams(&account, &source);
+        }
         Ok(account)
     }
 

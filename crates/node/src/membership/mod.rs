@@ -45,6 +45,7 @@ mod settings;
 mod startup;
 mod step_down;
 mod succession;
+mod teams;
 #[cfg(test)]
 pub(crate) mod tests;
 mod token;

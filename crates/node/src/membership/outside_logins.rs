@@ -193,6 +193,7 @@ impl OutsideLogins {
 
         if is_new {
             info!(name: "account_added", account = %jid, ?source, "account added at its first login");
+            self.accounts.warn_of_skipped_ldap_teams(jid, source);
         } else {
             info!(name: "account_source_set", account = %jid, ?source, "subject set by a login");
         }

@@ -8,6 +8,7 @@ mod fast_tokens;
 mod feed;
 mod pushes;
 mod remote;
+pub mod team_logins;
 pub mod teams;
 
 use std::sync::Arc;
@@ -71,6 +72,7 @@ pub struct Hub {
     /// The pseudo-session from which the node sends its own requests.
     pub(crate) own: Session,
     pub(crate) rebindings: Rebindings,
+    awaited_revision: team_logins::AwaitedRevision,
     began: Instant,
     /// Held during an announcement. A retry beside its original would share that one's session ids.
     announcing: Mutex<()>,
@@ -100,6 +102,7 @@ impl Hub {
         let own = Session { jid: own_jid(&domain), id: sessions.next_id() };
         let edges = (0..shards).map(|shard| edge_task::start(shared.clone(), shard)).collect();
         let (rebindings, began, map) = (Rebindings::default(), Instant::now(), ShardMap::new(shards));
+        let awaited_revision = team_logins::AwaitedRevision::new(&peers.meta.borrow());
         let hub = Hub {
             domain,
             service_domain,
@@ -115,6 +118,7 @@ impl Hub {
             homes,
             own,
             rebindings,
+            awaited_revision,
             began,
             announcing: Mutex::default(),
             bounces: back,
@@ -132,6 +136,10 @@ impl Hub {
         vital::spawn(
             "the task that tells rooms of new avatars",
             avatars::announce(Arc::downgrade(&hub), hub.sessions.new_avatars.clone()),
+        );
+        vital::spawn(
+            "the task that follows the groups",
+            team_logins::follow_revisions(Arc::downgrade(&hub), hub.peers.meta.clone()),
         );
         hub.peers.standby.open(&hub);
         hub

@@ -104,6 +104,14 @@ impl AdminClient {
         line.clear();
         let bytes_max = if let AdminRequest::RoomMessages(_)
         | AdminRequest::RoomMessage(_)
+        | AdminRequest::GroupCreate(_)
+        | AdminRequest::GroupShow(_)
+        | AdminRequest::GroupSet(_)
+        | AdminRequest::GroupDelete(_)
+        | AdminRequest::GroupAdd(_)
+        | AdminRequest::GroupRemove(_)
+        | AdminRequest::GroupAttach(_)
+        | AdminRequest::GroupDetach(_)
         | AdminRequest::UserExport(_)
         | AdminRequest::ExportAccount(_)
         | AdminRequest::ExportRoom(_) = ask

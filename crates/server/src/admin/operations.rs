@@ -28,6 +28,7 @@ pub mod rooms;
 pub mod sessions;
 pub mod settings;
 pub mod suspensions;
+pub mod teams;
 pub mod tokens;
 pub mod undrain;
 pub mod upkeep;

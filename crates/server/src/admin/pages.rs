@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::operations::invitations::InvitationLine;
 use super::operations::sessions::SessionLine;
 use super::operations::suspensions::AccountLine;
+use super::operations::teams::replies::GroupLine;
 use super::rooms::{AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, RoomRow, UserRoomLine};
 use super::{ANSWER_BYTES_MAX, AdminResponse};
 
@@ -46,6 +47,7 @@ rows! {
     AffiliationLine.jid in Affiliations.affiliations,
     OccupantLine.nick in Occupants.occupants,
     ModerationLine.id in Moderations.moderations,
+    GroupLine.name in Groups.groups,
     SessionLine.jid in Sessions.sessions,
     AccountLine.account in AccountLines.accounts,
     InvitationLine.id in Invitations.invitations,

@@ -18,7 +18,7 @@ use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
     account_moves, accounts, affiliations, archive, cluster, in_time, invitations, logins, messages, mutes, occupants, resets,
-    room_moves, rooms, sessions, settings, suspensions, tokens, undrain, upkeep,
+    room_moves, rooms, sessions, settings, suspensions, teams, tokens, undrain, upkeep,
 };
 use super::rooms::{
     AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomRow, RoomShown, Rooms, UserRoomLine,
@@ -97,6 +97,15 @@ pub enum AdminRequest {
     UserCheck(accounts::UserPassword),
     UserRooms(accounts::UserRooms),
     UserExport(accounts::UserExport),
+    GroupList(teams::GroupList),
+    GroupCreate(teams::GroupCreate),
+    GroupShow(teams::OneGroup),
+    GroupSet(teams::GroupSet),
+    GroupDelete(teams::OneGroup),
+    GroupAdd(teams::GroupAdd),
+    GroupRemove(teams::GroupRemove),
+    GroupAttach(teams::GroupRoom),
+    GroupDetach(teams::GroupRoom),
     SessionList(sessions::SessionList),
     SessionEnd(sessions::SessionEnd),
     Announce(SendAnnouncement),
@@ -215,6 +224,12 @@ pub enum AdminResponse {
     RoomImport(room_moves::RoomImport),
     /// A piece of the export of an account or a room, and the name of the next page.
     Exported { xml: String, next: Option<String> },
+    /// A page of groups, sorted by name.
+    Groups { groups: Vec<teams::replies::GroupLine>, more: bool },
+    /// The response to `GroupShow`.
+    Group(Box<teams::replies::GroupShown>),
+    /// Meta has committed a change of this group. A deleted group has no members and no rooms.
+    GroupChanged(Box<teams::replies::GroupShown>),
     /// A page of sessions, sorted by JID.
     Sessions { sessions: Vec<SessionLine>, more: bool },
     /// The number of sessions that were closed.
@@ -344,6 +359,15 @@ impl AdminRequest {
             Self::UserRooms(request) => request.run(target.node()).await,
             Self::UserExport(request) => request.run(target.node()).await,
             Self::Announce(request) => request.run(target.node()).await,
+            Self::GroupList(request) => request.run(target.node()),
+            Self::GroupCreate(request) => request.run(target.node()).await,
+            Self::GroupShow(request) => request.show(target.node()).await,
+            Self::GroupSet(request) => request.run(target.node()).await,
+            Self::GroupDelete(request) => request.delete(target.node()).await,
+            Self::GroupAdd(request) => request.run(target.node()).await,
+            Self::GroupRemove(request) => request.run(target.node()).await,
+            Self::GroupAttach(request) => request.attach(target.node()).await,
+            Self::GroupDetach(request) => request.detach(target.node()).await,
             Self::SessionList(request) => request.run(target.node()).await,
             Self::SessionEnd(request) => request.run(target.node()).await,
             Self::TokenAdd(request) => request.run(target.node()).await,
@@ -399,6 +423,15 @@ impl AdminRequest {
             Self::ImportAccount(import) if !import.dry_run => format!("import the account {:?}", import.name),
             Self::ExportAccount(export) => format!("export the keys of the account {:?}", export.name),
             Self::Announce(_) => "send an announcement".to_owned(),
+            Self::GroupCreate(new) => {
+                format!("create the group {:?} with {:?} and the rooms {:?}", new.name, new.members, new.rooms)
+            }
+            Self::GroupSet(set) => format!("set the name or options of the group {}", set.group),
+            Self::GroupDelete(delete) => format!("delete the group {}", delete.group),
+            Self::GroupAdd(add) => format!("add {:?} to the group {}", add.accounts, add.group),
+            Self::GroupRemove(remove) => format!("remove {:?} from the group {}", remove.account, remove.group),
+            Self::GroupAttach(attach) => format!("attach the room {:?} to the group {}", attach.room, attach.group),
+            Self::GroupDetach(detach) => format!("detach the room {:?} from the group {}", detach.room, detach.group),
             Self::SessionEnd(end) => format!("close the sessions of {}", end.jid),
             Self::TokenAdd(add) => format!("add the token {:?} for {}", add.name, add.may.join(", ")),
             Self::TokenDel(delete) => format!("delete the token {:?}", delete.name),

@@ -56,6 +56,9 @@ pub enum Command {
     /// Create, list and delete accounts, change and check passwords, and list an account's rooms.
     #[command(after_help = USER_HELP)]
     User(User),
+    /// Manage groups of accounts, whose members share contacts and rooms.
+    #[command(after_help = NODE_HELP)]
+    Group(super::group::GroupArgs),
     /// List and close client sessions.
     #[command(after_help = NODE_HELP)]
     Session(SessionArgs),

@@ -17,7 +17,8 @@ use crate::admin::call::obey;
 use crate::args::Serve;
 use crate::cli::args::{Command, ConclaveArgs};
 use crate::cli::{
-    announce, backup, cluster, disk, events, file, generate, health, moving, prepare, room, session, settings, setup, token, user,
+    announce, backup, cluster, disk, events, file, generate, group, health, moving, prepare, room, session, settings, setup,
+    token, user,
 };
 use crate::complaint::complain;
 use crate::dev::{self, demo};
@@ -45,6 +46,7 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
         Command::Room(asked) => room::run(&asked, out)?,
         Command::User(asked) => user::run(&asked, out)?,
         Command::File(asked) => file::run(asked, out)?,
+        Command::Group(asked) => group::run(&asked, out)?,
         Command::Session(asked) => session::run(&asked, out)?,
         Command::Announce(asked) => announce::run(asked, out)?,
         Command::Events(asked) => events::run(&asked, out)?,

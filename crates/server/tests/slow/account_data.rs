@@ -43,13 +43,13 @@ fn free_address() -> String {
     free_port(own_host()).unwrap().local_addr().unwrap().to_string()
 }
 
-fn restore(backup: &str, machine: &Path) -> Serving {
+pub fn restore(backup: &str, machine: &Path) -> Serving {
     CONCLAVE.run(&machine.join("data"), &["backup", "restore", "--peer", &free_address(), backup]).success();
     CONCLAVE.serve(machine, WITHOUT_TLS)
 }
 
 /// Adds a second node, and waits until it votes in all groups.
-fn add_node(first: &Serving, machine: &Path) -> Serving {
+pub fn add_node(first: &Serving, machine: &Path) -> Serving {
     let invitation = CONCLAVE.run(&first.dir, &["cluster", "invite", &free_address()]).success();
     let token = invitation.split_whitespace().max_by_key(|word| word.len()).unwrap();
     CONCLAVE.run(&machine.join("data"), &["cluster", "join", token]).success();

@@ -19,6 +19,7 @@ mod feed;
 mod files;
 mod full_disk;
 mod greedy;
+mod groups;
 mod hostile;
 mod import;
 mod join_page;

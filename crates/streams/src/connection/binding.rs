@@ -53,6 +53,7 @@ impl Connection {
             return self.answer(|stream, out| stream.bound(Err(refusal), out));
         }
         let Terms { hub, parking, shutdown, .. } = &*self.terms;
+        hub.wait_for_teams_of(&account).await;
 
         if let Some(installation) = self.stream.installation() {
             // Ends the earlier sessions of this client installation before binding, so that they no longer count against the

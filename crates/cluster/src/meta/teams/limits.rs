@@ -2,9 +2,9 @@
 
 use conclave_xmpp::{BareJid, is_dot_segment};
 
-use super::{Team, TeamRefusal, Teams};
+use super::{Team, TeamId, TeamRefusal, Teams};
 
-/// The maximum number of teams. One reply lists them all.
+/// The maximum number of teams. Each change reads them all.
 const TEAMS_MAX: usize = 500;
 
 /// The maximum length of a name, in characters. Each roster item repeats it.
@@ -29,6 +29,14 @@ const CONTACTS_PER_ACCOUNT_MAX: usize = 500;
 const ITEMS_MAX: usize = 1_000_000;
 
 impl Teams {
+    /// Fails unless the teams of a new invitation exist, and one account can be in them all.
+    pub fn check_invitation(&self, ids: &[TeamId]) -> Result<(), TeamRefusal> {
+        if let Some(missing) = ids.iter().find(|id| self.get(**id).is_none()) {
+            return Err(TeamRefusal::Absent(*missing));
+        }
+        check("the invited account", ids.len(), "groups", TEAMS_PER_ACCOUNT_MAX)
+    }
+
     /// Fails unless this state, in which `team` is new or has grown, is within all limits.
     pub(super) fn check_limits(&self, team: &Team, added: &[&BareJid]) -> Result<(), TeamRefusal> {
         let group = format!("group {:?}", team.name);

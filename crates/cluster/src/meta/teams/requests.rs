@@ -8,7 +8,7 @@ use conclave_xmpp::{BareJid, Feature, Timestamp};
 use super::limits::check_name;
 use super::{Team, TeamChange, TeamEdit, TeamId, Teams};
 use crate::meta::decide::Decided;
-use crate::meta::{Meta, MetaChange, MetaDone, MetaRefusal};
+use crate::meta::{Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest};
 
 /// A request about teams. Each is carried out whole or not at all.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -167,6 +167,12 @@ impl Teams {
 
     fn next_revision(&self) -> u64 {
         self.revision.saturating_add(1)
+    }
+}
+
+impl From<TeamRequest> for MetaRequest {
+    fn from(request: TeamRequest) -> MetaRequest {
+        MetaRequest::Team(request)
     }
 }
 

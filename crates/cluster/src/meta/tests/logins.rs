@@ -3,6 +3,7 @@
 mod console;
 mod first_logins;
 mod resets;
+mod teams;
 
 use conclave_accounts::AccountRefusal::{self, *};
 use conclave_accounts::AccountRequest::{Add, Admit, Delete, Import, SetPassword, SetSource};

@@ -11,9 +11,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::teams::{self, WhichGroup};
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{AccountName, SourceName, Subject};
+use crate::http::api::schema::{AccountName, GroupId, SourceName, Subject};
 
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -77,6 +78,10 @@ impl UserSetSource {
         if self.subject.as_ref().is_some_and(|subject| !(1..=SUBJECT_BYTES_MAX).contains(&subject.len())) {
             return Err(AdminError::invalid(format!("a subject must have 1 to {SUBJECT_BYTES_MAX} bytes")));
         }
+        if self.source == SourceKind::Ldap {
+            teams::check_new_ldap_account(node, &self.name, actor)?;
+        }
+
         let no_issuer = || AdminError::invalid("a subject belongs to an issuer; set `token_issuer` on this node first");
         let source = match (self.source, self.subject) {
             (SourceKind::Password, None) => Source::Password,
@@ -114,6 +119,13 @@ pub struct UserInvite {
     /// The name of the new account; an earlier invitation for it ends. If omitted, the invitee chooses the name
     #[schemars(with = "Option<AccountName>")]
     pub name: Option<String>,
+    /// A group that the new account joins, by name or id; can be repeated
+    #[arg(long = "group", value_name = "GROUP")]
+    // Older nodes refuse a request that has this field.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<GroupId>", extend("example" = []))]
+    #[schemars(description = "The ids of the groups that the new account joins. Requires the permission `groups` too")]
+    pub groups: Vec<WhichGroup>,
 }
 
 impl UserInvite {
@@ -121,7 +133,8 @@ impl UserInvite {
         if !node.hub.service().domains.has_accounts {
             return Err(AdminError::invalid("nobody can register here while `accounts` is \"host\"; invite users at the host"));
         }
-        let terms = InvitationTerms { name: self.name, issuer: Issuer::of(actor), ..InvitationTerms::default() };
+        let teams = teams::for_invitation(node, &self.groups).await?;
+        let terms = InvitationTerms { name: self.name, issuer: Issuer::of(actor), teams, ..InvitationTerms::default() };
         let NewInvitation { id, token, uri, url, until } = node.accounts.invite(terms).await?;
         let qr = url.as_deref().and_then(qr_code);
         Ok(AdminResponse::Invitation(InvitationMade { id: id.to_string(), uri, token, until, url, qr }))
@@ -147,6 +160,7 @@ pub(crate) fn calls() -> Vec<Call> {
         Call::new(Verb::Post, "/invitations", ApiRight::Accounts, AdminRequest::UserInvite)
             .named("invite_user", "user invite", "Create a link with which one person can create an account")
             .gives::<InvitationMade>(made)
-            .fails(&[409, 422]),
+            .restricts("groups", ApiRight::Groups)
+            .fails(&[404, 409, 422]),
     ]
 }

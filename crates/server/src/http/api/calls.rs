@@ -16,7 +16,7 @@ use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{
     accounts, affiliations, announcements, archive, cluster, feed, invitations, logins, messages, mutes, occupants,
-    remote_settings, resets, rooms, sessions, suspensions,
+    remote_settings, resets, rooms, sessions, suspensions, teams,
 };
 
 /// The maximum number of items in a page. The admin socket has the same limit.
@@ -44,6 +44,8 @@ pub struct Call {
     pub is_logged_read: bool,
     fields: Vec<CallField>,
     pub gives: Gives,
+    /// Whether the same body can come with status 202, because some shards have yet to follow the change.
+    pub may_be_pending: bool,
     /// The HTTP error statuses of this endpoint, besides the common ones that `openapi.rs` adds.
     pub fails: &'static [u16],
     work: Box<dyn Fn(Value) -> serde_json::Result<Work> + Send + Sync>,
@@ -108,6 +110,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             resets::calls,
             logins::calls,
             suspensions::calls,
+            teams::calls,
             sessions::calls,
             cluster::calls,
             remote_settings::calls,
@@ -166,6 +169,7 @@ impl Call {
             work,
             fields,
             gives: Gives::Nothing,
+            may_be_pending: false,
             fails: &[404, 422],
             id: "",
             command: "",
@@ -185,7 +189,7 @@ impl Call {
         self
     }
 
-    /// Requires `right` too of a request that has the field `name`.
+    /// Requires `right` too of a request that has the field `name`, unless that is an empty list.
     pub fn restricts(mut self, name: &'static str, right: ApiRight) -> Call {
         self.restricted.push((name, right));
         self
@@ -193,7 +197,8 @@ impl Call {
 
     /// The permissions that these arguments need, besides that of the endpoint.
     pub fn further_rights(&self, arguments: &CallArgs) -> impl Iterator<Item = ApiRight> {
-        self.restricted.iter().filter(|(name, _)| arguments.contains_key(*name)).map(|(_, right)| *right)
+        let is_given = |name: &str| arguments.get(name).is_some_and(|value| !value.as_array().is_some_and(Vec::is_empty));
+        self.restricted.iter().filter(move |(name, _)| is_given(name)).map(|(_, right)| *right)
     }
 
     pub fn needs_one_of(self, alternatives: &'static [&'static str]) -> Call {
@@ -224,6 +229,10 @@ impl Call {
         schema["properties"][name] = rows;
         schema["required"] = json!([name]);
         Call { gives: Gives::Object { schema, example: json!({name: [example], "next": null}) }, ..self }
+    }
+
+    pub fn may_be_pending(self) -> Call {
+        Call { may_be_pending: true, ..self }
     }
 
     pub fn fails(self, fails: &'static [u16]) -> Call {

@@ -114,6 +114,10 @@ fn responses(call: &Call) -> Value {
             (201, json!({"description": "Created", "headers": {"Location": location}, "content": content(JSON, schema, example)}))
         }
     };
+    if call.may_be_pending {
+        let about = "The change is stored, but the shards in `pending` have yet to follow it";
+        responses.insert("202".to_owned(), json!({"description": about, "content": said["content"]}));
+    }
     responses.insert(status.to_string(), said);
     let of_body: &[u16] = if call.has_body() { &[408, 413, 415] } else { &[] };
     for status in [400, 401, 403, 431, 500, 503].iter().chain(of_body).chain(call.fails) {

@@ -155,6 +155,11 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
         AdminResponse::Occupants { occupants, more } => page("occupants", occupants, more, limit),
         AdminResponse::Moderations { moderations, more } => page("moderations", moderations, more, limit),
         AdminResponse::AccountLines { accounts, more } => Ok(Reply::json(json!(AccountPage::of(accounts, more, limit)))),
+        AdminResponse::Groups { groups, more } => page("groups", groups, more, limit),
+        AdminResponse::GroupChanged(group) if !group.pending.is_empty() => {
+            Ok(Reply { status: StatusCode::ACCEPTED, ..Reply::json(json!(group)) })
+        }
+        AdminResponse::Group(group) | AdminResponse::GroupChanged(group) => Ok(Reply::json(json!(group))),
         AdminResponse::Sessions { sessions, more } => page("sessions", sessions, more, limit),
         AdminResponse::Done { account } => Ok(done("accounts", &account, AccountCreated { account: account.clone() }, gives)),
         AdminResponse::RoomChanged { room, stanza_id: Some(id) } => {

@@ -59,6 +59,9 @@ schemas! {
     Address = address(), {};
     RoomName = address(), {"example": "garden"};
     AccountName = address(), {"example": "romeo"};
+    GroupId = json_schema!({"type": "integer"}), {"minimum": 1, "description": "The id of the group", "example": 1};
+    /// Meta has the stricter rules, and explains them.
+    GroupName = address(), {"example": "Gardeners"};
     Nick = address(), {"example": "Romeo"};
     ReservedNick = address(), {"minLength": 0, "example": "Juliet"};
     After = address(), {"description": "The `next` value of the previous page; omit it for the first page"};
@@ -153,7 +156,9 @@ pub fn fields_of<T: JsonSchema>() -> Vec<CallField> {
     let field = |(key, schema): (&String, &Value)| {
         let mut schema = schema.clone();
         let (example, logged) = (remove(&mut schema, "example"), remove(&mut schema, LOGGED));
-        let is_logged = logged.is_some() || schema.get("enum").is_some() || type_of(&schema) == "integer";
+        let logged = logged.or(schema.get_mut("items").and_then(|items| remove(items, LOGGED)));
+        let is_number = type_of(schema.get("items").unwrap_or(&schema)) == "integer";
+        let is_logged = logged.is_some() || schema.get("enum").is_some() || is_number;
         let name = if key == "behind" { "after" } else { key }.to_owned();
         CallField { name, key: key.clone(), schema, is_required: position(&object, key).is_some(), is_logged, example }
     };
@@ -179,6 +184,7 @@ fn adapt(schema: &mut Value) {
     if let Some(items) = schema.get_mut("items") {
         remove(items, "format");
         remove(items, "description");
+        remove(items, "example");
         adapt(items);
     }
     for keyword in ["anyOf", "oneOf"] {

@@ -90,11 +90,18 @@ pub fn check(schema: &Value, value: &Value) -> Result<Value, String> {
         }
         ("boolean", Value::Bool(_)) => Ok(value.clone()),
         ("boolean", _) => Err("must be true or false".to_owned()),
+        ("array", Value::Array(items)) => check_items(&schema["items"], items),
+        ("array", _) => Err("must be an array".to_owned()),
         ("object", _) => Err("must be a JSON object".to_owned()),
         // Only the values of room options have a choice of types.
         _ if schema.get("anyOf").is_some() => form_values(value),
         _ => check_json(value).map(|()| value.clone()),
     }
+}
+
+fn check_items(schema: &Value, items: &[Value]) -> Result<Value, String> {
+    let checked = |(index, item)| check(schema, item).map_err(|why| format!("has an item at index {index} that {why}"));
+    items.iter().enumerate().map(checked).collect()
 }
 
 /// Checks the strings and the nesting of a message's JSON payload.

@@ -1,0 +1,279 @@
+//! Operations on groups of accounts. Operators say "group"; meta says "team".
+
+mod calls;
+mod change;
+pub mod replies;
+mod rooms;
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use conclave_cluster::delivery::teams::TeamQuery;
+use conclave_cluster::meta::{Actor, ApiRight, Team, TeamEdit, TeamId, TeamRequest};
+use conclave_node::{Node, seed};
+use conclave_xmpp::BareJid;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::admin::pages::page;
+use crate::admin::rooms::Rooms;
+use crate::admin::{AdminError, AdminResponse, AdminResult, Reason};
+use crate::http::api::schema::{AccountName, After, GroupId, GroupName, RoomName};
+use change::{absent, changed, confirmed_meta, edit, local_meta, report};
+use replies::GroupLine;
+
+pub(crate) use calls::calls;
+pub use change::WhichGroup;
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GroupList {
+    /// List only the groups of this account
+    #[arg(long, value_name = "NAME")]
+    #[schemars(with = "Option<AccountName>")]
+    pub account: Option<String>,
+    #[arg(skip)]
+    #[schemars(with = "Option<After>")]
+    pub after: Option<String>,
+}
+
+impl GroupList {
+    pub(crate) fn run(self, node: &Node) -> AdminResult {
+        let account = self.account.map(|name| node.accounts.find(&name)).transpose()?;
+        let meta = local_meta(node);
+
+        let listed = meta.teams().iter().filter(|team| account.as_ref().is_none_or(|account| team.members.contains(account)));
+        let (groups, more) = page(listed.map(GroupLine::from), self.after.as_deref());
+        Ok(AdminResponse::Groups { groups, more })
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GroupCreate {
+    /// The name that contact lists show, of up to 64 characters
+    #[schemars(with = "GroupName")]
+    pub name: String,
+    /// Whether the members are contacts of each other; true by default
+    #[arg(long, value_name = "BOOL")]
+    #[schemars(extend("example" = true))]
+    pub contacts: Option<bool>,
+    /// Whether each new LDAP account becomes a member; false by default
+    #[arg(long, value_name = "BOOL")]
+    #[schemars(extend("example" = false))]
+    pub ldap: Option<bool>,
+    /// An existing account to add; can be repeated
+    #[arg(long = "member", value_name = "NAME")]
+    #[serde(default)]
+    #[schemars(with = "Vec<AccountName>", description = "Existing accounts to add", extend("example" = ["romeo"]))]
+    pub members: Vec<String>,
+    /// A room for the members, which is created if it is missing; can be repeated
+    #[arg(long = "room", value_name = "ROOM")]
+    #[serde(default)]
+    #[schemars(with = "Vec<RoomName>", extend("example" = ["garden"]))]
+    #[schemars(description = "Rooms for the members; missing ones are created. Requires the permission `rooms` too")]
+    pub rooms: Vec<String>,
+}
+
+impl GroupCreate {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        if !node.hub.service().domains.has_accounts {
+            return Err(AdminError::invalid("there can be no groups while `accounts` is \"host\"; use those of the host"));
+        }
+
+        let random = seed::fresh();
+        let mut team = Team {
+            name: self.name.clone(),
+            has_contacts: self.contacts.unwrap_or(true),
+            takes_ldap: self.ldap.unwrap_or(false),
+            members: parse_accounts(node, &self.members)?,
+            nonce: u64::from_be_bytes(std::array::from_fn(|index| random[index])),
+            ..Team::default()
+        };
+        for room in &self.rooms {
+            team.rooms.insert(node.domains().room(room)?, None);
+        }
+
+        // A group that meta will refuse must leave no rooms behind.
+        confirmed_meta(node).await?.decide(&TeamRequest::Create(team.clone()).into())?;
+        team.rooms = rooms::provide(node, team.rooms.keys().cloned().collect()).await?;
+
+        let nonce = team.nonce;
+        let meta = node.accounts.change_teams(TeamRequest::Create(team)).await?;
+        let created = meta.teams().iter().find(|team| team.nonce == nonce);
+        let created = created.ok_or_else(|| absent(format!("another admin has deleted the new group {:?}", self.name)))?;
+        changed(node, &meta, created, TeamQuery::default()).await
+    }
+}
+
+/// The request to show or delete a group.
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OneGroup {
+    #[arg(help = GROUP_HELP)]
+    #[schemars(with = "GroupId")]
+    pub group: WhichGroup,
+}
+
+/// It is no doc comment, because the HTTP API takes only the id.
+const GROUP_HELP: &str = "The name or the id of the group";
+
+impl OneGroup {
+    pub(crate) async fn show(self, node: &Node) -> AdminResult {
+        let meta = local_meta(node);
+        let team = self.group.find(&meta)?;
+        Ok(AdminResponse::Group(report(node, &meta, team, TeamQuery::default()).await))
+    }
+
+    pub(crate) async fn delete(self, node: &Node) -> AdminResult {
+        let mut team = self.group.confirmed(node).await?;
+        let meta = node.accounts.change_teams(TeamRequest::Delete(team.id)).await?;
+
+        let query = remaining(team.rooms.keys(), &team.members);
+        team.members.clear();
+        team.rooms.clear();
+        changed(node, &meta, &team, query).await
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GroupSet {
+    #[arg(help = GROUP_HELP)]
+    #[schemars(with = "GroupId")]
+    pub group: WhichGroup,
+    /// The new name
+    #[arg(long, required_unless_present_any = ["contacts", "ldap"])]
+    #[schemars(with = "Option<GroupName>")]
+    pub name: Option<String>,
+    /// Whether the members are contacts of each other
+    #[arg(long, value_name = "BOOL")]
+    #[schemars(extend("example" = true))]
+    pub contacts: Option<bool>,
+    /// Whether each new LDAP account becomes a member
+    #[arg(long, value_name = "BOOL")]
+    #[schemars(extend("example" = false))]
+    pub ldap: Option<bool>,
+}
+
+impl GroupSet {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let team = self.group.confirmed(node).await?;
+        let options = TeamEdit { name: self.name, has_contacts: self.contacts, takes_ldap: self.ldap, ..TeamEdit::default() };
+        edit(node, team.id, options, TeamQuery::default()).await
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GroupAdd {
+    #[arg(help = GROUP_HELP)]
+    #[schemars(with = "GroupId")]
+    pub group: WhichGroup,
+    /// Existing accounts, such as romeo or romeo@example.org
+    #[arg(required = true)]
+    #[schemars(with = "Vec<AccountName>", extend("example" = ["romeo"]))]
+    pub accounts: Vec<String>,
+}
+
+impl GroupAdd {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let add = parse_accounts(node, &self.accounts)?;
+        let team = self.group.confirmed(node).await?;
+        edit(node, team.id, TeamEdit { add, ..TeamEdit::default() }, TeamQuery::default()).await
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GroupRemove {
+    #[arg(help = GROUP_HELP)]
+    #[schemars(with = "GroupId")]
+    pub group: WhichGroup,
+    /// romeo or romeo@example.org
+    #[schemars(with = "AccountName")]
+    pub account: String,
+}
+
+impl GroupRemove {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let account = node.accounts.account(&self.account)?;
+        let team = self.group.confirmed(node).await?;
+        if !team.members.contains(&account) {
+            return Err(absent(format!("{account} is not a member of group {:?}", team.name)));
+        }
+
+        let query = remaining(team.rooms.keys(), [&account]);
+        edit(node, team.id, TeamEdit { remove: [account].into(), ..TeamEdit::default() }, query).await
+    }
+}
+
+/// The request to attach or detach a room.
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GroupRoom {
+    #[arg(help = GROUP_HELP)]
+    #[schemars(with = "GroupId")]
+    pub group: WhichGroup,
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+}
+
+impl GroupRoom {
+    pub(crate) async fn attach(self, node: &Node) -> AdminResult {
+        let room = node.domains().room(&self.room)?;
+        let team = self.group.confirmed(node).await?;
+
+        let created = rooms::check(node, &room).await?;
+        edit(node, team.id, TeamEdit { attach: [(room, created)].into(), ..TeamEdit::default() }, TeamQuery::default()).await
+    }
+
+    pub(crate) async fn detach(self, node: &Node) -> AdminResult {
+        let room = node.domains().room(&self.room)?;
+        let team = self.group.confirmed(node).await?;
+        if !team.rooms.contains_key(&room) {
+            return Err(absent(format!("{room} is not a room of group {:?}", team.name)));
+        }
+
+        let query = remaining([&room], &team.members);
+        edit(node, team.id, TeamEdit { detach: [room].into(), ..TeamEdit::default() }, query).await
+    }
+}
+
+/// The ids of the groups that an invitation names, each once.
+pub(super) async fn for_invitation(node: &Node, groups: &[WhichGroup]) -> Result<Vec<TeamId>, AdminError> {
+    if groups.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let meta = confirmed_meta(node).await?;
+    let ids: BTreeSet<TeamId> = groups.iter().map(|group| group.find(&meta).map(|team| team.id)).collect::<Result<_, _>>()?;
+    let ids = Vec::from_iter(ids);
+    meta.teams().check_invitation(&ids)?;
+    Ok(ids)
+}
+
+/// Refuses a token without `groups` that would create a member. It could then give that account a password, and log in.
+pub(super) fn check_new_ldap_account(node: &Node, name: &str, actor: &Actor) -> Result<(), AdminError> {
+    let Actor::Token(token) = actor else { return Ok(()) };
+    let account = node.accounts.account(name)?;
+    let meta = local_meta(node);
+
+    let would_join = meta.accounts().get(&account).is_none() && !meta.teams().for_ldap().is_empty();
+    let may = meta.api_tokens().get(token).is_some_and(|token| token.may.contains(&ApiRight::Groups));
+    if would_join && !may {
+        let text = format!("{account} would join the groups for new LDAP accounts, so the token needs the permission groups");
+        return Err(AdminError { reason: Reason::Forbidden, text });
+    }
+    Ok(())
+}
+
+fn parse_accounts(node: &Node, names: &[String]) -> Result<BTreeSet<BareJid>, AdminError> {
+    names.iter().map(|name| node.accounts.account(name).map_err(AdminError::from)).collect()
+}
+
+/// Asks which affiliations these accounts still have in these rooms.
+fn remaining<'a>(rooms: impl IntoIterator<Item = &'a BareJid>, accounts: impl IntoIterator<Item = &'a BareJid>) -> TeamQuery {
+    TeamQuery { team: None, rooms: rooms.into_iter().cloned().collect(), accounts: accounts.into_iter().cloned().collect() }
+}

@@ -1,0 +1,93 @@
+//! Groups as the HTTP API and the commands show them.
+
+use conclave_cluster::delivery::teams::{REMAINING_MAX, RemainingAffiliation};
+use conclave_cluster::meta::Team;
+use conclave_node::sessions::hub::teams::TeamReport;
+use conclave_xmpp::BareJid;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::http::api::schema::Affiliation;
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct GroupLine {
+    /// Names the group in paths and invitations. It is never reused
+    pub id: u64,
+    /// The name that contact lists show
+    pub name: String,
+    /// Whether the members are contacts of each other
+    pub contacts: bool,
+    /// Whether each new LDAP account becomes a member
+    pub ldap: bool,
+    /// The number of members
+    pub member_count: u64,
+    /// The addresses of its rooms
+    pub rooms: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+#[schemars(title = "AccountGroup")]
+pub struct GroupShown {
+    #[serde(flatten)]
+    pub line: GroupLine,
+    /// The bare JIDs of the members
+    pub members: Vec<String>,
+    /// The shards that have not followed the last change of the groups yet. `unfit` and `remaining` lack their part
+    pub pending: Vec<u16>,
+    /// What the members lack, because a list is full
+    pub unfit: UnfitItems,
+    /// After a removal: up to 1,000 affiliations that the accounts still have in the rooms
+    pub remaining: Vec<RemainingLine>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
+pub struct UnfitItems {
+    /// The number of contacts that full rosters lack
+    pub contacts: u64,
+    /// The number of bookmarks that full lists lack
+    pub bookmarks: u64,
+    /// The number of members that full rooms lack
+    pub affiliations: u64,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct RemainingLine {
+    /// The address of the room
+    pub room: String,
+    /// The bare JID of the account
+    pub jid: String,
+    /// Its own, that of its domain, or that from another group
+    #[schemars(with = "Affiliation")]
+    pub affiliation: String,
+}
+
+impl From<&Team> for GroupLine {
+    fn from(team: &Team) -> GroupLine {
+        GroupLine {
+            id: team.id,
+            name: team.name.clone(),
+            contacts: team.has_contacts,
+            ldap: team.takes_ldap,
+            member_count: team.members.len() as u64,
+            rooms: team.rooms.keys().map(BareJid::to_string).collect(),
+        }
+    }
+}
+
+impl GroupShown {
+    pub(crate) fn new(team: &Team, TeamReport { pending, unfit, remaining }: TeamReport) -> GroupShown {
+        GroupShown {
+            line: team.into(),
+            members: team.members.iter().map(BareJid::to_string).collect(),
+            pending,
+            unfit: UnfitItems { contacts: unfit.contacts, bookmarks: unfit.bookmarks, affiliations: unfit.affiliations },
+            remaining: remaining.into_iter().take(REMAINING_MAX).map(RemainingLine::from).collect(),
+        }
+    }
+}
+
+impl From<RemainingAffiliation> for RemainingLine {
+    fn from(RemainingAffiliation { room, jid, affiliation }: RemainingAffiliation) -> RemainingLine {
+        RemainingLine { room: room.to_string(), jid: jid.to_string(), affiliation: affiliation.as_str().to_owned() }
+    }
+}

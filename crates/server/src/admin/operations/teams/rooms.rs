@@ -1,0 +1,45 @@
+//! Checks and creates the rooms of a group.
+
+use std::collections::BTreeMap;
+
+use conclave_muc::service_request::ServiceRequest;
+use conclave_xmpp::{BareJid, Timestamp, is_dot_segment};
+
+use crate::admin::rooms::Rooms;
+use crate::admin::{AdminError, Reason};
+
+/// The options of a new room, whatever `room_defaults` says. OMEMO needs real JIDs. A member who could invite could let in
+/// people whom no removal from the group affects.
+const OPTIONS: [(&str, &str); 5] =
+    [("persistentroom", "1"), ("membersonly", "1"), ("whois", "anyone"), ("allowinvites", "0"), ("publicroom", "0")];
+
+/// Fails unless the room exists and suits a group. Returns its `created`.
+pub(super) async fn check(rooms: &dyn Rooms, room: &BareJid) -> Result<Option<Timestamp>, AdminError> {
+    let (_, answer) = rooms.send(room.as_str(), ServiceRequest::CheckForTeam).await?;
+    Ok(answer.and_then(|answer| Timestamp::parse(answer.attribute("created")?)))
+}
+
+/// Checks all rooms, and only then creates the missing ones. Returns each with its `created`.
+pub(super) async fn provide(rooms: &dyn Rooms, wanted: Vec<BareJid>) -> Result<BTreeMap<BareJid, Option<Timestamp>>, AdminError> {
+    let mut provided = BTreeMap::new();
+    let mut missing = Vec::new();
+    for room in wanted {
+        match check(rooms, &room).await {
+            Ok(created) => _ = provided.insert(room, created),
+            Err(error) if error.reason != Reason::Absent => return Err(error),
+            Err(_) if room.local().is_some_and(is_dot_segment) => {
+                return Err(AdminError::invalid(format!("{room}: the name of a room cannot be one or two dots")));
+            }
+            Err(_) => missing.push(room),
+        }
+    }
+
+    for room in missing {
+        let options = OPTIONS.map(|(name, value)| (name.to_owned(), vec![value.to_owned()])).into();
+        rooms.send(room.as_str(), ServiceRequest::Create { options, affiliations: Default::default() }).await?;
+
+        let created = check(rooms, &room).await?;
+        provided.insert(room, created);
+    }
+    Ok(provided)
+}

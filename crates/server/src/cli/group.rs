@@ -1,0 +1,111 @@
+//! `conclave group`: groups of accounts, which share contacts and rooms.
+
+use std::io::Write;
+
+use clap::{Args, Subcommand};
+
+use crate::admin::call::{CliError, obtain};
+use crate::admin::cluster::ranges;
+use crate::admin::operations::teams::replies::{GroupLine, GroupShown, RemainingLine, UnfitItems};
+use crate::admin::operations::teams::{GroupAdd, GroupCreate, GroupList, GroupRemove, GroupRoom, GroupSet, OneGroup};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::args::{AsJson, WhichNode};
+use crate::cli::listing;
+use crate::terminal;
+
+#[derive(Args, Debug)]
+pub struct GroupArgs {
+    #[command(subcommand)]
+    pub command: GroupCommand,
+    /// Print the output as JSON
+    #[arg(long, global = true)]
+    pub json: bool,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+pub enum GroupCommand {
+    /// Create a group, with its first members and rooms
+    Create(GroupCreate),
+    /// List the groups
+    List(GroupList),
+    /// Show the members and rooms of a group, and what they still lack
+    Show(OneGroup),
+    /// Change the name or the options of a group
+    Set(GroupSet),
+    /// Add accounts to a group: all of them, or none
+    Add(GroupAdd),
+    /// Remove a member, who loses the contacts and rooms that the group gave
+    Remove(GroupRemove),
+    /// Give the members an existing room; it must be persistent, members-only and without a password
+    Attach(GroupRoom),
+    /// Take a room from the members; the room stays
+    Detach(GroupRoom),
+    /// Delete a group; its accounts and rooms stay
+    Del(OneGroup),
+}
+
+pub fn run(args: &GroupArgs, out: &mut impl Write) -> Result<(), CliError> {
+    let text = match args.command.clone() {
+        GroupCommand::List(request) => list(&request, args),
+        GroupCommand::Create(request) => ask(&AdminRequest::GroupCreate(request), args),
+        GroupCommand::Show(request) => ask(&AdminRequest::GroupShow(request), args),
+        GroupCommand::Set(request) => ask(&AdminRequest::GroupSet(request), args),
+        GroupCommand::Add(request) => ask(&AdminRequest::GroupAdd(request), args),
+        GroupCommand::Remove(request) => ask(&AdminRequest::GroupRemove(request), args),
+        GroupCommand::Attach(request) => ask(&AdminRequest::GroupAttach(request), args),
+        GroupCommand::Detach(request) => ask(&AdminRequest::GroupDetach(request), args),
+        GroupCommand::Del(request) => ask(&AdminRequest::GroupDelete(request), args),
+    }?;
+    out.write_all(text.as_bytes()).map_err(CliError::Output)
+}
+
+fn list(request: &GroupList, args: &GroupArgs) -> Result<String, CliError> {
+    let groups: Vec<GroupLine> =
+        listing::all(&args.node, |after| AdminRequest::GroupList(GroupList { after, ..request.clone() }))?;
+    listing::print(&groups, &AsJson { json: args.json }, "there are no groups", summary)
+}
+
+fn ask(request: &AdminRequest, args: &GroupArgs) -> Result<String, CliError> {
+    let (AdminResponse::Group(group) | AdminResponse::GroupChanged(group)) = obtain(&args.node, request)? else {
+        return Err(CliError::strange());
+    };
+    if args.json {
+        return listing::json(&group);
+    }
+
+    let mut lines = match request {
+        AdminRequest::GroupDelete(_) => vec![format!("{} deleted", group.line.name)],
+        _ => vec![summary(&group.line)],
+    };
+    if let AdminRequest::GroupShow(_) = request {
+        lines.extend(group.members.iter().map(|member| format!("  {member}")));
+    }
+    lines.extend(remarks(&group));
+    Ok(lines.iter().map(|line| terminal::line(line)).collect())
+}
+
+/// As in `Sales (id 1): 2 members, contacts; rooms: sales@conference.example.org`.
+fn summary(GroupLine { id, name, contacts, ldap, member_count, rooms }: &GroupLine) -> String {
+    let members = if *member_count == 1 { "member" } else { "members" };
+    let contacts = if *contacts { "contacts" } else { "no contacts" };
+    let ldap = if *ldap { ", takes new LDAP accounts" } else { "" };
+    let rooms = if rooms.is_empty() { "none".to_owned() } else { rooms.join(", ") };
+    format!("{name} (id {id}): {member_count} {members}, {contacts}{ldap}; rooms: {rooms}")
+}
+
+/// Where the shards differ from what the operator may expect.
+fn remarks(group: &GroupShown) -> Vec<String> {
+    let remains = |RemainingLine { room, jid, affiliation }: &RemainingLine| format!("{jid} remains {affiliation} in {room}");
+    let mut lines: Vec<String> = group.remaining.iter().map(remains).collect();
+
+    if group.unfit != UnfitItems::default() {
+        let UnfitItems { contacts, bookmarks, affiliations } = group.unfit;
+        lines.push(format!("did not fit: contacts {contacts}, bookmarks {bookmarks}, affiliations {affiliations}"));
+    }
+    if !group.pending.is_empty() {
+        lines.push(format!("pending in shards {}: the change is stored, and they will follow it", ranges(&group.pending)));
+    }
+    lines
+}
