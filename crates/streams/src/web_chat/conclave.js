@@ -1,4 +1,4 @@
-// Starts Converse.js 14 with the settings of the page. A plugin makes up for what that version loses when it reconnects.
+// Starts Converse.js 14 with the settings of the page. A plugin mends the faults of that version that a team would meet.
 
 /**
  * @typedef {{ name: string | null, ns?: string | null, type?: string | null }} Handler
@@ -12,6 +12,7 @@
  * @typedef {object} Api
  * @property {Record<"on" | "once", <T extends unknown[]>(event: string, listener: (...values: T) => unknown) => void>} listen
  * @property {{ get(): Connection }} connection
+ * @property {{ own: { features: { add(feature: string): void } } }} disco
  * @property {{ open(room: string, attributes: object, show: boolean): Promise<unknown> }} rooms
  * @property {(event: string) => Promise<void>} waitUntil
  *
@@ -88,6 +89,14 @@ function preferDecryptedCopies({ api }) {
 }
 
 /**
+ * Converse asks for the events of XEP-0048, but parses only those of XEP-0402. A group's new room would wait for the next login.
+ * @param {Client} client
+ */
+function subscribeToBookmarks({ api }) {
+  api.listen.on("addClientFeatures", () => api.disco.own.features.add("urn:xmpp:bookmarks:1+notify"));
+}
+
+/**
  * Converse listens for new bookmarks and OMEMO devices only on its first connection. The handler for devices has no filter.
  * @param {Client} client
  */
@@ -139,6 +148,7 @@ converse.plugins.add("conclave", {
     receiveMissedMessages(this._converse);
     keepOccupants(this._converse);
     preferDecryptedCopies(this._converse);
+    subscribeToBookmarks(this._converse);
     keepEventHandlers(this._converse);
     decryptRoomArchives(this._converse);
     openLinkedRoom(this._converse);
