@@ -21,15 +21,22 @@ pub struct SessionArgs {
 #[derive(Subcommand, Debug)]
 pub enum SessionCommand {
     /// List the sessions on all nodes
-    List(AsJson),
+    List {
+        /// Only the sessions of this account
+        #[arg(long, value_name = "NAME")]
+        account: Option<String>,
+        #[command(flatten)]
+        form: AsJson,
+    },
     /// Close a session; its client can log in again
     End(SessionEnd),
 }
 
 pub fn run(asked: &SessionArgs, out: &mut impl Write) -> Result<(), CliError> {
     let text = match &asked.command {
-        SessionCommand::List(form) => {
-            let sessions: Vec<SessionLine> = listing::all(&asked.node, |after| AdminRequest::SessionList(SessionList { after }))?;
+        SessionCommand::List { account, form } => {
+            let request = |after| AdminRequest::SessionList(SessionList { after, account: account.clone() });
+            let sessions: Vec<SessionLine> = listing::all(&asked.node, request)?;
             listing::print(&sessions, form, "there are no sessions", |line| format!("{} on node {}", line.jid, line.node))?
         }
         SessionCommand::End(request) => {

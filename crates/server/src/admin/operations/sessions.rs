@@ -32,14 +32,23 @@ pub struct SessionList {
     #[serde(rename = "behind")]
     #[schemars(with = "Option<After>")]
     pub after: Option<String>,
+    /// Only the sessions of this account
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Address>", extend("example" = "romeo@example.org"))]
+    pub account: Option<String>,
 }
 
 impl SessionList {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let after = self.after.as_deref().map(FullJid::parse_lenient).transpose();
         let after = after.map_err(|cause| AdminError::invalid(format!("invalid session JID: {cause}")))?;
+        let of = self.account.map(|account| node.domains().sessions(&account)).transpose()?;
+        if let Some(jid) = &of {
+            jid.check_at(node.hub.service().feature_level).map_err(|cause| AdminError::invalid(cause.to_string()))?;
+        }
+
         // Fetch one extra session to find out whether another page follows.
-        let sessions = in_time(bound(node, WhichSessions { of: None, after, max: LIST_MAX as u32 + 1 })).await?;
+        let sessions = in_time(bound(node, WhichSessions { of, after, max: LIST_MAX as u32 + 1 })).await?;
         let more = sessions.len() > LIST_MAX;
         let row = |bound: BoundAt| SessionLine { jid: bound.session.jid.to_string(), node: bound.node };
         Ok(AdminResponse::Sessions { sessions: sessions.into_iter().take(LIST_MAX).map(row).collect(), more })
