@@ -14,6 +14,7 @@ use super::openapi;
 use super::problem::Problem;
 use super::reply::Reply;
 use super::service::{Api, respond, serve};
+use crate::http::console;
 
 /// The prefix of every URL path of the HTTP API.
 pub const BASE: &str = "/v1";
@@ -33,7 +34,7 @@ pub fn router(api: Api) -> Router {
         });
         router = router.route(&format!("{BASE}{path}"), only(&verbs, methods));
     }
-    router.fallback(unknown_path).with_state(Arc::new(api))
+    router.merge(console::router()).fallback(unknown_path).with_state(Arc::new(api))
 }
 
 /// Converts an HTTP method to axum's filter. HEAD needs no filter, because axum serves it with the handler of GET.

@@ -1,0 +1,126 @@
+//! The files of the console, which the `api` listener serves below `/console/`. They hold no data, and so need no token.
+
+use axum::Router;
+use axum::response::Redirect;
+use axum::routing::get;
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::Response;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+
+use super::html;
+
+pub(crate) const PATH: &str = "/console/";
+
+/// The content security policy. Trusted Types, without a policy that makes them, keep any string from becoming markup.
+const POLICY: &str = "default-src 'none'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
+                      frame-ancestors 'none'; style-src 'self'; script-src 'self'; require-trusted-types-for 'script'; \
+                      trusted-types 'none'";
+
+struct File {
+    name: &'static str,
+    text: &'static str,
+}
+
+macro_rules! embed {
+    ($($name:literal,)*) => {
+        &[$(File { name: $name, text: include_str!(concat!("console/", $name)) }),*]
+    };
+}
+
+const FILES: &[File] = embed![
+    "api.js",
+    "cluster/charts.js",
+    "cluster/monitor.js",
+    "cluster/nodes.js",
+    "cluster/page.js",
+    "cluster/series.js",
+    "cluster/shards.js",
+    "index.html",
+    "main.js",
+    "pages/account_actions.js",
+    "pages/group.js",
+    "pages/group_actions.js",
+    "pages/groups.js",
+    "pages/invitations.js",
+    "pages/login.js",
+    "pages/moderation.js",
+    "pages/people.js",
+    "pages/person.js",
+    "pages/room.js",
+    "pages/room_actions.js",
+    "pages/room_options.js",
+    "pages/rooms.js",
+    "pages/settings.js",
+    "session.js",
+    "styles/cluster.css",
+    "styles/controls.css",
+    "styles/layout.css",
+    "ui/dialog.js",
+    "ui/dom.js",
+    "ui/fields.js",
+    "ui/format.js",
+    "ui/link.js",
+    "ui/loader.js",
+    "ui/notice.js",
+    "ui/widgets.js",
+];
+
+pub(super) fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
+    let mut router = Router::new();
+    for path in ["/", "/console"] {
+        router = router.route(path, get(|| async { Redirect::temporary(PATH) }));
+    }
+
+    for file in FILES {
+        let path = format!("{PATH}{}", file.name.trim_end_matches("index.html"));
+        router = router.route(&path, get(move || async move { file.response() }));
+    }
+    router
+}
+
+impl File {
+    fn response(&self) -> Response<Full<Bytes>> {
+        let mut response = html(self.text, POLICY);
+        let media_type = match self.name.rsplit_once('.') {
+            Some((_, "js")) => "text/javascript; charset=utf-8",
+            Some((_, "css")) => "text/css; charset=utf-8",
+            _ => return response,
+        };
+
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
+        response
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::path::{Path, PathBuf};
+
+    use super::*;
+
+    fn files_below(path: PathBuf) -> BTreeSet<PathBuf> {
+        if path.is_file() {
+            return BTreeSet::from([path]);
+        }
+        path.read_dir().unwrap().flat_map(|entry| files_below(entry.unwrap().path())).collect()
+    }
+
+    #[test]
+    fn every_file_of_the_folder_is_embedded() {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/http/console");
+        let embedded: BTreeSet<PathBuf> = FILES.iter().map(|file| folder.join(file.name)).collect();
+        assert_eq!(embedded, files_below(folder));
+    }
+
+    /// Not every browser enforces Trusted Types.
+    #[test]
+    fn no_file_parses_markup_or_keeps_the_token_beyond_the_tab() {
+        for file in FILES {
+            for refused in ["innerHTML", "outerHTML", "insertAdjacentHTML", "DOMParser", "localStorage", "document.cookie"] {
+                assert!(!file.text.contains(refused), "{} has {refused}", file.name);
+            }
+        }
+    }
+}

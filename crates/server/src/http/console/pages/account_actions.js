@@ -1,0 +1,84 @@
+// What an admin does to one account, from the list or from its page.
+
+import { call, path } from "../api.js";
+import { ask } from "../ui/dialog.js";
+import { field, input, text } from "../ui/fields.js";
+import { localPart } from "../ui/format.js";
+import { showLink } from "../ui/link.js";
+import { badge, button, row, small } from "../ui/widgets.js";
+
+/** @typedef {{ account: string, source: keyof typeof SOURCES, suspended: boolean, admin: boolean }} Account */
+
+export const SOURCES = { password: "Password", ldap: "LDAP", token: "An issuer's token" };
+
+/** @param {Account} line */
+export function accountBadges({ suspended, admin }) {
+  return row(suspended ? badge("suspended", "warn") : badge("active"), admin && badge("console admin", "accent"));
+}
+
+/** @param {Account} line */
+export function accountActions({ account, source, suspended, admin }) {
+  if (admin) return small("Changed only by commands on a node");
+
+  const subject = account;
+  return row(
+    source === "password" && !suspended && button("Reset link", () => reset(account), { subject }),
+    suspended
+      ? button("Reinstate", () => reinstate(account), { subject })
+      : button("Suspend", () => suspend(account), { subject }),
+    button("Delete", () => remove(account), { kind: "danger", subject }),
+  );
+}
+
+/** @param {string} account */
+function reset(account) {
+  ask({
+    title: `Make a reset link for ${account}?`,
+    text: "Whoever opens it sets a new password, which ends the account's sessions. An earlier link stops working.",
+    verb: "Make link",
+    submit: async () => showLink(`Reset link for ${account}`, await call("POST", path`/accounts/${account}/reset`)),
+  });
+}
+
+/** @param {string} account */
+function suspend(account) {
+  ask({
+    title: `Suspend ${account}?`,
+    text: "Its sessions end, and it cannot log in until you reinstate it. Its data stays.",
+    verb: "Suspend",
+    danger: true,
+    submit: () => call("PUT", path`/accounts/${account}/suspension`),
+    done: `Suspended ${account}.`,
+  });
+}
+
+/** @param {string} account */
+function reinstate(account) {
+  ask({
+    title: `Reinstate ${account}?`,
+    text: "It can log in again.",
+    verb: "Reinstate",
+    submit: () => call("DELETE", path`/accounts/${account}/suspension`),
+    done: `Reinstated ${account}.`,
+  });
+}
+
+/** @param {string} account */
+function remove(account) {
+  const name = localPart(account);
+
+  ask({
+    title: `Delete ${account}?`,
+    text: "This deletes its contacts, direct messages and files, and cannot be undone. A suspension keeps them.",
+    fields: field(`Type ${name} to confirm`, input("confirm", { required: true })),
+    verb: "Delete",
+    danger: true,
+    async submit(form) {
+      if (text(form, "confirm") !== name) throw new Error(`The name is ${name}. Nothing was deleted.`);
+
+      await call("DELETE", path`/accounts/${account}`);
+      location.hash = "#/people";
+    },
+    done: `Deleted ${account}.`,
+  });
+}

@@ -1,0 +1,108 @@
+// The page of one group.
+
+import { get, path } from "../api.js";
+import { may } from "../session.js";
+import { el, fill, keepFocus } from "../ui/dom.js";
+import { searchBox } from "../ui/fields.js";
+import { number, plural } from "../ui/format.js";
+import { loader, pageOf, pagedList } from "../ui/loader.js";
+import { banner, button, card, empty, heading, itemLink, table } from "../ui/widgets.js";
+import { addMembers, attachRoom, deleteGroup, detachRoom, editGroup, newGroupRoom, removeMember } from "./group_actions.js";
+import { invite } from "./invitations.js";
+import { roomLink } from "./room_actions.js";
+
+/** @import { Group } from "./group_actions.js" */
+
+/** @param {string} id */
+export function groupPage(id) {
+  const title = new Text("Group");
+  const summary = new Text();
+  const actions = el("div", { class: "row" });
+  const members = memberList();
+
+  const { element } = loader(async () => {
+    /** @type {Group} */
+    const group = await get(path`/groups/${id}`);
+
+    title.data = group.name;
+    summary.data = describe(group);
+    keepFocus(actions, () => fill(actions, groupButtons(group)));
+    members.show(group);
+    return el("div", { class: "stack" }, shortfalls(group), roomList(group));
+  });
+
+  return [heading(title, summary, actions), element, members.element];
+}
+
+/** @param {Group} group */
+function describe({ members, contacts, ldap }) {
+  const sentences = [
+    `${plural(members.length, "member")}.`,
+    contacts ? "Members are each other's contacts." : "Members share only the rooms.",
+    ldap ? "New LDAP accounts join." : "",
+  ];
+  return sentences.join(" ");
+}
+
+/** @param {Group} group */
+function groupButtons(group) {
+  return [
+    button("Delete", () => deleteGroup(group), { kind: "danger" }),
+    button("Edit", () => editGroup(group)),
+    button("Add members", () => addMembers(group)),
+    may("accounts") && button("Invite", () => invite(group), { kind: "primary" }),
+  ];
+}
+
+/** @param {Group} group */
+function shortfalls({ pending, unfit }) {
+  const missing = Object.entries(unfit).flatMap(([kind, count]) => (count ? `${number(count)} of the ${kind}` : []));
+  return [
+    pending.length > 0 && banner(`The last change has yet to reach ${plural(pending.length, "shard")}.`, "warn"),
+    missing.length > 0 && banner(`Some lists are full, so ${missing.join(" and ")} did not fit.`, "warn"),
+  ];
+}
+
+/** @param {Group} group */
+function roomList(group) {
+  const rows = group.rooms.map((room) => [
+    roomLink(room),
+    may("rooms") && button("Remove", () => detachRoom(group, room), { kind: "danger", subject: room }),
+  ]);
+  const content = rows.length
+    ? table(["Room", "Actions"], rows)
+    : empty("No rooms", "Members join a group's rooms automatically.");
+
+  const actions = [button("Add existing room", () => attachRoom(group)), button("New room", () => newGroupRoom(group))];
+  return card("Rooms", content, may("rooms") && actions);
+}
+
+/** The list outlives each reload of the group, and so keeps its search and its page. */
+function memberList() {
+  /** @type {{ group: Group, account: string }[]} */
+  let members = [];
+
+  const search = searchBox("Find a member", () => list.restart());
+  const matches = () => members.filter(({ account }) => account.includes(search.value.trim().toLowerCase()));
+  const list = pagedList({
+    columns: ["Account", "Actions"],
+    fetch: async (paging) => pageOf(matches(), paging),
+    cells: ({ group, account }) => [
+      may("accounts") ? itemLink("people", account) : account,
+      button("Remove", () => removeMember(group, account), { kind: "danger", subject: account }),
+    ],
+    whenEmpty: () => (search.value ? empty("No member matches") : empty("No members yet", "Invite new people, or add accounts.")),
+  });
+
+  const element = card("Members", list.element, search);
+  element.hidden = true;
+
+  /** @param {Group} group */
+  function show(group) {
+    members = group.members.map((account) => ({ group, account }));
+    element.hidden = false;
+    list.reload();
+  }
+
+  return { element, show };
+}

@@ -1,0 +1,95 @@
+// The page "People": all accounts.
+
+import { call, getPage, isTransient } from "../api.js";
+import { may, session } from "../session.js";
+import { ask } from "../ui/dialog.js";
+import { el } from "../ui/dom.js";
+import { checkbox, field, input, newPassword, searchBox, text } from "../ui/fields.js";
+import { messageOf, number, plural } from "../ui/format.js";
+import { pagedList } from "../ui/loader.js";
+import { notify } from "../ui/notice.js";
+import { button, card, empty, heading, itemLink } from "../ui/widgets.js";
+import { SOURCES, accountActions, accountBadges } from "./account_actions.js";
+import { invite } from "./invitations.js";
+
+/** @import { Account } from "./account_actions.js" */
+
+/** An announcement to all accounts takes longer than any other call. */
+const ANNOUNCEMENT_TIMEOUT_MS = 120_000;
+
+const RESEND_ADVICE = "Send it again from this form: within ten minutes, nobody gets it twice.";
+
+export function peoplePage() {
+  const actions = [
+    may("announce") && button("Announce", announce),
+    may("accounts") && [button("Add account", addAccount), button("Invite", invite, { kind: "primary" })],
+  ];
+  return [heading("People", `The accounts at ${session.domain}.`, actions), may("accounts") && accountList()];
+}
+
+function accountList() {
+  const search = searchBox("Name starts with", () => list.restart());
+  const list = pagedList({
+    columns: ["Account", "Logs in with", "Status", "Actions"],
+    fetch: (paging) => getPage("/accounts", "details", { ...paging, prefix: search.value.trim() }),
+    cells: accountCells,
+    whenEmpty: () =>
+      search.value
+        ? empty("No account matches", "The search looks at the start of the name.")
+        : empty("No accounts yet", "Invite people, and they choose their own passwords."),
+  });
+  return card("Accounts", list.element, search);
+}
+
+/** @param {Account} line */
+function accountCells(line) {
+  return [itemLink("people", line.account), SOURCES[line.source], accountBadges(line), accountActions(line)];
+}
+
+function addAccount() {
+  ask({
+    title: "Add an account",
+    text: "To let a person choose the password, send an invitation instead.",
+    fields: [
+      field("Name", input("name", { required: true }), `The part before @${session.domain}.`),
+      field("Password", newPassword("password"), "At least 8 characters."),
+    ],
+    verb: "Add account",
+    async submit(form) {
+      /** @type {{ account: string }} */
+      const { account } = await call("POST", "/accounts", { name: text(form, "name"), password: form.get("password") });
+      notify(`Added ${account}.`);
+    },
+  });
+}
+
+function announce() {
+  // The id makes a retry safe. An edited text is another announcement.
+  let id = randomId();
+  const message = el("textarea", { name: "text", rows: 5, required: true });
+  message.addEventListener("input", () => (id = randomId()));
+
+  ask({
+    title: "Send an announcement",
+    text: `Everyone who is online gets a chat message from ${session.domain}. It cannot be taken back.`,
+    fields: [field("Message", message), checkbox("Also to those who are offline", "all")],
+    verb: "Send",
+    submit: (form) => sendAnnouncement({ id, text: text(form, "text"), all: form.has("all") }),
+  });
+}
+
+/** @param {{ id: string, text: string, all: boolean }} announcement */
+async function sendAnnouncement(announcement) {
+  /** @type {{ recipients: number, taken: number }} */
+  const { recipients, taken } = await call("POST", "/announcements", announcement, ANNOUNCEMENT_TIMEOUT_MS).catch((error) => {
+    throw isTransient(error) ? new Error(`${messageOf(error)} ${RESEND_ADVICE}`) : error;
+  });
+
+  if (recipients === 0) throw new Error("Nobody is online, so nothing was sent.");
+  if (taken < recipients) throw new Error(`It reached ${number(taken)} of ${plural(recipients, "account")}. ${RESEND_ADVICE}`);
+  notify(`Sent to ${plural(taken, "account")}.`);
+}
+
+function randomId() {
+  return crypto.getRandomValues(new Uint32Array(3)).join("-");
+}

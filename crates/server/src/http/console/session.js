@@ -1,0 +1,42 @@
+// Who is logged in, and with which permissions. The server enforces them; the console only hides what it would refuse.
+
+import { get, storeToken } from "./api.js";
+
+/** @typedef {{ name: string, account?: string | null, may: string[], domain: string, rooms_domain: string }} Session */
+
+/** @type {Session} */
+const NOBODY = { name: "", may: [], domain: "", rooms_domain: "" };
+
+export let session = NOBODY;
+
+export function isLoggedIn() {
+  return session !== NOBODY;
+}
+
+/** Asks whose the stored token is. */
+export async function openSession() {
+  session = await get("/login");
+}
+
+export function forgetSession() {
+  storeToken(null);
+  session = NOBODY;
+}
+
+/** @param {string} permission */
+export function may(permission) {
+  return session.may.includes(permission);
+}
+
+/**
+ * Completes a typed name, because the API may take one with a dot for a domain.
+ * @param {string} name
+ */
+export function accountJid(name) {
+  return name.includes("@") ? name : `${name}@${session.domain}`;
+}
+
+/** @param {string} name */
+export function roomJid(name) {
+  return name.includes("@") ? name : `${name}@${session.rooms_domain}`;
+}

@@ -1,0 +1,83 @@
+// The rules of the console that need no browser. `.ci/javascript` runs this file beside a copy of the console.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { call, isTransient, path, query } from "./console/api.js";
+import { STALE_MS, monitor } from "./console/cluster/monitor.js";
+import { linesOf } from "./console/cluster/series.js";
+import { isLowered } from "./console/ui/format.js";
+
+/** Answers calls with these statuses in turn; 0 breaks the connection. Returns what happened. */
+async function callWith(context, method, statuses) {
+  const seen = [];
+  globalThis.sessionStorage = { getItem: () => "token" };
+  globalThis.dispatchEvent = (event) => seen.push(event.type);
+  globalThis.fetch = async () => {
+    const status = statuses.shift();
+    seen.push(status);
+    if (status === 0) throw new TypeError("connection reset");
+    return new Response(status === 502 ? "<h1>Bad Gateway</h1>" : "{}", { status });
+  };
+
+  const timer = context.mock.method(globalThis, "setTimeout", (action) => action());
+  await call(method, "/rooms").catch((error) => seen.push(isTransient(error) ? "unknown" : "refused"));
+  timer.mock.restore();
+  return seen.join(" ");
+}
+
+test("a read is retried after a lost response, and a change is not", async (context) => {
+  assert.equal(await callWith(context, "GET", [0, 502, 200]), "0 502 200");
+  assert.equal(await callWith(context, "GET", [0, 0, 0, 200]), "0 0 0 unknown");
+  assert.equal(await callWith(context, "POST", [409, 200]), "409 refused");
+  for (const status of [0, 502, 503]) assert.equal(await callWith(context, "POST", [status, 200]), `${status} unknown`);
+});
+
+test("a node that has yet to learn of a token does not end the session", async (context) => {
+  assert.equal(await callWith(context, "POST", [401, 200]), "401 200");
+  assert.equal(await callWith(context, "GET", [401, 401, 401]), "401 401 401 unauthorized refused");
+});
+
+test("a name is one segment of a path, or is refused", () => {
+  for (const nick of ["a/b", "../..", "%2e%2e", "a?b#c", "a\\b", "...", " "]) {
+    const { pathname } = new URL(path`/rooms/${"garden"}/occupants/${nick}`, "http://localhost");
+    assert.deepEqual(pathname.split("/").map(decodeURIComponent), ["", "rooms", "garden", "occupants", nick]);
+  }
+  for (const nick of ["", ".", ".."]) assert.throws(() => path`/occupants/${nick}`, /cannot send/);
+
+  assert.equal(query({ contains: "a+b &c", sender: "", before: undefined }), "?contains=a%2Bb%20%26c");
+});
+
+test("a limit is lowered if it keeps less, and 0 keeps all", () => {
+  for (const change of ["90 30", "0 36500", "100 99", "90 1_0"]) assert.ok(isLowered(...change.split(" ")), change);
+  for (const change of ["90 0", "90 90", "99 100", "0 0"]) assert.ok(!isLowered(...change.split(" ")), change);
+});
+
+test("silence, a restart and a sleeping tab each leave a gap in a chart", () => {
+  const sample = (second, began_ms, stanzas) => {
+    return { at: second * 1000, figures: new Map([[1, began_ms && { began_ms, stanzas, counted_ms: second * 1000 }]]) };
+  };
+  const first = [sample(0, 1, 0), sample(2, 1, 2), sample(4, 1, 8)];
+  const afterSilence = [sample(6), sample(8, 1, 100), sample(10, 1, 106)];
+  const afterRestart = [sample(12, 2, 0), sample(14, 2, 8)];
+  const afterSleep = [sample(74, 2, 900), sample(76, 2, 910)];
+
+  const rate = (now, before, seconds) => (now.stanzas - before.stanzas) / seconds;
+  const lines = linesOf([...first, ...afterSilence, ...afterRestart, ...afterSleep], 1, rate);
+  const values = lines.map((line) => line.map(({ value }) => value));
+  assert.deepEqual(values, [[1, 2], [3], [4], [5]]);
+});
+
+test("a status is stale once it is old, or a poll has failed", (context) => {
+  let now = 1_000_000;
+  context.mock.method(Date, "now", () => now);
+
+  monitor.record({ nodes: [] });
+  assert.ok(!monitor.isStale);
+  now += STALE_MS + 1;
+  assert.ok(monitor.isStale);
+
+  monitor.record({ nodes: [] });
+  monitor.error = "The server does not respond.";
+  assert.ok(monitor.isStale);
+});
