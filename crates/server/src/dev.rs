@@ -25,10 +25,11 @@ use conclave_config::{Need, variable_of};
 use conclave_node::tasks;
 use futures_util::future::{OptionFuture, join_all, select_all, try_join_all};
 use rustix::fs::{FlockOperation, flock};
-use tokio::net::TcpListener;
 
 use crate::args::DevArgs;
+use crate::http::console;
 use crate::run::{Signals, data_directory};
+use balancer::{Backend, Balancer};
 use members::NodeLayout;
 use node::{Launcher, Node};
 use page::Page;
@@ -67,8 +68,10 @@ struct Nodes {
     lines: Vec<DevNodeLine>,
     /// The server of `--behind`.
     host: Option<Prosody>,
-    /// The port behind `files_url`, until it is served.
-    balancer: Option<TcpListener>,
+    /// The ports that lead to a living node, until they are served.
+    balancers: Vec<Balancer>,
+    /// The URL of the console.
+    console: String,
     _lock: File,
 }
 
@@ -84,8 +87,8 @@ pub async fn run(dev: DevArgs, log: Option<String>) -> Result<(), DevError> {
         started = Nodes::start(&dev, log.as_deref()) => started?,
     };
     let (supervisor, control) = Supervisor::new(&nodes);
-    if let Some(listener) = nodes.balancer.take() {
-        tasks::spawn(balancer::serve(listener, control.views.clone()));
+    for balancer in std::mem::take(&mut nodes.balancers) {
+        tasks::spawn(balancer.serve(control.views.clone()));
     }
     let (page, banner) = welcome(&nodes, dev.port, control).await?;
     let mut host = nodes.host.take();
@@ -107,7 +110,7 @@ async fn welcome(nodes: &Nodes, port: u16, control: Control) -> Result<(Option<P
     if let Some(host) = &nodes.host {
         return Ok((None, banner::behind(&nodes.lines, host, &nodes.launcher.program, &nodes.dir)));
     }
-    let page = Page::start(port, control).await.map_err(DevError::Page)?;
+    let page = Page::start(port, control, nodes.console.clone()).await.map_err(DevError::Page)?;
     let banner = banner::of(&nodes.lines, &page.url);
     Ok((Some(page), banner))
 }
@@ -133,16 +136,25 @@ impl Nodes {
         let mut running = places.iter().map(|place| launcher.spawn(place)).collect::<Result<Vec<Node>, DevError>>()?;
         // Wait for all nodes together, because none is ready before a majority runs.
         let statuses = try_join_all(running.iter_mut().map(Node::ready)).await?;
-        let balancer = if host.is_none() { setup::prepare_uploads(&places, dev).await? } else { None };
+
+        let api = Balancer::bind(dev.port, Backend::Api).await.map_err(DevError::Process)?;
+        let console = format!("http://{}{}", api.address, console::PATH);
+        let mut balancers = vec![api];
+        if host.is_none() {
+            let web = Balancer::bind(dev.port, Backend::Web).await.map_err(DevError::Process)?;
+            setup::prepare_urls(&places[0], web.address.port()).await?;
+            balancers.push(web);
+        }
+
         match &mut host {
             Some(host) => host.ready().await?,
             None => setup::prepare_accounts(&places, dev).await?,
         }
         setup::complete(&places, &statuses).await?;
         let lines: Vec<DevNodeLine> =
-            places.iter().zip(&statuses).map(|(place, status)| DevNodeLine::of(place, status)).collect();
+            places.iter().zip(&statuses).map(|(place, status)| DevNodeLine::of(place, status, &console)).collect();
         nodes_json::write(&dir, &lines)?;
-        Ok(Nodes { dir, launcher, places, running, lines, host, balancer, _lock: lock })
+        Ok(Nodes { dir, launcher, places, running, lines, host, balancers, console, _lock: lock })
     }
 
     /// Waits until a node's process exits, and reaps it. Returns the node's id, and how the process exited. Cancel-safe.

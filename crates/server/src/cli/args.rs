@@ -120,6 +120,9 @@ The command prints the address of a trial page, where you can chat, kill nodes a
 listens on 127.0.0.1 at PORT + 500, or on a free port if that is taken. Its address contains a secret that changes at every \
 start. No node restarts automatically.
 
+It also prints the address of the console, at PORT + 511; log in there as admin. Invitation links and uploads use PORT + 501. \
+Both ports lead to a living node.
+
 Add an account:          conclave user --dir DIR/node1 add NAME
 Add an API token:        conclave token --dir DIR/node1 add NAME --may rooms,messages
 Show the cluster status: conclave cluster --dir DIR/node1 status

@@ -1,6 +1,8 @@
-//! The port behind `files_url`. It forwards each connection to the first living node, so that a URL outlives any node.
+//! The ports behind `web_url` and the console. They forward each connection to the first living node, so that a URL outlives any
+//! node.
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +11,8 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 
+use super::members::{CONSOLE_OFFSET, WEB_OFFSET};
+use super::page;
 use super::supervisor::NodeView;
 
 /// The maximum number of forwarded connections. Each takes two file descriptors; further ones wait.
@@ -17,20 +21,53 @@ const CONNECTIONS_MAX: usize = 256;
 /// The pause after `accept` has failed. An immediate retry would fail again.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-pub(super) async fn serve(listener: TcpListener, views: watch::Receiver<Vec<NodeView>>) {
-    let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-    while let Ok(permit) = connections.clone().acquire_owned().await {
-        let Ok((client, _)) = listener.accept().await else {
-            tokio::time::sleep(ACCEPT_PAUSE).await;
-            continue;
-        };
-        let nodes =
-            views.borrow().iter().filter_map(|view| Some(view.websocket.as_ref()?.split('/').nth(2)?.to_owned())).collect();
-        tasks::spawn(async move { drop((forward(client, nodes).await, permit)) });
+/// The listener of the nodes to which a port leads.
+#[derive(Clone, Copy)]
+pub(super) enum Backend {
+    Web,
+    Api,
+}
+
+pub(super) struct Balancer {
+    pub address: SocketAddr,
+    listener: TcpListener,
+    backend: Backend,
+}
+
+impl Backend {
+    /// `None` unless the node is up.
+    fn address_at(self, node: &NodeView) -> Option<SocketAddr> {
+        match self {
+            Backend::Web => node.websocket.as_ref()?.split('/').nth(2)?.parse().ok(),
+            Backend::Api => node.api,
+        }
     }
 }
 
-async fn forward(mut client: TcpStream, nodes: Vec<String>) -> io::Result<()> {
+impl Balancer {
+    pub(super) async fn bind(first_port: u16, backend: Backend) -> io::Result<Balancer> {
+        let offset = match backend {
+            Backend::Web => WEB_OFFSET,
+            Backend::Api => CONSOLE_OFFSET,
+        };
+        let listener = page::bind(first_port, offset).await?;
+        Ok(Balancer { address: listener.local_addr()?, listener, backend })
+    }
+
+    pub(super) async fn serve(self, views: watch::Receiver<Vec<NodeView>>) {
+        let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+        while let Ok(permit) = connections.clone().acquire_owned().await {
+            let Ok((client, _)) = self.listener.accept().await else {
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+                continue;
+            };
+            let nodes = views.borrow().iter().filter_map(|view| self.backend.address_at(view)).collect();
+            tasks::spawn(async move { drop((forward(client, nodes).await, permit)) });
+        }
+    }
+}
+
+async fn forward(mut client: TcpStream, nodes: Vec<SocketAddr>) -> io::Result<()> {
     for address in nodes {
         if let Ok(mut node) = TcpStream::connect(address).await {
             return copy_bidirectional(&mut client, &mut node).await.map(drop);

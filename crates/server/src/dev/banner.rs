@@ -18,7 +18,7 @@ pub(super) fn of(nodes: &[DevNodeLine], page: &str) -> String {
         let http = node.http.map(|http| format!("http://{http}")).unwrap_or_default();
         row(&mut text, &node.node, &node.pid, &or_dash(node.c2s), &or_dash(node.c2s_tls), &http);
     }
-    text += &api_line(nodes);
+    text += &api_lines(nodes);
     if let Some(url) = nodes.iter().find_map(|node| node.websocket.as_ref()) {
         text += &format!("WebSocket: {url}\n");
     }
@@ -33,15 +33,15 @@ pub(super) fn behind(nodes: &[DevNodeLine], host: &Prosody, program: &Path, dir:
     for node in nodes {
         let _ = writeln!(text, "  {:<6}{:<10}http://{}", node.node, node.pid, or_dash(node.http));
     }
-    text += &api_line(nodes);
+    text += &api_lines(nodes);
     let status = format!("{} cluster status --dir {}", program.display(), dir.join("node1").display());
     let next = format!("Then kill a node by its pid. This names the gateway, which is connected to Prosody:\n\n  {status}");
     text + &invitation(Some(host.c2s), &next)
 }
 
-fn api_line(nodes: &[DevNodeLine]) -> String {
-    let address = nodes.iter().find_map(|node| node.api);
-    address.map(|address| format!("\nHTTP API:  http://{address}/v1\n")).unwrap_or_default()
+fn api_lines(nodes: &[DevNodeLine]) -> String {
+    let lines = |node: &DevNodeLine| Some(format!("\nConsole:   {}\nHTTP API:  http://{}/v1\n", node.console, node.api?));
+    nodes.iter().find_map(lines).unwrap_or_default()
 }
 
 /// Says how to log in, and what to try `next`.
@@ -95,7 +95,17 @@ mod tests {
 
     fn line(node: usize, port: u16) -> DevNodeLine {
         let at = |offset: u16| Some(SocketAddr::from(([127, 0, 0, 1], port + offset)));
-        DevNodeLine { node, pid: 7, c2s: at(0), c2s_tls: at(100), http: at(200), api: at(502), websocket: None, peer: at(300) }
+        DevNodeLine {
+            node,
+            pid: 7,
+            c2s: at(0),
+            c2s_tls: at(100),
+            http: at(200),
+            api: at(502),
+            console: "http://127.0.0.1:5733/console/".to_owned(),
+            websocket: None,
+            peer: at(300),
+        }
     }
 
     #[test]
@@ -107,6 +117,7 @@ mod tests {
               1     7         127.0.0.1:5222    127.0.0.1:5322    http://127.0.0.1:5422
               2     7         127.0.0.1:5223    127.0.0.1:5323    http://127.0.0.1:5423
 
+            Console:   http://127.0.0.1:5733/console/
             HTTP API:  http://127.0.0.1:5724/v1
 
             accounts: user, user2, user3, admin; the password of each is "password", and admin is a service admin

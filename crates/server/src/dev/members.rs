@@ -16,8 +16,9 @@ const HTTP_OFFSET: u16 = 200;
 const PEER_OFFSET: u16 = 300;
 const WEBSOCKET_OFFSET: u16 = 400;
 pub(super) const PAGE_OFFSET: u16 = 500;
-pub(super) const FILES_OFFSET: u16 = 501;
+pub(super) const WEB_OFFSET: u16 = 501;
 const API_OFFSET: u16 = 502;
+pub(super) const CONSOLE_OFFSET: u16 = 511;
 
 /// The file that stores the peer addresses of the nodes.
 pub(super) const PEERS: &str = "peers.json";

@@ -23,6 +23,8 @@ pub struct DevNodeLine {
     pub http: Option<SocketAddr>,
     /// The address of the HTTP API.
     pub api: Option<SocketAddr>,
+    /// The URL of the console. It is the same for all nodes, and leads to a living one.
+    pub console: String,
     /// The URL for WebSocket clients. The same port accepts `wss`.
     pub websocket: Option<String>,
     /// The address on which the node listens for other nodes.
@@ -31,7 +33,7 @@ pub struct DevNodeLine {
 
 impl DevNodeLine {
     /// Builds a node's entry in `nodes.json` from the process id and the addresses in its status.
-    pub(super) fn of(place: &NodeLayout, status: &NodeStatus) -> DevNodeLine {
+    pub(super) fn of(place: &NodeLayout, status: &NodeStatus, console: &str) -> DevNodeLine {
         DevNodeLine {
             node: place.number,
             pid: status.pid,
@@ -39,6 +41,7 @@ impl DevNodeLine {
             c2s_tls: status.addresses.c2s_tls.first().copied(),
             http: status.addresses.http.first().copied(),
             api: status.addresses.api.first().copied(),
+            console: console.to_owned(),
             websocket: status.addresses.websocket.first().map(|address| format!("ws://{address}/xmpp-websocket")),
             peer: Some(place.peer),
         }

@@ -44,6 +44,8 @@ struct Site {
     guard: Guard,
     control: Control,
     home: Home,
+    /// The URL of the console.
+    console: String,
 }
 
 enum Route {
@@ -54,17 +56,17 @@ enum Route {
 
 impl Page {
     /// Starts serving the web page. Its port is derived from `first_port`, the value of `conclave dev --port`.
-    pub(super) async fn start(first_port: u16, control: Control) -> io::Result<Page> {
+    pub(super) async fn start(first_port: u16, control: Control, console: String) -> io::Result<Page> {
         let listener = bind(first_port, PAGE_OFFSET).await?;
         let guard = Guard::new(listener.local_addr()?.port());
         let (url, shutdown) = (guard.url(), CancellationToken::new());
         let home = Home::watch(control.views.clone(), shutdown.clone());
-        tasks::spawn(listener::serve(listener, Arc::new(Site { guard, control, home }), shutdown.clone()));
+        tasks::spawn(listener::serve(listener, Arc::new(Site { guard, control, home, console }), shutdown.clone()));
         Ok(Page { url, _shutdown: shutdown.drop_guard() })
     }
 }
 
-/// Binds the port of the page or of the files. If it is taken, picks a free one, so that neither can keep the cluster from starting.
+/// Binds the port of the page or of a balancer. If it is taken, picks a free one, so that the cluster starts anyway.
 pub(super) async fn bind(first_port: u16, offset: u16) -> io::Result<TcpListener> {
     if first_port != 0
         && let Some(port) = first_port.checked_add(offset)
@@ -111,7 +113,14 @@ impl Site {
         let nodes = self.control.views.borrow().clone();
         let home = home.filter(|home| nodes.iter().any(|view| view.node == *home && view.state == State::Up));
         let room = format!("{ROOM}@{SERVICE_DOMAIN}");
-        let cluster = json!({ "domain": DOMAIN, "room": room, "password": PASSWORD, "home": home, "nodes": nodes });
+        let cluster = json!({
+            "domain": DOMAIN,
+            "room": room,
+            "password": PASSWORD,
+            "home": home,
+            "nodes": nodes,
+            "console": self.console,
+        });
         answer(StatusCode::OK, "application/json", cluster.to_string())
     }
 

@@ -8,10 +8,9 @@ use std::time::{Duration, Instant};
 
 use conclave_config::variable_of;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use tokio::net::TcpListener;
 
-use super::members::{FILES_OFFSET, NodeLayout};
-use super::{ACCOUNTS, ADMIN, DOMAIN, DevError, PASSWORD, page};
+use super::members::NodeLayout;
+use super::{ACCOUNTS, ADMIN, DOMAIN, DevError, PASSWORD};
 use crate::admin::client::AdminClient;
 use crate::admin::cluster::ClusterStatus;
 use crate::admin::operations::accounts::{UserList, UserPassword};
@@ -82,18 +81,23 @@ fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), Dev
     }
 }
 
-/// Binds the port for files, and points `files_url` at it, unless the environment has that setting.
-pub(super) async fn prepare_uploads(places: &[NodeLayout], dev: &DevArgs) -> Result<Option<TcpListener>, DevError> {
-    let Some(dir) = places.first().map(|place| place.dir.clone()) else { return Ok(None) };
-    let listener = page::bind(dev.port, FILES_OFFSET).await.map_err(DevError::Process)?;
-    let (key, port) = ("files_url".to_owned(), listener.local_addr().map_err(DevError::Process)?.port());
-    let value = std::env::var(variable_of(&key)).unwrap_or_else(|_| format!("https://{DOMAIN}:{port}/files"));
-    match blocking(move || ask_leader(&dir, &AdminRequest::Set(SetSetting { key, value }), Instant::now() + COMPLETE_MAX)).await?
-    {
-        AdminResponse::Refused { reason: Reason::Unavailable, text } => Err(DevError::Incomplete(text)),
-        // The cluster of an older directory refuses the setting until it is upgraded, and runs without uploads.
-        _ => Ok(Some(listener)),
+/// Points `files_url` and `web_url` at `port`, unless the environment has these settings.
+pub(super) async fn prepare_urls(place: &NodeLayout, port: u16) -> Result<(), DevError> {
+    // Browsers trust `http://localhost`, whereas they would warn of the cluster's own CA.
+    let urls = [("files_url", format!("https://{DOMAIN}:{port}/files")), ("web_url", format!("http://{DOMAIN}:{port}"))];
+
+    for (key, url) in urls {
+        let value = std::env::var(variable_of(key)).unwrap_or(url);
+        let request = AdminRequest::Set(SetSetting { key: key.to_owned(), value });
+        let dir = place.dir.clone();
+        let response = blocking(move || ask_leader(&dir, &request, Instant::now() + COMPLETE_MAX)).await?;
+
+        // The cluster of an older directory refuses a setting until it is upgraded, and runs without it.
+        if let AdminResponse::Refused { reason: Reason::Unavailable, text } = response {
+            return Err(DevError::Incomplete(text));
+        }
     }
+    Ok(())
 }
 
 /// Retries a request while there is no leader, which happens before the first election and on an overloaded machine.

@@ -5,6 +5,7 @@
 //! Polling also finds the nodes that the user runs from a terminal.
 
 use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -63,6 +64,8 @@ pub(super) struct NodeView {
     /// Text for display: the node's process id while it runs, or else how it exited.
     detail: String,
     pub websocket: Option<String>,
+    #[serde(skip)]
+    pub api: Option<SocketAddr>,
     #[serde(skip)]
     pub dir: PathBuf,
 }
@@ -178,7 +181,7 @@ impl Supervisor {
     fn came_up(&self, nodes: &mut Nodes, node: usize, status: &NodeStatus) {
         let place = &nodes.places[node - 1];
         // Update the addresses too: with `--port 0`, a restarted node has new client ports.
-        let line = DevNodeLine::of(place, status);
+        let line = DevNodeLine::of(place, status, &nodes.console);
         let view = NodeView::up(&line, place.dir.clone());
         let clients = line.c2s.map(|address| format!(", clients on {address}")).unwrap_or_default();
         nodes.lines[node - 1] = line;
@@ -197,6 +200,7 @@ impl Supervisor {
         self.views.send_modify(|views| {
             let view = &mut views[node - 1];
             (view.state, view.detail, view.websocket) = (state, detail, None);
+            view.api = None;
         });
     }
 
@@ -217,6 +221,7 @@ impl NodeView {
             state: State::Up,
             detail: format!("pid {}", line.pid),
             websocket: line.websocket.clone(),
+            api: line.api,
             dir,
         }
     }

@@ -14,6 +14,7 @@ mod budgets;
 mod busy_reader;
 mod checking;
 mod components;
+mod console;
 mod containers;
 mod demo;
 mod destroying;
