@@ -1,10 +1,11 @@
-//! A headless Chromium with one tab, driven over the DevTools protocol.
+//! A tab of a headless Chromium, driven over the DevTools protocol.
 
 use std::fs::File;
 use std::net::TcpStream;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use conclave_testkit::within;
@@ -37,6 +38,12 @@ pub struct Chromium {
     last_id: u64,
     /// The uncaught exceptions of the page.
     pub exceptions: Vec<Value>,
+    browser: Rc<Browser>,
+}
+
+/// Ends with its last tab.
+struct Browser {
+    devtools_url: String,
     _process: ProcessGroup,
     _profile: tempfile::TempDir,
 }
@@ -55,23 +62,39 @@ impl Chromium {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(&log).unwrap()).process_group(0);
         let mut process =
             ProcessGroup(command.spawn().unwrap_or_else(|cause| panic!("cannot run {}: {cause}", program.display())));
-        let url = within(LIMIT, "Chromium's DevTools address", || {
+        let devtools_url = within(LIMIT, "Chromium's DevTools address", || {
             let exit = process.0.try_wait().unwrap();
             let said = std::fs::read_to_string(&log).unwrap();
             assert!(exit.is_none(), "{} exited: {said}", program.display());
             Some(said.split_once("DevTools listening on ")?.1.split_once('\n')?.0.to_owned())
         });
-        let stream = TcpStream::connect(url.split('/').nth(2).unwrap()).unwrap();
+
+        let mut tab = Chromium::connect(Rc::new(Browser { devtools_url, _process: process, _profile: profile }));
+        tab.create_target(json!({ "url": "about:blank" }));
+        tab
+    }
+
+    /// Another tab, which shares no storage with the others.
+    pub fn incognito(&self) -> Chromium {
+        let mut tab = Chromium::connect(self.browser.clone());
+        let context = tab.call("Target.createBrowserContext", json!({}));
+        tab.create_target(json!({ "url": "about:blank", "browserContextId": context["browserContextId"] }));
+        tab
+    }
+
+    fn connect(browser: Rc<Browser>) -> Chromium {
+        let stream = TcpStream::connect(browser.devtools_url.split('/').nth(2).unwrap()).unwrap();
         stream.set_read_timeout(Some(LIMIT)).unwrap();
-        let socket = tungstenite::client(url, stream).unwrap().0;
-        let mut browser =
-            Chromium { socket, session: None, last_id: 0, exceptions: Vec::new(), _process: process, _profile: profile };
-        let tab = browser.call("Target.createTarget", json!({ "url": "about:blank" }));
-        let attached = browser.call("Target.attachToTarget", json!({ "targetId": tab["targetId"], "flatten": true }));
-        browser.session = attached["sessionId"].as_str().map(str::to_owned);
-        browser.call("Page.enable", json!({}));
-        browser.call("Runtime.enable", json!({}));
-        browser
+        let socket = tungstenite::client(browser.devtools_url.as_str(), stream).unwrap().0;
+        Chromium { socket, session: None, last_id: 0, exceptions: Vec::new(), browser }
+    }
+
+    fn create_target(&mut self, params: Value) {
+        let target = self.call("Target.createTarget", params);
+        let attached = self.call("Target.attachToTarget", json!({ "targetId": target["targetId"], "flatten": true }));
+        self.session = attached["sessionId"].as_str().map(str::to_owned);
+        self.call("Page.enable", json!({}));
+        self.call("Runtime.enable", json!({}));
     }
 
     /// Loads a page. `script` runs before the page's own.
@@ -84,6 +107,20 @@ impl Chromium {
     pub fn eval(&mut self, expression: &str) -> Value {
         let mut outcome = self.call("Runtime.evaluate", json!({ "expression": expression, "returnByValue": true }));
         assert!(outcome["exceptionDetails"].is_null(), "{expression}: {outcome}");
+        outcome["result"]["value"].take()
+    }
+
+    /// Waits for the value of a promise.
+    #[track_caller]
+    pub fn resolve(&mut self, promise: &str) -> Value {
+        let mut outcome =
+            self.call("Runtime.evaluate", json!({ "expression": promise, "awaitPromise": true, "returnByValue": true }));
+        assert!(
+            outcome["exceptionDetails"].is_null(),
+            "{promise}: {}\nexceptions: {:?}",
+            outcome["exceptionDetails"],
+            self.exceptions
+        );
         outcome["result"]["value"].take()
     }
 

@@ -28,6 +28,7 @@ mod live_chat;
 mod manual;
 mod oidc;
 mod old_disks;
+mod onboarding;
 mod open_files;
 mod page;
 mod proxies;

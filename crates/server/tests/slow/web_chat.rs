@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::chromium::Chromium;
 use crate::common::{DevServer, RawClient, between, files};
 
-const PROBE: &str = include_str!("web_chat_probe.js");
+pub const PROBE: &str = include_str!("web_chat_probe.js");
 
 const INPUT: &str = "converse-muc .chat-textarea";
 

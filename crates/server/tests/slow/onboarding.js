@@ -1,0 +1,224 @@
+// What the people of onboarding.rs do in their tabs. It runs after web_chat_probe.js, and before the scripts of each page.
+
+/** Below the timeout of chromium.rs, so that a failure names its condition. */
+const LIMIT_MS = 60_000;
+
+const POLL_MS = 50;
+
+const PASSWORD = "password";
+
+const INPUT = "converse-muc .chat-textarea";
+
+/** Converse asks for its sponsors' logos, which the policy is meant to block. */
+const LOGOS = "https://conversejs.org/media/logos/";
+
+window.perform = async (action, values) => {
+  const result = await { ...inConsole, ...inInvitation, ...inChat }[action](...values);
+
+  const violations = blocked.filter((url) => !url.startsWith(LOGOS));
+  if (violations.length) throw new Error(`the policy has blocked ${violations}`);
+  if (one("#injected")) throw new Error("a user's text has become HTML");
+  return result;
+};
+
+const inConsole = {
+  async logInToConsole(name) {
+    await audit();
+    await submit("Log in", { name, password: PASSWORD });
+    await find(".verdict", "survives the loss of");
+  },
+
+  async createGroup(name, room) {
+    await visit("Groups");
+    await press("New group");
+    await audit();
+    await submit("Create group", { name, room });
+    await find("h1", name);
+    await find("td", `${room}@`);
+  },
+
+  async invite(name) {
+    await press("Invite");
+    await submit("Make link", { name });
+    const link = await find("dialog [name=link]");
+    await audit();
+    await press("Done");
+    return link.value;
+  },
+
+  async auditSections() {
+    for (const link of all("nav a")) {
+      await visit(link.textContent);
+      await audit();
+    }
+
+    await visit("People", "admin@localhost");
+    await audit();
+  },
+
+  async watchCluster() {
+    await visit("Cluster");
+    await find(".totals", "3 of 3");
+  },
+
+  async seeNodeDown(node) {
+    await find(".node.bad", `Node ${node}`);
+    await find(".verdict", "The cluster works, but");
+    await audit();
+  },
+
+  async retract(room, text) {
+    await visit("Moderation", room);
+    const row = await find("tr", text);
+    await audit();
+
+    row.querySelector("[aria-label^=Retract]").click();
+    await find("dialog blockquote", text);
+    await submit("Retract");
+    await find("tr .badge", "retracted");
+    await gone("tr", text);
+  },
+
+  async removeMember(group, name) {
+    await visit("Groups", group);
+    await audit();
+    await press(`Remove ${name}@localhost`);
+    await submit("Remove");
+    await find(".heading", "1 member.");
+  },
+
+  async seeOccupants(room, ...nicks) {
+    await visit("Rooms", room);
+    await until(`only ${nicks}`, () => String(all("[data-column=Nick]").map((cell) => cell.textContent)) === String(nicks));
+    await audit();
+  },
+};
+
+const inInvitation = {
+  async createAccount(name) {
+    await find("#preview", `${name}@localhost`);
+    await audit();
+
+    one("#password").value = PASSWORD;
+    one("#submit").click();
+    await find("h1", "Your account is ready");
+    await audit();
+
+    const chat = await control("Open the web chat");
+    return chat.href;
+  },
+};
+
+const inChat = {
+  async logInToChat(jid) {
+    await submit("Log in", { jid, password: PASSWORD });
+    await find(INPUT);
+    await until("the OMEMO keys", () => sent.some((frame) => frame.includes("<signedPreKeyPublic")));
+  },
+
+  async findColleague(group, name) {
+    await find(".open-room", group);
+    await find(`.roster-group:has(.both.online [data-jid^=${name}])`, group);
+    await find(".occupant-nick", name);
+  },
+
+  async turnOmemoOn() {
+    const toggle = await find(".toggle-omemo[data-disabled=false]");
+    toggle.click();
+    await find(".toggle-omemo .fa-lock");
+  },
+
+  async say(text) {
+    const input = await find(`${INPUT}:enabled`);
+    input.value = text;
+    input.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter" }));
+    await inChat.read(text);
+  },
+
+  async read(text) {
+    await until(`copies(${text}) === 1`, () => copies(text) === 1);
+  },
+
+  async decrypt(text) {
+    await inChat.read(text);
+    await find("[data-encrypted=true] .chat-msg__text", text);
+  },
+
+  async awaitReconnection() {
+    await until("a resumption", () => resumptions > 0);
+  },
+
+  async seeRetraction(text) {
+    await find(".retraction");
+    await gone(".chat-msg", text);
+  },
+
+  async loseRoom() {
+    await gone(INPUT);
+    await gone(".open-room");
+  },
+
+  async loseColleague(name) {
+    await gone(`.open-chat[data-jid^=${name}]`);
+  },
+};
+
+/** Follows links of the console. Each leads to a page that has the link's text in its heading. */
+async function visit(...labels) {
+  for (const label of labels) {
+    await press(label);
+    await find("h1", label.split("@")[0]);
+  }
+}
+
+/** Fills in a form, and waits until it has closed. */
+async function submit(label, fields = {}) {
+  const button = await control(label);
+  for (const [name, value] of Object.entries(fields)) button.form.elements[name].value = value;
+
+  button.click();
+  await until(`the end of "${label}"`, () => !button.isConnected);
+}
+
+async function press(label) {
+  const element = await control(label);
+  element.click();
+}
+
+/** An open dialog covers the other controls. */
+function control(label) {
+  const controls = () => all(one("dialog") ? "dialog[open] button" : "a, button");
+  return until(`"${label}"`, () => controls().find((element) => (element.ariaLabel ?? element.textContent.trim()) === label));
+}
+
+async function audit() {
+  await gone("[aria-busy], .failure");
+
+  // With `preload`, axe-core would fetch styles, against the policy.
+  const { violations } = await axe.run({ resultTypes: ["violations"], preload: false });
+  const grave = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
+  if (grave.length) throw new Error(`${document.title}: ${grave.map(({ help, nodes }) => `${help}: ${nodes[0].html}`)}`);
+}
+
+function find(selector, text = "") {
+  return until(`${selector} ${text}`, () => all(selector, text)[0]);
+}
+
+function gone(selector, text = "") {
+  return until(`the end of ${selector} ${text}`, () => all(selector, text).length === 0);
+}
+
+/** The visible elements that contain the text. */
+function all(selector, text = "") {
+  return [...document.querySelectorAll(selector)].filter((each) => each.textContent.includes(text) && each.checkVisibility());
+}
+
+async function until(what, condition) {
+  const deadline = performance.now() + LIMIT_MS;
+  while (performance.now() < deadline) {
+    const result = condition();
+    if (result) return result;
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+  throw new Error(`timed out waiting for ${what}\n${document.body.innerText}`);
+}
