@@ -72,6 +72,8 @@ struct Nodes {
     balancers: Vec<Balancer>,
     /// The URL of the console.
     console: String,
+    /// The URL of the web chat.
+    web_chat: Option<String>,
     _lock: File,
 }
 
@@ -111,7 +113,7 @@ async fn welcome(nodes: &Nodes, port: u16, control: Control) -> Result<(Option<P
         return Ok((None, banner::behind(&nodes.lines, host, &nodes.launcher.program, &nodes.dir)));
     }
     let page = Page::start(port, control, nodes.console.clone()).await.map_err(DevError::Page)?;
-    let banner = banner::of(&nodes.lines, &page.url);
+    let banner = banner::of(&nodes.lines, &page.url, nodes.web_chat.as_deref());
     Ok((Some(page), banner))
 }
 
@@ -140,9 +142,11 @@ impl Nodes {
         let api = Balancer::bind(dev.port, Backend::Api).await.map_err(DevError::Process)?;
         let console = format!("http://{}{}", api.address, console::PATH);
         let mut balancers = vec![api];
+        let mut web_chat = None;
         if host.is_none() {
             let web = Balancer::bind(dev.port, Backend::Web).await.map_err(DevError::Process)?;
             setup::prepare_urls(&places[0], web.address.port()).await?;
+            web_chat = setup::web_chat_url(web.address.port());
             balancers.push(web);
         }
 
@@ -154,7 +158,7 @@ impl Nodes {
         let lines: Vec<DevNodeLine> =
             places.iter().zip(&statuses).map(|(place, status)| DevNodeLine::of(place, status, &console)).collect();
         nodes_json::write(&dir, &lines)?;
-        Ok(Nodes { dir, launcher, places, running, lines, host, balancers, console, _lock: lock })
+        Ok(Nodes { dir, launcher, places, running, lines, host, balancers, console, web_chat, _lock: lock })
     }
 
     /// Waits until a node's process exits, and reaps it. Returns the node's id, and how the process exited. Cancel-safe.

@@ -127,6 +127,7 @@ Add an account:          conclave user --dir DIR/node1 add NAME
 Add an API token:        conclave token --dir DIR/node1 add NAME --may rooms,messages
 Show the cluster status: conclave cluster --dir DIR/node1 status
 Show the home of a room: conclave room --dir DIR/node1 show ROOM
+Serve the web chat:      CONCLAVE_WEB_CHAT_DIR=FOLDER conclave dev
 Restart a stopped node:  conclave serve --config DIR/node2/conclave.toml
 Clients that verify certificates must trust the CA in DIR/ca.pem.";
 

@@ -11,7 +11,7 @@ use super::{ACCOUNTS, ADMIN, DOMAIN, DevNodeLine, PASSWORD, ROOM, SERVICE_DOMAIN
 const CLIENT_PORT: u16 = 5222;
 
 /// The banner that is printed after a successful start. Further details are in `conclave dev --help`.
-pub(super) fn of(nodes: &[DevNodeLine], page: &str) -> String {
+pub(super) fn of(nodes: &[DevNodeLine], page: &str, web_chat: Option<&str>) -> String {
     let mut text = format!("Serving {DOMAIN}, with rooms at {SERVICE_DOMAIN}\n\n");
     row(&mut text, &"node", &"pid", "clients", "clients, TLS", "metrics and health");
     for node in nodes {
@@ -21,6 +21,9 @@ pub(super) fn of(nodes: &[DevNodeLine], page: &str) -> String {
     text += &api_lines(nodes);
     if let Some(url) = nodes.iter().find_map(|node| node.websocket.as_ref()) {
         text += &format!("WebSocket: {url}\n");
+    }
+    if let Some(url) = web_chat {
+        text += &format!("Web chat:  {url}\n");
     }
     let address = nodes.iter().find_map(|node| node.c2s);
     text + &invitation(address, &format!("Or chat and kill nodes in your browser:\n\n  {page}"))
@@ -132,8 +135,9 @@ mod tests {
 
             Ctrl-C stops the cluster. See `conclave dev --help` for more.
         "#]]
-        .assert_eq(&of(&[line(1, 5222), line(2, 5223)], "http://127.0.0.1:5722/#secret"));
-        assert!(of(&[line(1, 15_222)], "").contains("server 127.0.0.1 port 15222 "));
+        .assert_eq(&of(&[line(1, 5222), line(2, 5223)], "http://127.0.0.1:5722/#secret", None));
+        assert!(of(&[], "", Some("URL")).contains("Web chat:  URL\n"));
+        assert!(of(&[line(1, 15_222)], "", None).contains("server 127.0.0.1 port 15222 "));
     }
 
     #[test]

@@ -81,10 +81,16 @@ fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), Dev
     }
 }
 
+/// The address of the web chat at `port`, if the nodes inherit a folder for it.
+pub(super) fn web_chat_url(port: u16) -> Option<String> {
+    std::env::var_os(variable_of("web_chat_dir")).map(|_| format!("http://{DOMAIN}:{port}/chat/"))
+}
+
 /// Points `files_url` and `web_url` at `port`, unless the environment has these settings.
 pub(super) async fn prepare_urls(place: &NodeLayout, port: u16) -> Result<(), DevError> {
     // Browsers trust `http://localhost`, whereas they would warn of the cluster's own CA.
-    let urls = [("files_url", format!("https://{DOMAIN}:{port}/files")), ("web_url", format!("http://{DOMAIN}:{port}"))];
+    let files_scheme = if web_chat_url(port).is_some() { "http" } else { "https" };
+    let urls = [("files_url", format!("{files_scheme}://{DOMAIN}:{port}/files")), ("web_url", format!("http://{DOMAIN}:{port}"))];
 
     for (key, url) in urls {
         let value = std::env::var(variable_of(key)).unwrap_or(url);

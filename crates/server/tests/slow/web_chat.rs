@@ -27,11 +27,9 @@ fn the_chat_works_under_its_policy_and_outlives_its_node() {
     witness.create_room("hall", "Witness");
     bookmark(&mut phone, "hall");
 
-    // This port leads to the first living node. Chromium does not trust the certificate, and needs none on loopback.
-    let origin = format!("http://localhost:{}", between(&phone.slot(1, "image/png").unwrap().url, "localhost:", "/"));
-    server.dev.on(1, &["settings", "set", "files_url", &format!("{origin}/files")]);
-
-    page.open(&format!("{origin}/chat"), PROBE);
+    // The port of the uploads leads to the first living node.
+    let host = between(&phone.slot(1, "image/png").unwrap().url, "http://", "/");
+    page.open(&format!("http://{host}/chat"), PROBE);
     page.until("one('input[name=jid]')");
     page.eval("one('input[name=jid]').value = 'user'");
     page.enter("input[name=password]", "password");
