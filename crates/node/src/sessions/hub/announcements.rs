@@ -39,6 +39,8 @@ pub enum AnnounceError {
     TooManyRecipients,
     #[error("this node is still sending an announcement; retry")]
     Busy,
+    #[error("this node is drained; send the announcement through another node")]
+    Drained,
     #[error("cannot tell who is online, because the homes of some shards are not responding; retry, or send to all accounts")]
     OnlineUnknown,
 }
@@ -47,6 +49,13 @@ impl Hub {
     pub async fn announce(self: &Arc<Self>, announcement: &Announcement) -> Result<Announced, AnnounceError> {
         let meta = self.peers.meta.borrow().clone();
         meta.check_level(Feature::Announcements).map_err(AnnounceError::Level)?;
+
+        // The homes ignore a drained node, so every message would time out.
+        let me = self.peers.me.borrow().node;
+        if meta.nodes().get(&me).is_some_and(|entry| entry.draining) {
+            return Err(AnnounceError::Drained);
+        }
+
         let _turn = self.announcing.try_lock().map_err(|_| AnnounceError::Busy)?;
         let deadline = Instant::now() + SENDING_MAX;
 

@@ -90,7 +90,9 @@ impl Registrar {
                 let retry = format!("For the rest, run `conclave announce` with the same text and the id {id}");
                 Ok(note("warn", &format!("Accounts reached: {taken} of {recipients}. {retry}")))
             }
-            Err(error @ (AnnounceError::Busy | AnnounceError::OnlineUnknown)) => Err(StanzaError::wait(error.to_string())),
+            Err(error @ (AnnounceError::Busy | AnnounceError::Drained | AnnounceError::OnlineUnknown)) => {
+                Err(StanzaError::wait(error.to_string()))
+            }
             Err(error) => Err(StanzaError::new(Condition::NotAcceptable).text(error.to_string())),
         }
     }

@@ -109,6 +109,8 @@ fn of_simultaneous_drains_one_passes_and_an_undrain_brings_its_node_back() {
     };
     assert_eq!(drain_next(asked), 204, "a retry");
     await_state("drained");
+    let complaint = CONCLAVE.at(&server.dev.node_dir(drained + 1), &["announce", "hello"]).execute().failure();
+    assert!(complaint.contains("this node is drained"), "{complaint}");
 
     assert_eq!(call(asked, &format!("DELETE /v1/nodes/{}/drain", drained + 1)).status, 204);
     let nodes = await_state("serving");
