@@ -43,7 +43,10 @@ function nodeCard(line, now) {
 function toneOf(line, alarms) {
   if (monitor.isStale || line.stands === "invited") return "plain";
   if (isAway(line)) return "bad";
-  return line.stands === "serving" && !alarms.length ? "good" : "warn";
+
+  // Without a majority, a node counts as serving although it can do little.
+  const isAvailable = monitor.status?.health !== "unavailable";
+  return line.stands === "serving" && isAvailable && !alarms.length ? "good" : "warn";
 }
 
 /** @param {Figures} figures @param {number} now */
@@ -77,7 +80,7 @@ function drain(node) {
 function undrain(node) {
   ask({
     title: `Undrain node ${node}?`,
-    text: "It takes clients and rooms again.",
+    text: "It restarts, and then takes clients and rooms again.",
     verb: "Undrain",
     submit: () => call("DELETE", path`/nodes/${node}/drain`),
     done: `Node ${node} returns to service.`,

@@ -2,7 +2,7 @@
 
 import { session } from "../session.js";
 import { el } from "../ui/dom.js";
-import { dateTime, duration, number, plural, prose, sentence } from "../ui/format.js";
+import { duration, number, prose, sentence } from "../ui/format.js";
 import { empty, heading, small } from "../ui/widgets.js";
 import { charts } from "./charts.js";
 import { isLed, liveView, monitor } from "./monitor.js";
@@ -52,17 +52,23 @@ function totals({ nodes, groups, last_backup, time, told_by, moves_pending }) {
   const sum = (/** @type {(figures: Figures) => number} */ count) => figures.reduce((sum, each) => sum + count(each), 0);
   const serving = nodes.filter((line) => line.stands === "serving");
   const shards = groups.filter((group) => group.shard !== null);
+  const served = shards.filter(isLed);
   const alarms = sum(({ alarms }) => Object.keys(alarms).length);
 
   return el("dl", { class: "card totals" }, [
-    total("Nodes serving", `${serving.length} of ${nodes.length}`, `as node ${told_by} sees it`),
-    total("Shards served", `${shards.filter(isLed).length} of ${shards.length}`, `${moves_pending || "none"} moving`),
+    total("Nodes serving", `${serving.length} of ${nodes.length}`, `as node ${told_by} sees it`, serving.length < nodes.length),
+    total(
+      "Shards served",
+      `${served.length} of ${shards.length}`,
+      `${moves_pending || "none"} moving`,
+      served.length < shards.length,
+    ),
     total("Clients", number(sum(({ sessions }) => sessions)), "connected"),
-    total("Rooms", number(sum(({ rooms }) => rooms)), "with a home"),
-    total("Alarms", number(alarms), `on ${plural(figures.length, "responding node")}`, alarms > 0),
+    total("Rooms", number(sum(({ rooms }) => rooms)), "on responding nodes"),
+    total("Alarms", number(alarms), "on responding nodes", alarms > 0),
     last_backup === null
       ? total("Last backup", "Never", prose("see `conclave backup`"), true)
-      : total("Last backup", duration(time - last_backup), `ago, ${dateTime(last_backup)}`),
+      : total("Last backup", duration(time - last_backup), "ago"),
   ]);
 }
 

@@ -13,16 +13,29 @@ import { roomLink } from "./room_actions.js";
 
 /** @import { Group } from "./group_actions.js" */
 
+/** How often the page asks whether all shards have followed a change. */
+const PENDING_POLL_MS = 2000;
+
 /** @param {string} id */
 export function groupPage(id) {
   const title = new Text("Group");
   const summary = new Text();
   const actions = el("div", { class: "row" });
   const members = memberList();
+  let timer = 0;
 
-  const { element } = loader(async () => {
+  const { element, reload } = loader(async () => {
     /** @type {Group} */
-    const group = await get(path`/groups/${id}`);
+    const group = await get(path`/groups/${id}`).catch((error) => {
+      // Another admin may have deleted the group.
+      summary.data = "";
+      fill(actions);
+      members.element.hidden = true;
+      throw error;
+    });
+
+    clearTimeout(timer);
+    if (group.pending.length) timer = setTimeout(() => element.isConnected && reload(), PENDING_POLL_MS);
 
     title.data = group.name;
     summary.data = describe(group);

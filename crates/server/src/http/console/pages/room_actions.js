@@ -5,7 +5,7 @@ import { accountJid, may, session } from "../session.js";
 import { ask } from "../ui/dialog.js";
 import { checkbox, field, input, optional, select, text } from "../ui/fields.js";
 import { localPart } from "../ui/format.js";
-import { itemLink } from "../ui/widgets.js";
+import { itemLink, small } from "../ui/widgets.js";
 
 /** @typedef {{ nick: string, jid: string, role: string, until?: number | null }} Occupant */
 /** @typedef {{ jid: string, affiliation: string, nick?: string, reason?: string, until?: number | null }} Affiliate */
@@ -77,6 +77,7 @@ export function affiliate(room, current) {
     title: current ? `Change the affiliation of ${current.jid}` : "Add an affiliation",
     fields: [
       !current && [accountField(), checkbox("This is a whole domain", "domain")],
+      current?.until ? small("Saving a ban here removes its time limit.") : null,
       field("Affiliation", select("affiliation", AFFILIATIONS, current?.affiliation), '"none" ends a membership or a ban.'),
       reasonField(),
     ],

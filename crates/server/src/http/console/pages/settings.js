@@ -25,6 +25,7 @@ export function settingsPage() {
     const { settings } = await get("/settings");
     const wanted = search.value.trim().toLowerCase();
     const matches = settings.filter(({ key, help }) => `${key} ${help}`.toLowerCase().includes(wanted));
+    matches.sort((a, b) => Number(b.writable) - Number(a.writable) || a.key.localeCompare(b.key));
 
     if (!matches.length) return empty("No setting matches", "Addresses, certificates and secrets are in each node's own file.");
     return table(["Setting", "Value", "Actions"], matches.map(settingCells));
@@ -70,6 +71,6 @@ async function save({ key, value: old }, value) {
   try {
     await call("PUT", path`/settings/${key}`, { value, old });
   } catch (error) {
-    throw hasStatus(error, 409) ? new Error(`${messageOf(error)} Close this form to see the current value.`) : error;
+    throw hasStatus(error, 409) ? new Error(`${messageOf(error)} Close this form first, which loads the new value.`) : error;
   }
 }

@@ -25,11 +25,11 @@ export function showLink(title, { url, qr, expires }, { note, another } = {}) {
   const result = el("small", { role: "status" });
 
   async function copy() {
-    address.select();
     try {
       await navigator.clipboard.writeText(url);
       result.textContent = "Copied";
     } catch {
+      address.select();
       result.textContent = "Press Ctrl-C to copy";
     }
   }
