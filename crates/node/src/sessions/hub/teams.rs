@@ -10,8 +10,11 @@ use tokio::time::{sleep, timeout};
 
 use super::Hub;
 
-/// The pause between two questions to a home that has not finished. Each costs it a barrier.
-const PROGRESS_PAUSE: Duration = Duration::from_millis(50);
+/// The first pause between two questions to a home that has not finished. It doubles, because each question costs a barrier.
+const PROGRESS_PAUSE_MIN: Duration = Duration::from_millis(50);
+
+/// The longest such pause, and so the longest needless wait of a call or a login.
+const PROGRESS_PAUSE_MAX: Duration = Duration::from_millis(400);
 
 /// The answers of all shards to a [`TeamQuery`]. The details lack those of the pending shards.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -57,11 +60,13 @@ impl Hub {
     }
 
     async fn poll_teams(&self, shard: u16, revision: u64, query: &TeamQuery) -> TeamProgress {
+        let mut pause = PROGRESS_PAUSE_MIN;
         loop {
             match self.ask_own(shard, RequestKind::Teams(Box::new(query.clone()))).await {
                 Ok(Some(Verdict::Teams(progress))) if progress.finished >= revision => return *progress,
-                _ => sleep(PROGRESS_PAUSE).await,
+                _ => sleep(pause).await,
             }
+            pause = PROGRESS_PAUSE_MAX.min(pause * 2);
         }
     }
 }
