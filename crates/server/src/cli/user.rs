@@ -16,7 +16,7 @@ use conclave_config::Need;
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
 use crate::admin::operations::accounts::{UserDel, UserExport, UserList, UserPassword, UserRooms};
-use crate::admin::operations::logins::{SourceKind, UserInvite, UserSetSource, UserSource};
+use crate::admin::operations::logins::{SourceKind, UserSetSource, UserSource};
 use crate::admin::operations::resets::UserReset;
 use crate::admin::operations::suspensions::{AccountLine, UserSuspension};
 use crate::admin::rooms::UserRoomLine;
@@ -63,7 +63,7 @@ pub enum UserCommand {
     /// Show or set who verifies the logins of an account: its password, LDAP, or the issuer of tokens
     Source(WithJson<WithSource>),
     /// Print a link with which one person can create an account within 7 days
-    Invite(WithJson<UserInvite>),
+    Invite(WithJson<links::InviteArgs>),
     /// Print a link with which a person chooses a new password within a day. Its use closes the sessions of the account
     Reset(WithJson<UserReset>),
     /// List the unused invitations, without their links

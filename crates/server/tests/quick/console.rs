@@ -37,7 +37,7 @@ fn the_files_need_no_token_and_carry_the_policy() {
 fn the_console_and_invitation_links_outlive_the_first_node() {
     let dev = CONCLAVE.dev(&["--nodes", "2"]);
     let console = dev.nodes()[0]["console"].as_str().unwrap().to_owned();
-    let printed = dev.user(&["invite"]);
+    let printed = dev.user(&["invite", "--web"]);
     let link = printed.split_whitespace().find(|word| word.starts_with("http://localhost:")).unwrap();
 
     send_signal(dev.process_of(0), Signal::KILL);

@@ -3,7 +3,7 @@
 use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
 use conclave_testkit::within;
 
-use crate::common::account::{link_token, preauth, registration, request};
+use crate::common::account::{preauth, registration, request};
 use crate::common::{DevServer, LIMIT, RawClient, between};
 
 pub fn command(inviter: &mut RawClient, name: &str, form: &str) -> String {
@@ -80,7 +80,7 @@ fn an_invitee_chooses_only_a_name_that_the_directory_is_known_to_lack() {
     let directory = MockDirectory::start(person("ann", "1"));
     let settings = [("CONCLAVE_LDAP_URLS", directory.url.as_str()), ("CONCLAVE_LDAP_BASE", "dc=test")];
     let server = DevServer::start_in(tempfile::tempdir().unwrap(), 1, &settings);
-    let token_of = |words: &[&str]| link_token(&server.dev.user(words));
+    let token_of = |words: &[&str]| between(&server.dev.user(words), "preauth=", "\n");
     let attempt = |token: &str, name: &str| present(&server, 0, token, "type='result'/>").ask(&register(name), "/>");
     let for_anybody = token_of(&["invite"]);
 
@@ -101,10 +101,9 @@ fn an_invitee_chooses_only_a_name_that_the_directory_is_known_to_lack() {
 #[test]
 fn a_withdrawal_by_id_or_link_stops_even_an_invitee_who_has_shown_the_token() {
     let server = DevServer::start();
-    server.dev.on(1, &["settings", "set", "web_url", ""]);
     for is_by_link in [false, true] {
         let link = server.dev.user(&["invite", "ann"]);
-        let token = link_token(&link);
+        let token = between(&link, "preauth=", "\n");
         let mut invitee = present(&server, 0, &token, "type='result'/>");
 
         let list = server.dev.user(&["invitations"]);

@@ -30,7 +30,7 @@ fn a_person_creates_an_account_and_resets_its_password() {
     let log_in = |password| RawClient::logging_in(server.dev.address(0, "c2s"), 4, &jid, password);
     let browser = &mut Chromium::start();
 
-    let link = server.dev.user(&["invite"]);
+    let link = server.dev.user(&["invite", "--web"]);
     follow(browser, &link);
     expect_text(browser, "Continue on your phone");
     for (name, password, text) in [

@@ -2,6 +2,7 @@
 
 use std::io::{IsTerminal, stdout};
 
+use clap::Args;
 use conclave_node::membership::links::qr_code;
 
 use crate::admin::call::{CliError, obtain};
@@ -19,11 +20,26 @@ const QUIET_ZONE: usize = 4;
 const BLACK_ON_WHITE: &str = "\u{1b}[38;5;16;48;5;231m";
 const DEFAULT_COLOURS: &str = "\u{1b}[0m";
 
-pub(super) fn invite(WithJson { request, form }: &WithJson<UserInvite>, node: &WhichNode) -> Result<String, CliError> {
-    let AdminResponse::Invitation(made) = obtain(node, &AdminRequest::UserInvite(request.clone()))? else {
+#[derive(Args, Clone, Debug)]
+pub struct InviteArgs {
+    #[command(flatten)]
+    pub invitation: UserInvite,
+    /// Print the link for browsers instead of the xmpp: link, if `web_url` is set. This is the default in a terminal
+    #[arg(long)]
+    pub web: bool,
+}
+
+pub(super) fn invite(WithJson { request, form }: &WithJson<InviteArgs>, node: &WhichNode) -> Result<String, CliError> {
+    let AdminResponse::Invitation(made) = obtain(node, &AdminRequest::UserInvite(request.invitation.clone()))? else {
         return Err(CliError::strange());
     };
-    if form.json { listing::json(&made) } else { Ok(show(&made.url.unwrap_or(made.uri))) }
+    if form.json {
+        return listing::json(&made);
+    }
+
+    // Scripts take the token from the `xmpp:` link, and must not break when `web_url` is set.
+    let url = made.url.filter(|_| request.web || stdout().is_terminal());
+    Ok(show(&url.unwrap_or(made.uri)))
 }
 
 pub(super) fn reset(WithJson { request, form }: &WithJson<UserReset>, node: &WhichNode) -> Result<String, CliError> {
@@ -34,7 +50,7 @@ pub(super) fn reset(WithJson { request, form }: &WithJson<UserReset>, node: &Whi
 }
 
 /// A terminal also gets the QR code. A script gets only the link, and so need not parse the output.
-pub(super) fn show(link: &str) -> String {
+fn show(link: &str) -> String {
     let rows = qr_code(link).filter(|_| stdout().is_terminal());
     rows.as_deref().map(draw).unwrap_or_default() + &terminal::line(link)
 }
