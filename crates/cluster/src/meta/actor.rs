@@ -25,6 +25,12 @@ impl Meta {
         self.accounts.get(account).is_some_and(|found| found.is_admin && !found.is_suspended)
     }
 
+    /// Whether a session that logged in at this count of resets is a console admin's. An older one may be a thief's, and lives
+    /// for a moment after the flag or a new password is set.
+    pub fn is_admin_session(&self, account: &BareJid, resets: u64) -> bool {
+        self.is_console_admin(account) && self.accounts.get(account).is_some_and(|found| found.resets <= resets)
+    }
+
     /// Whether the actor has lost its access. An expired token does not count, because meta has no clock.
     pub fn is_revoked(&self, actor: &Actor) -> bool {
         match actor {

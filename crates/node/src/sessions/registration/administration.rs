@@ -18,7 +18,7 @@ impl Registrar {
     /// Lists, describes or runs the ad-hoc commands of the domain.
     pub(super) async fn answer_command(&self, asker: &SessionHandle, asked: &Element) -> Result<Element, StanzaError> {
         let sender = &asker.session.jid;
-        let is_admin = self.hub.peers.meta.borrow().is_console_admin(&sender.to_bare());
+        let is_admin = self.hub.peers.meta.borrow().is_admin_session(&sender.to_bare(), asker.resets());
 
         let Some(command) = AdminCommand::of(asked) else {
             let payload = self.run_command(asker, asked).await?;

@@ -112,6 +112,16 @@ fn the_flag_ends_earlier_links_and_sessions_once() {
 }
 
 #[test]
+fn a_session_from_before_the_flag_is_no_admins() {
+    let mut site = Site::new();
+    let by_resets = |site: &Site| [0, 1].map(|resets| site.0.is_admin_session(&jid("user"), resets));
+    assert_eq!(by_resets(&site), [false, false]);
+
+    site.console(grant("user", true)).unwrap();
+    assert_eq!(by_resets(&site), [false, true]);
+}
+
+#[test]
 fn an_admins_invitations_outlive_a_logout_but_not_the_flag() {
     let mut site = Site::with_console();
     site.ask(reset_of(5, "user", Some(Issuer::Admin(ann())))).unwrap();
