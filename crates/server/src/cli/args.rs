@@ -121,7 +121,7 @@ listens on 127.0.0.1 at PORT + 500, or on a free port if that is taken. Its addr
 start. No node restarts automatically.
 
 It also prints the address of the console, at PORT + 511; log in there as admin. Invitation links and uploads use PORT + 501. \
-Both ports lead to a living node.
+Both ports lead to a living node. With --behind, the console has no admin, so log in with an API token.
 
 Add an account:          conclave user --dir DIR/node1 add NAME
 Add an API token:        conclave token --dir DIR/node1 add NAME --may rooms,messages
