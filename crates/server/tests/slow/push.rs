@@ -1,10 +1,11 @@
 //! Phones that sleep, and a push service (XEP-0357) as a component or at another server.
 
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpStream};
 
 use conclave_server::admin::client::AdminClient;
 use conclave_server::admin::{AdminRequest, AdminResponse};
 use conclave_testkit::authority::Issued;
+use conclave_testkit::net::talk;
 use conclave_testkit::{STEP_LIMIT, send_signal, within};
 use conclave_xmpp::{FullJid, ns};
 use rustix::process::Signal;
@@ -13,7 +14,7 @@ use crate::common::account::use_link;
 use crate::common::monitor::{Monitor, WITH_METRICS};
 use crate::common::peer::{MUC, SECRET, last};
 use crate::common::sites::{ALLOWS_LOOPBACK, Site, World};
-use crate::common::{CONCLAVE, DevServer, RawClient, Reach};
+use crate::common::{CONCLAVE, DevServer, RawClient, Reach, between};
 
 const ROOM: &str = "hall@conference.a.example";
 const MUTED: &str = "muted@conference.a.example";
@@ -21,7 +22,7 @@ const OWN: &str = "own@conference.a.example";
 /// The publish options of Conversations, and of Monal.
 const FIELDS: [&str; 2] =
     ["<field var='secret'><value>s3</value></field>", "<field var='pushModule'><value>monalProdiOS</value></field>"];
-const LIMITS: &str = "limits.resume_seconds_max = 1\nlimits.parked_bytes_max = 65536";
+const SETTINGS: &str = "api = ['127.0.0.1:0']\nlimits.resume_seconds_max = 1\nlimits.parked_bytes_max = 65536";
 
 struct PushService {
     stream: RawClient,
@@ -77,6 +78,20 @@ fn resume(client: &mut RawClient, token: &str) -> bool {
     client.ask(&format!("<resume xmlns='urn:xmpp:sm:3' h='0' previd='{token}'/>"), "xmlns='urn:xmpp:sm:3'").contains("<resumed")
 }
 
+fn change_password_by_api(site: &Site, admin: &str) {
+    let mut stream = TcpStream::connect(site.node.status().addresses.api[0]).unwrap();
+    stream.set_read_timeout(Some(STEP_LIMIT)).unwrap();
+    let mut call = |head: &str, body: &str, expected: &str| {
+        let fields = format!("Host: localhost\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
+        talk(&mut stream, &format!("{head}\r\n{fields}\r\n\r\n{body}"), expected)
+    };
+
+    let login = call("POST /v1/login HTTP/1.1", &format!(r#"{{"name": "{admin}", "password": "secret"}}"#), "}");
+    let token = between(&login, "\"token\":\"", "\"");
+    let head = format!("PUT /v1/login/password HTTP/1.1\r\nAuthorization: Bearer {token}");
+    call(&head, r#"{"old": "secret", "new": "another"}"#, " 204 ");
+}
+
 /// Each case has an account of its own, whose name is also its node at the service.
 fn each_state_of_a_session_gets_its_push(site: &Site, mut service: PushService) {
     let (c2s, mut desk) = (site.node.status().addresses.c2s[0], site.user());
@@ -101,8 +116,15 @@ fn each_state_of_a_session_gets_its_push(site: &Site, mut service: PushService) 
     close(phone(&service, "reset").1);
     let link = CONCLAVE.run(&site.node.dir, &["user", "reset", "reset@a.example"]).success();
     use_link(log_in("reset", 1), &link, "reset", "new secret");
+    close(phone(&service, "promoted").1);
+    CONCLAVE.run(&site.node.dir, &["user", "admin", "promoted@a.example"]).success();
+
+    close(phone(&service, "console").1);
+    CONCLAVE.run(&site.node.dir, &["user", "admin", "console@a.example", "--keep-password"]).success();
+    change_password_by_api(site, "console");
+
     close(phone(&service, "gone").1);
-    desk.send(&(chat("revoked", text) + &chat("reset", text) + &chat("gone", text)));
+    desk.send(&["revoked", "reset", "promoted", "console", "gone"].map(|name| chat(name, text)).concat());
     service.expect_last("gone");
     desk.send(&chat("gone", text));
 
@@ -200,7 +222,7 @@ fn a_component_gets_the_pushes() {
     let site = world.site(
         "a.example",
         Issued::Valid,
-        &format!("{LIMITS}\ncomponent_listen = ['127.0.0.1:0']\ncomponents_file = {:?}", file.path()),
+        &format!("{SETTINGS}\ncomponent_listen = ['127.0.0.1:0']\ncomponents_file = {:?}", file.path()),
     );
     each_state_of_a_session_gets_its_push(&site, PushService::component(site.node.status().addresses.component[0]));
 }
@@ -209,7 +231,7 @@ fn a_component_gets_the_pushes() {
 fn another_server_gets_the_pushes() {
     let world = World::new();
     let [own, other] =
-        ["a.example", "b.example"].map(|domain| world.site(domain, Issued::Valid, &format!("{LIMITS}\n{ALLOWS_LOOPBACK}")));
+        ["a.example", "b.example"].map(|domain| world.site(domain, Issued::Valid, &format!("{SETTINGS}\n{ALLOWS_LOOPBACK}")));
     [&own, &other].iter().for_each(|site| world.publish(site, "xmpp-server"));
     each_state_of_a_session_gets_its_push(&own, PushService { stream: other.user(), jid: "user@b.example/desk" });
 }

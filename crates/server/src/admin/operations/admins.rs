@@ -1,10 +1,12 @@
 //! Sets and removes the flag of console admins. The HTTP API does not have these requests.
 
+use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{Account, AccountRefusal};
 use conclave_cluster::meta::{Actor, ConsoleRequest};
 use conclave_node::Node;
 use conclave_node::membership::accounts::AccountError;
 use conclave_node::membership::console_admins::AdminPassword;
+use conclave_node::membership::links::web_url;
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
@@ -47,8 +49,14 @@ impl GrantAdmin {
             return Ok(AdminResponse::PasswordNeeded);
         }
 
-        node.accounts.grant_admin(&account, self.password_for(found.as_ref())).await?;
+        let password = self.password_for(found.as_ref());
+        node.accounts.grant_admin(&account, password).await?;
         info!(name: "admin_granted", %account, "console admin added");
+
+        // Whoever knew the old password may have registered a device.
+        if found.is_some() && !matches!(password, AdminPassword::Kept) {
+            node.hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
+        }
 
         let url = if needs_link { node.accounts.offer_reset(account.as_str(), &Actor::Socket).await?.url } else { None };
         Ok(AdminResponse::AdminGranted(AdminGranted { account: account.to_string(), url }))
@@ -65,7 +73,7 @@ impl GrantAdmin {
 }
 
 fn has_reset_page(node: &Node) -> bool {
-    let has_url = node.cluster.meta().borrow().service().get("web_url").is_some_and(|url| !url.is_empty());
+    let has_url = web_url(&node.cluster.meta().borrow()).is_some();
     has_url && node.hub.service().domains.has_accounts
 }
 

@@ -1,6 +1,7 @@
 //! The calls below `/login`. They concern the caller's own token, so the admin socket has no requests for them.
 
 use conclave_accounts::AccountRefusal;
+use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::meta::{ApiToken, CheckedLogin, ConsoleRequest, LoginDigest};
 use conclave_node::Node;
 use conclave_node::membership::accounts::AccountError;
@@ -119,6 +120,8 @@ impl ChangePassword {
 
         api.node.accounts.set_admin_password(checked(verified, bearer.token.digest), &self.new).await.map_err(failure)?;
         info!(name: "password_changed", %account, "password changed");
+
+        api.node.hub.tell_push(account, PushRequest::Revoke(account.clone(), None)).await;
         Ok(Reply::nothing())
     }
 }
