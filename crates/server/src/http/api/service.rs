@@ -56,7 +56,7 @@ pub struct Api {
 /// limit.
 pub async fn serve(call: &'static Call, api: Arc<Api>, slot: Arc<ApiSlot>, request: Request) -> Response {
     let (head, mut body) = request.into_parts();
-    let reply = match handle(call, &head, &mut body, &api, &slot).await {
+    let mut reply = match handle(call, &head, &mut body, &api, &slot).await {
         Ok(reply) => reply,
         Err(problem) => {
             if [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&problem.status) {
@@ -70,6 +70,11 @@ pub async fn serve(call: &'static Call, api: Arc<Api>, slot: Arc<ApiSlot>, reque
             problem.into()
         }
     };
+
+    // A drained node reaches no shard. With its next connection, the caller gets another node from the load balancer.
+    if api.node.shutdown.is_cancelled() {
+        reply.headers.push(("connection", "close".to_owned()));
+    }
     respond(Request::from_parts(head, body), reply).await
 }
 

@@ -109,6 +109,7 @@ fn of_simultaneous_drains_one_passes_and_an_undrain_brings_its_node_back() {
     };
     assert_eq!(drain_next(asked), 204, "a retry");
     await_state("drained");
+    assert!(call(drained, "GET /v1/cluster").head.contains("connection: close"));
     let complaint = CONCLAVE.at(&server.dev.node_dir(drained + 1), &["announce", "hello"]).execute().failure();
     assert!(complaint.contains("this node is drained"), "{complaint}");
 
