@@ -58,6 +58,8 @@ fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
         run(&["user", "invite", "reader"])?;
         super::imports::COMMANDS.into_iter().try_for_each(run)?;
         super::applications::COMMANDS.into_iter().try_for_each(run)?;
+        super::teams::COMMANDS.into_iter().try_for_each(run)?;
+        super::teams::await_shards(program, &dir.join("node1"))?;
         run(&["backup", "create", "--files", &dir.with_extension("backup").to_string_lossy()])
     });
     let ended = end(&mut dev);

@@ -9,7 +9,7 @@ use conclave_testkit::fixtures::{files_in, pack};
 use tokio::runtime::Runtime;
 
 use super::build::{cargo_in, source, succeed, workspace};
-use super::{applications, imports};
+use super::{applications, imports, teams};
 use crate::arena::faults::Class;
 use crate::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL, play_all, scenarios};
 use crate::arena::runner::{Order, Programs, run};
@@ -80,11 +80,15 @@ fn of_scenarios(program: &Path) -> Result<Vec<u8>, String> {
     entries_of(&arena)
 }
 
-/// All shards of a single node that imports a room and an account, and takes posts. Then a live message ends the import.
+/// All shards of a single node that imports a room and an account, takes posts, and gets a group. A live message ends the import.
 fn of_imports(program: &Path) -> Result<Vec<u8>, String> {
     let ground = Ground::new(&program.to_string_lossy(), 1).with("CONCLAVE_ARCHIVE_DAYS", "0");
     let arena = Arena::start(ground.with("CONCLAVE_LOG_ENTRIES_KEPT", ALL))?;
-    imports::COMMANDS.into_iter().chain(applications::COMMANDS).try_for_each(|words| arena.tell(1, words).map(drop))?;
+    for words in imports::COMMANDS.into_iter().chain(applications::COMMANDS).chain(teams::COMMANDS) {
+        arena.tell(1, words)?;
+    }
+    teams::await_shards(program, &arena.node_dir(1))?;
+
     let door = arena.doors().of(1).ok_or("the node has no address")?;
     Runtime::new().map_err(|error| error.to_string())?.block_on(async {
         let (mut visitor, room) = (ClusterClient::must_open(&door, "user", "desk").await, imports::ROOM);

@@ -6,6 +6,7 @@ mod archives;
 mod build;
 mod imports;
 mod logs;
+mod teams;
 
 pub use build::{NEWEST, build_tested, program, source};
 

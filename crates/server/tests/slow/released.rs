@@ -6,10 +6,13 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use conclave_cluster::meta::Meta;
+use conclave_node::storage::backup::BackupReader;
 use conclave_testkit::fixtures::{files_in, unpack_all};
 use conclave_testkit::{Execute, Serving, WITHOUT_TLS, net};
-use conclave_xmpp::FullJid;
+use conclave_xmpp::{BareJid, FullJid};
 
+use crate::common::account::request;
 use crate::common::files::web;
 use crate::common::peer::last;
 use crate::common::{CONCLAVE, DevServer, RawClient, Reach, join};
@@ -30,6 +33,9 @@ const WITHOUT_UNARCHIVED: [&str; 3] = ["6b768df", "0381c844", "25ed71a1"];
 
 /// These later ones had no events or guards yet.
 const WITHOUT_EVENTS: [&str; 3] = ["7ba8f9fb", "aab13eaf", "eca980ed"];
+
+/// This later one had no groups or console admins yet.
+const WITHOUT_GROUPS: &str = "f240349a";
 
 /// This second recording of a release has other data in its accounts, and neither files nor imports.
 const WITH_OTHER_ACCOUNTS: &str = "0381c844-second";
@@ -69,8 +75,13 @@ fn what_released_versions_have_stored_still_opens() {
                 return;
             }
             RawClient::after(c2s, 4, "admin", "unarchived").ask("<presence/>", "Burn this.");
-            if !WITHOUT_EVENTS.contains(&commit) {
-                check_events_and_guard(c2s, node);
+            if WITHOUT_EVENTS.contains(&commit) {
+                return;
+            }
+            check_events_and_guard(c2s, node);
+            if commit != WITHOUT_GROUPS {
+                check_admin_invitation_and_token(node);
+                check_group(c2s, node);
             }
         };
         for path in files_in(release.path()) {
@@ -213,6 +224,61 @@ fn check_events_and_guard(c2s: SocketAddr, node: &Path) {
 
     // The node has no backend to ask.
     RawClient::after(c2s, 4, "user2", "guarded").ask(&join("stage", "Bruno"), "type='wait'");
+}
+
+fn check_admin_invitation_and_token(node: &Path) {
+    let meta = meta_of(node);
+    let is_admin = |account| meta.accounts().get(&BareJid::parse(account).unwrap()).unwrap().is_admin;
+    assert!(is_admin("warden@localhost") && !is_admin("editor@localhost"));
+
+    // No command lists an invitation a week after the recording. At the time 0, none has expired.
+    let apprentice = BareJid::parse("apprentice@localhost").ok();
+    let invited = meta.pending_invitations(0).find(|pending| pending.invitation.account == apprentice).unwrap();
+    assert!(invited.is_open);
+    assert_eq!(invited.invitation.teams, [1]);
+
+    let tokens = CONCLAVE.run(node, &["token", "list"]).success();
+    assert!(tokens.contains("console: groups, operate, settings, announce;"), "{tokens}");
+}
+
+/// The node's present meta, which is the first section of a backup.
+fn meta_of(node: &Path) -> Meta {
+    let dir = tempfile::tempdir().unwrap();
+    let backup = dir.path().join("present.backup");
+    CONCLAVE.at(node, &["backup", "create"]).arg(&backup).execute().success();
+
+    let (_, mut reader) = BackupReader::open(fs::File::open(backup).unwrap()).unwrap();
+    reader.next_section().unwrap();
+    let records: Vec<_> = reader.pairs().map(Result::unwrap).collect();
+    Meta::read(&records).unwrap()
+}
+
+/// The removal shows that the marks were kept: a contact, a bookmark or a membership without its mark would stay.
+fn check_group(c2s: SocketAddr, node: &Path) {
+    let shown = CONCLAVE.run(node, &["group", "show", "Press"]).success();
+    assert!(shown.contains("Press (id 1): 2 members"), "{shown}");
+
+    let mut printer = RawClient::after(c2s, 4, "printer", "groups");
+    let lists = |client: &mut RawClient| {
+        let roster = request(client, "get", "<query xmlns='jabber:iq:roster'/>");
+        roster + &request(client, "get", &pubsub("<items node='urn:xmpp:bookmarks:1'/>"))
+    };
+    let given = lists(&mut printer);
+    for said in ["jid='editor@localhost' subscription='both'", "<group>Press</group>", "press@conference.localhost"] {
+        assert!(given.contains(said), "{said}: {given}");
+    }
+    assert!(!given.contains("binder@"), "{given}");
+
+    // The account and the room follow in any order, so each has its own session.
+    let mut occupant = RawClient::after(c2s, 4, "printer", "room");
+    occupant.ask(&join("press", "Printer"), "affiliation='member'");
+
+    CONCLAVE.run(node, &["group", "remove", "Press", "printer"]).success();
+    occupant.until("code='321'");
+    occupant.ask(&join("press", "Printer"), "<registration-required ");
+    printer.until("jid='editor@localhost' subscription='remove'");
+    let left = lists(&mut printer);
+    assert!(!left.contains("editor@") && !left.contains("press@"), "{left}");
 }
 
 fn check_room(c2s: SocketAddr) {
