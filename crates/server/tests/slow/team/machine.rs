@@ -85,6 +85,9 @@ impl Machine {
 
     pub fn start_node(&mut self) {
         assert!(self.read("requests").ends_with("systemctl start --no-block conclave\n"));
-        self.node = Some(CONCLAVE.spawn_serve(&self.root, &self.read("etc/conclave/conclave.toml"), &[]));
+
+        // Fewer shards form sooner, and leave meta time for the first command on a busy host.
+        let environment = [("CONCLAVE_SHARDS", "3")];
+        self.node = Some(CONCLAVE.spawn_serve(&self.root, &self.read("etc/conclave/conclave.toml"), &environment));
     }
 }
