@@ -67,11 +67,11 @@ pub struct GroupCreate {
     #[serde(default)]
     #[schemars(with = "Vec<AccountName>", description = "Existing accounts to add", extend("example" = ["romeo"]))]
     pub members: Vec<String>,
-    /// A room for the members, which is created if it is missing; can be repeated
+    /// A room to create for the members; can be repeated
     #[arg(long = "room", value_name = "ROOM")]
     #[serde(default)]
     #[schemars(with = "Vec<RoomName>", extend("example" = ["garden"]))]
-    #[schemars(description = "Rooms for the members; missing ones are created. Requires the permission `rooms` too")]
+    #[schemars(description = "Rooms to create for the members. Requires the permission `rooms` too")]
     pub rooms: Vec<String>,
 }
 

@@ -46,6 +46,9 @@ const LIFE: &[Step] = &[
     ("GET /invitations", "", 200, r#""groups":[1]"#),
     ("DELETE /groups/1", "", 200, r#""pending":[]"#),
     ("GET /groups/1", "", 404, "there is no group 1"),
+    ("POST /groups", r#"{"name": "b", "rooms": ["lab"]}"#, 409, "lab@conference.localhost already exists and is in use"),
+    ("PUT /rooms/lab/affiliations/ann", r#"{"affiliation": "none"}"#, 204, ""),
+    ("POST /groups", r#"{"name": "b", "rooms": ["lab"]}"#, 200, "lab@conference.localhost"),
 ];
 
 /// A request, its body, and the permission that it needs besides `groups`.

@@ -25,7 +25,10 @@ pub(super) async fn provide(rooms: &dyn Rooms, wanted: Vec<BareJid>) -> Result<B
     let mut missing = Vec::new();
     for room in wanted {
         match check(rooms, &room).await {
-            Ok(created) => _ = provided.insert(room, created),
+            Ok(created) => {
+                check_unused(rooms, &room).await?;
+                provided.insert(room, created);
+            }
             Err(error) if error.reason != Reason::Absent => return Err(error),
             Err(_) if room.local().is_some_and(is_dot_segment) => {
                 return Err(AdminError::invalid(format!("{room}: the name of a room cannot be one or two dots")));
@@ -42,4 +45,15 @@ pub(super) async fn provide(rooms: &dyn Rooms, wanted: Vec<BareJid>) -> Result<B
         provided.insert(room, created);
     }
     Ok(provided)
+}
+
+/// The caller expects a new room. If others have one of that name, they and the group would read each other's messages. A room
+/// without affiliations passes, because a failed attempt leaves one behind.
+async fn check_unused(rooms: &dyn Rooms, room: &BareJid) -> Result<(), AdminError> {
+    let (_, list) = rooms.send(room.as_str(), ServiceRequest::ListAffiliations { after: None, max: 1 }).await?;
+    if list.is_some_and(|list| list.children().next().is_some()) {
+        let text = format!("{room} already exists and is in use; choose another name, or create the group and then attach it");
+        return Err(AdminError { reason: Reason::Exists, text });
+    }
+    Ok(())
 }
