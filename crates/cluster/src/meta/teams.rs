@@ -131,17 +131,6 @@ impl Teams {
         self.with_ids(self.by_room.0.get(room))
     }
 
-    /// The contacts that an account gets from its teams, each with the names of the teams that the two share.
-    pub fn contacts_of(&self, account: &BareJid) -> BTreeMap<&BareJid, BTreeSet<&str>> {
-        let mut contacts: BTreeMap<&BareJid, BTreeSet<&str>> = BTreeMap::new();
-        for team in self.of_account(account).filter(|team| team.has_contacts) {
-            for member in team.members.iter().filter(|member| *member != account) {
-                contacts.entry(member).or_default().insert(&team.name);
-            }
-        }
-        contacts
-    }
-
     /// The ids of the teams that were created, edited or deleted since `former`.
     pub fn changed_since(&self, former: &Teams) -> BTreeSet<TeamId> {
         let ids = self.by_id.keys().chain(former.by_id.keys());

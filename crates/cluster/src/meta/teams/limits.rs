@@ -1,5 +1,8 @@
 //! The limits of teams, and the rules for their names.
 
+use std::collections::BTreeSet;
+
+use conclave_muc::steps::counted;
 use conclave_xmpp::{BareJid, is_dot_segment};
 
 use super::{Team, TeamId, TeamRefusal, Teams};
@@ -49,11 +52,22 @@ impl Teams {
         }
         if team.has_contacts {
             check(&group, team.members.len(), "members who are contacts", MEMBERS_WITH_CONTACTS_MAX)?;
-            team.members.iter().try_for_each(|member| self.check_contacts(member))?;
+            self.check_contacts_of_members(team)?;
         }
 
         let items = self.iter().map(Team::items).sum();
         check("all groups", items, "contacts, bookmarks and affiliations", ITEMS_MAX)
+    }
+
+    /// Members of the same teams have equally many contacts, so one of them stands for all.
+    fn check_contacts_of_members(&self, team: &Team) -> Result<(), TeamRefusal> {
+        let mut checked = BTreeSet::new();
+        for member in &team.members {
+            if checked.insert(self.by_account.0.get(member)) {
+                self.check_contacts(member)?;
+            }
+        }
+        Ok(())
     }
 
     fn check_contacts(&self, account: &BareJid) -> Result<(), TeamRefusal> {
@@ -61,7 +75,10 @@ impl Teams {
         if self.of_account(account).map(Team::contacts_per_member).sum::<usize>() <= CONTACTS_PER_ACCOUNT_MAX {
             return Ok(());
         }
-        check(account.as_str(), self.contacts_of(account).len(), "contacts from groups", CONTACTS_PER_ACCOUNT_MAX)
+
+        let members = self.of_account(account).filter(|team| team.has_contacts).flat_map(|team| &team.members);
+        let contacts: BTreeSet<&BareJid> = counted(members).filter(|member| *member != account).collect();
+        check(account.as_str(), contacts.len(), "contacts from groups", CONTACTS_PER_ACCOUNT_MAX)
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use conclave_muc::steps;
 use conclave_xmpp::Timestamp;
 
 use super::*;
@@ -78,6 +79,18 @@ fn each_limit_admits_its_maximum_and_refuses_one_more() {
         let refusal = meta.decide(&request.into()).unwrap_err().to_string();
         assert!(refusal.contains(excess), "{excess}: {refusal}");
     }
+}
+
+#[test]
+fn the_contacts_of_members_with_the_same_teams_are_counted_once() {
+    let mut site = site_of(200);
+    for name in ["a", "b", "c"] {
+        site.create_team(team(name, true, 0..199, 0));
+    }
+
+    steps::take();
+    site.0.decide(&TeamRequest::Edit(1, adding(199..200)).into()).unwrap();
+    assert!(steps::take() <= 3 * 200);
 }
 
 #[test]
