@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Feature};
 
-use crate::{AccountData, BoundSessions, Decision};
+use crate::{AccountData, Decision};
 pub use bookmarks::BookmarkOrigin;
 pub use contacts::TeamMark;
 
@@ -61,13 +61,6 @@ impl AccountData {
     /// Whether a team has marked a contact or a bookmark.
     pub fn has_team_marks(&self) -> bool {
         !self.team_bookmarks.entries().is_empty() || self.contacts.entries().iter().any(|(_, contact)| contact.team.is_some())
-    }
-}
-
-impl BoundSessions {
-    /// The accounts that have [marks](AccountData::has_team_marks). This scans all rosters of the shard.
-    pub fn accounts_with_team_marks(&self) -> impl Iterator<Item = &BareJid> {
-        self.all_data().filter(|(_, data)| data.has_team_marks()).map(|(account, _)| account)
     }
 }
 

@@ -116,11 +116,6 @@ impl Teams {
         self.by_account.0.keys()
     }
 
-    /// The rooms that any team names, ascending.
-    pub fn rooms(&self) -> impl Iterator<Item = &BareJid> {
-        self.by_room.0.keys()
-    }
-
     /// The teams of an account, the oldest first.
     pub fn of_account<'a>(&'a self, account: &BareJid) -> impl Iterator<Item = &'a Team> + use<'a> {
         self.with_ids(self.by_account.0.get(account))
