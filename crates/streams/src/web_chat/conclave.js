@@ -18,7 +18,7 @@
  *
  * @typedef {object} Client The part of Converse that only a plugin gets.
  * @property {Api} api
- * @property {{ save(key: string, value: boolean): void }} session
+ * @property {{ get(key: string): unknown, save(key: string, value: boolean): void }} session
  * @property {{ chatboxes: { registerHandlers?: () => void, clearOccupantsCache?: () => void }[] }} state
  * @property {{ handleMessageStanza(stanza: Element): Promise<void> }} exports
  */
@@ -34,7 +34,10 @@ const PING_SECONDS = 20;
  * @param {Client} client
  */
 function resumeEveryTime(client) {
-  client.api.listen.on("beforeTearDown", () => client.session.save("smacks_resumed", false));
+  client.api.listen.on("beforeTearDown", () => {
+    // After a refused login the session has no storage, and `save` would throw.
+    if (client.session.get("smacks_resumed")) client.session.save("smacks_resumed", false);
+  });
 }
 
 /**
