@@ -60,6 +60,8 @@ fn a_group_gives_and_takes_contacts_and_rooms_and_survives_a_restore_a_snapshot_
 
     let mut leaver = server.bind("user2", "desk");
     check_member(&mut leaver, "Bob", "ann@localhost");
+    let info = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
+    leaver.ask(&format!("<iq type='get' id='info' to='lab@conference.localhost'>{info}</iq>"), "name='Lab'");
     server.dev.on(3, &["group", "remove", "1", "user2"]);
     leaver.until("code='321'");
     check_removed(server.bind("user2", "later"));

@@ -13,6 +13,9 @@ use crate::admin::{AdminError, Reason};
 const OPTIONS: [(&str, &str); 5] =
     [("persistentroom", "1"), ("membersonly", "1"), ("whois", "anyone"), ("allowinvites", "0"), ("publicroom", "0")];
 
+/// A local part can be longer than a room's name may be.
+const TITLE_CHARS_MAX: usize = 64;
+
 /// Fails unless the room exists and suits a group. Returns its `created`.
 pub(super) async fn check(rooms: &dyn Rooms, room: &BareJid) -> Result<Option<Timestamp>, AdminError> {
     let (_, answer) = rooms.send(room.as_str(), ServiceRequest::CheckForTeam).await?;
@@ -38,13 +41,22 @@ pub(super) async fn provide(rooms: &dyn Rooms, wanted: Vec<BareJid>) -> Result<B
     }
 
     for room in missing {
-        let options = OPTIONS.map(|(name, value)| (name.to_owned(), vec![value.to_owned()])).into();
+        let title = title_of(&room);
+        let options = OPTIONS.into_iter().chain([("roomname", title.as_str())]);
+        let options = options.map(|(name, value)| (name.to_owned(), vec![value.to_owned()])).collect();
         rooms.send(room.as_str(), ServiceRequest::Create { options, affiliations: Default::default() }).await?;
 
         let created = check(rooms, &room).await?;
         provided.insert(room, created);
     }
     Ok(provided)
+}
+
+/// The capitalised local part. If a private room's name equals its local part, Dino shows the members' names instead.
+fn title_of(room: &BareJid) -> String {
+    let mut letters = room.local().unwrap_or_default().chars();
+    let initial = letters.next().into_iter().flat_map(char::to_uppercase);
+    initial.chain(letters).take(TITLE_CHARS_MAX).collect()
 }
 
 /// The caller expects a new room. If others have one of that name, they and the group would read each other's messages. A room
