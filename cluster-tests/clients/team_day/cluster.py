@@ -59,8 +59,11 @@ class Cluster:
 
     def drain_node(self) -> None:
         self.lead_to_survivors()
-        command = [str(self.program), "cluster", "drain", str(DOOMED_NODE), "--when-safe", "--wait"]
-        subprocess.check_output([*command, "--dir", str(self.directory / f"node{SURVIVORS[0]}")], timeout=PATIENCE)
+        self.run("cluster", "drain", str(DOOMED_NODE), "--when-safe", "--wait")
+
+    def run(self, *words: str) -> str:
+        command = [str(self.program), *words, "--dir", str(self.directory / f"node{SURVIVORS[0]}")]
+        return subprocess.check_output(command, text=True, timeout=PATIENCE)
 
     def set(self, key: str, value: str) -> None:
         command = [str(self.program), "settings", "--dir", str(self.directory / f"node{DOOMED_NODE}"), "set", key, value]

@@ -38,9 +38,13 @@ class Dino(GtkClient):
         """The XML of the current session. Dino stores neither the state of its connection nor presences."""
         return self.device.log.read_bytes()[self.log_start :].decode(errors="replace").rpartition("xmpp-bind}:jid>")[2]
 
-    def got_presence(self, *parts: str) -> bool:
+    def presences(self, *parts: str) -> list[str]:
+        """The attributes of the received presences that have all these parts."""
         presences = re.findall(r"XMPP IN .*\n<\S*presence(.*)", self.trace())
-        return any(all(part in presence for part in parts) for presence in presences)
+        return [presence for presence in presences if all(part in presence for part in parts)]
+
+    def got_presence(self, *parts: str) -> bool:
+        return bool(self.presences(*parts))
 
     def is_online(self) -> bool:
         return self.got_presence(f"from='{self.jid}/{self}'")
@@ -131,7 +135,9 @@ class Dino(GtkClient):
         self.join()
 
     def is_in(self, room: str) -> bool:
-        return bool(self.stored("active", room)) and self.got_presence(f"from='{room}/{self.user}'")
+        own = self.presences(f"from='{room}/{self.user}'")
+        # A refusal and a removal have a type.
+        return bool(self.stored("active", room) and own) and "type=" not in own[-1]
 
     def open_chat(self, jid: str) -> None:
         if is_room(jid):

@@ -37,6 +37,9 @@ class Devices:
     def account(self, kind: type[C], node: int, user: str = "") -> C:
         user = user or kind.__name__.lower()
         self.cluster.add_user(user, PASSWORD)
+        return self.client(kind, node, user)
+
+    def client(self, kind: type[C], node: int, user: str) -> C:
         return kind(self.device(user, user, self.cluster.entrance(node, kind), self.cleanup))
 
     def photograph(self, client: Client) -> Path:
