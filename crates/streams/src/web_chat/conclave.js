@@ -8,6 +8,9 @@
  *   The handler stays while it returns true, and until the connection breaks.
  * @property {Handler[]} addHandlers The handlers that were added since the last stanza.
  * @property {() => boolean} hasResumed
+ * @property {boolean} [reconnecting]
+ * @property {number} [status]
+ * @property {() => void} onDisconnected Reconnects, or logs out.
  *
  * @typedef {object} Api
  * @property {Record<"on" | "once", <T extends unknown[]>(event: string, listener: (...values: T) => unknown) => void>} listen
@@ -37,6 +40,22 @@ function resumeEveryTime(client) {
   client.api.listen.on("beforeTearDown", () => {
     // After a refused login the session has no storage, and `save` would throw.
     if (client.session.get("smacks_resumed")) client.session.save("smacks_resumed", false);
+  });
+}
+
+/**
+ * Converse logs out if a connection closes in the status "connecting". A node closes it if it cannot decide a resumption yet.
+ * @param {Client} client
+ */
+function keepReconnecting({ api }) {
+  api.listen.on("connected", () => {
+    const connection = api.connection.get();
+    const onDisconnected = connection.onDisconnected.bind(connection);
+
+    connection.onDisconnected = () => {
+      if (connection.reconnecting) delete connection.status;
+      onDisconnected();
+    };
   });
 }
 
@@ -148,6 +167,7 @@ converse.plugins.add("conclave", {
   /** @this {{ _converse: Client }} */
   initialize() {
     resumeEveryTime(this._converse);
+    keepReconnecting(this._converse);
     receiveMissedMessages(this._converse);
     keepOccupants(this._converse);
     preferDecryptedCopies(this._converse);
