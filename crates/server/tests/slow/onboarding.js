@@ -12,6 +12,22 @@ const INPUT = "converse-muc .chat-textarea";
 /** Converse asks for its sponsors' logos, which the policy is meant to block. */
 const LOGOS = "https://conversejs.org/media/logos/";
 
+// Records what each connection receives, and breaks the first attempt to resume, as an overloaded cluster would.
+let resumeAttempts = 0;
+window.WebSocket = class extends WebSocket {
+  received = "";
+
+  constructor(...parameters) {
+    super(...parameters);
+    this.addEventListener("message", ({ data }) => (this.received += data));
+  }
+
+  send(frame) {
+    if (frame.startsWith("<resume") && ++resumeAttempts === 1) this.close();
+    else super.send(frame);
+  }
+};
+
 window.perform = async (action, values) => {
   const result = await { ...inConsole, ...inInvitation, ...inChat }[action](...values);
 
@@ -113,7 +129,7 @@ const inChat = {
   async logInToChat(jid) {
     await submit("Log in", { jid, password: PASSWORD });
     await find(INPUT);
-    await until("the OMEMO keys", () => sent.some((frame) => frame.includes("<signedPreKeyPublic")));
+    await until("the OMEMO keys", () => socket.received.includes("<publish node='urn:xmpp:omemo:2:devices'"));
   },
 
   async findColleague(group, name) {
@@ -145,7 +161,8 @@ const inChat = {
   },
 
   async awaitReconnection() {
-    await until("a resumption", () => resumptions > 0);
+    // Converse joins again, whether or not it has resumed. The subject ends a join.
+    await until("the return to the room", () => resumeAttempts > 1 && socket.received.includes("<subject"));
   },
 
   async seeRetraction(text) {
@@ -154,8 +171,8 @@ const inChat = {
   },
 
   async loseRoom() {
+    await find(".disconnect-msg", "You have been removed");
     await gone(INPUT);
-    await gone(".open-room");
   },
 
   async loseColleague(name) {
