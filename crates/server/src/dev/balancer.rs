@@ -1,4 +1,4 @@
-//! The ports behind `web_url` and the console. They forward each connection to the first living node, so that a URL outlives any
+//! The ports behind `web_url` and the console. They forward each connection to the first ready node, so that a URL outlives any
 //! node.
 
 use std::io;
@@ -12,8 +12,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 
 use super::members::{CONSOLE_OFFSET, WEB_OFFSET};
-use super::page;
 use super::supervisor::NodeView;
+use super::{page, setup};
 
 /// The maximum number of forwarded connections. Each takes two file descriptors; further ones wait.
 const CONNECTIONS_MAX: usize = 256;
@@ -61,17 +61,33 @@ impl Balancer {
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;
             };
-            let nodes = views.borrow().iter().filter_map(|view| self.backend.address_at(view)).collect();
-            tasks::spawn(async move { drop((forward(client, nodes).await, permit)) });
+            let nodes = views.borrow().clone();
+            let backend = self.backend;
+            tasks::spawn(async move { drop((forward(client, backend, nodes).await, permit)) });
         }
     }
 }
 
-async fn forward(mut client: TcpStream, nodes: Vec<SocketAddr>) -> io::Result<()> {
-    for address in nodes {
+async fn forward(mut client: TcpStream, backend: Backend, mut nodes: Vec<NodeView>) -> io::Result<()> {
+    // A drained node still accepts connections. If no node is ready, any that runs can show the outage in the console.
+    let first = first_ready(&nodes).await.unwrap_or(0);
+    nodes.rotate_left(first);
+
+    for address in nodes.iter().filter_map(|node| backend.address_at(node)) {
         if let Ok(mut node) = TcpStream::connect(address).await {
             return copy_bidirectional(&mut client, &mut node).await.map(drop);
         }
     }
     Ok(())
+}
+
+/// The index of the first node that passes `/readyz`.
+async fn first_ready(nodes: &[NodeView]) -> Option<usize> {
+    for (index, node) in nodes.iter().enumerate() {
+        let Some(http) = node.http else { continue };
+        if setup::passes_readyz(http).await {
+            return Some(index);
+        }
+    }
+    None
 }

@@ -191,6 +191,12 @@ fn readiness(http: SocketAddr) -> Result<(), String> {
     if all_is_well { Ok(()) } else { Err(words.trim().to_owned()) }
 }
 
+/// Whether a load balancer would send clients to this node.
+pub(super) async fn passes_readyz(http: SocketAddr) -> bool {
+    let response = tokio::task::spawn_blocking(move || exchange(http)).await;
+    matches!(response, Ok(Ok(text)) if text.starts_with("HTTP/1.1 200 "))
+}
+
 fn exchange(http: SocketAddr) -> io::Result<String> {
     let mut stream = TcpStream::connect_timeout(&http, READINESS_MAX)?;
     stream.set_read_timeout(Some(READINESS_MAX))?;

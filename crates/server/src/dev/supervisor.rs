@@ -67,6 +67,8 @@ pub(super) struct NodeView {
     #[serde(skip)]
     pub api: Option<SocketAddr>,
     #[serde(skip)]
+    pub http: Option<SocketAddr>,
+    #[serde(skip)]
     pub dir: PathBuf,
 }
 
@@ -201,6 +203,7 @@ impl Supervisor {
             let view = &mut views[node - 1];
             (view.state, view.detail, view.websocket) = (state, detail, None);
             view.api = None;
+            view.http = None;
         });
     }
 
@@ -222,6 +225,7 @@ impl NodeView {
             detail: format!("pid {}", line.pid),
             websocket: line.websocket.clone(),
             api: line.api,
+            http: line.http,
             dir,
         }
     }

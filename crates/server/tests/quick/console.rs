@@ -50,6 +50,22 @@ fn the_console_and_invitation_links_outlive_the_first_node() {
 }
 
 #[test]
+fn the_console_leaves_a_drained_node() {
+    let dev = CONCLAVE.dev(&["--nodes", "3"]);
+    let console = dev.nodes()[0]["console"].as_str().unwrap().to_owned();
+    let address = console.split('/').nth(2).unwrap();
+    let token = dev.on(1, &["token", "add", "reader", "--may", "rooms"]);
+    let request =
+        format!("GET /v1/rooms HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nAuthorization: Bearer {}\r\n", token.trim());
+
+    dev.on(1, &["cluster", "drain", "1", "--when-safe", "--wait"]);
+
+    within(STEP_LIMIT, "a list of rooms", || {
+        net::request(address, &request, Some(STEP_LIMIT)).starts_with("HTTP/1.1 200 ").then_some(())
+    });
+}
+
+#[test]
 fn sessions_are_listed_for_one_account() {
     let server = DevServer::start();
     let _clients = [server.bind("user", "phone"), server.bind("user2", "desk")];
