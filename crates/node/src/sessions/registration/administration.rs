@@ -100,6 +100,11 @@ impl Registrar {
     /// Looks all accounts up before any is changed, so that a typo leaves nothing half done.
     fn accounts_of(&self, jids: &[Jid]) -> Result<Vec<BareJid>, StanzaError> {
         let find = |jid: &Jid| {
+            if jid.local().is_none() {
+                let text = format!("{jid} is not the address of an account; write name@domain");
+                return Err(StanzaError::new(Condition::ItemNotFound).text(text));
+            }
+
             let absent = || StanzaError::new(Condition::ItemNotFound).text(format!("there is no account {}", jid.to_bare()));
             Some(jid.to_bare()).filter(|account| self.accounts.exists(account)).ok_or_else(absent)
         };

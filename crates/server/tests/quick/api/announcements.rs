@@ -82,6 +82,7 @@ fn only_a_console_admin_administers_from_a_client() {
 
     submit(&mut eve, "disable-user", &["bob@localhost"], "<forbidden");
     submit(&mut ann, "disable-user", &["bob@localhost", "typo@localhost"], "there is no account typo@localhost");
+    submit(&mut ann, "disable-user", &["bob"], "write name@domain");
     submit(&mut ann, "disable-user", &["bob@localhost", "ann@localhost"], "is a console admin");
     submit(&mut ann, "end-user-session", &["bob@localhost", "ann@localhost"], "<not-allowed");
     submit(&mut ann, "announce", &["still here"], "Accounts reached: 3<");
