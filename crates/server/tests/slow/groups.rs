@@ -51,7 +51,7 @@ fn group(node: &Serving, words: &[&str]) -> String {
 #[test]
 fn a_group_gives_and_takes_contacts_and_rooms_and_survives_a_restore_a_snapshot_and_a_salvage() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().unwrap());
-    let [backup, salvaged] = ["backup", "salvaged"].map(|name| dirs[0].path().join(name).display().to_string());
+    let [backup, salvaged, export] = ["backup", "salvaged", "export"].map(|name| dirs[0].path().join(name).display().to_string());
     let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[]);
 
     server.dev.on(1, &["group", "create", NAME, "--room", "lab", "--member", "user", "--member", "user2"]);
@@ -65,6 +65,9 @@ fn a_group_gives_and_takes_contacts_and_rooms_and_survives_a_restore_a_snapshot_
     server.dev.on(3, &["group", "remove", "1", "user2"]);
     leaver.until("code='321'");
     check_removed(server.bind("user2", "later"));
+
+    let report = server.dev.on(1, &["export", &export]);
+    assert!(report.contains("left out: groups") && report.contains(NAME), "{report}");
 
     server.dev.on(2, &["backup", "create", &backup]);
     drop(server);

@@ -17,6 +17,8 @@ use crate::admin::operations::accounts::{UserExport, UserList};
 use crate::admin::operations::room_moves::ExportRoom;
 use crate::admin::operations::rooms::RoomList;
 use crate::admin::operations::suspensions::AccountLine;
+use crate::admin::operations::teams::GroupList;
+use crate::admin::operations::teams::replies::GroupLine;
 use crate::admin::rooms::RoomRow;
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::WhichNode;
@@ -54,8 +56,22 @@ pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
     }
     terms(&asked.node)?;
     let report = Report::default();
+    note_groups(&asked.node, &report)?;
     let ended = export_accounts(asked, &report).and_then(|()| export_rooms(asked, &report));
     report.print(ended, out)
+}
+
+fn note_groups(node: &WhichNode, report: &Report) -> Result<(), CliError> {
+    let groups: Vec<GroupLine> = match listing::all(node, |after| AdminRequest::GroupList(GroupList { account: None, after })) {
+        // An older node does not know the request, and has no groups.
+        Err(CliError::Refused(_)) => return Ok(()),
+        listed => listed?,
+    };
+
+    for group in groups {
+        report.note(Remark::Loss, group.name, "groups, and the contacts, bookmarks and room memberships that they give");
+    }
+    Ok(())
 }
 
 fn export_accounts(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
