@@ -56,6 +56,8 @@ fn a_group_gives_and_takes_contacts_and_rooms_and_survives_a_restore_a_snapshot_
 
     server.dev.on(1, &["group", "create", NAME, "--room", "lab", "--member", "user", "--member", "user2"]);
     let link = server.dev.on(2, &["user", "invite", "--group", NAME, "--json"]);
+    let invitations = server.dev.on(2, &["user", "invitations"]);
+    assert!(invitations.ends_with("; groups: 1\n"), "{invitations}");
     check_member(&mut follow_invitation(&server, &link), "Ann", "user2@localhost");
 
     let mut leaver = server.bind("user2", "desk");

@@ -28,7 +28,9 @@ pub(super) fn list(form: &AsJson, node: &WhichNode) -> Result<String, CliError> 
         let purpose = if line.kind == LinkKind::Reset { "resets" } else { "for" };
         let until = Timestamp(line.until.saturating_mul(1000));
         let remark = if line.usable { "" } else { "; not usable now" };
-        format!("{} {purpose} {account}, from {inviter}, until {until}{remark}", line.id)
+        let ids: Vec<String> = line.groups.iter().map(u64::to_string).collect();
+        let groups = if ids.is_empty() { String::new() } else { format!("; groups: {}", ids.join(", ")) };
+        format!("{} {purpose} {account}, from {inviter}, until {until}{groups}{remark}", line.id)
     })
 }
 
