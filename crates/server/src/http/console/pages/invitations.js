@@ -8,7 +8,7 @@ import { checkbox, field, input, optional } from "../ui/fields.js";
 import { dateTime } from "../ui/format.js";
 import { showLink } from "../ui/link.js";
 import { loader, pagedList } from "../ui/loader.js";
-import { badge, banner, button, card, empty, heading, row, small } from "../ui/widgets.js";
+import { badge, button, card, empty, heading, row, small } from "../ui/widgets.js";
 import { allGroups } from "./group_actions.js";
 
 /** @import { GroupName } from "./group_actions.js" */
@@ -23,8 +23,6 @@ import { allGroups } from "./group_actions.js";
  * @property {number} until
  * @property {boolean} usable
  */
-
-const NO_WEB_URL = "Few clients can open this link. For one that works in a browser, run `conclave settings set web_url URL`.";
 
 export function invitationsPage() {
   /** @type {GroupName[]} */
@@ -61,8 +59,7 @@ export function invite(group) {
       /** @type {{ uri: string, url?: string, qr?: string[], until: number }} */
       const { uri, url, qr, until } = await call("POST", "/invitations", groups.length ? { name, groups } : { name });
 
-      const extras = { note: !url && banner(NO_WEB_URL, "warn"), another: () => invite(group) };
-      showLink(name ? `Invitation for ${name}` : "Invitation", { url: url ?? uri, qr, expires: until }, extras);
+      showLink(name ? `Invitation for ${name}` : "Invitation", { uri, url, qr, expires: until }, () => invite(group));
     },
   });
 }
