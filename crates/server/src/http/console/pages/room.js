@@ -6,7 +6,7 @@ import { el } from "../ui/dom.js";
 import { dateTime, localPart } from "../ui/format.js";
 import { loader, pagedList } from "../ui/loader.js";
 import { badge, button, card, empty, heading, itemAddress, row, small } from "../ui/widgets.js";
-import { AFFILIATIONS, affiliate, ban, destroyRoom, kick, mute, setRole, unmute } from "./room_actions.js";
+import { AFFILIATIONS, affiliate, ban, destroyRoom, kick, mute, setRole, unban, unmute } from "./room_actions.js";
 import { optionSummary } from "./room_options.js";
 
 /** @import { Affiliate, Occupant } from "./room_actions.js" */
@@ -67,7 +67,10 @@ function affiliations(room) {
         line.until ? small(`until ${dateTime(line.until)}`) : null,
       ],
       line.reason,
-      button("Change", () => affiliate(room, line), { subject: line.jid }),
+      row(
+        line.affiliation === "outcast" && button("Unban", () => unban(room, line.jid), { subject: line.jid }),
+        button("Change", () => affiliate(room, line), { subject: line.jid }),
+      ),
     ],
     whenEmpty: () => empty("No owners, members or bans", "Add an account here, or add the room to a group."),
   });

@@ -14,6 +14,8 @@ import { itemLink, small } from "../ui/widgets.js";
 export const PRIVATE_ROOM = {
   persistentroom: ["1"],
   membersonly: ["1"],
+  // A removal from the group would not affect those whom a member has invited.
+  allowinvites: ["0"],
   publicroom: ["0"],
   passwordprotectedroom: ["0"],
   whois: ["anyone"],
@@ -75,6 +77,7 @@ export function destroyRoom(room) {
 export function affiliate(room, current) {
   ask({
     title: current ? `Change the affiliation of ${current.jid}` : "Add an affiliation",
+    text: 'A new affiliation outlasts a removal from a group. To let the groups decide again, choose "none".',
     fields: [
       !current && [accountField(), checkbox("This is a whole domain", "domain")],
       current?.until ? small("Saving a ban here removes its time limit.") : null,
@@ -130,6 +133,20 @@ export function ban(room, jid) {
       });
     },
     done: "The account is banned.",
+  });
+}
+
+/**
+ * Sets "none", because "member" would be the account's own affiliation, and outlast its removal from a group.
+ * @param {string} room @param {string} jid
+ */
+export function unban(room, jid) {
+  ask({
+    title: `Unban ${jid}?`,
+    text: "A membership through a group returns. Any other earlier affiliation does not.",
+    verb: "Unban",
+    submit: () => call("PUT", path`/rooms/${room}/affiliations/${jid}`, { affiliation: "none", domain: !jid.includes("@") }),
+    done: "The ban has ended.",
   });
 }
 
