@@ -2,7 +2,7 @@
 
 import { call, get, getPage, isTransient, path } from "../api.js";
 import { accountJid, may, roomJid } from "../session.js";
-import { ask } from "../ui/dialog.js";
+import { ask, confirmLoss } from "../ui/dialog.js";
 import { checkbox, field, input, suggestions, text, words } from "../ui/fields.js";
 import { localPart, plural } from "../ui/format.js";
 import { notify, warn } from "../ui/notice.js";
@@ -67,6 +67,10 @@ export function editGroup(group) {
     fields: [field("Name", input("name", { value: group.name, required: true })), groupOptions(group)],
     verb: "Save",
     async submit(form) {
+      if (group.contacts && !form.has("contacts")) {
+        await confirmLoss("Remove the contacts?", "Members lose the contacts that only this group gave them.", "Remove contacts");
+      }
+
       // Only changes are sent, so that another admin's edit stays.
       const edited = { name: text(form, "name"), contacts: form.has("contacts"), ldap: form.has("ldap") };
       const changes = Object.entries(edited).filter(([key, value]) => value !== group[/** @type {keyof Group} */ (key)]);
