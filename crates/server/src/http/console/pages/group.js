@@ -24,15 +24,18 @@ export function groupPage(id) {
   const members = memberList();
   let timer = 0;
 
-  const { element, reload } = loader(async () => {
+  const { element, reload } = loader(async (isNewest) => {
     /** @type {Group} */
     const group = await get(path`/groups/${id}`).catch((error) => {
+      if (!isNewest()) throw error;
+
       // Another admin may have deleted the group.
       summary.data = "";
       fill(actions);
       members.element.hidden = true;
       throw error;
     });
+    if (!isNewest()) return null;
 
     clearTimeout(timer);
     if (group.pending.length) timer = setTimeout(() => element.isConnected && reload(), PENDING_POLL_MS);

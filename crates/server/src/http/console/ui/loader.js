@@ -20,7 +20,7 @@ const PAGE_ROWS = 25;
 
 /**
  * Shows what `load` returns. During an outage it shows the error in place of old data, and retries.
- * @param {() => Promise<Content>} load
+ * @param {(isNewest: () => boolean) => Promise<Content>} load It must check `isNewest` before it changes other elements.
  */
 export function loader(load) {
   const element = el("div", { class: "loader", tabindex: -1 }, el("p", { class: "empty" }, "Loading…"));
@@ -30,7 +30,7 @@ export function loader(load) {
     const attempt = ++newest;
     element.setAttribute("aria-busy", "true");
 
-    const content = await load().catch((error) => {
+    const content = await load(() => attempt === newest).catch((error) => {
       if (isTransient(error)) setTimeout(() => attempt === newest && element.isConnected && reload(), RETRY_MS);
       return failure(error);
     });
