@@ -11,7 +11,7 @@ use crate::http::api::schema::Affiliation;
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct GroupLine {
-    /// Names the group in paths and invitations. It is never reused
+    /// Names the group in paths and invitations. A later group gets another, unless a backup is restored
     pub id: u64,
     /// The name that contact lists show
     pub name: String,
