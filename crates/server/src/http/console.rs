@@ -67,10 +67,7 @@ const FILES: &[File] = embed![
 ];
 
 pub(super) fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
-    let mut router = Router::new();
-    for path in ["/", "/console"] {
-        router = router.route(path, get(|| async { Redirect::temporary(PATH) }));
-    }
+    let mut router = Router::new().route("/console", get(|| async { Redirect::temporary(PATH) }));
 
     for file in FILES {
         let path = format!("{PATH}{}", file.name.trim_end_matches("index.html"));

@@ -24,9 +24,7 @@ fn the_files_need_no_token_and_carry_the_policy() {
         }
     }
 
-    for path in ["/", "/console"] {
-        assert!(get(path).contains("location: /console/\r\n"), "{path}");
-    }
+    assert!(get("/console").contains("location: /console/\r\n"));
     for path in ["/console/absent.js", "/console/ui/", "/console/../console.rs"] {
         assert!(get(path).starts_with("HTTP/1.1 404 "), "{path}");
     }
