@@ -141,7 +141,7 @@ export function newGroupRoom(group) {
 }
 
 /** @param {GroupName} group @param {string} name @param {string} title @returns {Promise<Progress>} */
-export async function createGroupRoom({ id }, name, title) {
+async function createGroupRoom({ id }, name, title) {
   /** @type {{ room: string }} */
   const { room } = await call("POST", "/rooms", { name, options: { ...PRIVATE_ROOM, roomname: [title] } });
 

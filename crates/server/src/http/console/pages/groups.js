@@ -1,6 +1,6 @@
 // The page "Groups", and the dialog that makes a group with its room.
 
-import { call, isTransient, path } from "../api.js";
+import { call, path } from "../api.js";
 import { may, session } from "../session.js";
 import { ask } from "../ui/dialog.js";
 import { field, input, searchBox, text } from "../ui/fields.js";
@@ -8,7 +8,7 @@ import { localPart, messageOf, number } from "../ui/format.js";
 import { pageOf, pagedList } from "../ui/loader.js";
 import { warn } from "../ui/notice.js";
 import { button, card, empty, heading, itemAddress, itemLink } from "../ui/widgets.js";
-import { allGroups, createGroupRoom, groupOptions, report } from "./group_actions.js";
+import { allGroups, groupOptions, report } from "./group_actions.js";
 import { invite } from "./invitations.js";
 import { followTitle } from "./room_actions.js";
 
@@ -67,18 +67,23 @@ async function createGroup(form) {
     name: text(form, "name"),
     contacts: form.has("contacts"),
     ldap: form.has("ldap"),
+    ...(room && { rooms: [room] }),
   });
 
-  try {
-    report(`Created ${group.name}.`, room ? await createGroupRoom(group, room, group.name) : group);
-  } catch (error) {
-    if (!isTransient(error)) {
-      // Take the empty group back, so that the corrected form can be sent again.
-      await call("DELETE", path`/groups/${group.id}`);
-      throw error;
-    }
-    warn(`Created ${group.name}, but perhaps without its room. ${messageOf(error)} If the room is missing here, add it.`);
-  }
+  report(`Created ${group.name}.`, group);
+  if (room) await nameRoom(group.rooms[0], group.name);
 
   location.hash = itemAddress("groups", group.id);
+}
+
+/**
+ * The room works without this: the server has named it after its address.
+ * @param {string} room @param {string} title
+ */
+async function nameRoom(room, title) {
+  try {
+    await call("PATCH", path`/rooms/${room}`, { options: { roomname: [title] } });
+  } catch (error) {
+    warn(`Created ${title} with ${room}, but could not give the room that name. ${messageOf(error)}`);
+  }
 }
