@@ -66,6 +66,9 @@ impl Site {
     fn start(&mut self, step: &Section) {
         for machine in &self.machines {
             machine.run(&step.script("certbot"));
+
+            // A CA asks several times. HAProxy takes turns, so one request could reach the right machine without a retry.
+            machine.answer_challenge(&self.machines[0]);
             machine.answer_challenge(&self.machines[0]);
 
             // `deploy/certbot-hook-check` tests the hook that does this.
