@@ -59,7 +59,7 @@ schemas! {
     Address = address(), {};
     RoomName = address(), {"example": "garden"};
     AccountName = address(), {"example": "romeo"};
-    GroupId = json_schema!({"type": "integer"}), {"minimum": 1, "description": "The id of the group", "example": 1};
+    GroupId = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": u64::MAX, "description": "The id of the group", "example": 1};
     /// Meta has the stricter rules, and explains them.
     GroupName = address(), {"example": "Gardeners"};
     Nick = address(), {"example": "Romeo"};
