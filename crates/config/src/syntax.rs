@@ -115,7 +115,7 @@ pub(super) fn web_chat(text: &str) -> Parsed<String> {
     (text.is_empty() || is_address && is_whole).then(|| text.to_owned()).ok_or_else(String::new)
 }
 
-/// Returns the origin as browsers send it: in lower case, and without a default port. The empty string means that there is none.
+/// Returns the origin as browsers send it: in lower case, and without a default port. An empty value turns the setting off.
 pub(super) fn web_url(text: &str) -> Parsed<String> {
     if text.is_empty() {
         return Ok(String::new());

@@ -29,7 +29,7 @@ pub(super) fn uri(invitation: &AccountInvitation, domain: &BareJid, token: &str)
     format!("xmpp:{}?{query}", utf8_percent_encode(target.as_str(), ESCAPED))
 }
 
-/// The rows of a QR code, with `1` for dark and `0` for light, without the quiet zone. `None` if no code holds so long a link.
+/// The rows of a QR code, with `1` for dark and `0` for light, without the quiet zone. `None` if the link is too long.
 pub fn qr_code(link: &str) -> Option<Vec<String>> {
     // A screen has no stains, and the lowest error correction gives the smallest code.
     let code = QrCode::encode_text(link, QrCodeEcc::Low).ok()?;

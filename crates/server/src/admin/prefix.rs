@@ -12,7 +12,7 @@ impl Prefix {
         jid.starts_with(&self.0)
     }
 
-    /// The cursor for a page that follows `after`. In a sorted list of one domain, the matches come directly behind it.
+    /// The cursor for a page that follows `after`. In a sorted list of one domain, the matches follow the cursor.
     pub fn cursor<'a>(&'a self, after: Option<&'a str>) -> &'a str {
         // A cursor excludes itself, so it must not be a whole JID.
         let start = self.0.split_inclusive('@').next().unwrap_or_default();

@@ -8,7 +8,7 @@ use conclave_xmpp::BareJid;
 
 use crate::meta::TeamId;
 
-/// The least time between two attempts at additions that had to wait, in milliseconds. Each attempt compares them anew.
+/// The least time between two attempts at additions that had to wait, in milliseconds. Each attempt compares them again.
 const RETRY_MS: u64 = 500;
 
 /// Something to compare. The targets of one revision have their turns in this order, so that access to rooms ends first.

@@ -1,4 +1,4 @@
-//! A person sets a new password with the token of a reset. That locks out whoever knew the old one.
+//! A person sets a new password with the token of a reset. The reset ends all sessions of the old password.
 
 use conclave_accounts::features::push::PushRequest;
 use conclave_xmpp::BareJid;

@@ -53,7 +53,7 @@ impl GrantAdmin {
         node.accounts.grant_admin(&account, password).await?;
         info!(name: "admin_granted", %account, "console admin added");
 
-        // Whoever knew the old password may have registered a device.
+        // A thief with the old password may have registered a device.
         if found.is_some() && !matches!(password, AdminPassword::Kept) {
             node.hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
         }

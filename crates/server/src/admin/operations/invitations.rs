@@ -30,7 +30,7 @@ pub struct InvitationLine {
     #[serde(default)]
     #[schemars(with = "String")]
     pub kind: LinkKind,
-    /// The console admin or the API token whose revocation ends it. Null if there is none
+    /// The console admin or the API token whose revocation ends it. Null if no revocation ends it
     pub issuer: Option<String>,
     /// The ids of the groups that the new account joins
     #[serde(default)]

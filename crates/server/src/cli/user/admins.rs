@@ -13,7 +13,7 @@ use crate::terminal;
 pub struct UserAdmin {
     #[command(flatten)]
     pub account: WithPassword,
-    /// Keep the password of an existing account. Whoever has set it gains the console
+    /// Keep the password of an existing account. Any person or program that knows it can log in to the console
     #[arg(long, conflicts_with = "password_file")]
     pub keep_password: bool,
     /// Take the console from the account, and end its console logins and its invitations
