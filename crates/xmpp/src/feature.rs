@@ -223,6 +223,13 @@ features! {
     CheckedChanges = 19,
     /// Announcements to accounts.
     Announcements = 19,
+
+    /// Removals during which the node serves, and which can be cancelled.
+    GradualRemovals = 20,
+    /// Copies that may exceed `archive_bytes_max`.
+    Ceilings = 20,
+    /// Backups whose parts are hashed separately.
+    SeparateBackupHashes = 20,
 }
 
 impl Feature {
