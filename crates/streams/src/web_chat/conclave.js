@@ -10,6 +10,7 @@
  * @property {() => boolean} hasResumed
  * @property {boolean} [reconnecting]
  * @property {number} [status]
+ * @property {unknown} [pass] The password, or the keys that SCRAM has derived from it.
  * @property {() => void} onDisconnected Reconnects, or logs out.
  *
  * @typedef {object} Api
@@ -17,6 +18,7 @@
  * @property {{ get(): Connection }} connection
  * @property {{ own: { features: { add(feature: string): void } } }} disco
  * @property {{ open(room: string, attributes: object, show: boolean): Promise<unknown> }} rooms
+ * @property {{ set(settings: object): void }} settings
  * @property {(event: string) => Promise<void>} waitUntil
  *
  * @typedef {object} Client The part of Converse that only a plugin gets.
@@ -163,6 +165,17 @@ function openLinkedRoom({ api }) {
   });
 }
 
+/**
+ * Converse keeps the typed login in its settings and in the connection, and fills the form with it after a logout.
+ * @param {Client} client
+ */
+function forgetLoginAtLogout({ api }) {
+  api.listen.on("beforeLogout", () => {
+    api.settings.set({ jid: "", password: "" });
+    delete api.connection.get()?.pass;
+  });
+}
+
 converse.plugins.add("conclave", {
   /** @this {{ _converse: Client }} */
   initialize() {
@@ -175,6 +188,7 @@ converse.plugins.add("conclave", {
     keepEventHandlers(this._converse);
     decryptRoomArchives(this._converse);
     openLinkedRoom(this._converse);
+    forgetLoginAtLogout(this._converse);
   },
 });
 
