@@ -124,7 +124,16 @@ pub(crate) fn decide_check(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
 
     let created = iq.existing.created.map(|created| created.to_string());
-    Ok(iq.result(Some(&iq.payload.clone().with_some("created", created.as_deref()))))
+    let unused = is_unused(iq.existing).then_some("true");
+    Ok(iq.result(Some(&iq.payload.clone().with_some("created", created.as_deref()).with_some("unused", unused))))
+}
+
+/// Whether the room has no users, and nothing that earlier users have written.
+fn is_unused(existing: &Existing) -> bool {
+    let has_users = existing.affiliates.values().any(|affiliate| affiliate.affiliation != Affiliation::None);
+    let has_messages = existing.archive.is_some() || !existing.history.is_empty() || existing.subject.is_some();
+
+    !has_users && !has_messages && existing.invite_tokens.is_empty()
 }
 
 /// A temporary room would lose the members, an open one would keep a removed member, and no bookmark has the password.

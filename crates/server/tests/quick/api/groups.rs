@@ -51,6 +51,17 @@ const LIFE: &[Step] = &[
     ("POST /groups", r#"{"name": "b", "rooms": ["lab"]}"#, 200, "lab@conference.localhost"),
 ];
 
+const USED_ROOMS: &[Step] = &[
+    ("POST /groups", r#"{"name": "a", "rooms": ["lab"]}"#, 200, ""),
+    ("POST /rooms/lab/messages", r#"{"body": "a secret"}"#, 201, ""),
+    ("DELETE /groups/1", "", 200, ""),
+    ("POST /groups", r#"{"name": "a", "rooms": ["lab"]}"#, 409, "already exists and is in use"),
+    ("PATCH /rooms/lab", r#"{"options": {"keeparchive": "1"}}"#, 204, ""),
+    ("DELETE /rooms/lab", "", 204, ""),
+    ("POST /groups", r#"{"name": "a", "rooms": ["lab"]}"#, 409, "the archive of a destroyed room is kept"),
+    ("GET /rooms/lab", "", 404, ""),
+];
+
 /// A request, its body, and the permission that it needs besides `groups`.
 const GUARDED: [(&str, &str, Option<&str>); 12] = [
     ("GET /groups", "", None),
@@ -82,6 +93,13 @@ fn a_program_manages_a_group_and_a_refused_call_changes_nothing() {
     let api = Api::start();
     let token = api.token("all", "groups,rooms,accounts");
     LIFE.iter().for_each(|step| check(&api.address, &token, *step));
+}
+
+#[test]
+fn a_new_group_gets_no_room_with_the_messages_of_others() {
+    let api = Api::start();
+    let token = api.token("all", "groups,rooms,messages");
+    USED_ROOMS.iter().for_each(|step| check(&api.address, &token, *step));
 }
 
 #[test]

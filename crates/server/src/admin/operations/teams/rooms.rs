@@ -36,7 +36,10 @@ pub(super) async fn provide(rooms: &dyn Rooms, wanted: Vec<BareJid>) -> Result<B
             Err(_) if room.local().is_some_and(is_dot_segment) => {
                 return Err(AdminError::invalid(format!("{room}: the name of a room cannot be one or two dots")));
             }
-            Err(_) => missing.push(room),
+            Err(_) => {
+                check_no_kept_archive(rooms, &room).await?;
+                missing.push(room);
+            }
         }
     }
 
@@ -59,13 +62,21 @@ fn title_of(room: &BareJid) -> String {
     initial.chain(letters).take(TITLE_CHARS_MAX).collect()
 }
 
-/// The caller expects a new room. If others have one of that name, they and the group would read each other's messages. A room
-/// without affiliations passes, because a failed attempt leaves one behind.
+/// The caller expects a new room. In a used one, the group would read the messages of others. An unused room passes, because a
+/// failed attempt leaves one behind. The home of an older version calls no room unused.
 async fn check_unused(rooms: &dyn Rooms, room: &BareJid) -> Result<(), AdminError> {
-    let (_, list) = rooms.send(room.as_str(), ServiceRequest::ListAffiliations { after: None, max: 1 }).await?;
-    if list.is_some_and(|list| list.children().next().is_some()) {
+    let (_, answer) = rooms.send(room.as_str(), ServiceRequest::CheckForTeam).await?;
+    if answer.is_none_or(|answer| answer.attribute("unused").is_none()) {
         let text = format!("{room} already exists and is in use; choose another name, or create the group and then attach it");
         return Err(AdminError { reason: Reason::Exists, text });
     }
     Ok(())
+}
+
+/// A new room would inherit the kept archive of a destroyed one. The home refuses to read the head of such an address.
+async fn check_no_kept_archive(rooms: &dyn Rooms, room: &BareJid) -> Result<(), AdminError> {
+    match rooms.send(room.as_str(), ServiceRequest::ReadHead).await {
+        Err(error) if error.reason != Reason::Absent => Err(error),
+        _ => Ok(()),
+    }
 }
