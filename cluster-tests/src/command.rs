@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand};
 
 use crate::arena::faults::Class;
+use crate::arena::operator::{Operator, Plan};
 use crate::arena::runner::upgrade::scenarios::hold_through_upgrade;
 use crate::arena::runner::{self, Order, Programs, Row, Series, nodes_for, upgrade_and_judge};
 use crate::traffic::Profile;
@@ -30,6 +31,8 @@ enum Command {
     Run(RunArguments),
     /// Runs tests with consecutive seeds for a given time.
     Soak(SoakArguments),
+    /// Lets a generated operator run commands and make mistakes under faults, and checks that no data is lost and no room stops.
+    Operate(OperateArguments),
     /// Does a rolling upgrade from a released version under client traffic, rolls back, and upgrades again.
     Upgrade(UpgradeArguments),
     /// Records a released version's logs and data as fixtures for compatibility tests.
@@ -120,6 +123,30 @@ struct SoakArguments {
 }
 
 #[derive(Args, Debug)]
+struct OperateArguments {
+    /// The seeds, separated by commas. A seed selects the number of nodes and the steps.
+    #[arg(long, value_delimiter = ',', default_value = "1")]
+    seed: Vec<u64>,
+    /// Plays this many consecutive seeds from each given one.
+    #[arg(long, default_value_t = 1)]
+    runs: u64,
+    /// The number of parallel runs, each with its own cluster.
+    #[arg(long, default_value_t = 1)]
+    abreast: usize,
+    /// Plays the plan in this file, such as the `plan.json` of an earlier run.
+    #[arg(long, conflicts_with_all = ["seed", "runs", "abreast"])]
+    plan: Option<PathBuf>,
+    /// Replays a failed plan with fewer and fewer steps, and writes the shortest that still fails.
+    #[arg(long)]
+    shrink: bool,
+    /// The name of a bug to plant. Only a debug build of `conclave-under-test` can have one.
+    #[arg(long)]
+    planted: Option<String>,
+    #[command(flatten)]
+    common: Common,
+}
+
+#[derive(Args, Debug)]
 struct UpgradeArguments {
     /// The random seed.
     #[arg(long, default_value_t = 1)]
@@ -164,6 +191,7 @@ pub fn chaos() -> ExitCode {
             let seeds = seed..seed.saturating_add(runs.unwrap_or(u64::MAX));
             runner::soak(long, seeds, traffic, series.series(&[]), abreast, &common.programs(), &common.dir)
         }
+        Command::Operate(arguments) => said(operate(arguments)),
         Command::Upgrade(arguments) => said(upgrade(&arguments)),
         Command::Record { commit } => said(released::record(&commit).map(|()| true)),
         Command::Simulate(arguments) => said(simulate(&arguments)),
@@ -194,6 +222,18 @@ pub(crate) fn said(done: Result<bool, String>) -> bool {
         eprintln!("{why}");
         false
     })
+}
+
+fn operate(arguments: OperateArguments) -> Result<bool, String> {
+    let OperateArguments { seed, runs, abreast, plan, shrink, planted, common } = arguments;
+    let operator = Operator { programs: common.programs(), planted, dir: common.dir };
+    if let Some(path) = plan {
+        let name = format!("operator-{}", path.file_stem().unwrap_or_default().display());
+        return Ok(operator.play_and_print(&name, &Plan::read(&path)?, shrink));
+    }
+
+    let seeds: Vec<u64> = seed.into_iter().flat_map(|first| first..first.saturating_add(runs)).collect();
+    Ok(operator.search(&seeds, abreast, shrink))
 }
 
 fn upgrade(arguments: &UpgradeArguments) -> Result<bool, String> {

@@ -62,7 +62,7 @@ impl Arena {
     }
 
     /// Freezes the node meanwhile, so that the copy is what a crash would leave.
-    fn copy_frozen(&self, node: u32, from: &Path, to: &Path) -> Result<(), String> {
+    pub(super) fn copy_frozen(&self, node: u32, from: &Path, to: &Path) -> Result<(), String> {
         let copy = || copy_dir(from, to).map_err(|error| format!("{}: {error}", from.display()));
         self.with(node, |node| match &mut node.process {
             Some(process) if !process.frozen => {

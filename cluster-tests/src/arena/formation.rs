@@ -21,19 +21,7 @@ use crate::traffic::ACCOUNTS;
 impl Arena {
     /// Founds a cluster, starts its nodes behind their fronts, and waits until it is whole and every node knows all [`ACCOUNTS`].
     pub fn start(ground: Ground) -> Result<Arena, String> {
-        let dir = tempfile::tempdir().map_err(|error| format!("cannot make a directory for the cluster: {error}"))?;
-        let said = ground.said.unwrap_or_else(|| dir.path().to_owned());
-        let other = ground.other.map(|path| Program { path, settings: ground.settings.clone() });
-        let program = Program { path: ground.program, settings: ground.settings };
-        let (nodes, doors, deaths) = (Mutex::default(), Doors::default(), Mutex::default());
-        let has_side_ports = ground.has_side_ports;
-        if has_side_ports {
-            SidePorts::prepare(dir.path())?;
-        }
-        let net = Net::new(dir.path())?;
-        let node_settings = ground.node_settings;
-        let arena =
-            Arena { nodes, net, program, other, node_settings, doors, has_side_ports, deaths, log_copies: None, said, dir };
+        let arena = Arena::without_nodes(ground.clone())?;
         // The library of the tests founds clusters of several nodes as the newest program does. A released program must do that
         // itself, so its first node begins alone and invites the others.
         let founders = if arena.other.is_some() { 1 } else { ground.nodes };
@@ -46,6 +34,21 @@ impl Arena {
         arena.add_accounts(&ACCOUNTS)?;
         arena.await_whole(START_LIMIT)?;
         Ok(arena)
+    }
+
+    pub(super) fn without_nodes(ground: Ground) -> Result<Arena, String> {
+        let dir = tempfile::tempdir().map_err(|error| format!("cannot make a directory for the cluster: {error}"))?;
+        let said = ground.said.unwrap_or_else(|| dir.path().to_owned());
+        let other = ground.other.map(|path| Program { path, settings: ground.settings.clone() });
+        let program = Program { path: ground.program, settings: ground.settings };
+        let (nodes, doors, deaths) = (Mutex::default(), Doors::default(), Mutex::default());
+        let has_side_ports = ground.has_side_ports;
+        if has_side_ports {
+            SidePorts::prepare(dir.path())?;
+        }
+        let net = Net::new(dir.path())?;
+        let node_settings = ground.node_settings;
+        Ok(Arena { nodes, net, program, other, node_settings, doors, has_side_ports, deaths, log_copies: None, said, dir })
     }
 
     /// Gives a node its settings and its fronts.

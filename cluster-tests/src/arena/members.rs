@@ -9,15 +9,11 @@ use std::time::Duration;
 use conclave_node::membership::JoinToken;
 
 use super::place::{NodeSite, free_address};
-use super::process::Process;
 use super::wait::within;
 use super::{Arena, queries};
 
 /// How long a decision of the cluster may take: the cluster may have to elect a leader of meta first.
 const DECIDED_MAX: Duration = Duration::from_secs(60);
-
-/// The file, beside the nodes' standard error, that has the output of [`Arena::start_command`].
-const TRANSCRIPT: &str = "commands";
 
 /// What a new node needs to join.
 pub struct Invitation {
@@ -33,19 +29,6 @@ impl Arena {
     pub fn tell(&self, node: u32, words: &[&str]) -> Result<String, String> {
         let program = self.with(node, |life| self.program_of(life).cloned())?;
         program.told(&self.node_dir(node), words).map_err(|error| format!("node {node}: {error}"))
-    }
-
-    /// As [`Arena::tell`], for a command that may wait for ever. It ends when the result is dropped.
-    pub(super) fn start_command(&self, node: u32, words: &[&str]) -> Result<Process, String> {
-        let program = self.with(node, |life| self.program_of(life).cloned())?;
-        let child = program.start(&self.node_dir(node), words, &self.said.join(TRANSCRIPT));
-        child.map(Process::new).map_err(|error| format!("{}: {error}", program.path))
-    }
-
-    /// The last line that a command of [`Arena::start_command`] has printed.
-    pub(super) fn last_command_output(&self) -> String {
-        let transcript = fs::read_to_string(self.said.join(TRANSCRIPT)).unwrap_or_default();
-        transcript.lines().last().unwrap_or_default().to_owned()
     }
 
     /// Runs `conclave user add` at the node `by`.

@@ -39,6 +39,7 @@ pub mod ground;
 mod lives;
 mod members;
 pub mod net;
+pub mod operator;
 pub mod passage;
 mod place;
 mod process;
@@ -46,6 +47,7 @@ mod program;
 mod queries;
 mod relay;
 pub mod runner;
+mod seeding;
 pub mod side_ports;
 mod sockets;
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The program under test: as a node that runs, and as the commands that people have.
 
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
@@ -50,14 +50,11 @@ impl Program {
         Ok(command)
     }
 
-    /// Starts a command for the node with this directory. Appends its words and its output to the file `transcript`.
-    pub fn start(&self, dir: &Path, words: &[&str], transcript: &Path) -> io::Result<Child> {
-        let mut transcript = File::options().create(true).append(true).open(transcript)?;
-        writeln!(transcript, "$ conclave {} --dir {}", words.join(" "), dir.display())?;
-
-        let mut command = self.command();
-        command.args(words).arg("--dir").arg(dir);
-        command.stdin(Stdio::null()).stdout(transcript.try_clone()?).stderr(transcript).spawn()
+    /// Starts a command that may wait for ever. It writes all that it prints to the file `output`.
+    pub fn start(&self, words: &[&str], output: &Path) -> io::Result<Child> {
+        let output = File::create(output)?;
+        let planted = self.settings.iter().filter(|(name, _)| name == "CONCLAVE_PLANTED").cloned();
+        self.command().args(words).envs(planted).stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output).spawn()
     }
 
     /// Runs a command for the node with this directory, and returns its output. The error is the command's complaint.

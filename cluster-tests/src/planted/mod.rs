@@ -51,8 +51,8 @@ pub enum Proof {
         /// Words of a node that finds the damage itself, before an invariant is broken.
         complaint: Option<&'static str>,
     },
-    /// An aged run with this seed, at whose end replicas lack data. The slow tier plays it only without the bug.
-    Aged { seed: u64 },
+    /// The generated operator finds I38 broken with this seed. The slow tier plays it with `CONCLAVE_EVERY_RUN`.
+    Operator { seed: u64 },
     /// An outage run of this class, which breaks I33. `.ci/judge-proofs` plays it.
     Outage { class: Class },
     /// A run with a backend, the traffic `churn` and this class. `.ci/judge-proofs` plays it.
@@ -83,9 +83,9 @@ pub fn markdown() -> String {
                     );
                     continue;
                 }
-                Proof::Aged { seed } => {
-                    let command = format!("chaos run --aged --seed {seed} --planted {name}");
-                    text += &format!("| `{name}` | {what} | processes: an aged run | {seed} | I8 | `{command}` |\n");
+                Proof::Operator { seed } => {
+                    let command = format!("chaos operate --seed {seed} --planted {name}");
+                    text += &format!("| `{name}` | {what} | processes: the generated operator | {seed} | I38 | `{command}` |\n");
                     continue;
                 }
                 Proof::Outage { class } => {
@@ -137,7 +137,7 @@ mod tests {
         assert!(PLANTED.is_sorted_by_key(|planted| planted.name));
         for proof in PLANTED.iter().flat_map(|planted| planted.proofs) {
             match proof {
-                Proof::Test { .. } | Proof::Aged { .. } | Proof::Outage { .. } | Proof::Backend { .. } => {}
+                Proof::Test { .. } | Proof::Operator { .. } | Proof::Outage { .. } | Proof::Backend { .. } => {}
                 Proof::Simulated { trial, .. } => {
                     assert!(crate::simulation::Trial::named(trial).is_some(), "{trial}");
                     assert!(!trial.starts_with("people_"), "the judge is asked for {trial}");

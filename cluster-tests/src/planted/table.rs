@@ -412,7 +412,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "whole-by-log-alone",
         what: "A replica counts as whole although it lacks archived messages or files.",
-        proofs: &[Proof::Aged { seed: 11 }],
+        proofs: &[Proof::Operator { seed: 2137 }],
     },
     Planted {
         name: "written-unkept",

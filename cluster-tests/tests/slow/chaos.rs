@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use cluster_tests::arena::faults::Class;
+use cluster_tests::arena::operator::{Operator, Plan};
 use cluster_tests::arena::runner::{Order, Programs, Regression, regressions, run_and_judge, upgrade_and_judge};
 use cluster_tests::released::build_tested;
 
@@ -16,6 +17,8 @@ const SAFETY: Duration = Duration::from_secs(8);
 
 /// How many runs play at the same time.
 const ABREAST: usize = 2;
+
+const OPERATOR_SEEDS: [u64; 1] = [20];
 
 /// Plays the runs marked `always`. With `CONCLAVE_EVERY_RUN=1` it also plays those marked `asked`.
 #[test]
@@ -47,13 +50,26 @@ fn nobody_notices_a_rolling_upgrade() {
     assert!(upgrade_and_judge(1, 3, 1, &programs, &dir), "all that is known of it is in {}", dir.display());
 }
 
-/// With this seed, the operator wipes all three nodes in turn while the archives come late. Then all lose power.
+/// With this seed, one of three nodes loses its disk, and all lose power.
 #[test]
-fn an_obedient_operator_loses_nothing_of_an_aged_cluster() {
+fn an_aged_cluster_loses_nothing_with_a_disk() {
     let _turn = MACHINE.read();
     let programs = Programs::only(Path::new(PROGRAM));
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
     assert!(run_and_judge(&Order::aged(26), &programs, &dir), "all that is known of it is in {}", dir.display());
+}
+
+/// `chaos operate --runs 100` plays many more seeds.
+#[test]
+fn no_command_of_the_generated_operator_loses_data_or_stops_a_room() {
+    let _turn = MACHINE.write();
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
+    let operator = Operator { programs: Programs::only(Path::new(PROGRAM)), planted: None, dir };
+
+    for seed in OPERATOR_SEEDS {
+        let played = operator.play(&format!("operator-{seed}"), &Plan::generate(seed, false));
+        played.unwrap_or_else(|finding| panic!("seed {seed}, in {}: {finding}", operator.dir.display()));
+    }
 }
 
 /// One of the shortest outages. `chaos soak --outage` plays them all.

@@ -3,8 +3,11 @@
 
 use std::collections::BTreeSet;
 use std::io::Write;
+use std::path::Path;
 use std::process::Command;
 
+use cluster_tests::arena::operator::{Operator, Plan};
+use cluster_tests::arena::runner::Programs;
 use cluster_tests::judge::{InvariantVerdict, Judgement, RunJudgement, judge};
 use cluster_tests::planted::{PLANTED, Planted, Proof};
 use cluster_tests::simulation::Trial;
@@ -16,7 +19,7 @@ use conclave_node::planted;
 use conclave_testkit::{Execute, in_own_process};
 use conclave_xmpp::{FullJid, Session, Timestamp};
 
-use crate::MACHINE;
+use crate::{MACHINE, PROGRAM};
 
 macro_rules! bugs {
     ($($test:ident: $name:literal)*) => {
@@ -37,7 +40,7 @@ macro_rules! bugs {
             let tested = [$($name),*];
             for name in planted::names() {
                 let known = Planted::named(name).unwrap_or_else(|| panic!("{name} is not in the table"));
-                let simulated = known.proofs.iter().any(|proof| !matches!(proof, Proof::Run { .. } | Proof::Aged { .. } | Proof::Outage { .. } | Proof::Backend { .. } | Proof::Test { .. }));
+                let simulated = known.proofs.iter().any(|proof| !matches!(proof, Proof::Run { .. } | Proof::Operator { .. } | Proof::Outage { .. } | Proof::Backend { .. } | Proof::Test { .. }));
                 assert_eq!(tested.contains(&name), simulated, "{name}: is there a test?");
             }
             for known in PLANTED {
@@ -101,6 +104,23 @@ fn runs_find_their_bugs() {
         found_by_runs("page-torn", Pair::InTurn);
         // After two isolations, one node can have all homes for a while, and needs a core of its own.
         found_by_runs("pulse-trusted", Pair::InTurn);
+        PLANTED.iter().for_each(found_by_the_operator);
+    }
+}
+
+fn found_by_the_operator(known: &Planted) {
+    let _turn = MACHINE.write();
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
+    let without_bug = Operator { programs: Programs::only(Path::new(PROGRAM)), planted: None, dir };
+    let with_bug = Operator { planted: Some(known.name.to_owned()), ..without_bug.clone() };
+
+    for proof in known.proofs {
+        let Proof::Operator { seed } = proof else { continue };
+        let plan = Plan::generate(*seed, false);
+        let finds = |_| with_bug.play(known.name, &plan).is_err_and(|finding| finding.violation.is_some());
+
+        assert!((0..RUNS).any(finds), "inconclusive: the operator does not find {}", known.name);
+        without_bug.play(known.name, &plan).unwrap_or_else(|finding| panic!("without {}: {finding}", known.name));
     }
 }
 
@@ -214,7 +234,7 @@ fn found(name: &str) {
         match proof {
             Proof::Simulated { trial, seed, promise } => trial_finds(name, trial, *seed, promise),
             Proof::Judged { profile, seed, promise } => judge_finds(name, *profile, *seed, promise),
-            Proof::Run { .. } | Proof::Aged { .. } | Proof::Outage { .. } | Proof::Backend { .. } | Proof::Test { .. } => {}
+            Proof::Run { .. } | Proof::Operator { .. } | Proof::Outage { .. } | Proof::Backend { .. } | Proof::Test { .. } => {}
         }
     }
 }

@@ -6,6 +6,7 @@
 //
 //   FORGETFUL_DIR            only files at or below this directory; must exist
 //   FORGETFUL_JOURNAL        the journal; <journal>.aside/ keeps removed files (same file system), <journal>.hit tells which fault was met
+//   FORGETFUL_UNCOUNTED      files with this in their path take no room of a limited volume
 //   FORGETFUL_CONTROL        orders that can change while the process runs: struct control of faults.h. What it says is one of
 //     fail                     call[@part]:nth:ERROR[:once]  from the nth such call on, all of them fail, or this one alone; part: only files
 //                              with this in their path
@@ -46,6 +47,7 @@
 __attribute__((constructor)) static void begin(void) {
   const char *d = getenv("FORGETFUL_DIR"), *j = getenv("FORGETFUL_JOURNAL"), *c = getenv("FORGETFUL_CONTROL");
   if (!d || !j) return;
+  uncounted = getenv("FORGETFUL_UNCOUNTED");
   struct stat st;
   if (!realpath(d, dir) || stat(dir, &st)) die("FORGETFUL_DIR");
   dir_len = strlen(dir);

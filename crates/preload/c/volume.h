@@ -4,8 +4,10 @@
 #define BLOCK 4096
 
 static uint64_t counted;
+static const char *uncounted;
 
 static int count(const char *path, const struct stat *st, int kind, struct FTW *where) {
+  if (uncounted && strstr(path + strlen(dir), uncounted)) return 0;
   if (kind == FTW_F) counted += st->st_blocks * 512;
   return 0;
 }

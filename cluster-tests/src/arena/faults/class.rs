@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::fault::Fault;
-use super::{clients, clocks, deaths, disks, gray, greedy, lives, losses, members, operator, rollback, versions, volumes, wires};
+use super::{clients, clocks, deaths, disks, gray, greedy, lives, losses, members, rollback, versions, volumes, wires};
 use crate::dice::Dice;
 
 /// Faults of one lane come one after the other. Faults of different lanes come at the same time.
@@ -130,8 +130,6 @@ classes! {
     DiskFills: "disk_fills", Lives, 1, 2000..=8000;
     /// A node starts again and again on an old copy of its directory. Then it gets the right volume, or is replaced.
     DiskRolledBack: "disk_rolled_back", Lives, 3, 0..=500;
-    /// An operator wipes, replaces and rolls nodes as soon as the program's commands allow it.
-    ObedientOperator: "obedient_operator", Lives, 3, 0..=500;
     /// A machine loses power and closes no connection. Its clients return after the grace period.
     PowerCut: "power_cut", Lives, 3, 28_000..=29_000;
     /// A node is drained. Its clients bind new sessions instead of resuming.
@@ -161,7 +159,7 @@ classes! {
 impl Class {
     /// Whether only the seeds of aged runs choose the class. One more class would give every other known seed other faults.
     pub fn is_for_aged_runs(self) -> bool {
-        matches!(self, Class::DiskRolledBack | Class::ObedientOperator)
+        self == Class::DiskRolledBack
     }
 
     /// For an outage: the time after which ready nodes must serve all rooms, although the fault lasts (I33).
@@ -281,7 +279,6 @@ impl Class {
             Class::WipedDisk | Class::OldBackup => losses::loss(self, dice),
             Class::Grow | Class::GrowWhileCut => members::growth(self, number, dice),
             Class::DiskRolledBack => rollback::rolled_back(dice),
-            Class::ObedientOperator => operator::obedient(dice),
             Class::Shrink => members::shrink(dice),
             Class::GreedyAccount => greedy::account(number),
             Class::ClockJump | Class::ClockDrift | Class::ClockYear => clocks::wrong(self, dice),

@@ -12,7 +12,6 @@ mod injector;
 mod lives;
 mod losses;
 mod members;
-mod operator;
 mod rollback;
 mod schedule;
 mod versions;

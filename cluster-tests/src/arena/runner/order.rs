@@ -36,15 +36,12 @@ pub const SAFETY: Duration = Duration::from_secs(15);
 /// The most classes of faults in one run. With more classes, each fault would last only a moment.
 const CLASSES_MAX: usize = 3;
 
-/// The faults of aged runs. Seeds take these in turn, and likewise [`AGED_NODES`], so 35 seeds in a row have every pair.
-const AGED_FAULTS: [&[Class]; 7] = [
+/// The faults of aged runs. Seeds take these in turn, and likewise [`AGED_NODES`], so 20 seeds in a row have every pair.
+const AGED_FAULTS: [&[Class]; 4] = [
     &[Class::DiskRolledBack, Class::PowerLossAll],
-    &[Class::ObedientOperator],
-    &[Class::ObedientOperator, Class::KillHome],
+    &[Class::WipedDisk, Class::KillHome],
+    &[Class::WipedDisk, Class::PowerLossAll],
     &[Class::DiskRolledBack, Class::RestartLoop],
-    &[Class::ObedientOperator],
-    &[Class::ObedientOperator, Class::PowerLossAll],
-    &[Class::ObedientOperator, Class::DiskRolledBack],
 ];
 const AGED_NODES: [u32; 5] = [7, 3, 4, 5, 6];
 
@@ -223,9 +220,9 @@ mod tests {
 
     #[test]
     fn aged_seeds_bring_both_classes_to_each_number_of_nodes() {
-        for class in [Class::DiskRolledBack, Class::ObedientOperator] {
+        for class in [Class::DiskRolledBack, Class::WipedDisk] {
             for nodes in 3..=7 {
-                let mut orders = (1..=35).map(Order::aged);
+                let mut orders = (1..=20).map(Order::aged);
                 assert!(orders.any(|order| order.nodes == nodes && order.faults.contains(&class)), "{class} on {nodes}");
             }
         }

@@ -14,12 +14,14 @@ pub const UPLOAD_SERVICE: &str = "upload.localhost";
 /// The value of the setting `files_url`.
 pub const FILES_URL: &str = "https://localhost/files";
 
-const ORIGIN: &str = "https://localhost";
+/// What a URL has before its path.
+pub const ORIGIN: &str = "https://localhost";
 const UPLOAD: &str = "urn:xmpp:http:upload:0";
 
 /// More headers than any response of a node has.
 const HEADERS_MAX: usize = 32;
 
+#[derive(Clone)]
 pub struct Slot {
     put_path: String,
     /// Whole lines.

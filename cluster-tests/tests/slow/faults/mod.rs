@@ -20,8 +20,7 @@ const HEALED_MAX: Duration = Duration::from_secs(90);
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// These classes move all replicas of a node, which takes long. They are tested only with `CONCLAVE_EVERY_FAULT`.
-const LONG: [Class; 6] =
-    [Class::OldBackup, Class::Grow, Class::Shrink, Class::GrowWhileCut, Class::DiskRolledBack, Class::ObedientOperator];
+const LONG: [Class; 5] = [Class::OldBackup, Class::Grow, Class::Shrink, Class::GrowWhileCut, Class::DiskRolledBack];
 
 /// `CONCLAVE_FAULTS` narrows the test to the classes that it names, separated by commas. Outages have runs of their own.
 #[test]
