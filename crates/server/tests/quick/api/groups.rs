@@ -53,7 +53,7 @@ const LIFE: &[Step] = &[
 
 const USED_ROOMS: &[Step] = &[
     ("POST /groups", r#"{"name": "a", "rooms": ["lab"]}"#, 200, ""),
-    ("POST /rooms/lab/messages", r#"{"body": "a secret"}"#, 201, ""),
+    ("POST /rooms/lab/messages", r#"{"body": "a secret"}"#, 204, ""),
     ("DELETE /groups/1", "", 200, ""),
     ("POST /groups", r#"{"name": "a", "rooms": ["lab"]}"#, 409, "already exists and is in use"),
     ("PATCH /rooms/lab", r#"{"options": {"keeparchive": "1"}}"#, 204, ""),
