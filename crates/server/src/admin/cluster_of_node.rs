@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::PAUSE_MAX;
 use super::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, Upgraded};
 use super::events::{self, NodeEvent};
-use super::node_states::{self, Gathered, witness};
+use super::node_states::{self, Gathered, handovers, witness};
 
 /// How often the cluster status is polled while a Raft group has no confirmed leader.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
@@ -103,7 +103,7 @@ pub(super) async fn cluster_status_now(node: &Node) -> ClusterStatus {
 }
 
 pub(super) async fn own_view(node: &Node) -> ClusterStatus {
-    let (gathered, mut inventories) = tokio::join!(node_states::gather(node.cluster.raft()), inventories(node));
+    let (gathered, mut inventories) = tokio::join!(gather_past_handovers(node), inventories(node));
     let Gathered { groups: mut by_leaders, nodes: mut answered } = gathered;
     let me = node.cluster.me().borrow().node;
     answered.insert(me, Some(NodeFigures::of(node).await));
@@ -131,6 +131,14 @@ pub(super) async fn own_view(node: &Node) -> ClusterStatus {
 
     let groups = std::iter::once(of_meta).chain(shards).collect();
     ClusterStatus::new(meta.cluster().to_owned(), me, meta.feature_level(), nodes, groups)
+}
+
+async fn gather_past_handovers(node: &Node) -> Gathered {
+    let meta = node.cluster.meta().borrow().clone();
+    let of_shards = (0..meta.shards()).map(|shard| meta.placement(shard).map(|at| at.voters.clone()).unwrap_or_default());
+    let voters: Vec<Vec<u32>> = std::iter::once(meta.meta_voters()).chain(of_shards).collect();
+
+    handovers::await_leaders(&voters, || node_states::gather(node.cluster.raft())).await
 }
 
 /// Asks all running nodes what their replicas have.

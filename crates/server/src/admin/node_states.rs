@@ -1,6 +1,7 @@
 //! Collects the state of all nodes and groups. Each node reports on itself and on the groups that it leads; see
 //! `proto/standing.proto`.
 
+pub(super) mod handovers;
 mod installed;
 pub(super) mod witness;
 
