@@ -111,10 +111,13 @@ impl wire::raft_server::Raft for Service {
             return Ok(Response::new(wire::VoteReply { unknown_group: true, ..Default::default() }));
         };
         let mut vote = codec::read_vote_request(&request).map_err(malformed)?;
-        // A voter normally refuses to vote if it recently heard from its leader. A transfer overrides that rule, and so does this
-        // node's own proof that the leader is dead. The candidate's claim of a death is not enough.
-        let overrides_lease = request.transfer || failover::leader_is_dead(&replica, caller.node).await;
-        vote.leadership_transfer_from = overrides_lease.then(|| replica.vote());
+
+        // A voter normally refuses to vote if it recently heard from its leader. A transfer overrides that rule, unless an earlier
+        // leader began it. So does this node's own proof that the leader is dead. The candidate's claim of a death is not enough.
+        let followed = replica.vote();
+        let is_transfer = request.transfer && vote.leadership_transfer_from.is_none_or(|from| from >= followed);
+        let overrides_lease = is_transfer || failover::leader_is_dead(&replica, caller.node).await;
+        vote.leadership_transfer_from = overrides_lease.then_some(followed);
         if replica.forgot_more_than(vote.last_log_id) || !is_free_to_vote(&replica, overrides_lease) {
             return Ok(Response::new(self.not_granted(&replica)));
         }

@@ -199,12 +199,15 @@ pub(crate) fn write_vote_request(group: u32, request: &VoteRequest<Types>) -> wi
         vote: Some(write_vote(&request.vote)),
         last: request.last_log_id.as_ref().map(write_log_id),
         transfer: request.leadership_transfer_from.is_some(),
+        transfer_from: request.leadership_transfer_from.as_ref().map(write_vote),
     }
 }
 
-/// Leaves `request.transfer` to the caller, who knows the leader whose lease it overrides.
+/// Leaves `request.transfer` to the caller. An older version sets it without naming the leader.
 pub(crate) fn read_vote_request(request: &wire::VoteRequest) -> Result<VoteRequest<Types>, Malformed> {
-    Ok(VoteRequest::new(read_vote(request.vote.as_ref())?, request.last.as_ref().map(read_log_id)))
+    let mut read = VoteRequest::new(read_vote(request.vote.as_ref())?, request.last.as_ref().map(read_log_id));
+    read.leadership_transfer_from = request.transfer_from.map(|from| read_vote(Some(&from))).transpose()?;
+    Ok(read)
 }
 
 pub(crate) fn write_vote_reply(response: &VoteResponse<Types>, synced: u64) -> wire::VoteReply {

@@ -88,11 +88,9 @@ async fn confirmed(replica: &Replica) {
     }
 }
 
-/// Wakes every `LeaderWatch` of this replica if it is the Raft leader but has lost its majority.
-pub(super) fn tell_if_unconfirmed(replica: &Replica) {
-    if matches!(view(replica), View::Unconfirmed) {
-        replica.leading_changed.notify_waiters();
-    }
+/// Whether this replica is the Raft leader, but has lost its majority.
+pub(super) fn is_unconfirmed(replica: &Replica) -> bool {
+    matches!(view(replica), View::Unconfirmed)
 }
 
 /// Returns what this replica knows about the leader. It reports itself as the leader only while no other node can win an

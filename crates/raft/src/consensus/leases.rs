@@ -25,6 +25,8 @@ pub(crate) struct Leases {
     pub is_proving: bool,
     /// When this replica sent the pending liveness check to openraft's core task; `None` if no check is pending.
     pub core_asked: Option<Instant>,
+    /// The voters to which a leader without a majority sends nothing, so that their leases expire.
+    pub released: BTreeSet<NodeId>,
 }
 
 /// What a follower knows of its leader.
@@ -51,7 +53,16 @@ struct Got {
 
 impl Leases {
     pub fn new(timing: Timing) -> Leases {
-        Leases { timing, heard: None, got: BTreeMap::new(), supported: None, excused: None, is_proving: false, core_asked: None }
+        Leases {
+            timing,
+            heard: None,
+            got: BTreeMap::new(),
+            supported: None,
+            excused: None,
+            is_proving: false,
+            core_asked: None,
+            released: BTreeSet::new(),
+        }
     }
 
     /// Records that openraft accepted an append that arrived at time `at`. Returns true if the append came from a new leader.

@@ -3,6 +3,8 @@
 mod barrier;
 mod calls;
 mod codec;
+#[cfg(test)]
+mod elections;
 mod failover;
 mod fork;
 #[cfg(test)]

@@ -123,6 +123,14 @@ impl Link {
         reply.map_err(|_| self.unreachable("no response to a heartbeat"))?
     }
 
+    /// Fails while this leader must let the peer's lease expire.
+    fn check_not_released(&self) -> Result<(), Unreachable<Types>> {
+        if held(&self.network.leases).released.contains(&self.target) {
+            return Err(self.unreachable("this leader is connected to no majority"));
+        }
+        Ok(())
+    }
+
     fn observe(&self, synced: u64) {
         self.network.transport.observe(self.target, synced);
     }
@@ -170,6 +178,8 @@ impl RaftNetworkV2<Types> for Link {
         option: RPCOption,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
         use wire::append_reply::Outcome;
+        self.check_not_released()?;
+
         let last = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
         if self.is_for_heartbeats && held(&self.network.leases).excuse(self.target, rpc.vote, Instant::now()) {
             return Ok(Ok(last));

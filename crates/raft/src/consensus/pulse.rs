@@ -13,7 +13,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::calls::Replicas;
 use super::replica::Replica;
-use super::types::{Types, Vote, instant};
+use super::types::{Types, Vote, instant, is_majority};
 use super::{codec, failover, leadership, transfer};
 use crate::node::{Inner, held};
 use crate::opaque::Opaque;
@@ -46,6 +46,8 @@ pub(crate) async fn run(node: Opaque<Inner>) {
             if let Some((vote, since)) = missed {
                 tasks::spawn(fail_over(node.clone(), replica.clone(), vote, since));
             }
+
+            check_quorum(&replica);
             if lead(&replica, now, &mut pulses) && count % CORE_ASKED_EVERY == 0 {
                 ask_core(replica, now);
             }
@@ -75,6 +77,31 @@ async fn fail_over(node: Opaque<Inner>, replica: Arc<Replica>, vote: Vote, since
     }
 }
 
+/// Wakes the watchers of a leader that has lost its majority, and decides to which voters it falls silent.
+///
+/// openraft's `quorum_loss_probe_interval` cannot do this. Pulses bypass openraft, so it would take an idle leader for a lost one.
+fn check_quorum(replica: &Replica) {
+    let mut released = BTreeSet::new();
+    if leadership::is_unconfirmed(replica) {
+        replica.leading_changed.notify_waiters();
+        released = connected_minority(replica);
+    }
+    replica.leases().released = released;
+}
+
+/// The voters that this node is connected to, itself included; empty if they are a majority. A voter that hears a leader votes
+/// for no other node, and the other voters may need its vote.
+fn connected_minority(replica: &Replica) -> BTreeSet<NodeId> {
+    let members = replica.server.borrow_watched().membership_config.clone();
+    let is_connected = |node: &u64| *node == replica.node.0 || replica.transport.is_connected(NodeId(*node));
+    let connected: BTreeSet<u64> = members.voter_ids().filter(is_connected).collect();
+
+    if members.get_joint_config().iter().all(|voters| is_majority(&connected, voters)) {
+        return BTreeSet::new();
+    }
+    connected.into_iter().map(NodeId).collect()
+}
+
 /// If this replica leads, adds its group to the pulse for each follower, and triggers a heartbeat if a follower has no lease.
 /// Returns whether it added the group.
 fn lead(replica: &Arc<Replica>, now: Instant, pulses: &mut BTreeMap<NodeId, Named>) -> bool {
@@ -87,7 +114,6 @@ fn lead(replica: &Arc<Replica>, now: Instant, pulses: &mut BTreeMap<NodeId, Name
         let others = metrics.replication.iter().flatten().filter(|(node, _)| **node != replica.node.0);
         (vote, others.map(|(node, matched)| (NodeId(*node), metrics.cluster_committed.min(*matched))).collect::<Vec<_>>())
     };
-    leadership::tell_if_unconfirmed(replica);
     let hangs = replica.leases().core_asked.is_some_and(|asked| now > asked + replica.timing.election_max);
     if hangs || replica.is_leaving() || followers.is_empty() {
         return false;
@@ -96,6 +122,10 @@ fn lead(replica: &Arc<Replica>, now: Instant, pulses: &mut BTreeMap<NodeId, Name
     // and does not retry it.
     let mut needs_heartbeat = replica.leases().is_proving;
     for (peer, committed) in followers {
+        if replica.leases().released.contains(&peer) {
+            continue;
+        }
+
         let holds = replica.leases().holds(peer, vote, now);
         needs_heartbeat |= !holds && !replica.transport.is_dead(peer) && !has_just_answered(replica, peer, now);
         let committed = committed.as_ref().map(codec::write_log_id);

@@ -1,8 +1,9 @@
-//! A test cluster: four nodes in one process on loopback. The first three are the voters of one group.
+//! A test cluster: nodes in one process on loopback. Usually there are four, and the first three are the voters of one group.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
@@ -10,7 +11,7 @@ use tokio::net::TcpListener;
 use crate::transport::tests::authority::TrialCa;
 use crate::transport::tests::line::{NearEnd, SlowLine};
 use crate::transport::tests::settings;
-use crate::{Applied, Group, GroupId, Leader, NodeId, RaftNode, Step};
+use crate::{Applied, Group, GroupId, Leader, Leadership, NodeId, RaftNode, Step};
 
 const GROUP: GroupId = GroupId(1);
 
@@ -21,6 +22,7 @@ const LIMIT: Duration = Duration::from_secs(30);
 pub(super) struct Trial {
     pub nodes: BTreeMap<u64, RaftNode>,
     pub groups: BTreeMap<u64, Group>,
+    addresses: BTreeMap<NodeId, String>,
     _lines: Vec<NearEnd>,
     _root: TempDir,
 }
@@ -32,9 +34,15 @@ impl Trial {
 
     /// Starts a cluster in which the listed nodes are reached over slow links.
     pub async fn start_behind(behind: &[(u64, SlowLine)]) -> Trial {
+        let mut trial = Self::without_groups(4, behind).await;
+        trial.groups = trial.create(GROUP, &[1, 2, 3], &[4]).await.0;
+        trial
+    }
+
+    pub async fn without_groups(count: u64, behind: &[(u64, SlowLine)]) -> Trial {
         let (root, authority) = (tempfile::tempdir().unwrap(), TrialCa::new());
         let (mut nodes, mut addresses) = (BTreeMap::new(), BTreeMap::new());
-        for id in 1..=4 {
+        for id in 1..=count {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             addresses.insert(NodeId(id), listener.local_addr().unwrap().to_string());
             let settings = settings(&root.path().join(id.to_string()), authority.identity("trial", NodeId(id)));
@@ -47,14 +55,30 @@ impl Trial {
             lines.push(line);
         }
         nodes.values().for_each(|node| node.set_peers(addresses.clone(), None));
+        Trial { nodes, groups: BTreeMap::new(), addresses, _lines: lines, _root: root }
+    }
+
+    /// Creates a group at its first voter. The nodes in `spare` run it too, but are no members yet.
+    pub async fn create(&self, id: GroupId, voters: &[u64], spare: &[u64]) -> TrialGroup {
+        let voter_ids: Vec<NodeId> = voters.iter().copied().map(NodeId).collect();
         let mut groups = BTreeMap::new();
-        for (id, node) in nodes.iter().rev() {
-            let started = if *id == 1 { node.create(GROUP, &[1, 2, 3].map(NodeId)).await } else { node.start(GROUP).await };
+        for number in voters.iter().chain(spare).rev() {
+            let node = &self.nodes[number];
+            let started = if *number == voters[0] { node.create(id, &voter_ids).await } else { node.start(id).await };
             let (group, applied) = started.unwrap();
             tokio::spawn(follow(applied));
-            groups.insert(*id, group);
+            groups.insert(*number, group);
         }
-        Trial { nodes, groups, _lines: lines, _root: root }
+        TrialGroup(groups)
+    }
+
+    /// Connects the pairs of nodes that `are_linked` accepts, and disconnects all others.
+    pub fn set_links(&self, are_linked: impl Fn(u64, u64) -> bool) {
+        for (number, node) in &self.nodes {
+            let mut peers = self.addresses.clone();
+            peers.retain(|peer, _| are_linked(*number, peer.0));
+            node.set_peers(peers, None);
+        }
     }
 
     /// Waits for a leader that has committed the initial membership, and returns its id. Only then can the membership change.
@@ -105,6 +129,42 @@ impl Trial {
         for node in self.nodes.values() {
             node.shutdown().await;
         }
+    }
+}
+
+/// The replicas of one group, by node.
+pub(super) struct TrialGroup(pub BTreeMap<u64, Group>);
+
+impl TrialGroup {
+    /// Repeats `attempt` at the current leader until it gives a result. Fails the test on a timeout.
+    pub async fn at_leader<T>(&self, what: &str, attempt: impl AsyncFn(&Group, Leadership) -> Option<T>) -> T {
+        let deadline = Instant::now() + 2 * LIMIT;
+        while Instant::now() < deadline {
+            for group in self.0.values() {
+                if let Leader::Us(leadership) = group.leader().now()
+                    && let Some(result) = attempt(group, leadership).await
+                {
+                    return result;
+                }
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        panic!("{what}: not within {:?}; {:?}", 2 * LIMIT, self.0.values().map(Group::status).collect::<Vec<_>>());
+    }
+
+    pub async fn commit(&self, what: &str) -> u64 {
+        self.at_leader(what, async |group, leadership| group.propose(leadership, Bytes::from("x")).await.ok()).await
+    }
+
+    pub async fn make_leader(&self, node: u64) {
+        let hand_over = async |group: &Group, leadership: Leadership| {
+            if leadership.node() == NodeId(node) {
+                return Some(());
+            }
+            let _ = group.transfer(Some(NodeId(node)), Vec::new()).await;
+            None
+        };
+        self.at_leader("the chosen node leads", hand_over).await;
     }
 }
 

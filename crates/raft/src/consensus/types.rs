@@ -1,5 +1,6 @@
 //! openraft's type configuration, and short aliases for its types.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use bytes::Bytes;
@@ -42,4 +43,9 @@ pub(crate) type ServerMetrics = alias::WatchReceiverOf<Types, openraft::metrics:
 pub(crate) fn instant(at: openraft::metrics::SerdeInstant<openraft::TokioInstant>) -> tokio::time::Instant {
     let now = tokio::time::Instant::now();
     now - openraft::Instant::elapsed(&*at)
+}
+
+/// Whether `nodes` include a majority of `voters`.
+pub(crate) fn is_majority<T: Ord>(nodes: &BTreeSet<T>, voters: &BTreeSet<T>) -> bool {
+    voters.intersection(nodes).count() * 2 > voters.len()
 }

@@ -172,6 +172,11 @@ impl Transport {
         self.local.deaths.subscribe()
     }
 
+    /// Whether this node's connection to a peer is up.
+    pub fn is_connected(&self, node: NodeId) -> bool {
+        self.peers.get(node).is_some_and(|peer| peer.is_connected())
+    }
+
     /// Whether a peer is proven dead. The peer counts as alive again once either node connects to the other.
     pub fn is_dead(&self, node: NodeId) -> bool {
         self.peers.get(node).is_some_and(|peer| peer.is_dead())

@@ -141,6 +141,8 @@ impl Link {
     }
 
     async fn send_chunk(&self, chunk: SnapshotChunk) -> Result<SnapshotReply, RPCError<Types>> {
+        self.check_not_released()?;
+
         let _turn = self.network.transport.turn(self.target, chunk.bytes.len()).await;
         let request = limited(chunk, DELIVERY_MAX);
         self.call(RPCTypes::InstallSnapshot, DELIVERY_MAX, |mut client| async move { client.send_snapshot(request).await }).await
