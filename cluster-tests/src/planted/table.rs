@@ -405,6 +405,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I26", command: "--test quick an_untaken_message" }],
     },
     Planted {
+        name: "voters-unproven",
+        what: "A leader changes the voters without testing the disks of the future ones.",
+        proofs: &[Proof::Test { promise: "I33", command: "--lib a_change_to_unproven_voters" }],
+    },
+    Planted {
         name: "whisper-astray",
         what: "A private message goes to the occupant next to its receiver.",
         proofs: &[simulated("a_private_message_reaches_its_occupant_alone", 0, "I19"), judged(Whispers, 0, "I19")],

@@ -76,7 +76,8 @@ impl Group {
         Box::pin(async move { consensus::add_learner(&self.0, node).await })
     }
 
-    /// Gives a learner a vote, once it has caught up.
+    /// Gives a learner a vote, once it has caught up. Like every change of voters, this fails with
+    /// [`GroupRefusal::VotersNotReady`] unless a majority of the future voters store a test entry.
     pub fn promote(&self, node: NodeId) -> Later<'_, Result<(), NotCommitted>> {
         Box::pin(async move { consensus::promote(&self.0, node).await })
     }
@@ -155,6 +156,8 @@ pub struct ReplicaStatus {
     pub matched: BTreeMap<NodeId, Option<u64>>,
     /// On the leader: the replicas whose application loads its state or is far behind its log. They could not serve as leader.
     pub applying: BTreeSet<NodeId>,
+    /// On the leader: the replicas that held up the last attempt to change the voters, because they stored no entry.
+    pub stalled: Vec<NodeId>,
     /// On the leader: the time since each other replica last answered. Replicas that never answered are absent.
     pub silent_for: BTreeMap<NodeId, Duration>,
     /// On the leader: the time since a majority last confirmed its leadership.

@@ -45,6 +45,7 @@ pub(crate) struct Inner {
     pub began: Instant,
     /// The leaders that were replaced for their silence, until [`RaftNode::take_silent_leaders`] returns them.
     pub silent_leaders: Mutex<BTreeSet<NodeId>>,
+    pub low_scored: Arc<Mutex<BTreeSet<NodeId>>>,
     pub stop: CancellationToken,
 }
 
@@ -96,6 +97,7 @@ impl RaftNode {
                 failure,
                 began,
                 silent_leaders: Mutex::default(),
+                low_scored: Arc::default(),
                 stop,
             };
             let node = Self(Opaque::new(inner));
@@ -139,6 +141,11 @@ impl RaftNode {
     /// authenticate at these addresses too.
     pub fn set_hints(&self, peer: NodeId, addresses: Vec<String>) {
         self.0.transport.set_hints(peer, addresses);
+    }
+
+    /// Sets the peers whose links or disk are worse than this node's. A leader that leaves its group hands over to none of them.
+    pub fn set_low_scored(&self, peers: BTreeSet<NodeId>) {
+        *held(&self.0.low_scored) = peers;
     }
 
     /// The connection status of each peer.

@@ -36,6 +36,15 @@ pub enum GroupRefusal {
     /// The group's membership does not allow the request; the string says why.
     #[error("{0}")]
     Membership(String),
+    /// After this change of voters, the group would have no working majority, or no sound leader.
+    #[error(
+        "the change of voters waits for {}: check the disks and links there",
+        .lagging.iter().map(|node| format!("node {node}")).collect::<Vec<_>>().join(" and ")
+    )]
+    VotersNotReady {
+        /// The future voters that did not store a test entry in time, or whose score is too low to succeed a leaving leader.
+        lagging: Vec<NodeId>,
+    },
     /// The group has been stopped on this node, or has failed; the text says why.
     #[error("the group is not running on this node: {0}")]
     Stopped(String),

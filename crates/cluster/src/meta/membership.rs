@@ -22,6 +22,8 @@ pub struct GroupView {
     pub reached: BTreeSet<u32>,
     /// The nodes that have nearly all of the log.
     pub caught_up: BTreeSet<u32>,
+    /// The nodes that held up the last attempt to change the voters, for example by a hung disk.
+    pub stalled: BTreeSet<u32>,
     /// The zones of the nodes.
     pub zones: Zones,
 }
@@ -46,27 +48,8 @@ pub enum MembershipStep {
 
 impl GroupView {
     /// The next membership change. `None` if no change is needed, or if the leader must wait for a node. A node is removed only
-    /// after its replacement has caught up. The leader must also reach a majority of the remaining voters.
+    /// after its replacement has caught up. Raft refuses a step that would leave no working majority.
     pub fn next_step(&self) -> Option<MembershipStep> {
-        self.wanted_step().filter(|step| self.majority_is_reached(*step))
-    }
-
-    /// Whether the leader can reach a majority of the voters that the group would have after `step`.
-    fn majority_is_reached(&self, step: MembershipStep) -> bool {
-        let mut voters = self.voters.clone();
-        match step {
-            MembershipStep::AddLearner(_) => {}
-            MembershipStep::Promote(new) => drop(voters.insert(new)),
-            MembershipStep::Replace { old, new } => {
-                voters.remove(&old);
-                voters.insert(new);
-            }
-            MembershipStep::Remove(old) => drop(voters.remove(&old)),
-        }
-        voters.intersection(&self.reached).count() * 2 > voters.len()
-    }
-
-    fn wanted_step(&self) -> Option<MembershipStep> {
         let belongs = |node: &u32| self.voters.contains(node) || self.learners.contains(node);
         let wanted = || self.wanted_voters.iter().chain(&self.wanted_learners);
         if let Some(new) = wanted().find(|node| !belongs(node) && self.reached.contains(node)) {
@@ -93,11 +76,12 @@ impl GroupView {
         }
     }
 
-    /// The next voter to remove. Unreachable nodes come first, then those in the zone of `incoming`, and the leader last.
+    /// The next voter to remove. Unreachable and stalled nodes come first, then those in the zone of `incoming`, and the leader
+    /// last.
     fn outgoing(&self, incoming: Option<u32>) -> Option<u32> {
         let shares_zone = |node: u32| incoming.is_some_and(|new| self.zones.are_together(node, new));
         let out = self.voters.difference(&self.wanted_voters).copied();
-        out.min_by_key(|node| (self.reached.contains(node), !shares_zone(*node), *node == self.me))
+        out.min_by_key(|node| (self.reached.contains(node), !self.stalled.contains(node), !shares_zone(*node), *node == self.me))
     }
 }
 
@@ -203,11 +187,11 @@ mod tests {
     }
 
     #[test]
-    fn nobody_goes_without_whom_no_majority_is_reached() {
-        let one_is_away = GroupView { me: 3, reached: set(&[2, 3]), ..view(&[1, 2, 3], &[1, 3]) };
-        assert_eq!(one_is_away.next_step(), None);
-        let back = GroupView { reached: set(&[1, 2, 3]), ..one_is_away };
-        assert_eq!(back.next_step(), Some(MembershipStep::Remove(2)));
+    fn a_stalled_voter_goes_before_the_one_whose_removal_it_holds_up() {
+        let sound = GroupView { reached: set(&[1, 2, 3]), ..view(&[1, 2, 3], &[1]) };
+        assert_eq!(sound.next_step(), Some(MembershipStep::Remove(2)));
+        let hung = GroupView { stalled: set(&[3]), ..sound };
+        assert_eq!(hung.next_step(), Some(MembershipStep::Remove(3)));
     }
 
     #[test]

@@ -144,6 +144,7 @@ fn view(inner: &Inner, meta: &Meta, shard: Option<u16>, status: &ReplicaStatus) 
         wanted_learners,
         reached: reached(inner),
         caught_up: caught_up(inner, status),
+        stalled: numbers(&status.stalled),
         zones: meta.zones(),
     })
 }

@@ -16,12 +16,23 @@ use super::{Inner, raft_id};
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 pub(super) async fn follow(inner: Arc<Inner>) {
+    inner.spawn(share_low_scores(inner.clone()));
+
     let mut verdicts = inner.scoreboard.verdict.subscribe();
     while verdicts.wait_for(|verdict| !verdict.successors.is_empty()).await.is_ok() {
         for (group, shard) in local_groups(&inner).filter(|(group, _)| leads(group)) {
             inner.spawn(step_down(inner.clone(), group, shard));
         }
         sleep(AGAIN_AFTER).await;
+    }
+}
+
+/// Tells Raft which peers must not succeed this node when it leaves a group.
+async fn share_low_scores(inner: Arc<Inner>) {
+    let mut verdicts = inner.scoreboard.verdict.subscribe();
+    verdicts.mark_changed();
+    while verdicts.changed().await.is_ok() {
+        inner.raft.set_low_scored(verdicts.borrow_and_update().lower.iter().copied().map(raft_id).collect());
     }
 }
 

@@ -100,7 +100,6 @@ async fn a_lease_passes_no_barrier_and_ends_in_time() {
 
 #[test]
 fn a_pulse_that_is_trusted_too_long_is_found() {
-    let mut test = std::process::Command::new(std::env::current_exe().unwrap());
-    let ran = test.arg("a_lease_passes_no_barrier_and_ends_in_time").env(planted::PULSE_TRUSTED, "").output().unwrap();
-    assert!(String::from_utf8_lossy(&ran.stdout).contains("right: Nobody"), "{ran:?}");
+    let output = planted::output_of_test("a_lease_passes_no_barrier_and_ends_in_time", planted::PULSE_TRUSTED);
+    assert!(output.contains("right: Nobody"), "{output}");
 }

@@ -1,5 +1,5 @@
-//! Changes to a Raft group's voters and learners. They run one at a time and are committed through the log. No change leaves the
-//! group without a majority of voters that have caught up.
+//! Changes to a Raft group's voters and learners. They run one at a time and are committed through the log. Each change of voters
+//! first passes the [`gate`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tokio::sync::MutexGuard;
 
 use super::proposal::not_committed;
 use super::replica::Replica;
-use super::{pulse, transfer};
+use super::{gate, pulse, transfer};
 use crate::{GroupRefusal, NodeId, NotCommitted};
 
 type Change = ChangeMembers<u64, EmptyNode>;
@@ -47,14 +47,13 @@ pub(crate) async fn promote(replica: &Arc<Replica>, node: NodeId) -> Result<(), 
         return Err(refused(format!("node {node} is not a learner of this group: add it as a learner first")));
     }
     caught_up(replica, node).await?;
-    change(replica, Change::AddVoterIds(BTreeSet::from([node.0])), true).await
+    change_voters(replica, None, Some(node)).await
 }
 
 /// Replaces a voter with a learner in one change, once the learner has caught up.
 pub(crate) async fn replace(replica: &Arc<Replica>, old: NodeId, new: NodeId) -> Result<(), NotCommitted> {
-    hand_over_if_us(replica, old).await?;
     let _alone = begin(replica).await?;
-    let (mut voters, nodes) = members(replica);
+    let (voters, nodes) = members(replica);
     if !voters.contains(&old) {
         return Err(refused(format!("node {old} is not a voter of this group")));
     }
@@ -65,22 +64,19 @@ pub(crate) async fn replace(replica: &Arc<Replica>, old: NodeId, new: NodeId) ->
         return Err(refused(format!("node {new} is not a learner of this group: add it as a learner first")));
     }
     caught_up(replica, new).await?;
-    voters.remove(&old);
-    voters.insert(new);
-    change(replica, Change::ReplaceAllVoters(voters.iter().map(|node| node.0).collect()), false).await
+    change_voters(replica, Some(old), Some(new)).await
 }
 
 /// Removes a voter or learner. If `node` is this leader itself, it only transfers its leadership and returns `NotLeader`, so that
 /// the caller retries at the new leader.
 pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommitted> {
-    hand_over_if_us(replica, node).await?;
     let _alone = begin(replica).await?;
     let (voters, nodes) = members(replica);
     if voters.contains(&node) {
         if voters.len() == 1 {
             return Err(refused(format!("node {node} is the last voter of this group")));
         }
-        change(replica, Change::RemoveVoters(BTreeSet::from([node.0])), false).await
+        change_voters(replica, Some(node), None).await
     } else if nodes.contains(&node) {
         change(replica, Change::RemoveNodes(BTreeSet::from([node.0])), false).await
     } else {
@@ -90,6 +86,10 @@ pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId) -> Result<(), N
 
 pub(crate) async fn check_voters(replica: &Arc<Replica>, seen: &[NodeId]) -> Result<(), NotCommitted> {
     let _alone = begin(replica).await?;
+    check_unchanged(replica, seen)
+}
+
+fn check_unchanged(replica: &Replica, seen: &[NodeId]) -> Result<(), NotCommitted> {
     if replica.voters() != seen {
         return Err(refused("the voters have changed meanwhile: check the group's members and retry"));
     }
@@ -121,14 +121,38 @@ fn members(replica: &Replica) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
     (voters, nodes)
 }
 
-/// If `leaving` is this node and this node leads, transfers the leadership and returns `NotLeader`. A leader must not remove
-/// itself, because the group needs a leader to commit the removal.
-async fn hand_over_if_us(replica: &Arc<Replica>, leaving: NodeId) -> Result<(), NotCommitted> {
-    if leaving != replica.node || replica.heard_leader() != Some(replica.node) || members(replica).0.len() == 1 {
-        return Ok(());
+/// Removes the voter `old`, and adds `new`. A leader that leaves only hands over, and its successor passes the gate again.
+async fn change_voters(replica: &Arc<Replica>, old: Option<NodeId>, new: Option<NodeId>) -> Result<(), NotCommitted> {
+    check_is_member(replica)?;
+
+    let planned_from = replica.voters();
+    let future = planned_from.iter().copied().filter(|voter| Some(*voter) != old).chain(new).collect();
+    let successors = gate::pass(replica, &future).await?;
+
+    // Another node may have led during the wait.
+    check_unchanged(replica, &planned_from)?;
+    match successors {
+        Some(successors) => {
+            hand_over(replica, planned_from.into_iter().filter(|node| !successors.contains(node)).collect()).await
+        }
+        None => change(replica, Change::ReplaceAllVoters(future.iter().map(|node| node.0).collect()), false).await,
     }
-    let leader = transfer::transfer(replica, None, Vec::new()).await?;
+}
+
+/// Transfers the leadership, and returns `NotLeader`. A leader must not remove itself, because the group needs a leader to commit
+/// the removal.
+async fn hand_over<T>(replica: &Arc<Replica>, barred: Vec<NodeId>) -> Result<T, NotCommitted> {
+    let leader = transfer::transfer(replica, None, barred).await?;
     Err(GroupRefusal::NotLeader { leader: Some(leader) }.into())
+}
+
+/// This node may have been elected while its removal from the group was in flight. It then leads briefly without being a member.
+/// If it proposed a membership change in that state, openraft would stop the replica.
+fn check_is_member(replica: &Replica) -> Result<(), NotCommitted> {
+    if !members(replica).1.contains(&replica.node) {
+        return Err(refused("this node is no longer a member: retry with the next leader"));
+    }
+    Ok(())
 }
 
 async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommitted> {
@@ -157,12 +181,7 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
     .await;
     match waited {
         Ok(outcome) => Ok(outcome?),
-        Err(_) => {
-            let behind = lag(&replica.raft.metrics().borrow_watched());
-            let why =
-                format!("node {node} is {behind} entries behind and is not catching up: check that it is running and reachable");
-            Err(refused(why))
-        }
+        Err(_) => Err(refused(format!("node {node} is not catching up: check that it is running and reachable"))),
     }
 }
 
@@ -192,7 +211,7 @@ pub(crate) async fn follow_changes(replica: Arc<Replica>) {
 async fn finish(replica: &Arc<Replica>) -> Result<bool, NotCommitted> {
     let Some(voters) = voters_in_the_end(replica) else { return Ok(false) };
     if !voters.contains(&replica.node.0) {
-        hand_over_if_us(replica, replica.node).await?;
+        return hand_over(replica, Vec::new()).await;
     }
     change(replica, Change::AddVoterIds(BTreeSet::new()), false).await?;
     Ok(true)
@@ -203,11 +222,7 @@ async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), N
 
     let said_by = || *replica.raft.server_metrics().borrow_watched().membership_config.log_id();
     let before = said_by();
-    // This node may have been elected while its removal from the group was in flight. It then leads briefly without being a
-    // member. If it proposed a membership change in that state, openraft would stop the replica.
-    if !members(replica).1.contains(&replica.node) {
-        return Err(refused("this node is no longer a member: retry with the next leader"));
-    }
+    check_is_member(replica)?;
     pulse::wake(replica).await;
     let still = [
         // Make the change fail if the leadership has changed. This node leads, so its own vote identifies the current leadership.

@@ -7,6 +7,7 @@ mod codec;
 mod elections;
 mod failover;
 mod fork;
+mod gate;
 #[cfg(test)]
 mod idle_groups;
 #[cfg(test)]

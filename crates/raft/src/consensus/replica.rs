@@ -43,6 +43,10 @@ pub(crate) struct Replica {
     pub executed: Executed,
     /// On the leader: the followers that were still applying when they last answered a pulse.
     pub applying: std::sync::Mutex<BTreeSet<NodeId>>,
+    /// See [`ReplicaStatus::stalled`].
+    pub stalled: std::sync::Mutex<Vec<NodeId>>,
+    /// See [`crate::RaftNode::set_low_scored`].
+    pub low_scored: Arc<std::sync::Mutex<BTreeSet<NodeId>>>,
     pub retention: std::sync::Mutex<Retention>,
     pub outgoing: LastOutgoing,
     pub for_backups: ForBackups,
@@ -189,6 +193,7 @@ pub(crate) fn status(replica: &Replica) -> ReplicaStatus {
         learners: membership.non_write_voter_ids().map(NodeId).collect(),
         matched,
         applying: held(&replica.applying).clone(),
+        stalled: held(&replica.stalled).clone(),
         silent_for,
         unconfirmed_for: leases.confirmed(metrics.vote, metrics.last_quorum_acked.map(instant)).map(|at| at.elapsed()),
         failure: metrics.running_state.as_ref().err().map(ToString::to_string),

@@ -106,6 +106,8 @@ pub(crate) async fn start(
         progress,
         executed: applied.executed.clone(),
         applying: Default::default(),
+        stalled: Default::default(),
+        low_scored: node.low_scored.clone(),
         retention: Default::default(),
         outgoing,
         for_backups: ForBackups::default(),
