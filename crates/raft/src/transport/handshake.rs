@@ -156,6 +156,12 @@ async fn check_both(
         return Err(refuse(stream, &refusal).await);
     }
 
+    // A clone must neither replace the record of its original, nor end this process by what it remembers of other clones. The
+    // refusal is not permanent, because a restarted peer looks the same until its old connection times out.
+    if peer.is_connected_to_other_than(&hello.life) {
+        return Err(refuse(stream, &Refusal::Duplicate(peer.node)).await);
+    }
+
     let seen = hello.remembered.as_ref().and_then(Remembered::from_wire);
     if let Some(seen) = seen
         && let Err(refusal) = check_self(local.node, &local.life, local.acquaintances.synced(), &seen)

@@ -169,6 +169,13 @@ impl Peer {
         matches!(self.standing.borrow().link, Link::Up(_))
     }
 
+    /// Whether our connection is up, and leads to a process other than the one with the id `life`.
+    pub fn is_connected_to_other_than(&self, life: &[u8]) -> bool {
+        let standing = self.standing.borrow();
+        let is_up = matches!(&standing.link, Link::Up(connection) if !connection.is_closed());
+        is_up && standing.met.as_ref().is_some_and(|met| met.life != life)
+    }
+
     pub fn is_dead(&self) -> bool {
         self.standing.borrow().dead.is_some()
     }

@@ -55,6 +55,11 @@ pub(super) enum Refusal {
          {acknowledged} before): an old copy was restored, or the disk lost writes. Start it as a new node under a new id."
     )]
     Opened { node: NodeId, incarnation: u64, opened_at: u64, acknowledged: u64 },
+    #[error(
+        "another process is connected as node {0}: after a restart, that ends within seconds. If this is a clone of a running \
+         node, stop it; to rehearse, restore a backup instead"
+    )]
+    Duplicate(NodeId),
     #[error("node {0} is shutting down")]
     Stopping(NodeId),
 }

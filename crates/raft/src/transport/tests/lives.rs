@@ -121,6 +121,33 @@ async fn both_come_back_and_meet_again() {
     }
 }
 
+#[tokio::test]
+async fn a_second_process_is_turned_away_until_the_connected_one_is_gone() {
+    let (first, one, second, two) = pair().await;
+    let original = one.memory.recall(TWO);
+
+    // The clone has met a clone of node 1, beside which the real one looks like an old copy.
+    let mut cloned = House { memory: Default::default(), ..two.again() };
+    cloned.address.set_port(0);
+    cloned.memory.peers.lock().unwrap().insert(ONE, Remembered { incarnation: 2, ..two.memory.recall(ONE).unwrap() });
+    let clone = cloned.open().await;
+    clone.meets(&[(ONE, one.address)]);
+
+    let reason = clone.refused(ONE).await;
+    assert!(reason.contains("another process is connected as node 2"), "{reason}");
+    assert_eq!(one.memory.recall(TWO), original);
+    assert_eq!(second.ask(ONE).await.unwrap(), "2.1");
+    for node in [&first, &second, &clone] {
+        assert_eq!(*node.transport.local.unfit.borrow(), None);
+    }
+
+    // Without that record, it looks like a restart.
+    cloned.memory.peers.lock().unwrap().clear();
+    second.transport.stop().await;
+    clone.connected(ONE).await;
+    assert_eq!(clone.ask(ONE).await.unwrap(), "2.2");
+}
+
 /// A pod that comes back on another machine dials the others at once; its name leads to the machine before for as long as resolvers remember it.
 #[tokio::test]
 async fn a_node_is_reached_where_it_calls_from_while_its_name_leads_elsewhere() {
