@@ -68,12 +68,7 @@ impl RaftNode {
             let replicas = Replicas::default();
             let snapshot_receiver = SnapshotReceiver::new(settings.dir.clone(), disk.log.clone());
             let failure = watch::Sender::new(None);
-            let service = Service {
-                replicas: replicas.clone(),
-                log: disk.log.clone(),
-                snapshots: snapshot_receiver.clone(),
-                failure: failure.clone(),
-            };
+            let service = Service { replicas: replicas.clone(), log: disk.log.clone(), snapshots: snapshot_receiver.clone() };
             let memory = Arc::new(PeerMemory(disk.log.clone()));
             let (identity, life) = (settings.identity.clone(), disk.life.clone());
             let transport =
@@ -156,6 +151,12 @@ impl RaftNode {
     /// The peers that came with an old or foreign data directory, and have not returned with their own since.
     pub fn refused_peers(&self) -> Vec<NodeId> {
         self.0.transport.refused_peers()
+    }
+
+    /// Whether `peer` has ever refused this node's entries or snapshot, because it has applied another history. No restart
+    /// changes that: nothing merges two histories.
+    pub fn has_forked(&self, peer: NodeId) -> bool {
+        consensus::has_forked(&self.0.disk.log, peer)
     }
 
     /// Reports each authenticated node that was rejected because [`RaftNode::set_peers`] did not list it. Such a node may be a

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use crate::consensus::History;
 use crate::data_dir::DataDir;
 use crate::log::Log;
 use crate::state::{StateStore, ValueView};
@@ -27,6 +28,7 @@ pub struct Stopped {
     log: Option<Log>,
     state: Option<StateStore>,
     replicas: BTreeMap<GroupId, Stored>,
+    histories: BTreeMap<GroupId, History>,
     faults: Vec<String>,
 }
 
@@ -54,7 +56,7 @@ impl Stopped {
         let log = Log::open(disk::log_settings(Sizes::default(), &data_dir));
         let log = log.map_err(|error| faults.push(format!("{error}; using only its checkpoints"))).ok();
         let state = StateStore::open(dir).map_err(|error| faults.push(format!("{error}; using only its log"))).ok();
-        let mut stopped = Stopped { data_dir, log, state, replicas: BTreeMap::new(), faults };
+        let mut stopped = Stopped { data_dir, log, state, replicas: BTreeMap::new(), histories: BTreeMap::new(), faults };
         stopped.find();
         Ok(stopped)
     }
@@ -116,6 +118,13 @@ impl Stopped {
         .flatten()
     }
 
+    /// A log index by which the two directories have applied different entries of `group`. Only their checkpoints count: later
+    /// entries may rightly differ, if they were never committed.
+    pub fn contradicts(&self, other: &Stopped, group: GroupId) -> Option<u64> {
+        let fork = self.histories.get(&group)?.fork_from(other.histories.get(&group)?)?;
+        Some(fork.ours.index.max(fork.theirs.index))
+    }
+
     fn has_checkpoint(&self, group: GroupId) -> bool {
         self.replicas.get(&group).is_some_and(|stored| stored.checkpoint.is_some())
     }
@@ -130,6 +139,9 @@ impl Stopped {
         let groups: std::collections::BTreeSet<u32> =
             logged.chain(notes.keys().copied()).filter(|group| *group < GroupId::RESERVED).collect();
         for group in groups {
+            let history = notes.get(&group).and_then(|(_, note)| consensus::decode_history(note.clone()).ok());
+            self.histories.insert(GroupId(group), history.unwrap_or_default());
+
             let note = notes.get(&group).and_then(|(_, note)| consensus::position(note.clone()).ok().flatten());
             let checkpoint = note.map(|(term, index)| Position { term, index });
             if let Some(last) = self.last_after(group, checkpoint).or(checkpoint) {

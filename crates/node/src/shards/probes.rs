@@ -161,7 +161,10 @@ impl Probes {
 
         for shift in SHIFTS.into_iter().cycle() {
             let peers = peers(cluster);
-            self.0.alarms.set(Alarm::PeerRefused, refused_peer(cluster, &peers));
+            let fork = forked_peer(cluster, &peers);
+            // The advice to replace a refused node does not hold after a fork.
+            self.0.alarms.set(Alarm::PeerRefused, refused_peer(cluster, &peers).filter(|_| fork.is_none()));
+            self.0.alarms.set(Alarm::TwoHistories, fork);
             self.judge_scores(cluster, &peers, archives);
 
             let commits_slowly = commits.take_mean(&mut commits_before) > COMMIT_SLOW;
@@ -238,6 +241,15 @@ fn refused_peer(cluster: &Cluster, members: &[u32]) -> Option<String> {
     Some(format!(
         "node {node} was refused, because its data directory lacks what it had acknowledged; start it on its current volume, or \
          run `conclave cluster remove {node}` and add a new node"
+    ))
+}
+
+/// The text of [`Alarm::TwoHistories`], if it is due.
+fn forked_peer(cluster: &Cluster, members: &[u32]) -> Option<String> {
+    let node = members.iter().find(|node| cluster.raft().has_forked(raft_id(**node)))?;
+    Some(format!(
+        "the cluster has two histories, and node {node} may have the only copy of acknowledged data; keep all data directories, \
+         and follow \"Two histories\" in docs/recovery.md"
     ))
 }
 

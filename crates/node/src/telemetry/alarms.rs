@@ -50,11 +50,13 @@ pub enum Alarm {
     LinkUnsteady,
     /// Another node came with an old or foreign data directory, and has neither returned with its own nor been removed.
     PeerRefused,
+    /// Another node has applied entries that contradict those of this node, and has not been removed.
+    TwoHistories,
     /// Client connections use all the file descriptors that the node allows them.
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 27] = [
+const NAMES: [(Alarm, &str); 28] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::DiskStalled, "disk_stalled"),
     (Alarm::CheckpointSlow, "checkpoint_slow"),
@@ -81,6 +83,7 @@ const NAMES: [(Alarm, &str); 27] = [
     (Alarm::LinkDown, "link_down"),
     (Alarm::LinkUnsteady, "link_unsteady"),
     (Alarm::PeerRefused, "peer_refused"),
+    (Alarm::TwoHistories, "two_histories"),
     (Alarm::OpenFiles, "open_files"),
 ];
 

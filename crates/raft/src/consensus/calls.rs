@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use futures_util::stream::{BoxStream, StreamExt as _};
-use tokio::sync::watch;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -50,8 +49,6 @@ pub(crate) struct Service {
     pub replicas: Replicas,
     pub log: Log,
     pub snapshots: Arc<SnapshotReceiver>,
-    /// Takes the reason why the node must exit.
-    pub failure: watch::Sender<Option<String>>,
 }
 
 fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
@@ -215,9 +212,8 @@ impl Service {
         let (request, came) = (codec::read_append(request).map_err(malformed)?, Instant::now());
 
         let ids = request.entries.iter().map(|entry| entry.log_id).chain(request.prev_log_id);
-        if let Err(reason) = fork::check(&replica, request.vote, ids) {
-            self.failure.send_replace(Some(reason));
-            return reply(Outcome::Failed("the follower has applied another history, and exits".to_owned()));
+        if let Err(refusal) = fork::check_entries(&replica, request.vote, ids) {
+            return reply(Outcome::Failed(refusal));
         }
 
         let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);

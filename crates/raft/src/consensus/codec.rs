@@ -8,7 +8,9 @@ use openraft::EmptyNode;
 use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest, VoteResponse};
 use prost::Message as _;
 
+use super::history::History;
 use super::types::{Entry, LeaderId, LogId, Membership, Payload, Proposal, SnapshotMeta, StoredMembership, Types, Vote};
+use crate::state::NOTE_BYTES_MAX;
 use crate::wire;
 
 /// The error for an invalid protobuf record, received from a peer or read from disk.
@@ -128,10 +130,25 @@ pub(crate) fn decode_vote(bytes: Bytes) -> Result<Vote, Malformed> {
     read_vote(Some(&wire::Vote::decode(bytes).map_err(|error| Malformed::new("vote", error))?))
 }
 
-/// Encodes the last log id and the membership, which are stored as the metadata of a checkpoint or snapshot.
-pub(crate) fn encode_applied(meta: &SnapshotMeta) -> Bytes {
-    let id = meta.last_log_id.as_ref().map(write_log_id);
-    wire::Applied { id, membership: Some(write_stored_membership(&meta.last_membership)) }.encode_to_vec().into()
+/// Encodes the metadata of a checkpoint or snapshot: the last log id, the membership, and as much of the history as fits.
+pub(crate) fn encode_applied(meta: &SnapshotMeta, history: &History) -> Bytes {
+    let mut applied = wire::Applied {
+        id: meta.last_log_id.as_ref().map(write_log_id),
+        membership: Some(write_stored_membership(&meta.last_membership)),
+        leaders: Vec::new(),
+    };
+    for skipped in 0.. {
+        applied.leaders = history.deltas(skipped);
+        if applied.encoded_len() <= NOTE_BYTES_MAX || applied.leaders.is_empty() {
+            break;
+        }
+    }
+    applied.encode_to_vec().into()
+}
+
+pub(crate) fn decode_history(note: Bytes) -> Result<History, Malformed> {
+    let applied = wire::Applied::decode(note).map_err(|error| Malformed::new("applied position", error))?;
+    Ok(History::from_deltas(&applied.leaders, applied.id.as_ref().map(read_log_id)))
 }
 
 pub(crate) fn decode_applied(bytes: Bytes) -> Result<SnapshotMeta, Malformed> {
@@ -147,7 +164,7 @@ pub(crate) fn alone_at(purged: Bytes, node: crate::NodeId) -> Result<Bytes, Malf
     let id = decode_log_id(purged)?;
     let membership = Membership::new_with_defaults(vec![BTreeSet::from([node.0])], []);
     let last_membership = StoredMembership::new(Some(id), membership);
-    Ok(encode_applied(&SnapshotMeta { last_log_id: Some(id), last_membership }))
+    Ok(encode_applied(&SnapshotMeta { last_log_id: Some(id), last_membership }, &History::default()))
 }
 
 /// Encodes an artificial log id with term 0 and this index. The log of a restored or repaired group continues after that id.
@@ -272,7 +289,7 @@ mod tests {
         #[test]
         fn what_a_snapshot_stands_for_comes_back(last in prop::option::of(log_ids()), id in log_ids(), membership in memberships()) {
             let meta = SnapshotMeta { last_log_id: last, last_membership: StoredMembership::new(Some(id), membership) };
-            prop_assert_eq!(decode_applied(encode_applied(&meta)).unwrap(), meta);
+            prop_assert_eq!(decode_applied(encode_applied(&meta, &History::default())).unwrap(), meta);
         }
 
         #[test]

@@ -1,31 +1,56 @@
-//! Notices a leader whose log contradicts what this replica has applied. Raft rules that out, unless a voter has lost entries that
-//! it had acknowledged.
+//! Notices a leader whose log or snapshot contradicts what this replica has applied. Raft rules that out, unless a voter has lost
+//! entries that it had acknowledged.
 //!
-//! The check runs before openraft sees a request. openraft takes every entry up to its commit index for a match, without comparing
-//! it. So it would truncate nothing, and continue one history with the entries of the other.
+//! The checks run before openraft sees a request. openraft takes every entry up to its commit index for a match, without comparing
+//! it. So it would continue one history with the entries of the other, or overwrite it with the other's snapshot.
 
+use std::time::Duration;
+
+use super::history::{Fork, History};
 use super::replica::Replica;
 use super::types::{LogId, Vote};
+use crate::tasks;
 
-/// Checks entries of the log of `leader`. The error is the reason with which the node must exit.
-pub(super) fn check(replica: &Replica, leader: Vote, ids: impl IntoIterator<Item = LogId>) -> Result<(), String> {
-    let Some(applied) = replica.progress.last_applied() else { return Ok(()) };
-    let Some(theirs) = ids.into_iter().find(|id| !fit_one_log(id, &applied)) else { return Ok(()) };
+/// What the follower answers. Versions that check only appends use the same words, so the leader goes by them.
+pub(super) const REFUSAL: &str = "the follower has applied another history, and exits";
+
+/// The time for that answer to reach the leader, whose alarm tells the operator why this node is down.
+const EXIT_DELAY: Duration = Duration::from_millis(250);
+
+/// Checks entries of the log of `leader`. On an error, which is the answer to the leader, the node exits.
+pub(super) fn check_entries(replica: &Replica, leader: Vote, ids: impl IntoIterator<Item = LogId>) -> Result<(), String> {
+    let fork = {
+        let history = replica.progress.history();
+        ids.into_iter().find_map(|theirs| Some(Fork { ours: history.contradiction(theirs)?, theirs }))
+    };
+    let Some(fork) = fork else { return Ok(()) };
 
     // A deposed leader may rightly have other entries, which were never committed.
-    if leader < replica.vote() || leader.leader_id < applied.leader_id {
+    let applied = replica.progress.history().last();
+    if leader < replica.vote() || applied.is_some_and(|applied| leader.leader_id < applied.leader_id) {
         return Ok(());
     }
+    Err(exit(replica, leader, fork))
+}
 
-    Err(format!(
+/// Checks a snapshot likewise. It has only committed entries, even if its sender is deposed.
+pub(super) fn check_snapshot(replica: &Replica, leader: Vote, theirs: &History) -> Result<(), String> {
+    let fork = replica.progress.history().fork_from(theirs);
+    fork.map_or(Ok(()), |fork| Err(exit(replica, leader, fork)))
+}
+
+fn exit(replica: &Replica, leader: Vote, Fork { ours, theirs }: Fork) -> String {
+    let reason = format!(
         "group {} has two histories: this node has applied entry {} of term {}, but the leader, node {}, has entry {} of term {}. \
          Another node ran on an old copy of its disk, and this node may have the only copy of acknowledged data. Keep all data \
          directories, and follow \"Two histories\" in docs/recovery.md",
-        replica.group, applied.index, applied.leader_id.term, leader.leader_id.node_id, theirs.index, theirs.leader_id.term
-    ))
-}
+        replica.group, ours.index, ours.leader_id.term, leader.leader_id.node_id, theirs.index, theirs.leader_id.term
+    );
 
-/// Log ids are ordered by their leaders first. Within one log, that is also the order of their indexes.
-fn fit_one_log(one: &LogId, other: &LogId) -> bool {
-    one.cmp(other) == one.index.cmp(&other.index)
+    let failure = replica.node_failure.clone();
+    tasks::spawn(async move {
+        tokio::time::sleep(EXIT_DELAY).await;
+        failure.send_replace(Some(reason));
+    });
+    REFUSAL.to_owned()
 }

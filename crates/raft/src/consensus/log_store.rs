@@ -11,7 +11,7 @@ use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use super::codec;
 use super::types::{Entry, LogId, Payload, Proposal, Types, Vote};
 use crate::log::{Log, sync_signal};
-use crate::{GroupId, InspectedEntry};
+use crate::{GroupId, InspectedEntry, NodeId};
 
 /// The key under which the shared log stores a group's vote.
 const VOTE: u64 = 1;
@@ -25,6 +25,10 @@ const FORGOTTEN: u32 = GroupId::RESERVED + 1;
 /// This node may rejoin the group with an empty log. A peer with an outdated membership may then ask for its vote. The kept log
 /// id lets this node refuse candidates that are behind the deleted replica.
 const FORGOTTEN_LAST: u32 = GroupId::RESERVED + 2;
+
+/// The reserved group id under which the log notes the peers that have another history. The key is the peer's id, and the value is
+/// the first group that showed it.
+const FORKED: u32 = GroupId::RESERVED + 3;
 
 /// The maximum bytes of entries in one message to a peer. It leaves room for overhead below the gRPC message limit.
 const MESSAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
@@ -98,6 +102,13 @@ impl GroupLog {
         if there.is_some_and(|entry| entry.log_id == *state) { Ok(()) } else { self.truncate(extent.first).await }
     }
 
+    /// Notes that `peer` has another history. The note is durable, because that peer exits.
+    pub async fn note_fork(&self, peer: NodeId) {
+        if !has_forked(&self.log, peer) {
+            self.set(FORKED, peer.0, Bytes::copy_from_slice(&self.group.to_be_bytes())).await;
+        }
+    }
+
     pub fn has_voted(&self) -> bool {
         self.log.slot(self.group, VOTE).is_some()
     }
@@ -127,6 +138,10 @@ impl GroupLog {
         let entries = self.log.read(self.group, from..to, bytes_max).map_err(io::Error::other)?;
         entries.into_iter().map(|(_, bytes)| codec::decode_entry(bytes).map_err(Into::into)).collect()
     }
+}
+
+pub(crate) fn has_forked(log: &Log, peer: NodeId) -> bool {
+    log.slot(FORKED, peer.0).is_some()
 }
 
 /// Reads a group's entries from index `from` on, for inspection. Stops at `bytes_max`, but never omits the first entry.

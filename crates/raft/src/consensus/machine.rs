@@ -8,6 +8,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use tokio::sync::{Mutex, OwnedMutexGuard, mpsc, oneshot};
@@ -56,6 +57,11 @@ impl Machine {
         sent.ok_or_else(stopped)?.map_err(|_| stopped())
     }
 
+    /// The metadata for a checkpoint or snapshot of the current state.
+    fn note(&self) -> Bytes {
+        codec::encode_applied(&self.position, &self.progress.history())
+    }
+
     /// Asks the application for the current state, from which a snapshot file can be written.
     async fn freeze(&self) -> io::Result<Outgoing> {
         let (answer, frozen) = AnswerSender::new();
@@ -66,7 +72,7 @@ impl Machine {
             let pairs = frozen.await.ok()?.map(move |pair| values.complete(pair));
             Some(pairs.inspect(move |_| written.advance()))
         };
-        let outgoing = Outgoing::prepare(self.snapshots.clone(), self.group, self.position.clone(), frozen);
+        let outgoing = Outgoing::prepare(self.snapshots.clone(), self.group, self.position.clone(), self.note(), frozen);
         self.outgoing.put(outgoing.clone());
         Ok(outgoing)
     }
@@ -77,6 +83,7 @@ impl Machine {
         if self.stop.is_cancelled() {
             return Err(stopped());
         }
+        let history = codec::decode_history(file.note.clone())?;
         let store = self.store.clone();
         let installed = tokio::task::spawn_blocking(move || {
             crate::disk::install(&store, file.clone())?;
@@ -84,6 +91,7 @@ impl Machine {
         });
         let pairs = installed.await.map_err(io::Error::other)?.map_err(io::Error::other)?;
         self.position = meta.clone();
+        *self.progress.history() = history;
         self.outgoing.clear();
         self.step(Step::State { index: meta.last_log_id.as_ref().map(|id| id.index), pairs }).await?;
         self.progress.applied_to(&self.position, u64::MAX);
@@ -117,6 +125,7 @@ impl RaftStateMachine<Types> for Machine {
             self.unsaved_bytes += proposal.as_ref().map_or(0, |bytes| bytes.len());
             self.step(Step::Entry { index: entry.log_id.index, proposal }).await?;
             self.position.last_log_id = Some(entry.log_id);
+            self.progress.history().push(entry.log_id);
             if let Some(responder) = responder {
                 responder.send(());
             }
@@ -135,6 +144,7 @@ impl RaftStateMachine<Types> for Machine {
         Checkpoint {
             group: self.group,
             position: self.position.clone(),
+            note: self.note(),
             changes: Some(changes),
             store: self.store.clone(),
             progress: self.progress.clone(),
@@ -174,6 +184,7 @@ impl RaftStateMachine<Types> for Machine {
 pub(crate) struct Checkpoint {
     group: u32,
     position: SnapshotMeta,
+    note: Bytes,
     changes: Option<oneshot::Receiver<Vec<KeyChange>>>,
     store: StateStore,
     progress: Arc<Progress>,
@@ -191,11 +202,10 @@ impl RaftSnapshotBuilder<Types> for Checkpoint {
             return Ok(RaftSnapshot { meta: self.position.clone(), snapshot: Snapshot::Checkpoint });
         };
         let (synced, done) = oneshot::channel();
-        let note = codec::encode_applied(&self.position);
         let then = Box::new(move |_| {
             let _ = synced.send(());
         });
-        self.store.save(self.group, id.index, note, changes, then).map_err(io::Error::other)?;
+        self.store.save(self.group, id.index, self.note.clone(), changes, then).map_err(io::Error::other)?;
         done.await.map_err(|_| stopped())?;
         self.progress.saved_to(&self.position);
         Ok(RaftSnapshot { meta: self.position.clone(), snapshot: Snapshot::Checkpoint })

@@ -8,6 +8,7 @@ mod elections;
 mod failover;
 mod fork;
 mod gate;
+mod history;
 #[cfg(test)]
 mod idle_groups;
 #[cfg(test)]
@@ -48,9 +49,10 @@ pub use proposal::{PROPOSAL_BYTES_MAX, Proposed};
 pub use snapshot_receiver::SnapshotShortage;
 
 pub(crate) use calls::{Replicas, Service};
-pub(crate) use codec::{alone_at, beginning_at, position};
+pub(crate) use codec::{alone_at, beginning_at, decode_history, position};
 pub(crate) use failover::on_death;
-pub(crate) use log_store::entries;
+pub(crate) use history::History;
+pub(crate) use log_store::{entries, has_forked};
 pub(crate) use membership::{add_learner, check_voters, promote, remove, replace};
 pub(crate) use network::{CHUNK_BYTES, DELIVERY_MAX, SnapshotQueues};
 pub(crate) use peer_stream::Streams;

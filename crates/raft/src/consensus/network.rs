@@ -18,11 +18,12 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status};
 
-use super::codec;
 use super::leases::Leases;
+use super::log_store::GroupLog;
 use super::peer_stream::Streams;
 use super::snapshot::{LastOutgoing, Snapshot};
 use super::types::{RaftSnapshot, Types, Vote};
+use super::{codec, fork};
 use crate::NodeId;
 use crate::node::held;
 use crate::transport::{Channel, Transport};
@@ -51,6 +52,7 @@ pub(crate) struct Network {
     pub leases: Arc<Mutex<Leases>>,
     pub node: NodeId,
     pub group: u32,
+    pub log: GroupLog,
     pub outgoing: LastOutgoing,
     pub snapshot_queues: SnapshotQueues,
     /// Cancelled when the group stops.
@@ -131,6 +133,12 @@ impl Link {
         Ok(())
     }
 
+    async fn note_if_forked(&self, refusal: &str) {
+        if refusal == fork::REFUSAL {
+            self.network.log.note_fork(self.target).await;
+        }
+    }
+
     fn observe(&self, synced: u64) {
         self.network.transport.observe(self.target, synced);
     }
@@ -208,7 +216,10 @@ impl RaftNetworkV2<Types> for Link {
                 Err(error) => Err(malformed(&error)),
             },
             Some(Outcome::UnknownGroup(_)) => Err(malformed(&"the peer does not run this group")),
-            Some(Outcome::Failed(why)) => Err(malformed(&why)),
+            Some(Outcome::Failed(why)) => {
+                self.note_if_forked(&why).await;
+                Err(malformed(&why))
+            }
             None => Err(malformed(&"the peer sent an empty response to an append request")),
         }
     }

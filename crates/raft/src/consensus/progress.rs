@@ -1,13 +1,18 @@
 //! Tracks how far a replica has applied its log, and how far its last checkpoint reaches.
 
+use std::sync::{Mutex, MutexGuard};
+
 use tokio::sync::{Notify, watch};
 
+use super::history::History;
 use super::types::{LogId, SnapshotMeta};
+use crate::node::held;
 
 /// How far a replica has applied and checkpointed its log. The state machine updates this, and other tasks wait on it.
 pub(crate) struct Progress {
     /// The last entry that was handed to the application.
     applied: watch::Sender<Option<LogId>>,
+    history: Mutex<History>,
     /// The first index after the last synced checkpoint.
     saved: watch::Sender<u64>,
     /// Notified when entries have been applied that no checkpoint includes yet.
@@ -17,10 +22,11 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    pub fn new(position: &SnapshotMeta) -> Self {
+    pub fn new(position: &SnapshotMeta, history: History) -> Self {
         let next = next_index(position);
         Self {
             applied: watch::Sender::new(position.last_log_id),
+            history: Mutex::new(history),
             saved: watch::Sender::new(next),
             dirty: Notify::new(),
             full: Notify::new(),
@@ -47,11 +53,12 @@ impl Progress {
 
     /// One more than the last index that was handed to the application.
     pub fn applied(&self) -> u64 {
-        self.last_applied().map_or(0, |id| id.index + 1)
+        self.applied.borrow().map_or(0, |id| id.index + 1)
     }
 
-    pub fn last_applied(&self) -> Option<LogId> {
-        *self.applied.borrow()
+    /// Only the state machine changes the history.
+    pub fn history(&self) -> MutexGuard<'_, History> {
+        held(&self.history)
     }
 
     /// The first log index that the checkpoint on disk does not cover.

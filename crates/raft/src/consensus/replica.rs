@@ -68,6 +68,8 @@ pub(crate) struct Replica {
     pub installed: std::sync::Mutex<Option<String>>,
     /// Serialises the membership changes that this node starts.
     pub membership: Mutex<()>,
+    /// Takes the reason why the node must exit.
+    pub node_failure: watch::Sender<Option<String>>,
     /// Ends the tasks of the group.
     pub stop: CancellationToken,
 }

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use tokio::sync::{Notify, watch};
 
-use super::codec;
 use super::types::SnapshotMeta;
 use crate::node::held;
 use crate::stall::ProgressCounter;
@@ -53,10 +53,10 @@ impl Outgoing {
         dir: PathBuf,
         group: u32,
         meta: SnapshotMeta,
+        note: Bytes,
         frozen: impl Future<Output = Option<P>> + Send + 'static,
     ) -> Self {
         let (done, file) = watch::channel(None);
-        let note = codec::encode_applied(&meta);
         let index = meta.last_log_id.as_ref().map_or(0, |id| id.index);
         let wanted = Arc::new(Notify::new());
         let outgoing = Self { meta, file, wanted: wanted.clone() };
@@ -171,7 +171,9 @@ mod tests {
     async fn a_snapshot_expires_a_minute_after_its_last_use() {
         let dir = tempfile::tempdir().unwrap();
         let last = LastOutgoing::default();
-        last.put(Outgoing::prepare(dir.path().to_owned(), 1, SnapshotMeta::default(), async { Some(std::iter::empty()) }));
+        last.put(Outgoing::prepare(dir.path().to_owned(), 1, SnapshotMeta::default(), Bytes::new(), async {
+            Some(std::iter::empty())
+        }));
         let file = last.at_least(None).unwrap().file().await.unwrap();
 
         let sending = last.sending();

@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use super::codec;
 use super::network::META;
 use super::replica::Replica;
 use super::snapshot::Snapshot;
 use super::snapshot_turn::{SnapshotTurn, TurnGuard, Wait};
 use super::types::{RaftSnapshot, Vote};
+use super::{codec, fork};
 use crate::directory::{FREE_MIN, Volume};
 use crate::log::Log;
 use crate::node::{blocking, held};
@@ -121,6 +121,9 @@ impl SnapshotReceiver {
         }
 
         let file = blocking(move || incoming.finish(&progress)).await?;
+        let history = codec::decode_history(file.note.clone()).map_err(|error| error.to_string())?;
+        fork::check_snapshot(replica, vote, &history)?;
+
         let meta = codec::decode_applied(file.note.clone()).map_err(|error| error.to_string())?;
         let snapshot = RaftSnapshot { meta, snapshot: Snapshot::Received(file) };
         let response = replica.raft.install_full_snapshot(vote, snapshot).await.map_err(|fatal| fatal.to_string())?;

@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::barrier::Barrier;
 use super::codec;
+use super::history::History;
 use super::leases::Leases;
 use super::log_store::GroupLog;
 use super::machine::Machine;
@@ -48,12 +49,13 @@ pub(crate) async fn start(
     let log = GroupLog::new(node.disk.log.clone(), group.0);
     log.remember().await;
     let waiting = guard.interrupted.run_until_cancelled(state(node, group, &log));
-    let (position, pairs) = waiting.await.ok_or_else(|| failed("the replica was stopped during startup".to_owned()))??;
+    let Initial { position, history, pairs } =
+        waiting.await.ok_or_else(|| failed("the replica was stopped during startup".to_owned()))??;
     let (steps, applied) = Applied::new();
     let index = position.last_log_id.as_ref().map(|id| id.index);
     // This neither waits nor fails: the channel is empty, and we hold its receiver.
     let _ = steps.send(Step::State { index, pairs }).await;
-    let progress = Arc::new(Progress::new(&position));
+    let progress = Arc::new(Progress::new(&position, history));
     let (outgoing, started) = (LastOutgoing::default(), Arc::new(AtomicBool::new(false)));
     let (stop, saving) = (CancellationToken::new(), Arc::new(Mutex::new(())));
     let voted_before = log.has_voted().then(Instant::now);
@@ -83,6 +85,7 @@ pub(crate) async fn start(
         node: node.id,
         group: group.0,
         outgoing: outgoing.clone(),
+        log: log.clone(),
         snapshot_queues: node.snapshot_queues.clone(),
         stop: stop.clone(),
     };
@@ -118,6 +121,7 @@ pub(crate) async fn start(
         voted_before,
         forgotten_last,
         installed: Default::default(),
+        node_failure: node.failure.clone(),
         membership: Mutex::new(()),
         stop,
     });
@@ -125,7 +129,7 @@ pub(crate) async fn start(
     replica.raft.run();
     tasks::spawn(replica.clone().checkpoints(node.began, node.settings.sizes.checkpoint_interval));
     tasks::spawn(follow_changes(replica.clone()));
-    tasks::spawn(watch_core(node.failure.clone(), role_changed, replica.clone()));
+    tasks::spawn(watch_core(role_changed, replica.clone()));
     if replica.voters() == [node.id] {
         // This node is the only voter, so it starts the election without waiting for a timeout.
         let _ = replica.raft.trigger().elect(false).await;
@@ -155,8 +159,15 @@ pub(crate) async fn forget(node: &Inner, group: GroupId) {
     }
 }
 
+#[derive(Default)]
+struct Initial {
+    position: SnapshotMeta,
+    history: History,
+    pairs: Vec<Pair>,
+}
+
 /// Loads the replica's initial state: its last checkpoint, or a peer's state if the checkpoint is lost.
-async fn state(node: &Opaque<Inner>, group: GroupId, log: &GroupLog) -> Result<(SnapshotMeta, Vec<Pair>), GroupStartError> {
+async fn state(node: &Opaque<Inner>, group: GroupId, log: &GroupLog) -> Result<Initial, GroupStartError> {
     let failed = |reason: String| GroupStartError::Failed { group, reason };
     let purged = log.purged().map_err(|error| failed(error.to_string()))?;
     let mut stored = load(node, group).await?;
@@ -175,12 +186,13 @@ async fn state(node: &Opaque<Inner>, group: GroupId, log: &GroupLog) -> Result<(
         stored = load(node, group).await?;
         progress.end(group);
     }
-    let Some(stored) = stored else { return Ok((SnapshotMeta::default(), Vec::new())) };
+    let Some(stored) = stored else { return Ok(Initial::default()) };
+    let history = codec::decode_history(stored.note.clone()).map_err(|error| failed(error.to_string()))?;
     let position = codec::decode_applied(stored.note).map_err(|error| failed(error.to_string()))?;
     if let Some(last) = &position.last_log_id {
         log.agree_with(last).await.map_err(|error| failed(error.to_string()))?;
     }
-    Ok((position, stored.pairs))
+    Ok(Initial { position, history, pairs: stored.pairs })
 }
 
 async fn load(node: &Opaque<Inner>, group: GroupId) -> Result<Option<Stored>, GroupStartError> {
@@ -217,7 +229,7 @@ fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
 
 /// Switches the election timer and wakes the watchers whenever the replica's role changes. Reports a failure if openraft's task
 /// ends unexpectedly.
-async fn watch_core(failure: watch::Sender<Option<String>>, role_changed: watch::Sender<()>, replica: Arc<Replica>) {
+async fn watch_core(role_changed: watch::Sender<()>, replica: Arc<Replica>) {
     // The channel closes when openraft's task ends, so this loop detects both events.
     let mut changes = replica.raft.server_metrics();
     let mut known = None;
@@ -235,6 +247,6 @@ async fn watch_core(failure: watch::Sender<Option<String>>, role_changed: watch:
     }
     if !replica.stop.is_cancelled() {
         let reason = replica.failure().unwrap_or_else(|| "its Raft task stopped".to_owned());
-        failure.send_replace(Some(format!("group {}: {reason}", replica.group)));
+        replica.node_failure.send_replace(Some(format!("group {}: {reason}", replica.group)));
     }
 }

@@ -50,7 +50,7 @@ impl StoreBuilder<Types, GroupLog, Machine, Guard> for Builder {
         let machine = Machine {
             group: 3,
             steps,
-            progress: Arc::new(Progress::new(&position)),
+            progress: Arc::new(Progress::new(&position, Default::default())),
             position,
             log: group.clone(),
             store: StateStore::open(dir.path()).unwrap(),

@@ -35,6 +35,7 @@ async fn answer(server: &Server, words: &[&str]) -> Result<String, String> {
             server.node.forget(group_id(group)?).await;
             Ok("ok".to_owned())
         }
+        ["forked", node] => Ok(server.node.has_forked(node_id(node)?).to_string()),
         ["quit"] => {
             server.quit.notify_one();
             Ok("ok".to_owned())

@@ -2,11 +2,16 @@
 
 use std::fs;
 use std::process::Command;
+use std::time::Duration;
 
 use conclave_preload::{LimitedVolume, Orders};
+use conclave_raft::{GroupId, Stopped};
 
-use crate::cluster::{MapCluster, MapPlan};
+use crate::cluster::{MapCluster, MapPlan, until};
 use crate::damage::{assert_refused, copy_tree};
+
+/// The timeout of a wait, long enough for a busy machine.
+const LIMIT: Duration = Duration::from_secs(30);
 
 fn commit(cluster: &MapCluster, count: usize, value: &str) {
     for _ in 0..count {
@@ -15,8 +20,8 @@ fn commit(cluster: &MapCluster, count: usize, value: &str) {
 }
 
 /// Node 1 has applied entries that node 2 has forgotten, and is stopped. Nodes 2 and 3 run, and have committed others.
-fn forked() -> MapCluster {
-    let mut cluster = MapCluster::start(MapPlan { groups: 1, ..MapPlan::default() });
+fn forked(arguments: &[&str]) -> MapCluster {
+    let mut cluster = MapCluster::start(MapPlan { groups: 1, arguments, ..MapPlan::default() });
     commit(&cluster, 1, "shared");
     let dir = cluster.node(2).dir.clone();
     let snapshot = dir.with_extension("snapshot");
@@ -53,7 +58,7 @@ fn term(cluster: &MapCluster, node: u64) -> u64 {
 
 #[test]
 fn an_old_copy_that_has_overtaken_the_original_is_refused_for_good() {
-    let mut cluster = forked();
+    let mut cluster = forked(&[]);
     cluster.kill(&[3]);
     cluster.start_node(1);
     let said = cluster.node(2).ended().said;
@@ -65,9 +70,42 @@ fn an_old_copy_that_has_overtaken_the_original_is_refused_for_good() {
 
 #[test]
 fn a_replica_exits_when_its_leader_has_another_history() {
-    let mut cluster = forked();
+    let mut cluster = forked(&[]);
     cluster.kill(&[2]);
     assert_refused(&mut cluster, 1, &["group 1 has two histories", "Keep all data directories"]);
+    await_fork_noted(&cluster);
+}
+
+fn await_fork_noted(cluster: &MapCluster) {
+    until(LIMIT, "the leader knows of the fork", || cluster.ask(3, "forked 1") == "true");
+    assert_eq!(cluster.ask(3, "forked 2"), "false");
+}
+
+#[test]
+fn a_snapshot_does_not_overwrite_another_history() {
+    let mut cluster = forked(&["--keep-entries", "0"]);
+    until(LIMIT, "the log is purged beyond the end of node 1", || {
+        commit(&cluster, 10, "new");
+        cluster.ask(3, "checkpoint 1");
+        cluster.status_number(3, 1, "purged") > Some(50)
+    });
+    cluster.ask(2, "checkpoint 1");
+    cluster.kill(&[2]);
+
+    assert_refused(&mut cluster, 1, &["group 1 has two histories"]);
+    await_fork_noted(&cluster);
+
+    // The commit syncs the log of node 3, and so its note.
+    cluster.start_node(2);
+    commit(&cluster, 1, "new");
+    cluster.kill(&[2, 3]);
+    cluster.start_node(3);
+    await_fork_noted(&cluster);
+
+    cluster.kill(&[3]);
+    let [one, two, three] = [1, 2, 3].map(|node| Stopped::open(&cluster.node(node).dir).expect("a directory"));
+    assert!(one.contradicts(&three, GroupId(1)).is_some());
+    assert_eq!(two.contradicts(&three, GroupId(1)), None);
 }
 
 #[test]

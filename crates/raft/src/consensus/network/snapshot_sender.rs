@@ -116,6 +116,7 @@ impl Link {
                 return Err(self.unreachable("the peer does not run this group").into());
             }
             if !reply.failed.is_empty() {
+                self.note_if_forked(&reply.failed).await;
                 return Ok(Transfer::Refused { offer: poll, why: reply.failed });
             }
             if let Some(higher) = &reply.higher {

@@ -2,6 +2,7 @@
 
 use conclave_cluster::meta::REPLICAS;
 use conclave_cluster::wholeness::BEHIND_MAX;
+use conclave_node::telemetry::alarms::Alarm;
 
 use super::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, named};
 
@@ -62,7 +63,7 @@ impl ClusterStatus {
         }
         let said: Vec<String> = self.nodes.iter().filter_map(|line| self.against(line)).collect();
         said.into_iter().for_each(|text| self.degrade(ClusterHealth::Degraded, text));
-        if self.nodes.iter().any(|line| self.is_missed(line)) {
+        if !self.has_two_histories() && self.nodes.iter().any(|line| self.is_missed(line)) {
             let text = "the missing nodes cannot be removed, because their shards have lost quorum. Restart them. If \
                 their disks are lost, recover the data of the other nodes with `conclave backup salvage`";
             self.degrade(ClusterHealth::Unavailable, text.to_owned());
@@ -75,6 +76,9 @@ impl ClusterStatus {
         Some(match line.stands {
             NodeStands::Down | NodeStands::Silent if self.is_behind_bad_link(node) => {
                 format!("node {node} runs, but not all nodes reach it")
+            }
+            NodeStands::Down | NodeStands::Silent if self.has_two_histories() => {
+                format!("node {node} is not responding: keep its data directory")
             }
             NodeStands::Down if self.is_replaced(line) => return None,
             NodeStands::Down if self.is_missed(line) || self.repair_lacks_space(node).is_some() => {
@@ -93,6 +97,12 @@ impl ClusterStatus {
             }
             NodeStands::Invited | NodeStands::Serving | NodeStands::Draining => return None,
         })
+    }
+
+    /// Replacing a node could then destroy the only copy of one history.
+    fn has_two_histories(&self) -> bool {
+        let mut figures = self.nodes.iter().filter_map(|line| line.figures.as_ref());
+        figures.any(|figures| figures.alarms.contains_key(Alarm::TwoHistories.name()))
     }
 
     /// Whether the node is an unreachable voter of a group without a leader. Such a node cannot be removed, because removal needs
