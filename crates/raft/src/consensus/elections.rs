@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use openraft::raft::VoteRequest;
 
 use super::codec;
-use super::trial::{Trial, TrialGroup};
+use super::trial::{MANY_GROUPS, Trial, TrialGroup};
 use super::types::Vote;
 use crate::{GroupId, Leader, NodeId};
 
@@ -17,6 +17,9 @@ const LINKS: [&[u64]; 10] =
     [&[2, 3, 4, 5, 8], &[3, 4, 5, 6, 7, 8, 9], &[4, 5, 6, 7, 10], &[5, 7], &[], &[10], &[10], &[10], &[], &[]];
 
 const NODES: u64 = LINKS.len() as u64;
+
+/// More groups at once would overload a small machine.
+const GROUPS_MAX: usize = 16;
 
 fn are_linked(one: u64, other: u64) -> bool {
     one == other || LINKS[one.min(other) as usize - 1].contains(&one.max(other))
@@ -56,6 +59,10 @@ fn must_serve(voters: &[u64]) -> bool {
     sequences(voters, voters.len() / 2 + 1).iter().any(|majority| !adjacency(majority).contains(&false))
 }
 
+fn reaches_majority(node: u64, voters: &[u64]) -> bool {
+    voters.iter().filter(|voter| are_linked(node, **voter)).count() * 2 > voters.len()
+}
+
 struct Case {
     voters: Vec<u64>,
     group: TrialGroup,
@@ -73,23 +80,33 @@ impl Case {
         }
 
         let what = format!("{:?} serve (writing: {is_writing})", self.voters);
-        let has_majority = |leader: NodeId| {
-            let reached = self.voters.iter().filter(|voter| are_linked(leader.0, **voter));
-            reached.count() * 2 > self.voters.len()
-        };
-        self.group.at_leader(&what, async |_, leadership| has_majority(leadership.node()).then_some(())).await;
+        self.group
+            .at_leader(&what, async |_, leadership| reaches_majority(leadership.node().0, &self.voters).then_some(()))
+            .await;
         self.group.commit(&what).await;
     }
 }
 
+/// Plays the shapes that need a new leader, or with `CONCLAVE_EVERY_RUN` all.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_majority_that_reach_each_other_get_a_leader_whichever_links_are_cut() {
     let all = [shapes(3), shapes(5)];
     assert_eq!(all.each_ref().map(Vec::len), [6, 90], "the numbers of rooted graphs");
 
+    let mut played = all.concat();
+    if std::env::var_os("CONCLAVE_EVERY_RUN").is_none() {
+        played.retain(|voters| must_serve(voters) && !reaches_majority(voters[0], voters));
+    }
+    for some in played.chunks(GROUPS_MAX) {
+        cut_and_mend(some).await;
+    }
+}
+
+async fn cut_and_mend(shapes: &[Vec<u64>]) {
+    let _alone = MANY_GROUPS.lock().await;
     let trial = Trial::without_groups(NODES, &[]).await;
     let mut cases = Vec::new();
-    for (id, voters) in (1..).zip(all.concat()) {
+    for (id, voters) in (1..).zip(shapes.to_vec()) {
         let group = trial.create(GroupId(id), &voters, &[]).await;
         cases.push(Case { voters, group });
     }

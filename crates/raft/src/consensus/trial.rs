@@ -18,6 +18,9 @@ const GROUP: GroupId = GroupId(1);
 /// The timeout of every wait, long enough for a slow machine.
 const LIMIT: Duration = Duration::from_secs(30);
 
+/// Tests with many groups take turns, so that they do not starve each other into endless elections.
+pub(super) static MANY_GROUPS: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
 /// A running test cluster. Call `end` to shut it down.
 pub(super) struct Trial {
     pub nodes: BTreeMap<u64, RaftNode>,

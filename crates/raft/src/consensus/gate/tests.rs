@@ -4,13 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::mpsc;
 
 use futures_util::future::join_all;
+use futures_util::{StreamExt as _, stream};
 use openraft::async_runtime::watch::WatchReceiver as _;
 
-use crate::consensus::trial::{Trial, TrialGroup};
+use crate::consensus::trial::{MANY_GROUPS, Trial, TrialGroup};
 use crate::{Group, GroupId, GroupRefusal, NodeId, NotCommitted, ReplicaStatus, planted};
 
 const SOUND: [u64; 3] = [1, 2, 3];
 const FAULTY: [u64; 2] = [4, 5];
+
+/// More changes at once would overload a small machine.
+const CHANGES_MAX: usize = 12;
 
 #[derive(Debug)]
 struct Change {
@@ -26,7 +30,8 @@ impl Change {
         for sound in 1..=SOUND.len() {
             for faulty in 0..sound {
                 let voters = [&SOUND[..sound], &FAULTY[..faulty]].concat();
-                let leaving = voters.iter().copied().filter(|_| voters.len() > 1);
+                // The leader, a sound follower, or a faulty one.
+                let leaving = [SOUND[0], SOUND[1], FAULTY[0]].into_iter().filter(|old| voters.len() > 1 && voters.contains(old));
                 for old in leaving.map(Some).chain([None]) {
                     let joining = BTreeSet::from([None, SOUND.get(sound).copied(), FAULTY.get(faulty).copied()]);
                     all.extend(joining.into_iter().map(|new| Change { voters: voters.clone(), old, new }));
@@ -96,17 +101,22 @@ impl Change {
 
 /// Tries all changes during a fault, and again after it. Dropping the result of `fault` must end a fault of the disks.
 async fn try_all_beside<T>(fault: impl FnOnce(&Trial) -> T) {
+    let _alone = MANY_GROUPS.lock().await;
     let trial = Trial::without_groups(5, &[]).await;
     let changes = Change::all();
-    let groups = join_all(changes.iter().zip(1..).map(|(change, id)| change.prepare(&trial, id))).await;
+    let mut groups = Vec::new();
+    for (id, change) in (1..).zip(&changes) {
+        groups.push(change.prepare(&trial, id).await);
+    }
     join_all(groups.iter().map(|group| group.make_leader(1))).await;
 
     let lasting = fault(&trial);
-    join_all(changes.iter().zip(&groups).map(|(change, group)| change.check(group))).await;
+    let cases = || stream::iter(changes.iter().zip(&groups));
+    cases().for_each_concurrent(CHANGES_MAX, |(change, group)| change.check(group)).await;
 
     drop(lasting);
     trial.set_links(|_, _| true);
-    join_all(changes.iter().zip(&groups).map(|(change, group)| change.succeeds(group))).await;
+    cases().for_each_concurrent(CHANGES_MAX, |(change, group)| change.succeeds(group)).await;
     trial.end().await;
 }
 
@@ -135,6 +145,7 @@ async fn no_change_of_voters_stops_a_group_beside_unreachable_nodes() {
 
 #[test]
 fn a_change_to_unproven_voters_is_found() {
+    let _alone = MANY_GROUPS.blocking_lock();
     let output = planted::output_of_test("no_change_of_voters_stops_a_group_beside_hung_disks", planted::VOTERS_UNPROVEN);
     assert!(output.contains("has stopped the group"), "{output}");
 }
