@@ -22,6 +22,8 @@ jobs:
             command: >-
               CONCLAVE_EVERY_RUN=1 cargo test --workspace --locked --test slow --
               --test-threads 1 planted::runs_find processes::scenarios::
+          - name: elections
+            command: CONCLAVE_EVERY_RUN=1 cargo test --workspace --locked --lib elections::
           - name: outages
             command: >-
               cargo build --locked --release --bin conclave &&
