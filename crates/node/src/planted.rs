@@ -13,6 +13,8 @@ pub(crate) use switch::is;
 
 switch::bugs! {
     enum Bug {
+        /// Planted bug: the planner takes the space of every node for unlimited.
+        CapacityIgnored = "capacity-ignored",
         /// Planted bug: a checkpoint does not wait until the archive is on disk.
         CheckpointAhead = "checkpoint-ahead",
         /// Planted bug: an uploaded file stays only on the node that took it.

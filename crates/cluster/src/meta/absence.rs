@@ -39,7 +39,7 @@ impl Meta {
 
     /// Whether a node is down, and a repair has left it no replica of a shard.
     pub fn is_replaced(&self, node: u32) -> bool {
-        self.absence(node).is_some() && !self.runs(node) && !self.placements.values().any(|placement| placement.has(node))
+        self.absence(node).is_some() && !self.runs(node) && !self.has_shards(node)
     }
 
     /// Does nothing if the node has started or stopped since the leader's timer ran out.

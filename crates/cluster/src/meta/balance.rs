@@ -7,8 +7,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use super::Meta;
 use super::placement::weight;
-use super::{Meta, NodeEntry};
 
 impl Meta {
     /// The node that should be the home of a shard; `None` while none of its replicas can lead. This computes the homes of all
@@ -42,19 +42,16 @@ impl Meta {
 
     /// Whether `other` yields the same preferred homes. It does if the placements are equal and the same nodes may lead.
     pub fn has_homes_of(&self, other: &Meta) -> bool {
-        let leaders = |meta: &Meta| -> Vec<u32> {
-            meta.nodes.iter().filter(|(_, entry)| entry.may_lead()).map(|(node, _)| *node).collect()
-        };
+        let leaders = |meta: &Meta| -> Vec<u32> { meta.nodes.keys().copied().filter(|node| meta.may_lead(*node)).collect() };
         self.placements == other.placements && leaders(self) == leaders(other)
     }
 
     /// For each shard, the nodes that could lead it now. Such a node must be in `placement.target`, so it will keep its replica.
     /// It must also be a voter, unless the shard's group does not exist yet.
     fn able(&self) -> Candidates {
-        let may_lead = |node: &u32| self.nodes.get(node).is_some_and(NodeEntry::may_lead);
         let of = self.placements.iter().map(|(shard, placement)| {
             let votes = |node: &u32| placement.voters.is_empty() || placement.voters.contains(node);
-            (*shard, placement.target.iter().copied().filter(|node| votes(node) && may_lead(node)).collect())
+            (*shard, placement.target.iter().copied().filter(|node| votes(node) && self.may_lead(*node)).collect())
         });
         of.collect()
     }
@@ -163,6 +160,7 @@ fn moves_to(end: u32, reached: &BTreeMap<u32, (u16, u32)>) -> Vec<(u16, u32)> {
 mod tests {
     use proptest::prelude::*;
 
+    use super::super::NodeEntry;
     use super::*;
     use crate::meta::{NodeState, Placement};
 

@@ -39,6 +39,7 @@ impl Meta {
             MetaRequest::DrainWhenSafe { node, is_safe, leaving } => self.drain_when_safe(*node, *is_safe, leaving)?,
             MetaRequest::DrainIfOthersServe { node } => self.drain_if_others_serve(*node)?,
             MetaRequest::Remove { node } => self.remove(*node)?,
+            MetaRequest::CancelRemoval { node } => self.cancel_removal(*node)?,
             MetaRequest::Made { shard, voters } => self.made(*shard, voters),
             MetaRequest::RaiseFeatureLevel { to } => self.raise_feature_level(*to)?,
             MetaRequest::Set { key, value } => return self.set(key, value),
@@ -139,25 +140,6 @@ impl Meta {
         Ok(vec![MetaChange::Node(node, NodeEntry { draining: true, ..entry.clone() })])
     }
 
-    fn remove(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
-        let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
-        if entry.incarnation == 0 {
-            return Ok(vec![MetaChange::Forget(node)]);
-        }
-        if entry.state == NodeState::Leaving {
-            return Ok(Vec::new());
-        }
-        self.check_not_last(node)?;
-        // Refuse to remove a node that is assigned to create a shard's Raft group. It may have created the group already, so
-        // assigning another node could give the shard two groups.
-        if self.placements.values().any(|placement| placement.maker == Some(node)) {
-            return Err(MetaRefusal::Making(node));
-        }
-        let leaving = vec![MetaChange::Node(node, NodeEntry { state: NodeState::Leaving, draining: true, ..entry.clone() })];
-        self.check_majorities(node, &leaving)?;
-        Ok(leaving)
-    }
-
     /// Records that a shard's Raft group exists with these `voters`. Clears `maker`, which names the node that had to create the
     /// group. Ignores an empty `voters`, because the shard would be left without any node.
     fn made(&self, shard: u16, voters: &[u32]) -> Vec<MetaChange> {
@@ -170,55 +152,23 @@ impl Meta {
     }
 
     pub(super) fn check_not_last(&self, node: u32) -> Result<(), MetaRefusal> {
-        let another = self.nodes.iter().any(|(other, entry)| *other != node && entry.may_lead());
+        let another = self.nodes.keys().any(|other| *other != node && self.may_lead(*other));
         if another { Ok(()) } else { Err(MetaRefusal::LastNode(node)) }
-    }
-
-    /// Refuses to remove `node` if an affected group would lack a running majority. A group needs a majority of its current
-    /// voters to change its membership, and a majority of its future voters to work afterwards.
-    fn check_majorities(&self, node: u32, leaving: &[MetaChange]) -> Result<(), MetaRefusal> {
-        let mut after = self.clone();
-        leaving.iter().for_each(|change| after.apply(change));
-        let placed = after.place_all(self);
-        let moved = placed.iter().filter_map(|change| match change {
-            MetaChange::Place(_, placement) => Some([&placement.voters, &placement.target]),
-            _ => None,
-        });
-        let silent = |nodes: &[u32]| -> Vec<u32> { nodes.iter().copied().filter(|node| !self.runs(*node)).collect() };
-        let lost = moved.flatten().filter(|nodes| silent(nodes).len() * 2 >= nodes.len().max(1));
-        let silent: BTreeSet<u32> = lost.flat_map(|nodes| silent(nodes)).collect();
-        if silent.is_empty() { Ok(()) } else { Err(MetaRefusal::TooFewRun { node, silent: silent.into_iter().collect() }) }
     }
 
     pub(super) fn runs(&self, node: u32) -> bool {
         self.nodes.get(&node).is_some_and(NodeEntry::runs)
     }
 
-    /// Appends the consequences of `changes`. It updates the placement of shards and meta's voters. It also removes each node in
-    /// state `Leaving` once no shard uses that node.
+    /// Appends the consequences of `changes`. It places new shards, chooses meta's voters, and ends removals.
     fn follow_up(&self, changes: &mut Vec<MetaChange>) {
         let mut after = self.clone();
         changes.iter().for_each(|change| after.apply(change));
-        let follows = after.place_all(self).into_iter().chain(after.choose_meta_voters());
+        let follows = after.place_new_shards().into_iter().chain(after.choose_meta_voters());
         let follows: Vec<MetaChange> = follows.collect();
         follows.iter().for_each(|change| after.apply(change));
         changes.extend(follows);
-        changes.extend(after.leaving_without_shards().map(MetaChange::Forget));
-    }
-
-    /// The nodes in state `Leaving` that no shard uses.
-    pub fn leaving_without_shards(&self) -> impl Iterator<Item = u32> {
-        let leaving = self.nodes.iter().filter(|(_, entry)| entry.state == NodeState::Leaving).map(|(node, _)| *node);
-        leaving.filter(|node| !self.placements.values().any(|at| at.has(*node)))
-    }
-
-    /// Whether `change` would forget a registered node too early. A forgotten node exits, so it must first leave the `voters` of
-    /// meta's Raft group, and be a learner there to hear of its removal. The leader sees to both, and then repeats `Remove`.
-    pub fn forgets_early(&self, request: &MetaRequest, change: &MetaChange, voters: impl FnOnce() -> Vec<u32>) -> bool {
-        let MetaChange::Forget(node) = *change else { return false };
-        let Some(entry) = self.nodes.get(&node).filter(|entry| entry.incarnation != 0) else { return false };
-        let is_repeated = entry.state == NodeState::Leaving && *request == MetaRequest::Remove { node };
-        !is_repeated || voters().contains(&node)
+        changes.extend(after.end_removals());
     }
 }
 

@@ -21,8 +21,8 @@ impl Meta {
         if entry.draining {
             return Ok(Vec::new());
         }
-        let stays = |(other, entry): (&u32, &NodeEntry)| entry.may_lead() && *other != node && !leaving.contains(other);
-        if self.nodes.iter().any(stays) {
+        let stays = |other: &u32| self.may_lead(*other) && *other != node && !leaving.contains(other);
+        if self.nodes.keys().any(stays) {
             let away = self.away(node);
             if !is_safe || !away.is_empty() {
                 return Err(MetaRefusal::Away { node, away });
@@ -40,7 +40,7 @@ impl Meta {
         }
 
         // The mark would keep the other nodes from replacing a dead node's replicas.
-        if !entry.may_lead() {
+        if !self.may_lead(node) {
             return Err(MetaRefusal::NotServing(node));
         }
         self.check_not_last(node)?;

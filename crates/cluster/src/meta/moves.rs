@@ -1,294 +1,244 @@
-//! The moves of replicas that no join or removal causes: repairs, changes of `shard_replicas`, and the rule of zones.
+//! The planner. It decides every change of a shard's nodes after the first placement.
 //!
-//! They are paced. A node receives one shard at a time, and only if the shard fits on its disk. Meta logs a move when it begins,
-//! so the later ones need no cancelling when their reason goes away.
+//! A plan follows from meta and the nodes' reports alone, so every node can compute it. Meta logs a move only when it begins, so
+//! the later ones need no cancelling when their reason goes away.
 
+mod needed;
+mod plan;
+mod space;
+
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use conclave_xmpp::Feature;
-
 use super::targets::Targets;
-use super::{Meta, MetaChange, NodeEntry, Placement, REPLICAS};
-
-/// A change of the nodes of one shard.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Move {
-    /// The shard.
-    pub shard: u16,
-    /// Its target when the move was planned, ascending.
-    pub from: Vec<u32>,
-    /// Its new target, ascending.
-    pub to: Vec<u32>,
-}
-
-/// An amount of disk space.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct DiskBytes {
-    /// State, archive and uploaded files.
-    pub total: u64,
-    /// The uploaded files alone, which may take only a part of a disk.
-    pub files: u64,
-    /// The archives alone. Beyond `archive_bytes_max`, a node would delete the oldest messages of all its shards.
-    pub archives: u64,
-}
-
-impl DiskBytes {
-    fn fits_into(&self, spare: &DiskBytes) -> bool {
-        self.total <= spare.total && self.files <= spare.files && self.archives <= spare.archives
-    }
-}
-
-/// What a running node reports to meta's leader.
-#[derive(Clone, Debug, Default)]
-pub struct NodeCapacity {
-    /// How much more it can store.
-    pub spare: DiskBytes,
-    /// By shard: what a copy of each of its whole replicas needs.
-    pub whole: BTreeMap<u16, DiskBytes>,
-}
-
-/// Why a shard cannot get the replicas that it should have.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Obstacle {
-    /// No majority of its voters runs.
-    NoMajority,
-    /// None of its running replicas is whole.
-    NoSource,
-    /// Each serving node has a replica already, or is ruled out by its zone.
-    NoNode,
-    /// The nodes that could take it lack the disk space.
-    NoSpace,
-}
-
-/// What meta's leader can do now.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct MovePlan {
-    /// The moves to begin.
-    pub moves: Vec<Move>,
-    /// The shards that wait for more than their turn.
-    pub blocked: BTreeMap<u16, Obstacle>,
-}
-
-#[derive(Clone, Copy)]
-pub(super) enum MoveReason {
-    TooMany,
-    Absent(u32),
-    TooFew,
-    Zones,
-}
-
-/// All moves that are left, without a pace.
-#[derive(Default)]
-struct Backlog {
-    /// These are independent of each other.
-    needed: Vec<Move>,
-    /// Each of these evens the shares out only after those before it.
-    evening: Vec<Move>,
-    blocked: BTreeMap<u16, Obstacle>,
-}
-
-impl Move {
-    /// The nodes that copy the shard, or else those that give it up.
-    fn workers(&self) -> BTreeSet<u32> {
-        let from = BTreeSet::from_iter(self.from.iter().copied());
-        let to = BTreeSet::from_iter(self.to.iter().copied());
-        if to.is_subset(&from) { &from - &to } else { &to - &from }
-    }
-
-    /// Whether the shard would give up replicas while one that stays is not whole, or has a bad link or disk.
-    fn shrinks_too_early(&self, reports: &BTreeMap<u32, NodeCapacity>) -> bool {
-        let is_whole = |node| reports.get(node).is_some_and(|report| report.whole.contains_key(&self.shard));
-        self.to.len() < self.from.len() && !self.to.iter().all(is_whole)
-    }
-}
+use super::{Meta, MetaChange, NodeEntry, Placement};
+pub use plan::{Move, MovePlan, MoveReason, MoveStage, Obstacle, PlannedMove};
+use space::Disks;
+pub use space::{DiskBytes, NodeCapacity};
 
 impl Meta {
-    /// The shards that are moving, or wait for a move.
-    pub fn shards_to_move(&self) -> BTreeSet<u16> {
-        let Backlog { needed, evening, blocked } = self.backlog(&|_, _| true, &BTreeSet::new());
-        let moving = self.placements.iter().filter(|(_, at)| at.voters != at.target).map(|(shard, _)| *shard);
-        needed.iter().chain(&evening).map(|planned| planned.shard).chain(blocked.into_keys()).chain(moving).collect()
-    }
-
-    /// Plans the next moves. A node that is not in `reports` takes part in none.
+    /// Plans all moves. A node that is not in `reports` receives no shard.
     pub fn plan_moves(&self, reports: &BTreeMap<u32, NodeCapacity>) -> MovePlan {
-        let copies = |shard: u16| reports.values().filter_map(move |report| report.whole.get(&shard));
-        let fits = |node: u32, shard: u16| {
-            let Some(NodeCapacity { spare, .. }) = reports.get(&node) else { return false };
-            copies(shard).all(|needed| needed.fits_into(spare))
-        };
-        let mut busy = self.busy_nodes(reports);
-        let Backlog { needed, evening, mut blocked } = self.backlog(&fits, &busy);
+        let mut planner = Planner { meta: self, targets: Targets::of(self), disks: Disks::new(self, reports), moves: Vec::new() };
 
-        // A shard that could move if the disks had no end waits for space.
-        let unbounded = self.backlog(&|node, _| reports.contains_key(&node), &busy);
-        for (shard, obstacle) in &mut blocked {
-            if !unbounded.blocked.contains_key(shard) {
-                *obstacle = Obstacle::NoSpace;
-            }
-        }
+        // Large shards come first, because small ones fit into what they leave.
+        let mut shards: Vec<(u16, &Placement)> = self.placements.range(..self.shards).map(|(shard, at)| (*shard, at)).collect();
+        shards.sort_by_cached_key(|(shard, _)| Reverse(planner.disks.size(*shard).map(DiskBytes::stored)));
 
-        let mut moves: Vec<Move> = Vec::new();
-        let is_ordered = needed.is_empty();
-        for planned in if is_ordered { evening } else { needed } {
-            let has_source = copies(planned.shard).next().is_some();
-            if !has_source {
-                blocked.insert(planned.shard, Obstacle::NoSource);
-            }
+        shards.iter().for_each(|(shard, at)| planner.count_fetching_voters(*shard, at));
+        shards.iter().for_each(|(shard, at)| planner.review_begun(*shard, at));
+        shards.iter().for_each(|(shard, at)| planner.plan_needed(*shard, at));
+        planner.even_out();
 
-            let workers = planned.workers();
-            let is_cancellation = self.placement(planned.shard).is_some_and(|at| at.voters == planned.to);
-            let is_first = moves.iter().all(|earlier| earlier.shard != planned.shard);
-            let may_begin = has_source && workers.is_disjoint(&busy) && !planned.shrinks_too_early(reports);
-            if is_first && (is_cancellation || may_begin) {
-                busy.extend(workers);
-                moves.push(planned);
-            } else if is_ordered {
-                break;
-            }
-        }
-        MovePlan { moves, blocked }
+        MovePlan { moves: planner.moves }
     }
 
-    /// The nodes that still receive a shard. A new voter goes on fetching the archive and the files.
-    fn busy_nodes(&self, reports: &BTreeMap<u32, NodeCapacity>) -> BTreeSet<u32> {
-        let mut busy = BTreeSet::new();
-        for (shard, placement) in &self.placements {
-            // Nothing arrives of such a shard, and it must not hold up the repair of the others.
-            if !self.has_running_majority(placement) || !reports.values().any(|report| report.whole.contains_key(shard)) {
-                continue;
-            }
-
-            let lacks = |node: &u32| reports.get(node).is_some_and(|report| !report.whole.contains_key(shard));
-            busy.extend(placement.target.iter().copied().filter(|node| !placement.voters.contains(node) || lacks(node)));
-        }
-        busy
+    /// The plan if all running nodes were sound, and had unlimited space.
+    pub fn plan_moves_unchecked(&self) -> MovePlan {
+        let running = self.nodes.keys().copied().filter(|node| self.runs(*node));
+        self.plan_moves(&running.map(|node| (node, NodeCapacity::unchecked(self, node))).collect())
     }
 
-    fn has_running_majority(&self, placement: &Placement) -> bool {
-        placement.voters.iter().filter(|node| self.runs(**node)).count() * 2 > placement.voters.len()
+    /// The shards that are being created, are moving, or wait for a move.
+    pub fn shards_to_move(&self) -> BTreeSet<u16> {
+        let new = self.placements.iter().filter(|(_, at)| at.maker.is_some()).map(|(shard, _)| *shard);
+        self.plan_moves_unchecked().moves.iter().map(|planned| planned.shard).chain(new).collect()
     }
 
-    /// `fits(node, shard)` says whether a node can store a shard.
-    fn backlog(&self, fits: &dyn Fn(u32, u16) -> bool, busy: &BTreeSet<u32>) -> Backlog {
-        let mut backlog = Backlog::default();
-        let is_created = (0..self.shards).all(|shard| self.placement(shard).is_some_and(|at| at.maker.is_none()));
-        if !self.has(Feature::Repair) || !is_created {
-            return backlog;
-        }
-
-        // Only repairs go on during an outage or a roll.
-        let all_serve = self.members().all(|(node, entry)| entry.may_lead() || self.is_absent(node));
-        let size = self.shard_replicas();
-        let mut targets = Targets::of(self);
-        for (&shard, placement) in self.placements.range(..self.shards) {
-            let retry = self.failed_receiver(placement).map(MoveReason::Absent);
-            let Some(reason) = retry.or_else(|| self.reason_to_move(&targets, shard, size)) else { continue };
-            let is_repair = retry.is_some() || placement.target.iter().any(|node| self.is_absent(*node));
-            if !is_repair && (!all_serve || placement.voters != placement.target) {
-                continue;
-            }
-            if !self.has_running_majority(placement) {
-                backlog.blocked.insert(shard, Obstacle::NoMajority);
-                continue;
-            }
-
-            let Some(target) = self.cancelled(placement).or_else(|| self.new_target(&targets, shard, reason, fits, busy)) else {
-                backlog.blocked.insert(shard, Obstacle::NoNode);
-                continue;
-            };
-            backlog.needed.push(Move { shard, from: placement.target.clone(), to: target.iter().copied().collect() });
-            targets.set(shard, target);
-        }
-
-        let all_stay = self.members().all(|(_, entry)| entry.absence.is_none());
-        let is_at_rest = self.placements.values().all(|at| at.voters == at.target);
-        if all_serve && all_stay && is_at_rest && backlog.blocked.is_empty() && !targets.zones.is_partial() {
-            while let Some(shard) = targets.even_out(fits) {
-                let from = self.placement(shard).map(|at| at.target.clone()).unwrap_or_default();
-                backlog.evening.push(Move { shard, from, to: targets.get(shard).iter().copied().collect() });
-            }
-        }
-        backlog
-    }
-
-    /// The most urgent reason to change the target of a shard that is to have `size` replicas.
-    pub(super) fn reason_to_move(&self, targets: &Targets, shard: u16, size: usize) -> Option<MoveReason> {
-        let target = targets.get(shard);
-        let breaks_rule = !targets.zones.is_partial() && !targets.zones.allows_all(target);
-        let absent = target.iter().find(|node| self.is_absent(**node) && self.repair_after().is_some());
-
-        // Four of five replicas stay while an operator exchanges a node, unless they cost the survival of a zone.
-        if target.len() > size && (!self.wants_five_replicas() || breaks_rule) {
-            Some(MoveReason::TooMany)
-        } else if let Some(absent) = absent {
-            Some(MoveReason::Absent(*absent))
-        } else if (REPLICAS..size).contains(&target.len()) {
-            Some(MoveReason::TooFew)
-        } else {
-            breaks_rule.then_some(MoveReason::Zones)
-        }
-    }
-
-    /// The receiver of a repair, if it is down. It cannot become absent, because two nodes are down then.
-    fn failed_receiver(&self, Placement { target, voters, .. }: &Placement) -> Option<u32> {
-        let is_repair = voters.iter().any(|node| self.is_absent(*node));
-        target.iter().copied().find(|node| is_repair && !voters.contains(node) && !self.runs(*node))
-    }
-
-    /// The former target of a shard whose move waits for an absent receiver.
-    fn cancelled(&self, placement: &Placement) -> Option<BTreeSet<u32>> {
-        let Placement { target, voters, .. } = placement;
-        let is_stuck = target.iter().any(|node| self.is_absent(*node) && !voters.contains(node));
-        (is_stuck && self.is_valid_target(voters)).then(|| voters.iter().copied().collect())
-    }
-
-    fn new_target(
-        &self,
-        targets: &Targets,
-        shard: u16,
-        reason: MoveReason,
-        fits: &dyn Fn(u32, u16) -> bool,
-        busy: &BTreeSet<u32>,
-    ) -> Option<BTreeSet<u32>> {
-        let target = targets.get(shard);
-        let zones = &targets.zones;
-
-        let (mut holders, mut receivers): (Vec<u32>, Vec<u32>) =
-            targets.emptiest_first(shard).into_iter().partition(|node| target.contains(node));
-        receivers.retain(|node| self.nodes.get(node).is_some_and(NodeEntry::may_lead) && fits(*node, shard));
-        if matches!(reason, MoveReason::Absent(_)) {
-            // One slow receiver must not hold up the repair of all shards.
-            receivers.sort_by_key(|node| busy.contains(node));
-        }
-        let replace = |old: u32| receivers.iter().find_map(|new| targets.with_replacement(shard, old, *new));
-
-        match reason {
-            MoveReason::Absent(node) => replace(node),
-            MoveReason::Zones => {
-                holders.into_iter().rev().filter(|node| !zones.allows(*node, target, target.len())).find_map(replace)
-            }
-            MoveReason::TooFew => zones.choose(&[holders, receivers].concat(), self.shard_replicas()),
-            MoveReason::TooMany => {
-                holders.retain(|node| self.runs(*node));
-                zones.choose(&holders, REPLICAS).or_else(|| Some(holders.get(..REPLICAS)?.iter().copied().collect()))
-            }
-        }
-    }
-
-    fn is_valid_target(&self, nodes: &[u32]) -> bool {
-        let is_member = |node: &u32| self.nodes.get(node).is_some_and(NodeEntry::holds_replicas);
-        nodes.len() >= REPLICAS && nodes.is_sorted_by(|one, next| one < next) && nodes.iter().all(is_member)
-    }
-
-    /// Does nothing if a join or a removal has overtaken the plan.
+    /// Does nothing if another decision has overtaken the plan.
     pub(super) fn begin_move(&self, planned: &Move) -> Vec<MetaChange> {
         let Move { shard, from, to } = planned;
         match self.placement(*shard) {
-            Some(at) if at.target == *from && at.maker.is_none() && self.is_valid_target(to) => {
+            Some(at) if at.target == *from && from != to && at.maker.is_none() && self.is_valid_target(at, to) => {
                 vec![MetaChange::Place(*shard, Placement { target: to.clone(), ..at.clone() })]
             }
             _ => Vec::new(),
         }
     }
+
+    /// A node that is being removed may keep a replica, but gets none.
+    fn is_valid_target(&self, at: &Placement, nodes: &[u32]) -> bool {
+        let may_have = |node: &u32| self.nodes.get(node).is_some_and(|entry| entry.holds_replicas() || at.has(*node));
+        !nodes.is_empty() && nodes.is_sorted_by(|one, next| one < next) && nodes.iter().all(may_have)
+    }
+}
+
+/// A plan in the making. `targets` and `disks` are as they will be after `moves`.
+struct Planner<'a> {
+    meta: &'a Meta,
+    targets: Targets,
+    disks: Disks<'a>,
+    moves: Vec<PlannedMove>,
+}
+
+impl Planner<'_> {
+    /// A voter that has replaced a dead one goes on fetching the archive and the files.
+    fn count_fetching_voters(&mut self, shard: u16, at: &Placement) {
+        for node in at.voters.iter().filter(|node| at.target.contains(node)) {
+            self.count_copy(*node, shard, at);
+        }
+    }
+
+    fn count_copy(&mut self, node: u32, shard: u16, at: &Placement) {
+        self.disks.reserve(node, shard);
+
+        // Otherwise the copy may never end, and must not hold up those of other shards.
+        if self.has_running_majority(&at.voters) && at.voters.iter().any(|voter| self.disks.is_whole(*voter, shard)) {
+            self.disks.begin(node, shard);
+        }
+    }
+
+    /// Lists the move that a shard has begun, or withdraws it.
+    fn review_begun(&mut self, shard: u16, at: &Placement) {
+        if at.maker.is_some() || at.voters == at.target {
+            return;
+        }
+
+        let learners = added(&at.voters, &at.target);
+        let fails = |node: &u32| !self.meta.runs(*node) || self.meta.is_leaving(*node) || self.disks.runs_short(*node, shard);
+        let has_majority = self.has_running_majority(&at.voters);
+        if learners.iter().any(fails) || (has_majority && !self.has_running_majority(&at.target)) {
+            self.list(shard, at.target.clone(), at.voters.clone(), MoveReason::Withdrawn, MoveStage::Due);
+            return self.targets.set(shard, at.voters.iter().copied().collect());
+        }
+
+        learners.iter().for_each(|node| self.count_copy(*node, shard, at));
+        let stage = if has_majority { MoveStage::Begun } else { MoveStage::Blocked(Obstacle::NoMajority) };
+        self.list(shard, at.voters.clone(), at.target.clone(), self.reason_of_begun(at), stage);
+    }
+
+    /// Meta does not log the reason, so this infers it.
+    fn reason_of_begun(&self, Placement { voters, target, .. }: &Placement) -> MoveReason {
+        let outgoing = added(target, voters);
+
+        if outgoing.iter().any(|node| self.meta.is_leaving(*node)) {
+            MoveReason::Leaving
+        } else if outgoing.iter().any(|node| self.meta.is_absent(*node)) {
+            MoveReason::Absent
+        } else if target.len() > voters.len() {
+            MoveReason::TooFew
+        } else if target.len() < voters.len() {
+            MoveReason::TooMany
+        } else if !self.targets.zones.allows_all(&voters.iter().copied().collect()) {
+            MoveReason::Zones
+        } else {
+            MoveReason::Evening
+        }
+    }
+
+    /// Evens out the shares with the shards that have no other move.
+    fn even_out(&mut self) {
+        let is_created = (0..self.meta.shards).all(|shard| self.meta.placement(shard).is_some_and(|at| at.maker.is_none()));
+        if !is_created || !self.all_serve() || self.targets.zones.is_partial() {
+            return;
+        }
+
+        let mut taken: BTreeSet<u16> = self.moves.iter().map(|planned| planned.shard).collect();
+        for must_fit in [true, false] {
+            while let Some(planned) = self.targets.next_evening(|node, shard| {
+                let may_move = !taken.contains(&shard) && self.meta.absence(node).is_none();
+                may_move && (!must_fit || self.against_copy(node, shard).is_none())
+            }) {
+                let Move { shard, from, to } = planned;
+                taken.insert(shard);
+
+                let target: BTreeSet<u32> = to.iter().copied().collect();
+                match added(&from, &to).into_iter().find_map(|node| self.against_copy(node, shard)) {
+                    None => self.propose(shard, target.clone(), MoveReason::Evening),
+                    Some(obstacle) => self.list(shard, from, to, MoveReason::Evening, MoveStage::Blocked(obstacle)),
+                }
+                // A blocked move counts too, or the plan would list every shard of the fuller node.
+                self.targets.set(shard, target);
+            }
+        }
+    }
+
+    fn against_copy(&self, node: u32, shard: u16) -> Option<Obstacle> {
+        if self.disks.size(shard).is_none() { Some(Obstacle::NoSource) } else { self.disks.obstacle(node, shard) }
+    }
+
+    /// Adds a move for whose new replicas there is space.
+    fn propose(&mut self, shard: u16, target: BTreeSet<u32>, reason: MoveReason) {
+        let from = self.targets.listed(shard);
+        let to: Vec<u32> = target.iter().copied().collect();
+        debug_assert!(from != to, "a move changes the target");
+
+        let stage = self.stage(shard, &from, &to, reason);
+        if !matches!(stage, MoveStage::Blocked(_)) {
+            self.targets.set(shard, target);
+            added(&from, &to).into_iter().for_each(|node| self.disks.reserve(node, shard));
+        }
+        if stage == MoveStage::Due {
+            added(&from, &to).into_iter().for_each(|node| self.disks.begin(node, shard));
+        }
+        self.list(shard, from, to, reason, stage);
+    }
+
+    fn stage(&self, shard: u16, from: &[u32], to: &[u32], reason: MoveReason) -> MoveStage {
+        if let Some(obstacle) = self.against_any_change(shard) {
+            return MoveStage::Blocked(obstacle);
+        }
+        if !self.has_running_majority(to) {
+            return MoveStage::Blocked(Obstacle::NoMajority);
+        }
+
+        // Only a removal gives up a running replica while one that stays may have a bad link or disk.
+        let drops_running = reason != MoveReason::Leaving && added(to, from).iter().any(|node| self.meta.runs(*node));
+        let sound = to.iter().filter(|node| self.disks.has_reported(**node)).count();
+        if sound * 2 <= to.len() || (drops_running && to.iter().any(|node| self.is_unresponsive(*node))) {
+            return MoveStage::Blocked(Obstacle::Unresponsive);
+        }
+
+        let shrinks_early = drops_running && to.len() < from.len() && !to.iter().all(|node| self.disks.is_whole(*node, shard));
+        // Such a move evens the shares out only after those before it.
+        let is_out_of_turn =
+            reason == MoveReason::Evening && self.moves.iter().any(|earlier| earlier.stage == MoveStage::Waiting);
+        let is_busy = added(from, to).into_iter().any(|node| self.disks.is_busy(node));
+
+        if shrinks_early || is_out_of_turn || is_busy { MoveStage::Waiting } else { MoveStage::Due }
+    }
+
+    fn against_any_change(&self, shard: u16) -> Option<Obstacle> {
+        let Some(at) = self.meta.placement(shard).filter(|at| at.maker.is_none()) else { return Some(Obstacle::NoSource) };
+        (!self.has_running_majority(&at.voters)).then_some(Obstacle::NoMajority)
+    }
+
+    /// Adds a move for which there is no receiver.
+    fn block(&mut self, shard: u16, reason: MoveReason, obstacle: Obstacle) {
+        let nodes = self.targets.listed(shard);
+        let stage = MoveStage::Blocked(self.against_any_change(shard).unwrap_or(obstacle));
+        let bytes = self.disks.size(shard).unwrap_or_default().stored();
+
+        self.moves.push(PlannedMove { shard, from: nodes.clone(), to: nodes, reason, bytes, bytes_left: bytes, stage });
+    }
+
+    fn list(&mut self, shard: u16, from: Vec<u32>, to: Vec<u32>, reason: MoveReason, stage: MoveStage) {
+        let receivers = added(&from, &to);
+        let bytes = self.disks.size(shard).unwrap_or_default().stored().saturating_mul(receivers.len() as u64);
+        let bytes_left = receivers.iter().map(|node| self.disks.missing(*node, shard).stored()).fold(0, u64::saturating_add);
+
+        self.moves.push(PlannedMove { shard, from, to, reason, bytes, bytes_left, stage });
+    }
+
+    /// False during an outage or a roll.
+    fn all_serve(&self) -> bool {
+        self.meta.members().all(|(node, entry)| entry.serves() || self.meta.is_absent(node))
+    }
+
+    fn serves(&self, node: u32) -> bool {
+        self.meta.nodes.get(&node).is_some_and(NodeEntry::serves)
+    }
+
+    fn is_unresponsive(&self, node: u32) -> bool {
+        self.meta.runs(node) && !self.disks.has_reported(node)
+    }
+
+    fn has_running_majority(&self, voters: &[u32]) -> bool {
+        voters.iter().filter(|node| self.meta.runs(**node)).count() * 2 > voters.len()
+    }
+}
+
+/// The nodes of `after` that are not in `before`.
+fn added(before: &[u32], after: &[u32]) -> Vec<u32> {
+    after.iter().copied().filter(|node| !before.contains(node)).collect()
 }

@@ -55,7 +55,7 @@ impl NodeEntry {
         NodeEntry { peer, ..NodeEntry::default() }
     }
 
-    /// Whether the node may have replicas.
+    /// Whether the node may get replicas.
     pub(super) fn holds_replicas(&self) -> bool {
         self.state == NodeState::Member && self.incarnation != 0
     }
@@ -65,8 +65,8 @@ impl NodeEntry {
         self.lives || self.drained
     }
 
-    /// Whether the node may lead shards.
-    pub(super) fn may_lead(&self) -> bool {
-        self.state == NodeState::Member && self.lives && !self.draining
+    /// Whether the node takes clients, as far as meta knows.
+    pub fn serves(&self) -> bool {
+        self.lives && !self.draining
     }
 }

@@ -76,7 +76,7 @@ pub enum MetaRequest {
         /// Whether it has been down for long enough, rather than up.
         is_absent: bool,
     },
-    /// Begins a paced move.
+    /// Begins or withdraws a move.
     Move(Move),
     /// Ends an incarnation.
     End {
@@ -108,6 +108,11 @@ pub enum MetaRequest {
     /// Removes a node permanently.
     Remove {
         /// The id of the node to remove.
+        node: u32,
+    },
+    /// Makes a node that is being removed a member again.
+    CancelRemoval {
+        /// The id of that node.
         node: u32,
     },
     /// Reports that a shard's group was created, or that its voters have changed.
@@ -241,7 +246,9 @@ pub enum MetaRefusal {
     LastNode(u32),
     /// The node with this id was chosen to create a shard's Raft group, and has not reported success yet.
     Making(u32),
-    /// The node cannot be removed: some shards would lack a majority of running replicas, during the removal or after it.
+    /// The node with this id has no shards left, so its removal cannot be cancelled.
+    RemovalEnds(u32),
+    /// The node cannot be removed, because some shards would lack a running majority. Only leaders up to 0.20.0 say so.
     TooFewRun {
         /// The node that was to be removed.
         node: u32,
@@ -343,6 +350,11 @@ impl fmt::Display for MetaRefusal {
                     "node {node} is about to create the replicas of a shard; start it if it is down, and try again in a moment"
                 )
             }
+            MetaRefusal::RemovalEnds(node) => write!(
+                f,
+                "it is too late to cancel the removal of node {node}, because all its shards have moved; when it has exited, \
+                 empty its directory and add it as a new node"
+            ),
             MetaRefusal::TooFewRun { node, silent } => {
                 write!(
                     f,

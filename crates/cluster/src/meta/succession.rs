@@ -10,7 +10,8 @@ impl Meta {
     /// count.
     pub fn succeeded(&self) -> Option<u32> {
         let successors = self.nodes.values().filter(|entry| entry.lives && entry.state == NodeState::Member);
-        successors.filter_map(|entry| entry.succeeds.filter(|node| self.is_down_at(*node, &entry.peer))).min()
+        let replaced = successors.filter_map(|entry| entry.succeeds.filter(|node| self.is_down_at(*node, &entry.peer)));
+        replaced.filter(|node| !self.is_leaving(*node)).min()
     }
 
     /// Finds a node that is down and had the address `peer`; the newest one if there are several. Always `None` below feature
@@ -21,7 +22,7 @@ impl Meta {
     }
 
     fn is_down_at(&self, node: u32, peer: &str) -> bool {
-        let gone = |entry: &NodeEntry| entry.state == NodeState::Member && entry.incarnation != 0 && !entry.runs();
+        let gone = |entry: &NodeEntry| entry.incarnation != 0 && !entry.runs();
         self.nodes.get(&node).is_some_and(|entry| gone(entry) && entry.peer == peer)
     }
 }

@@ -4,6 +4,8 @@ mod feature_levels;
 mod histories;
 mod logins;
 mod moves;
+mod removals;
+mod sized_site;
 
 use conclave_accounts::{AccountRequest, Secret};
 use conclave_xmpp::{BareJid, Credentials};
@@ -97,6 +99,13 @@ fn follow_all(meta: &mut Meta) {
     }
 }
 
+/// Begins the moves that are due if all disks are unlimited.
+fn begin_due(meta: &mut Meta) {
+    for planned in meta.plan_moves_unchecked().due() {
+        ask(meta, MetaRequest::Move(planned.request())).unwrap();
+    }
+}
+
 #[test]
 fn shards_are_placed_when_enough_nodes_are_there() {
     let mut meta = Meta::default();
@@ -122,8 +131,10 @@ fn a_shard_that_is_being_made_is_not_placed_anew() {
     let before = meta.placement(0).unwrap().clone();
     assert_eq!(before.maker, Some(1));
     ask(&mut meta, register(2)).unwrap();
+    begin_due(&mut meta);
     assert_eq!(meta.placement(0), Some(&before), "there would be a second maker");
     ask(&mut meta, MetaRequest::Made { shard: 0, voters: vec![1] }).unwrap();
+    begin_due(&mut meta);
     assert_eq!(meta.placement(0).unwrap().target, [1, 2]);
 }
 
@@ -163,10 +174,10 @@ fn a_drained_node_can_be_taken_out_of_two_until_it_is_silent() {
     ask(&mut meta, MetaRequest::End { incarnation: drained, why: EndReason::Drained }).unwrap();
     assert!(!meta.is_current(drained) && meta.nodes()[&2].runs(), "its clients are gone, its replicas are not");
     let mut silent = meta.clone();
-    ask(&mut meta, MetaRequest::Remove { node: 2 }).unwrap();
+    assert!(meta.with_removal(2).unwrap().plan_moves_unchecked().blocked().is_empty());
     ask(&mut silent, MetaRequest::End { incarnation: drained, why: EndReason::Silent }).unwrap();
     assert!(!silent.nodes()[&2].runs());
-    assert!(matches!(ask(&mut silent, MetaRequest::Remove { node: 2 }), Err(MetaRefusal::TooFewRun { .. })));
+    assert!(silent.with_removal(2).unwrap().plan_moves_unchecked().blocked().contains_key(&Obstacle::NoMajority));
     ask(&mut silent, register(2)).unwrap();
     assert!(silent.is_current(Incarnation { node: 2, number: 2 }) && !silent.nodes()[&2].drained);
 }
@@ -199,17 +210,19 @@ fn nodes_come_and_go() {
     assert!((0..8).all(|shard| meta.placement(shard).unwrap().target == [1, 2, 3]));
     assert_eq!(meta.meta_voters(), [1, 2, 3]);
     ask(&mut meta, register(4)).unwrap();
+    begin_due(&mut meta);
     let with_fourth: Vec<u16> = (0..8).filter(|shard| meta.placement(*shard).unwrap().target.contains(&4)).collect();
     assert!((5..=6).contains(&with_fourth.len()), "{with_fourth:?}");
 
     ask(&mut meta, MetaRequest::Remove { node: 1 }).unwrap();
+    begin_due(&mut meta);
     assert!((0..8).all(|shard| meta.placement(shard).unwrap().target == [2, 3, 4]));
-    assert_eq!(meta.meta_voters(), [2, 3, 4]);
     for shard in 0..8 {
         assert!(meta.nodes().contains_key(&1));
         ask(&mut meta, MetaRequest::Made { shard, voters: vec![2, 3, 4] }).unwrap();
     }
     assert!(!meta.nodes().contains_key(&1));
+    assert_eq!(meta.meta_voters(), [2, 3, 4]);
     assert_eq!(ask(&mut meta, register(1)), Err(MetaRefusal::NoSuchNode(1)));
     assert_eq!(
         ask(&mut meta, MetaRequest::Invite { peer: String::new() }),

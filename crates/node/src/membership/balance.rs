@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use conclave_cluster::meta::{Meta, NodeState};
+use conclave_cluster::meta::Meta;
 use conclave_raft::{Group, Leader, NodeId, ReplicaStatus};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -145,7 +145,7 @@ pub(super) fn able_by(inner: &Inner, meta: &Meta, status: &ReplicaStatus) -> BTr
     let (reached, caught_up, awake) = (reached(inner), caught_up(inner, status), awake(status));
     let voters = status.voters.iter().filter_map(|node| super::number_of(*node)).filter(|node| *node != inner.node);
     voters
-        .filter(|node| reached.contains(node) && caught_up.contains(node) && awake.contains(node) && may_lead(meta, *node))
+        .filter(|node| reached.contains(node) && caught_up.contains(node) && awake.contains(node) && meta.may_lead(*node))
         .filter(|node| !status.applying.contains(&raft_id(*node)))
         .collect()
 }
@@ -156,15 +156,11 @@ fn awake(status: &ReplicaStatus) -> BTreeSet<u32> {
     awake.filter_map(|(node, _)| super::number_of(*node)).collect()
 }
 
-fn may_lead(meta: &Meta, node: u32) -> bool {
-    meta.nodes().get(&node).is_some_and(|entry| entry.state == NodeState::Member && entry.lives && !entry.draining)
-}
-
 fn is_draining(meta: &Meta, node: u32) -> bool {
-    meta.nodes().get(&node).is_some_and(|entry| entry.draining || entry.state == NodeState::Leaving)
+    meta.nodes().get(&node).is_some_and(|entry| entry.draining) || (meta.is_leaving(node) && !meta.may_lead(node))
 }
 
-/// The nodes that are draining or leaving the cluster. A leadership transfer must never fall back to one of them. That node would
+/// The nodes that hand over all their groups. A leadership transfer must never fall back to one of them. That node would
 /// soon transfer the leadership again, and each transfer pauses the group.
 fn draining(meta: &Meta) -> Vec<NodeId> {
     meta.nodes().keys().copied().filter(|node| is_draining(meta, *node)).map(raft_id).collect()
@@ -174,7 +170,7 @@ fn draining(meta: &Meta) -> Vec<NodeId> {
 mod tests {
     use std::cell::Cell;
 
-    use conclave_cluster::meta::{MetaChange, NodeEntry, Placement};
+    use conclave_cluster::meta::{MetaChange, NodeEntry, NodeState, Placement};
 
     use super::*;
 

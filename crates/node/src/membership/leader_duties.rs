@@ -1,11 +1,11 @@
 //! The duties of a group's leader: it adjusts the group's members, records the voters in meta, and balances leadership.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::meta::membership::{GroupView, Leaving, MembershipStep};
-use conclave_cluster::meta::{Meta, MetaRequest};
+use conclave_cluster::meta::{Meta, MetaRequest, Move};
 use conclave_cluster::wholeness::LAG_MAX;
 use conclave_raft::{Group, GroupRefusal, Leader, NotCommitted, PeerState, ReplicaStatus};
 use tokio::time::sleep_until;
@@ -21,17 +21,49 @@ const LINGER: Duration = Duration::from_secs(2);
 /// How often the leader rechecks a group that needs no change. A change of nodes or placements wakes it at once.
 const SETTLED_LOOK: Duration = Duration::from_secs(10);
 
+/// A shard's leader withdraws a move that has had setbacks for this long. A failover or one slow sync ends sooner.
+const SETBACKS_MAX: Duration = Duration::from_secs(30);
+
+/// How long a node without shards may drain before meta forgets it. A node with a hung disk never hears that it should.
+const DRAIN_MAX: Duration = Duration::from_secs(20);
+
+/// What a leader waits for. The times are those of [`Inner::now`].
+#[derive(Default)]
+struct Timers {
+    leaving: Leaving,
+    setbacks: Option<Setbacks>,
+    /// By node: since when only its drain holds up its removal.
+    drains: BTreeMap<u32, Duration>,
+}
+
+/// A series of failed attempts at one membership change.
+#[derive(Clone, Copy)]
+struct Setbacks {
+    first: Duration,
+    last: Duration,
+}
+
+impl Timers {
+    /// Notes a setback, and returns for how long the series has lasted.
+    fn note_setback(&mut self, now: Duration) -> Duration {
+        let series = self.setbacks.filter(|series| now - series.last < SETBACKS_MAX);
+        let first = series.map_or(now, |series| series.first);
+        self.setbacks = Some(Setbacks { first, last: now });
+        now - first
+    }
+}
+
 /// Performs the leader's duties whenever this node leads the group, until the group stops. `shard` is `None` for the meta group.
 pub(super) async fn govern(inner: Arc<Inner>, group: Group, shard: Option<u16>) {
     let mut leader = group.leader();
     let mut places = inner.places.clone();
     let mut calm = Calm::default();
-    let mut leaving = Leaving::default();
+    let mut timers = Timers::default();
     loop {
         places.mark_unchanged();
         let leads = matches!(leader.seen(), Leader::Us(_));
         let is_settled = if leads {
-            match improve(&inner, &group, shard, &mut leaving).await {
+            match improve(&inner, &group, shard, &mut timers).await {
                 Members::Voters => false,
                 members => calm.consider(&inner, &group, shard).await && members == Members::Settled,
             }
@@ -59,19 +91,23 @@ enum Members {
 }
 
 /// Makes all membership changes that are possible now. Returns what still has to change.
-async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut Leaving) -> Members {
+async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut Timers) -> Members {
     loop {
         let (meta, status) = (inner.meta(), group.status());
         let Some(mut view) = view(inner, &meta, shard, &status) else { return Members::Settled };
         let wanted_learners = view.wanted_learners.clone();
         if shard.is_none() {
-            leaving.linger(&mut view, inner.now(), LINGER);
+            timers.leaving.linger(&mut view, inner.now(), LINGER);
         }
+
+        let gray = inner.scoreboard.gray_nodes(inner.node);
+        let has_gray_learner = view.wanted_voters.difference(&view.voters).any(|node| gray.contains(node));
+        if has_gray_learner && timers.note_setback(inner.now()) >= SETBACKS_MAX {
+            withdraw_move(inner, shard, &view, "the new replica has a bad link or disk", timers).await;
+        }
+
         let Some(step) = view.next_step() else {
-            let is_known = match shard {
-                Some(shard) => report(inner, &meta, shard, &view.voters).await,
-                None => finish_removals(inner, &meta, &view.voters).await,
-            };
+            let is_known = record_voters(inner, shard, &view.voters, timers).await;
             return match (view.voters == view.wanted_voters, is_known && view.learners == wanted_learners) {
                 (false, _) => Members::Voters,
                 (true, false) => Members::Others,
@@ -92,14 +128,48 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
             return Members::Voters;
         }
         match take(group, step, status).await {
-            Ok(()) => info!(group = %group.id(), ?step, "changed the group's membership"),
+            Ok(()) => {
+                timers.setbacks = None;
+                info!(group = %group.id(), ?step, "changed the group's membership");
+            }
             // This node no longer leads the group. The new leader continues the membership change.
             Err(NotCommitted::Refused(GroupRefusal::NotLeader { .. })) => return Members::Voters,
             Err(error) => {
-                warn!(group = %group.id(), ?step, %error, "could not change the group's membership; retrying");
+                let failing_for = timers.note_setback(inner.now());
+                if failing_for.is_zero() {
+                    warn!(group = %group.id(), ?step, %error, "could not change the group's membership; retrying");
+                }
+
+                // After any other error, the voters may be about to change.
+                if matches!(error, NotCommitted::Refused(GroupRefusal::VotersNotReady { .. })) {
+                    record_voters(inner, shard, &view.voters, timers).await;
+                    if failing_for >= SETBACKS_MAX {
+                        withdraw_move(inner, shard, &view, &error.to_string(), timers).await;
+                    }
+                }
                 return Members::Voters;
             }
         }
+    }
+}
+
+/// Makes the present voters the target of a shard. The planner then looks for another receiver, or names the obstacle.
+async fn withdraw_move(inner: &Inner, shard: Option<u16>, view: &GroupView, why: &str, timers: &mut Timers) {
+    let Some(shard) = shard else { return };
+    let back = Move { shard, from: view.wanted_voters.iter().copied().collect(), to: view.voters.iter().copied().collect() };
+
+    if tell_meta(inner, MetaRequest::Move(back)).await {
+        warn!(name: "move_withdrawn", shard, target = ?view.wanted_voters, why, "the shard keeps its voters");
+    }
+    timers.setbacks = None;
+}
+
+/// Tells meta what follows from the group's `voters`. Returns `true` if meta was already up to date.
+async fn record_voters(inner: &Inner, shard: Option<u16>, voters: &BTreeSet<u32>, timers: &mut Timers) -> bool {
+    let meta = inner.meta();
+    match shard {
+        Some(shard) => report(inner, &meta, shard, voters).await,
+        None => finish_removals(inner, &meta, voters, &mut timers.drains).await,
     }
 }
 
@@ -187,11 +257,20 @@ async fn announce_voter(inner: &Inner, shard: u16, voters: &BTreeSet<u32>, new: 
         && inner.meta().placement(shard).is_some_and(|placement| placement.target.contains(&new))
 }
 
-/// Completes the removal of a node that has no shards and is not among meta's `voters`. Returns `true` if there was none.
-async fn finish_removals(inner: &Inner, meta: &Meta, voters: &BTreeSet<u32>) -> bool {
-    let Some(node) = meta.leaving_without_shards().find(|node| !voters.contains(node)) else { return true };
-    tell_meta(inner, MetaRequest::Remove { node }).await;
-    false
+/// Forgets the removed nodes that have no shards, are not among meta's `voters`, and have drained. Returns `true` if there were
+/// none to forget or to wait for.
+async fn finish_removals(inner: &Inner, meta: &Meta, voters: &BTreeSet<u32>, drains: &mut BTreeMap<u32, Duration>) -> bool {
+    let nodes: Vec<u32> = meta.leaving_without_shards().filter(|node| !voters.contains(node)).collect();
+    drains.retain(|node, _| nodes.contains(node));
+
+    for &node in &nodes {
+        let since = *drains.entry(node).or_insert(inner.now());
+        let has_clients = meta.nodes().get(&node).is_some_and(|entry| entry.lives);
+        if !has_clients || inner.now() - since >= DRAIN_MAX {
+            tell_meta(inner, MetaRequest::Remove { node }).await;
+        }
+    }
+    nodes.is_empty()
 }
 
 /// Returns whether meta accepted the request, and this node has applied it.

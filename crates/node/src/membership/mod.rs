@@ -95,7 +95,7 @@ pub type OnWait<'a> = &'a (dyn Fn(String) + Send + Sync);
 /// What a shard's leader must know of archives and files, which the Raft log does not show.
 #[tonic::async_trait]
 pub(crate) trait ReplicaGuard: Send + Sync {
-    /// Whether the reachable voter `old` may be removed, so that the voters `staying` remain.
+    /// Whether the voter `old` may be removed, so that the voters `staying` remain.
     async fn may_remove(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool;
 
     /// Whether `node` could answer the archive queries of the shard as its home.
@@ -162,7 +162,7 @@ struct Inner {
 }
 
 impl Cluster {
-    /// From now on, the leader of a shard removes a reachable voter, or balances homes, only if `guard` allows it.
+    /// From now on, the leader of a shard removes a voter, or balances homes, only if `guard` allows it.
     pub(crate) fn guard_replicas(&self, guard: Box<dyn ReplicaGuard>) {
         let _ = self.0.replica_guard.set(guard);
     }
@@ -180,6 +180,11 @@ impl Cluster {
     /// The state of meta that this node has applied so far.
     pub fn meta(&self) -> watch::Receiver<Arc<Meta>> {
         self.0.meta.clone()
+    }
+
+    /// Like [`Cluster::meta`], but fires only when a node or a placement changes.
+    pub(crate) fn places(&self) -> watch::Receiver<Arc<Meta>> {
+        self.0.places.clone()
     }
 
     /// Sends a request to the leader of meta, which decides it and commits the outcome. Returns when this node has applied the

@@ -25,6 +25,14 @@ impl Scoreboard {
         }
     }
 
+    /// See [`Cluster::gray_nodes`].
+    pub(super) fn gray_nodes(&self, me: u32) -> BTreeSet<u32> {
+        let verdict = self.verdict.borrow();
+        // Scores also differ for a moment after each join, and a hold-down outlasts its cause by minutes.
+        let low = verdict.lower.intersection(&verdict.held_down);
+        low.chain(&verdict.cut).copied().chain(verdict.is_disk_stalled.then_some(me)).collect()
+    }
+
     pub fn publish(&self, mut verdict: ScoreVerdict) {
         if planted::is(Bug::ScoresIgnored) {
             verdict.successors.clear();
@@ -53,6 +61,11 @@ impl Cluster {
     /// The peers that have a low score, flap, or have a bad link to this node. It fires only when the set changes.
     pub fn low_scored(&self) -> watch::Receiver<BTreeSet<u32>> {
         self.0.scoreboard.last_choices.subscribe()
+    }
+
+    /// The nodes that have a bad link or disk now. They receive no shards.
+    pub(crate) fn gray_nodes(&self) -> BTreeSet<u32> {
+        self.0.scoreboard.gray_nodes(self.0.node)
     }
 
     pub(crate) fn scoreboard(&self) -> &Scoreboard {

@@ -28,7 +28,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
             Outcome::Judged { outcome: Ok(_), .. } => {
                 info!(node, "removed a stopped node, because a new node has taken over its address");
             }
-            // The next tick retries. The removal can fail, for example, while one of the old node's shards lacks a majority.
+            // The next tick retries. The removal can fail, for example, while the new node is drained.
             other => debug!(node, ?other, "cannot remove a replaced node yet"),
         }
     }

@@ -14,7 +14,7 @@ use super::leader_duties::reached;
 use super::{Cluster, MetaError, balance, identity, join, number_of, raft_id, requests};
 use loopback_cluster::{LoopbackCluster, SHARDS};
 
-pub(crate) use loopback_cluster::{settings_of, take};
+pub(crate) use loopback_cluster::{settings_of, start_bare, take};
 
 /// The request by which a node of this number would register.
 pub(crate) fn registration(node: u32) -> MetaRequest {

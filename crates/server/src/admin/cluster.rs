@@ -30,8 +30,6 @@ pub trait Membership: Send + Sync {
     async fn invite(&self, peer: String) -> Result<String, String>;
     /// Moves leadership and clients off a node. Returns when the decision is committed, not when the drain is complete.
     async fn drain(&self, node: u32) -> Result<(), String>;
-    /// Removes a node permanently. Its number is never used again.
-    async fn remove(&self, node: u32) -> Result<(), String>;
     /// Raises the cluster's feature level to the highest that all nodes support. Fails if only some of the nodes support a level
     /// above the current one.
     async fn upgrade(&self) -> Result<Upgraded, String>;

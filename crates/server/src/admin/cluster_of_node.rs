@@ -38,10 +38,6 @@ impl Membership for Node {
         ask(self, MetaRequest::Drain { node }).await
     }
 
-    async fn remove(&self, node: u32) -> Result<(), String> {
-        ask(self, MetaRequest::Remove { node }).await
-    }
-
     async fn upgrade(&self) -> Result<Upgraded, String> {
         let (from, to) = {
             let meta = self.cluster.meta();

@@ -22,6 +22,7 @@ pub mod mutes;
 pub mod occupants;
 mod refusals;
 pub mod remote_settings;
+pub mod removal;
 pub mod resets;
 pub mod room_moves;
 pub mod rooms;

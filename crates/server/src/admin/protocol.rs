@@ -14,6 +14,7 @@ use super::operations::announcements::{AnnouncementReport, SendAnnouncement};
 use super::operations::feed::{FeedPage, FeedRead};
 use super::operations::files::FileDelete;
 use super::operations::remote_settings::CompareAndSet;
+use super::operations::removal::RemovalPlan;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
@@ -69,6 +70,8 @@ pub enum AdminRequest {
     /// Reloads the TLS certificate that the node shows to clients.
     Reload,
     Remove(cluster::RemoveNode),
+    PlanRemoval(cluster::RemoveNode),
+    CancelRemoval(cluster::RemoveNode),
     /// Raises the feature level to the highest that all nodes support.
     Upgrade,
     RepairTime(cluster::RepairTime),
@@ -149,6 +152,8 @@ pub enum AdminResponse {
     Invited { token: String },
     /// The response to `Drain` and `Remove`. Meta has committed the request, but the drain or removal has yet to happen.
     Decided,
+    /// The response to `PlanRemoval`.
+    Removal(RemovalPlan),
     /// Why the node cannot be stopped; empty if it can.
     CanStop { reasons: Vec<String> },
     /// The response to `DrainWhenSafe`. `waits` says why the drain cannot begin yet. `is_done` is true when the node has no
@@ -330,7 +335,9 @@ impl AdminRequest {
             }
             Self::Log(request) => request.run(&target.node().settings, &target.node().ended),
             Self::Reload => upkeep::reload(target.node()).await,
-            Self::Remove(request) => request.run(target.membership()).await,
+            Self::Remove(request) => request.run(target.node()).await,
+            Self::PlanRemoval(request) => request.plan(target.node()).await.map(AdminResponse::Removal),
+            Self::CancelRemoval(request) => request.cancel(target.node()).await,
             Self::Upgrade => in_time(target.membership().upgrade()).await.map(AdminResponse::Upgraded),
             Self::RepairTime(request) => request.run(target.node()).await,
             Self::Settings => Ok(settings::list(target.node())),
@@ -390,6 +397,7 @@ impl AdminRequest {
             Self::DrainIfSafe(cluster::DrainNode { node }) => format!("drain node {node} if that is safe"),
             Self::Undrain(undrain) => format!("undrain node {}", undrain.node),
             Self::Remove(cluster::RemoveNode { node }) => format!("remove node {node}"),
+            Self::CancelRemoval(cluster::RemoveNode { node }) => format!("cancel the removal of node {node}"),
             // The URL is a secret, and can carry the key of an encrypted file.
             Self::FileDelete(_) => "delete a file".to_owned(),
             Self::Upgrade => "raise the feature level".to_owned(),

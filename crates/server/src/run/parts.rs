@@ -142,7 +142,7 @@ pub(super) async fn start(
     };
     vital::spawn("the archive repair task", archives.clone().fetch_missing(cluster.clone(), metrics.alarms.clone()));
     vital::spawn("the deletion of moved archives", archives.clone().delete_leftovers(cluster.clone()));
-    vital::spawn("the moves of replicas", moves::supervise(cluster.clone(), inventories.clone(), metrics.alarms.clone()));
+    vital::spawn("the moves of replicas", moves::supervise(cluster.clone(), inventories.clone(), metrics.clone()));
     vital::spawn("the replica starter", async move {
         while let Some((shard, group, applied)) = replicas_started.recv().await {
             shard_task::start(shard_shared.clone(), shard, group, applied);

@@ -34,6 +34,7 @@ mod page;
 mod proxies;
 mod push;
 mod released;
+mod removals;
 mod returning;
 mod rolling;
 mod stopping;

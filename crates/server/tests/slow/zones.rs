@@ -18,6 +18,21 @@ fn start(machines: &Machines, machine: usize, more: &str) -> Serving {
     machines.start_with(machine, 1, &format!("shards = 2\ninitial_nodes = 1\n{WITH_METRICS}{more}")).listening()
 }
 
+pub fn start_on_disk(machines: &Machines, machine: usize, settings: &str, orders: &Orders) -> (Serving, Disk) {
+    let data = machines.data(machine);
+    std::fs::create_dir(&data).unwrap();
+    let disk = Disk::new(&data, &data.with_file_name("journal")).unwrap();
+
+    let mut preloaded = Command::new("conclave");
+    disk.preload(&mut preloaded, orders).unwrap();
+    (machines.start_in(machine, 1, settings, &variables(&preloaded)).listening(), disk)
+}
+
+/// The disk is not full, but has less than twice its reserve of 1 GiB.
+pub fn nearly_full() -> Orders {
+    Orders { volume: Some(LimitedVolume { size: 20_000 << 20, taken: 18_200 << 20 }), ..Orders::default() }
+}
+
 fn set(node: &Serving, key: &str, value: &str) -> Finished {
     CONCLAVE.run(&node.dir, &["settings", "set", key, value])
 }
@@ -62,14 +77,10 @@ fn a_repair_waits_for_disk_space_and_says_so() {
     let machines = Machines::new(4);
     let mut nodes: Vec<Serving> = (0..3).map(|machine| start(&machines, machine, "")).collect();
 
-    // The disk is not full, but has less than twice its reserve of 1 GiB.
-    let volume = LimitedVolume { size: 20_000 << 20, taken: 18_200 << 20 };
-    std::fs::create_dir(machines.data(3)).unwrap();
-    let disk = Disk::new(&machines.data(3), &machines.data(3).with_file_name("journal")).unwrap();
-    let mut preloaded = Command::new("conclave");
-    disk.preload(&mut preloaded, &Orders { volume: Some(volume), ..Orders::default() }).unwrap();
-    nodes.push(machines.start_in(3, 1, "initial_nodes = 1\n", &variables(&preloaded)).listening());
-    await_survival(&nodes[1], "any one node");
+    let (fourth, disk) = start_on_disk(&machines, 3, "initial_nodes = 1\n", &Orders::default());
+    nodes.push(fourth);
+    await_survival(&nodes[3], "any one node");
+    disk.order(&nearly_full()).unwrap();
 
     set(&nodes[1], "repair_after_seconds", "1").success();
     nodes[0].end(Signal::KILL);

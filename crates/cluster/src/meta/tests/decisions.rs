@@ -48,7 +48,6 @@ fn a_refusal_says_what_can_be_done() {
         (after(2, &[drain(1)]), drain(2)),
         (after(2, &[end(1, 1)]), remove(2)),
         (after(3, &[]), remove(4)),
-        (after(3, &[end(3, 1)]), remove(2)),
         (unmade, remove(1)),
         (last.clone(), MetaRequest::Invite { peer: "h:1".to_owned() }),
         (last, register(u32::MAX)),
@@ -74,13 +73,13 @@ fn a_refusal_says_what_can_be_done() {
         node 2 is the only running node that can serve; start or join another node first
         node 2 is the only running node that can serve; start or join another node first
         there is no node 4: it was removed, or its invitation has expired; `conclave cluster status` lists the nodes
-        node 2 cannot be removed now: some shards would lose their majority, because other nodes are down (3); start or remove those nodes first
         node 1 is about to create the replicas of a shard; start it if it is down, and try again in a moment
         the cluster has run out of node ids or incarnation numbers; create a new cluster
         the cluster has run out of node ids or incarnation numbers; create a new cluster
         the feature level is 99 and cannot be lowered
         node 1 does not support feature level 99: upgrade the program there first
-        nodes 2, 3 do not support feature level 99: upgrade the program there first"#]].assert_eq(&refusals.join("\n"));
+        nodes 2, 3 do not support feature level 99: upgrade the program there first"#]]
+    .assert_eq(&refusals.join("\n"));
 }
 
 #[test]
@@ -109,6 +108,7 @@ fn what_is_so_already_is_not_logged_again() {
 #[test]
 fn a_dead_node_is_taken_out_when_the_others_are_enough() {
     let mut meta = after(3, &[end(3, 1), MetaRequest::Remove { node: 3 }]);
+    begin_due(&mut meta);
     assert_eq!((meta.placement(0).unwrap().target.as_slice(), meta.meta_voters()), ([1, 2].as_slice(), vec![1, 2]));
     (0..8).for_each(|shard| drop(ask(&mut meta, made(shard, &[1, 2])).unwrap()));
     assert!(!meta.nodes().contains_key(&3));
@@ -123,8 +123,10 @@ fn whoever_makes_a_group_makes_it_to_the_end() {
     let placements = |meta: &Meta| (0..8).map(|shard| meta.placement(shard).unwrap().clone()).collect::<Vec<_>>();
     let before = placements(&meta);
     ask(&mut meta, register(4)).unwrap();
+    begin_due(&mut meta);
     assert_eq!(placements(&meta), before, "a second group of the same name could be made");
     (0..8).for_each(|shard| drop(ask(&mut meta, made(shard, &[1, 2, 3])).unwrap()));
+    begin_due(&mut meta);
     assert!(placements(&meta).iter().any(|placement| placement.target.contains(&4)));
     assert!(placements(&meta).iter().all(|placement| placement.maker.is_none()));
 }
@@ -149,6 +151,8 @@ fn who_votes_on_meta_changes_only_when_it_must() {
     }
     follow_all(&mut meta);
     ask(&mut meta, MetaRequest::Remove { node: 4 }).unwrap();
+    begin_due(&mut meta);
+    follow_all(&mut meta);
     assert_eq!(meta.meta_voters(), [1, 3, 5], "node 2 does not run");
 }
 

@@ -13,6 +13,9 @@ enum Asked {
     End(u32),
     Drain(u32),
     Remove(u32),
+    Cancel(u32),
+    /// The planner begins the moves that are due.
+    Plan,
     /// The group of a shard gets the voters that it should have.
     Follow(u16),
     /// All groups get the voters that they should have.
@@ -27,6 +30,8 @@ fn asked() -> impl Strategy<Value = Asked> {
         2 => node().prop_map(Asked::End),
         1 => node().prop_map(Asked::Drain),
         2 => node().prop_map(Asked::Remove),
+        1 => node().prop_map(Asked::Cancel),
+        4 => Just(Asked::Plan),
         4 => (0..SHARDS).prop_map(Asked::Follow),
         2 => Just(Asked::FollowAll),
     ]
@@ -43,6 +48,8 @@ fn requests(meta: &Meta, asked: &Asked) -> Vec<MetaRequest> {
         Asked::End(node) => vec![end(*node, meta.nodes().get(node).map_or(0, |entry| entry.incarnation))],
         Asked::Drain(node) => vec![MetaRequest::Drain { node: *node }],
         Asked::Remove(node) => vec![MetaRequest::Remove { node: *node }],
+        Asked::Cancel(node) => vec![MetaRequest::CancelRemoval { node: *node }],
+        Asked::Plan => meta.plan_moves_unchecked().due().map(|planned| MetaRequest::Move(planned.request())).collect(),
         Asked::Follow(shard) => follow(*shard).into_iter().collect(),
         Asked::FollowAll => (0..SHARDS).filter_map(follow).collect(),
     }
@@ -70,22 +77,30 @@ fn members(meta: &Meta) -> BTreeSet<u32> {
     members.map(|(node, _)| *node).collect()
 }
 
+/// The members, and the nodes that are being removed but still run and have shards.
+fn may_vote(meta: &Meta) -> BTreeSet<u32> {
+    let working = meta.nodes().keys().copied().filter(|node| meta.runs(*node) && meta.has_shards(*node));
+    working.chain(members(meta)).collect()
+}
+
 fn placed(meta: &Meta) -> impl Iterator<Item = (u16, &Placement)> {
     (0..meta.shards()).filter_map(|shard| Some((shard, meta.placement(shard)?)))
 }
 
 fn holds_of_placement(meta: &Meta) {
     let members = members(meta);
+    let to_move = meta.shards_to_move();
     for (shard, placement) in placed(meta) {
         let target: BTreeSet<u32> = placement.target.iter().copied().collect();
         assert_eq!(target.iter().copied().collect::<Vec<_>>(), placement.target, "shard {shard}: ascending, each once");
         assert_eq!(placement.maker.is_some(), placement.voters.is_empty(), "shard {shard}: one node makes it until it is made");
-        if placement.maker.is_none() {
+        assert!(target.iter().all(|node| meta.nodes().contains_key(node)), "shard {shard}: {placement:?}");
+        if !to_move.contains(&shard) {
             assert_eq!(target.len(), REPLICAS.min(members.len()), "shard {shard}: {placement:?}");
             assert!(target.is_subset(&members), "shard {shard}: {placement:?}");
         }
     }
-    if placed(meta).all(|(_, placement)| placement.maker.is_none()) && placed(meta).next().is_some() {
+    if to_move.is_empty() && meta.members().all(|(_, entry)| entry.serves()) && placed(meta).next().is_some() {
         let mut counts: BTreeMap<u32, usize> = members.iter().map(|node| (*node, 0)).collect();
         placed(meta).for_each(|(_, placement)| placement.target.iter().for_each(|node| *counts.get_mut(node).unwrap() += 1));
         assert!(counts.values().max().unwrap() - counts.values().min().unwrap() <= 1, "{counts:?}");
@@ -96,7 +111,7 @@ fn able(meta: &Meta, placement: &Placement) -> BTreeSet<u32> {
     let votes = |node: &u32| placement.voters.is_empty() || placement.voters.contains(node);
     let runs = |node: &u32| {
         let entry = &meta.nodes()[node];
-        entry.state == NodeState::Member && entry.lives && !entry.draining
+        entry.lives && !entry.draining
     };
     placement.target.iter().copied().filter(|node| votes(node) && runs(node)).collect()
 }
@@ -145,11 +160,12 @@ proptest! {
                 }
                 let gone = before.meta_voters().into_iter().filter(|node| !meta.meta_voters().contains(node));
                 // A removal can take meta from five voters to three, and so cost one other node its vote.
-                let has_shrunk = matches!(asked, Asked::Remove(_)) && before.meta_voters().len() == meta.meta_voters().len() + 2;
-                prop_assert_eq!(gone.filter(|node| members(&meta).contains(node)).count(), usize::from(has_shrunk), "{:?}", request);
+                let has_lost_node = !may_vote(&before).is_subset(&may_vote(&meta));
+                let has_shrunk = has_lost_node && before.meta_voters().len() == REPLICAS_MAX && meta.meta_voters().len() == REPLICAS;
+                prop_assert!(gone.filter(|node| may_vote(&meta).contains(node)).count() <= usize::from(has_shrunk), "{:?}", request);
 
-                let usable = members(&meta).into_iter().filter(|node| meta.runs(*node) || before.meta_voters().contains(node));
-                let voters = if usable.count() >= REPLICAS_MAX { REPLICAS_MAX } else { REPLICAS.min(members(&meta).len()) };
+                let usable = may_vote(&meta).into_iter().filter(|node| meta.runs(*node) || before.meta_voters().contains(node));
+                let voters = if usable.count() >= REPLICAS_MAX { REPLICAS_MAX } else { REPLICAS.min(may_vote(&meta).len()) };
                 prop_assert_eq!(meta.meta_voters().len(), voters);
                 holds_of_placement(&meta);
             }
@@ -180,6 +196,7 @@ fn homes_move_little_when_a_node_goes_or_comes() {
         let mut meta = whole.clone();
         ask(&mut meta, MetaRequest::Invite { peer: "h:1".to_owned() }).unwrap();
         ask(&mut meta, register(nodes + 1)).unwrap();
+        begin_due(&mut meta);
         let changed: Vec<_> =
             placed(&whole).filter(|(shard, was)| meta.placement(*shard).unwrap().target != was.target).collect();
         for (shard, was) in &changed {

@@ -10,7 +10,9 @@ use super::*;
 
 const DELAY: u64 = 600;
 
-const SHARD: DiskBytes = DiskBytes { total: 10, files: 3, archives: 3 };
+const GIB: u64 = 1 << 30;
+
+const SHARD: DiskBytes = DiskBytes { total: 10 * GIB, files: 3 * GIB, archives: 3 * GIB };
 
 struct Site {
     meta: Meta,
@@ -76,26 +78,33 @@ impl Site {
 
     fn reports(&self) -> BTreeMap<u32, NodeCapacity> {
         let report = |node: u32| NodeCapacity {
-            spare: DiskBytes { total: if self.full_disks.contains(&node) { 9 } else { 10 }, ..SHARD },
+            spare: DiskBytes { total: if self.full_disks.contains(&node) { 9 * GIB } else { u64::MAX }, ..DiskBytes::UNLIMITED },
             whole: self.shards_of(node).into_iter().map(|shard| (shard, SHARD)).collect(),
+            ..NodeCapacity::default()
         };
         self.meta.nodes.keys().filter(|node| self.meta.runs(**node)).map(|node| (*node, report(*node))).collect()
     }
 
     fn obstacles(&self) -> BTreeSet<Obstacle> {
-        self.meta.plan_moves(&self.reports()).blocked.into_values().collect()
+        self.meta.plan_moves(&self.reports()).blocked().into_keys().collect()
+    }
+
+    fn due(&self, reports: &BTreeMap<u32, NodeCapacity>) -> Vec<Move> {
+        self.meta.plan_moves(reports).due().map(PlannedMove::request).collect()
     }
 
     /// Begins the next moves, checks them, and returns their number.
     fn begin_moves(&mut self) -> usize {
-        let moves = self.meta.plan_moves(&self.reports()).moves;
+        let moves = self.due(&self.reports());
         let mut receivers = BTreeSet::new();
         for planned in &moves {
             let voters = &self.meta.placements[&planned.shard].voters;
             for node in planned.to.iter().filter(|node| !planned.from.contains(node) && !voters.contains(node)) {
                 assert!(receivers.insert(*node), "node {node} receives two shards: {moves:?}");
                 assert!(self.meta.runs(*node) && !self.full_disks.contains(node), "{planned:?}");
-                assert!(self.survives_zones(&planned.to) || !self.survives_zones(&planned.from), "{planned:?}");
+                // A shard that shrinks has no choice of nodes.
+                let shrinks = planned.to.len() < planned.from.len();
+                assert!(shrinks || self.survives_zones(&planned.to) || !self.survives_zones(&planned.from), "{planned:?}");
             }
             self.ask(MetaRequest::Move(planned.clone()));
         }
@@ -212,7 +221,7 @@ fn a_node_receives_one_shard_at_a_time_and_a_return_cancels_the_rest() {
     site.follow();
     let mut still_fetching = site.reports();
     still_fetching.get_mut(&2).unwrap().whole.pop_first();
-    assert_eq!(site.meta.plan_moves(&still_fetching), MovePlan::default());
+    assert_eq!(site.due(&still_fetching), []);
 
     site.start(1, 'a');
     assert_eq!((site.settle(), site.shards_of(1).len()), (0, 3));
@@ -239,7 +248,7 @@ fn a_repair_does_not_wait_for_a_busy_receiver_while_another_is_idle() {
     for _ in site.shards_of(1) {
         let mut still_fetching = site.reports();
         still_fetching.get_mut(&2).unwrap().whole.pop_first();
-        for planned in site.meta.plan_moves(&still_fetching).moves {
+        for planned in site.due(&still_fetching) {
             site.ask(MetaRequest::Move(planned));
         }
         site.follow();
@@ -256,7 +265,7 @@ fn no_shard_shrinks_onto_a_node_that_does_not_report() {
 
     let mut reports = site.reports();
     reports.remove(&5);
-    assert_eq!(site.meta.plan_moves(&reports).moves, []);
+    assert_eq!(site.due(&reports), []);
 }
 
 #[test]
@@ -306,10 +315,13 @@ fn a_repair_keeps_to_the_limits_of_files_and_archives() {
     site.kill(1);
     site.wait(DELAY);
 
-    for (spare, moves) in [(SHARD, 1), (DiskBytes { files: 2, ..SHARD }, 0), (DiskBytes { archives: 2, ..SHARD }, 0)] {
+    let enough = DiskBytes { total: 11 * GIB, ..SHARD };
+    for (spare, moves) in
+        [(enough, 1), (DiskBytes { files: 2 * GIB, ..enough }, 0), (DiskBytes { archives: 2 * GIB, ..enough }, 0)]
+    {
         let mut reports = site.reports();
         reports.get_mut(&2).unwrap().spare = spare;
-        assert_eq!(site.meta.plan_moves(&reports).moves.len(), moves, "{spare:?}");
+        assert_eq!(site.due(&reports).len(), moves, "{spare:?}");
     }
 }
 
@@ -386,10 +398,10 @@ proptest! {
     fn a_removal_moves_few_replicas(nodes in 2..9_u32, gone in 0..8_u32) {
         let mut site = Site::of(&"-".repeat(nodes as usize));
         let gone = gone % nodes + 1;
+        let had = site.shards_of(gone).len();
         site.ask(MetaRequest::Remove { node: gone });
 
-        let needless = |at: &Placement| at.voters.iter().filter(|node| **node != gone && !at.target.contains(node)).count();
-        prop_assert!(site.meta.placements.values().map(needless).sum::<usize>() <= site.meta.shards.into());
-        prop_assert_eq!(site.settle(), 0);
+        prop_assert!(site.settle() <= had + 2);
+        prop_assert!(!site.meta.nodes.contains_key(&gone) && site.meta.shards_to_move().is_empty());
     }
 }

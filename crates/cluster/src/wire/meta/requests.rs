@@ -64,6 +64,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::BackedUp { seconds } => To::BackedUp(*seconds),
         MetaRequest::Team(request) => teams::encode_request(request),
         MetaRequest::Remove { node } => To::Remove(*node),
+        MetaRequest::CancelRemoval { node } => To::CancelRemoval(*node),
         MetaRequest::Made { shard, voters } => To::Made(proto::Made { shard: (*shard).into(), voters: voters.clone() }),
         MetaRequest::Account(request) => logins::encode_account(request),
         MetaRequest::AdmitAll { logins, now } => {
@@ -143,6 +144,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::RaiseTeamRevision(logged) => MetaRequest::Team(TeamRequest::RaiseRevision { logged }),
         From::DetachTeamRoom(room) => MetaRequest::Team(teams::decode_detachment(&room)),
         From::Remove(node) => MetaRequest::Remove { node },
+        From::CancelRemoval(node) => MetaRequest::CancelRemoval { node },
         From::Made(made) => MetaRequest::Made { shard: shard(made.shard)?, voters: made.voters },
         From::Account(account) => MetaRequest::Account(logins::decode_account(&account)?),
         From::AdmitAll(proto::AdmitAll { logins, now }) => {
@@ -197,6 +199,7 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
         MetaRefusal::NoSuchNode(node) => To::NoSuchNode(*node),
         MetaRefusal::LastNode(node) => To::LastNode(*node),
         MetaRefusal::Making(node) => To::Making(*node),
+        MetaRefusal::RemovalEnds(node) => To::RemovalEnds(*node),
         MetaRefusal::TooFewRun { node, silent } => To::TooFewRun(proto::TooFewRun { node: *node, silent: silent.clone() }),
         MetaRefusal::TooManyInvited { max } => To::TooManyInvited(*max),
         MetaRefusal::NoNumberLeft => To::NoNumberLeft(proto::Nothing {}),
@@ -259,6 +262,7 @@ fn decode_refusal(refusal: proto::refusal::Refusal) -> MetaRefusal {
         From::NoSuchNode(node) => MetaRefusal::NoSuchNode(node),
         From::LastNode(node) => MetaRefusal::LastNode(node),
         From::Making(node) => MetaRefusal::Making(node),
+        From::RemovalEnds(node) => MetaRefusal::RemovalEnds(node),
         From::TooFewRun(few) => MetaRefusal::TooFewRun { node: few.node, silent: few.silent },
         From::TooManyInvited(max) => MetaRefusal::TooManyInvited { max },
         From::NoNumberLeft(_) => MetaRefusal::NoNumberLeft,

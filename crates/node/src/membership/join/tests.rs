@@ -9,10 +9,9 @@ use std::time::Duration;
 
 use conclave_cluster::meta::NodeState;
 use tokio::task::JoinHandle;
-use tonic::service::Routes;
 
 use crate::loopback::{free_port, own_host};
-use crate::membership::tests::{settings_of, take};
+use crate::membership::tests::{settings_of, start_bare};
 use crate::membership::{Cluster, ClusterError, ClusterSettings};
 use conclave_config::Entering;
 
@@ -73,7 +72,7 @@ impl Machines {
         let heard = said.clone();
         let starting = tokio::spawn(async move {
             let waits = move |why| *heard.lock().unwrap() = why;
-            Cluster::start_telling(settings, Routes::default(), Box::new(take), &waits).await
+            start_bare(settings, &waits).await
         });
         Starting(starting, said)
     }

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use conclave_cluster::meta::{Meta, MetaRequest};
+use conclave_cluster::meta::{EndReason, Meta, MetaRequest, NodeCapacity};
 use conclave_raft::{Applied, Group, Leader, Step, Timing};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
@@ -15,7 +15,8 @@ use tonic::service::Routes;
 
 use crate::loopback::{free_port, own_host};
 use crate::membership::leader_duties::reached;
-use crate::membership::{Cluster, ClusterError, ClusterSettings, ClusterTiming, join, number_of, prepare, raft_dir};
+use crate::membership::{Cluster, ClusterError, ClusterSettings, ClusterTiming, OnWait, join, number_of, prepare, raft_dir};
+use crate::shards::moves::{self, Capacities};
 
 pub const SHARDS: u16 = 4;
 
@@ -45,6 +46,33 @@ pub fn take(_shard: u16, _group: Group, mut applied: Applied) {
             }
         }
     });
+}
+
+/// Starts a node without data and clients. It plans moves, and drains for a removal, as the server does.
+pub async fn start_bare(settings: ClusterSettings, waits: OnWait<'_>) -> Result<Cluster, ClusterError> {
+    let cluster = Cluster::start_telling(settings, Routes::default(), Box::new(take), waits).await?;
+    cluster.0.spawn(moves::supervise(cluster.clone(), Unmeasured, Default::default()));
+    cluster.0.spawn(drain_when_removed(cluster.clone()));
+    Ok(cluster)
+}
+
+struct Unmeasured;
+
+#[tonic::async_trait]
+impl Capacities for Unmeasured {
+    async fn capacity_of(&self, cluster: &Cluster, node: u32) -> Option<NodeCapacity> {
+        Some(NodeCapacity::unchecked(&cluster.0.meta(), node))
+    }
+}
+
+async fn drain_when_removed(cluster: Cluster) {
+    if cluster.meta().wait_for(|meta| !meta.may_serve_again(cluster.0.node)).await.is_err() {
+        return;
+    }
+    let incarnation = *cluster.me().borrow();
+    while cluster.ask(MetaRequest::End { incarnation, why: EndReason::Drained }).await.is_err() {
+        tokio::task::yield_now().await;
+    }
 }
 
 /// The settings of a node, with times that suit tests.
@@ -153,7 +181,7 @@ impl LoopbackCluster {
 
     /// Does not keep the started node in `nodes`.
     pub async fn try_start(&self, node: u32) -> Result<Cluster, ClusterError> {
-        let starting = Cluster::start_telling(self.settings(node), Routes::default(), Box::new(take), &|_| {});
+        let starting = start_bare(self.settings(node), &|_| {});
         self.within("the node starts, or says why not", starting).await
     }
 
@@ -174,7 +202,7 @@ impl LoopbackCluster {
 
     /// Starts a node in the background.
     pub fn starting(&self, node: u32) -> JoinHandle<Result<Cluster, ClusterError>> {
-        tokio::spawn(Cluster::start_telling(self.settings(node), Routes::default(), Box::new(take), &|_| {}))
+        tokio::spawn(start_bare(self.settings(node), &|_| {}))
     }
 
     pub async fn started(&mut self, node: u32, starting: JoinHandle<Result<Cluster, ClusterError>>) {

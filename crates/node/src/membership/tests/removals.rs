@@ -61,7 +61,7 @@ async fn meta_keeps_its_majority_when_a_voter_without_shards_is_removed_beside_a
     }
     cluster.start(4).await;
     cluster.start(5).await;
-    cluster.everywhere(|meta| meta.placement(0).is_some_and(|at| at.voters == at.target)).await;
+    cluster.everywhere(|meta| meta.placement(0).is_some() && meta.shards_to_move().is_empty()).await;
     cluster.until("all vote in meta", || (1..=5).all(|by| cluster.vote_in_meta(by).len() == 5)).await;
     let replicas = cluster.node(1).0.meta().placement(0).unwrap().target.clone();
     let removed = (1..=3).find(|node| !replicas.contains(node)).expect("a voter of meta has no shard");

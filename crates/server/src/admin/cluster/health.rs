@@ -81,7 +81,7 @@ impl ClusterStatus {
                 format!("node {node} is not responding: keep its data directory")
             }
             NodeStands::Down if self.is_replaced(line) => return None,
-            NodeStands::Down if self.is_missed(line) || self.repair_lacks_space(node).is_some() => {
+            NodeStands::Down if self.is_missed(line) => {
                 format!("node {node} is down: restart it")
             }
             NodeStands::Silent if self.is_missed(line) => {

@@ -2,8 +2,6 @@
 
 use conclave_cluster::wholeness::{GroupReplicas, Wholeness};
 use conclave_node::shards::inventory::{Gaps, NodeInventory};
-use conclave_node::shards::moves::NO_SPACE;
-use conclave_node::telemetry::alarms::Alarm;
 
 use super::units::{bytes, span};
 use super::{ClusterStatus, GroupLine, NodeLine, named};
@@ -92,14 +90,6 @@ impl ClusterStatus {
         let mut voters = self.nodes.iter().filter(|line| group.voters.contains(&line.node));
 
         may_have_some && !voters.any(|line| line.lacks_nothing(shard))
-    }
-
-    /// The alarm, if the repair of `node` waits for disk space. A removal would place its shards without that check.
-    pub fn repair_lacks_space(&self, node: u32) -> Option<&String> {
-        self.nodes.iter().find(|line| line.node == node && line.absent && !self.is_replaced(line))?;
-
-        let mut alarms = self.nodes.iter().filter_map(|line| line.figures.as_ref()?.alarms.get(Alarm::MovesBlocked.name()));
-        alarms.find(|text| text.contains(NO_SPACE))
     }
 
     /// The warning about gaps that hold up no command.

@@ -63,17 +63,11 @@ impl DrainNode {
     }
 }
 
-/// Moves the replicas off a node, and then removes it from the cluster.
+/// Moves the replicas off a node, and then removes it from the cluster. The handlers are in `removal.rs`.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveNode {
     pub node: u32,
-}
-
-impl RemoveNode {
-    pub(crate) async fn run(self, membership: &dyn Membership) -> AdminResult {
-        in_time(membership.remove(self.node)).await.map(|()| AdminResponse::Decided)
-    }
 }
 
 /// Resets the time of the shards that are ahead of the system clocks.

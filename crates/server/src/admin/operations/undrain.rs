@@ -2,7 +2,7 @@
 //! its listeners. The request is not persisted.
 
 use clap::Args;
-use conclave_cluster::meta::{MetaRefusal, NodeState};
+use conclave_cluster::meta::MetaRefusal;
 use conclave_node::Node;
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ impl Undrain {
 async fn undrain(number: u32, force: bool, node: &Node) -> Result<Option<u32>, AdminError> {
     let entry = node.cluster.meta().borrow().nodes().get(&number).cloned();
     let entry = entry.ok_or_else(|| refused(MetaRefusal::NoSuchNode(number)))?;
-    if entry.state == NodeState::Leaving {
+    if !node.cluster.meta().borrow().may_serve_again(number) {
         return Err(conflict(format!("node {number} is being removed, which cannot be undone; add a new node instead")));
     }
     if !entry.runs() {

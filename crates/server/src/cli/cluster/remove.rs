@@ -8,10 +8,12 @@ use super::drain::status;
 use super::polling::{Pending, Timeout, poll};
 use super::wait::settled;
 use super::{decide, say};
-use crate::admin::call::CliError;
+use crate::admin::call::{CliError, connect, obey};
 use crate::admin::cluster::ClusterStatus;
+use crate::admin::cluster::units::bytes;
 use crate::admin::operations::cluster::RemoveNode;
-use crate::admin::{AdminRequest, identity};
+use crate::admin::operations::removal::{LastCopies, RemovalPlan};
+use crate::admin::{AdminRequest, AdminResponse, Reason, identity};
 use crate::args::WhichNode;
 
 #[derive(Args, Debug)]
@@ -24,9 +26,15 @@ pub struct ClusterRemove {
     /// The timeout for --wait, in seconds [default: 600 without progress]
     #[arg(long, value_name = "SECONDS", requires = "wait")]
     pub timeout: Option<u64>,
-    /// Remove the node even if it has the only copy of archived messages or files, or if its repair waits for disk space
+    /// Remove the node even if it has the only copy of archived messages or files
     #[arg(long)]
     pub accept_loss: bool,
+    /// Print the moves and change nothing; exit with 1 if the removal could not begin now
+    #[arg(long, conflicts_with = "wait")]
+    pub dry_run: bool,
+    /// Make a node that is being removed a member again, while it still has a shard
+    #[arg(long, conflicts_with_all = ["wait", "accept_loss", "dry_run"])]
+    pub cancel: bool,
 }
 
 /// Removes a node from the cluster.
@@ -35,9 +43,13 @@ pub struct ClusterRemove {
 /// node's data directory.
 pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = asked.node;
-    if !asked.accept_loss {
-        await_second_copies(number, Timeout::of(asked.timeout), which, out)?;
+    if asked.cancel {
+        return obey(which, &AdminRequest::CancelRemoval(RemoveNode { node: number }), out);
     }
+    if asked.dry_run {
+        return dry_run(asked, which, out);
+    }
+    warn(&await_clearance(asked, which, out)?, out)?;
 
     let wait = asked.wait.then(|| Timeout::of(asked.timeout));
     let dir = which.directory()?;
@@ -48,50 +60,127 @@ pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Wr
         (Err(_), _) if has_left() => {}
         (Err(error), _) => return Err(error),
         (Ok(()), None) => return Ok(()),
-        (Ok(()), Some(timeout)) => {
-            poll(timeout, out, || if has_left() { Ok(()) } else { settled(which, |status| is_gone(status, number)).map(drop) })?;
-        }
+        (Ok(()), Some(timeout)) => await_end(number, timeout, which, out)?,
     }
     say(out, &format!("node {number} is removed; its directory can be deleted"))
 }
 
-/// A node that is being removed goes as soon as it is down, with whatever only it has. So another replica must have that first.
-/// The other nodes also need the space for its shards.
-fn await_second_copies(number: u32, timeout: Timeout, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+fn dry_run(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    let number = asked.node;
+    let too_old =
+        || CliError::Refused("this node runs an older version, which cannot plan a removal; upgrade it first".to_owned());
+    let plan = ask_plan(number, which)?.ok_or_else(too_old)?;
+
+    plan.moves.iter().try_for_each(|line| say(out, line))?;
+    warn(&plan, out)?;
+
+    if plan.has_begun {
+        return say(out, &format!("node {number} is being removed: {}", progress(&plan).join("; ")));
+    }
+    match delays(asked, &plan)? {
+        delays if delays.is_empty() => say(out, &format!("node {number} can be removed: {}", progress(&plan).join("; "))),
+        delays => Err(CliError::NotNow(format!("the removal of node {number} would wait: {}", delays.join("; ")))),
+    }
+}
+
+/// Waits until the removal may begin. Fails at once if waiting cannot help.
+fn await_clearance(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<RemovalPlan, CliError> {
+    let look = || -> Result<Result<RemovalPlan, Pending>, CliError> {
+        let plan = match ask_plan(asked.node, which)? {
+            Some(plan) => plan,
+            None => plan_for_older_node(asked.node, &status(which)?),
+        };
+
+        let delays = delays(asked, &plan)?;
+        if delays.is_empty() {
+            return Ok(Ok(plan));
+        }
+        let status = status(which)?;
+        Ok(Err(Pending::new([delays, status.faults(), status.stuck_moves()].concat().join("; "), &status)))
+    };
+
+    poll(Timeout::of(asked.timeout), out, || match look() {
+        Ok(cleared) => cleared.map(Ok),
+        Err(error) => Ok(Err(error)),
+    })?
+}
+
+/// What the removal must wait for before it begins, or the refusal.
+fn delays(asked: &ClusterRemove, plan: &RemovalPlan) -> Result<Vec<String>, CliError> {
+    let number = asked.node;
+    if plan.has_begun {
+        return Ok(Vec::new());
+    }
+    if let Some(refusal) = plan.refusal(number) {
+        return Err(CliError::NotNow(refusal));
+    }
+
+    let Some(last) = plan.last_copies.as_ref().filter(|_| !asked.accept_loss) else { return Ok(plan.delays.clone()) };
+    let why = format!("node {number} may have the only copy of archived messages or files of {}", last.shards);
+    if !last.can_be_fetched {
+        return Err(CliError::NotNow(format!(
+            "{why}. Start it, and repeat this command. If its disk is lost, add --accept-loss"
+        )));
+    }
+    Ok([vec![why], plan.delays.clone()].concat())
+}
+
+/// `None` if the node's version cannot plan a removal.
+fn ask_plan(number: u32, which: &WhichNode) -> Result<Option<RemovalPlan>, CliError> {
+    match connect(which)?.ask(&AdminRequest::PlanRemoval(RemoveNode { node: number }))? {
+        AdminResponse::Removal(plan) => Ok(Some(plan)),
+        AdminResponse::Refused { reason: Reason::Malformed, .. } => Ok(None),
+        AdminResponse::Refused { text, .. } => Err(CliError::Refused(text)),
+        AdminResponse::Starting(starting) => Err(CliError::Starting(Box::new(starting))),
+        _ => Err(CliError::strange()),
+    }
+}
+
+fn plan_for_older_node(number: u32, status: &ClusterStatus) -> RemovalPlan {
+    let warning = "this node runs an older version, which checks neither the disks of the other nodes nor their free space";
+    RemovalPlan { last_copies: LastCopies::at(number, status), warnings: vec![warning.to_owned()], ..RemovalPlan::default() }
+}
+
+fn warn(plan: &RemovalPlan, out: &mut impl Write) -> Result<(), CliError> {
+    plan.warnings.iter().try_for_each(|warning| say(out, &format!("warning: {warning}")))
+}
+
+/// What is left of a removal, and what holds it up.
+fn progress(plan: &RemovalPlan) -> Vec<String> {
+    let left = format!("{} of the shards to move, {} to copy", plan.shards_left, bytes(plan.bytes_left));
+    [vec![left], plan.obstacles.clone(), plan.delays.clone()].concat()
+}
+
+/// Waits until the status no longer lists the node, and the cluster has settled.
+fn await_end(number: u32, timeout: Timeout, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    let dir = which.directory()?;
     poll(timeout, out, || {
-        // Without a status, the request for the removal fails too, and says why.
-        let Ok(status) = status(which) else { return Ok(Ok(())) };
-        if let Some(alarm) = status.repair_lacks_space(number) {
-            return Ok(Err(CliError::NotNow(format!(
-                "removing node {number} could fill the other nodes' disks, or evict archived messages. {alarm}. To remove it \
-                 anyway, add --accept-loss"
-            ))));
+        if identity::removed(&dir) == Some(number) {
+            return Ok(Ok(()));
         }
 
-        let Some(shards) = status.only_whole_at(number) else { return Ok(Ok(())) };
-
-        let why = format!("node {number} may have the only copy of archived messages or files of {shards}");
-        if status.nodes.iter().any(|line| line.node == number && line.is_away()) {
-            return Ok(Err(CliError::NotNow(format!(
-                "{why}. Start it, and repeat this command. If its disk is lost, add --accept-loss"
-            ))));
+        // This fails once the node is forgotten, and while the local node restarts.
+        let plan = ask_plan(number, which).ok().flatten();
+        if plan.as_ref().is_some_and(|plan| !plan.has_begun) {
+            return Ok(Err(CliError::NotNow(format!("the removal of node {number} was cancelled; keep its directory"))));
         }
-        let reasons = [vec![why], status.faults(), status.stuck_moves()].concat();
-        Err(Pending::new(reasons.join("; "), &status))
+        settled(which, |status| is_gone(status, number, plan.as_ref())).map(|_| Ok(()))
     })?
 }
 
 /// Returns an error while the status still lists the node. The error includes the faults of other nodes, because those may block
 /// the removal.
-fn is_gone(status: &ClusterStatus, number: u32) -> Result<(), String> {
+fn is_gone(status: &ClusterStatus, number: u32, plan: Option<&RemovalPlan>) -> Result<(), String> {
     if status.nodes.iter().all(|line| line.node != number) {
         return Ok(());
     }
-    let of_others = status.faults().into_iter().filter(|fault| !fault.starts_with(&format!("node {number} is ")));
-    Err([format!("node {number} still has replicas")]
-        .into_iter()
-        .chain(of_others)
-        .chain(status.stuck_moves())
-        .collect::<Vec<_>>()
-        .join("; "))
+
+    let mut reasons = vec![format!("node {number} still has replicas")];
+    reasons.extend(status.faults().into_iter().filter(|fault| !fault.starts_with(&format!("node {number} is "))));
+    for reason in plan.into_iter().flat_map(progress).chain(status.stuck_moves()) {
+        if !reasons.contains(&reason) {
+            reasons.push(reason);
+        }
+    }
+    Err(reasons.join("; "))
 }

@@ -44,10 +44,6 @@ impl Membership for Asked {
         Ok(())
     }
 
-    async fn remove(&self, node: u32) -> Result<(), String> {
-        Err(format!("node {node} still has replicas; drain it first"))
-    }
-
     async fn upgrade(&self) -> Result<Upgraded, String> {
         let mut asked = self.0.lock().unwrap();
         asked.push("upgrade".to_owned());
@@ -178,7 +174,7 @@ fn a_running_node_is_asked() {
         let node = node.clone();
         Box::pin(async move { ask.answer(node.as_ref()).await })
     });
-    for words in ["invite 10.0.0.4:7400", "drain 2", "remove 2", "upgrade", "upgrade", "upgrade"] {
+    for words in ["invite 10.0.0.4:7400", "drain 2", "upgrade", "upgrade", "upgrade"] {
         said += &typed(&format!("{words} --dir DIR"), dir.path());
     }
     // The exit status tells the same, for scripts.
@@ -190,7 +186,6 @@ fn a_running_node_is_asked() {
         not done: no node is running here: nothing is listening on DIR/admin.sock. Start one with `conclave serve`, or pass the data directory of a running node with --dir
         TOKEN
         node 2 is draining; it is done when `conclave cluster status` shows `drained`
-        not done: node 2 still has replicas; drain it first
         the feature level is already 1, and no node supports a higher one
         not done: node 3 does not speak feature level 2
         the feature level is 2 now; it was 1

@@ -142,7 +142,7 @@ impl Site {
     pub fn await_healthy(&self) {
         self.await_status(|status| {
             let all_serve = status.nodes.iter().all(|line| line.stands == NodeStands::Serving);
-            let none_moves = status.groups.iter().all(|group| !group.is_moving());
+            let none_moves = status.moves_pending == 0 && status.groups.iter().all(|group| !group.is_moving());
             status.reasons.is_empty() && status.nodes.len() == self.running().len() && all_serve && none_moves
         });
     }

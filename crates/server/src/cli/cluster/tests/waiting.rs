@@ -22,6 +22,10 @@ fn scripted_cluster(script: impl Fn(bool, usize) -> ClusterStatus + Send + 'stat
             }
             AdminRequest::ClusterStatus => AdminResponse::Cluster(script(false, 0)),
             AdminRequest::CanStop(asked) => AdminResponse::CanStop { reasons: script(true, 0).against_stopping(asked.node) },
+            // The command must protect last copies also where the node is too old to plan.
+            AdminRequest::PlanRemoval(_) => {
+                AdminResponse::Refused { reason: crate::admin::Reason::Malformed, text: String::new() }
+            }
             _ => {
                 drained.store(true, Ordering::Relaxed);
                 AdminResponse::Drains { waits: Vec::new(), is_done: true }
@@ -99,25 +103,6 @@ fn a_removal_refuses_to_drop_the_last_copy_of_an_archive() {
     });
     let said = typed("remove 3 --dir DIR", dir.path());
     assert!(said.starts_with("not done: node 3 may have the only copy") && said.contains("--accept-loss"), "{said}");
-}
-
-#[test]
-fn a_removal_is_neither_advised_nor_begun_while_the_repair_lacks_space() {
-    let dir = scripted_cluster(|_, _| {
-        let alarm = format!("1 of the shards cannot get a new replica: {}", conclave_node::shards::moves::NO_SPACE);
-        let alarms = [(Alarm::MovesBlocked.name().to_owned(), alarm)].into();
-
-        let mut status = ClusterStatus::for_tests(&[Serving, Serving, Down]);
-        status.nodes[0].figures = Some(NodeFigures { alarms, ..NodeFigures::default() });
-        status.nodes[2].absent = true;
-        ClusterStatus::new(status.cluster, 1, 1, status.nodes, status.groups)
-    });
-
-    let said = typed("status --dir DIR", dir.path());
-    assert!(said.contains("node 3 is down: restart it") && !said.contains("cluster remove"), "{said}");
-
-    let said = typed("remove 3 --dir DIR", dir.path());
-    assert!(said.starts_with("not done: ") && said.contains("lack the disk space") && said.contains("--accept-loss"), "{said}");
 }
 
 #[test]

@@ -1,0 +1,275 @@
+//! Checks, begins and cancels the removal of a node.
+//!
+//! The checks only spare the operator a removal that would stall. The planner and the groups' leaders repeat them at each step.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use conclave_cluster::meta::{Meta, MetaRequest, MovePlan, MoveReason, MoveStage, PlannedMove};
+use conclave_node::Node;
+use conclave_node::shards::moves;
+use conclave_node::shards::probes::Probes;
+use conclave_xmpp::Feature;
+use serde::{Deserialize, Serialize};
+
+use super::cluster::RemoveNode;
+use super::refusals::{ask_meta, conflict, refused};
+use crate::admin::cluster::units::bytes;
+use crate::admin::cluster::{ClusterStatus, NodeStands, named};
+use crate::admin::cluster_of_node::cluster_status_now;
+use crate::admin::node_states::witness;
+use crate::admin::{AdminError, AdminResponse, AdminResult};
+
+/// What the removal of a node would do, or has yet to do. All strings are for people.
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug, Default)]
+#[serde(default)]
+pub struct RemovalPlan {
+    /// Whether the node is being removed already.
+    pub has_begun: bool,
+    /// One line for each move that the cluster would have ahead.
+    pub moves: Vec<String>,
+    /// How many shards have to leave the node.
+    pub shards_left: usize,
+    /// What the other nodes have to copy for that.
+    pub bytes_left: u64,
+    /// What holds the removal up until an operator acts.
+    pub obstacles: Vec<String>,
+    /// What holds it up, and usually ends by itself.
+    pub delays: Vec<String>,
+    /// `None` unless the node may have data that all other replicas lack.
+    pub last_copies: Option<LastCopies>,
+    pub warnings: Vec<String>,
+}
+
+/// A node that is being removed goes as soon as it is down, with whatever only it has. So another replica must have that first.
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
+pub struct LastCopies {
+    /// Names the shards.
+    pub shards: String,
+    /// Whether the node runs, so that the others can fetch from it.
+    pub can_be_fetched: bool,
+}
+
+/// The voters of each group that a removal changes, by shard; `None` stands for meta.
+type FutureVoters = BTreeMap<Option<u16>, Vec<u32>>;
+
+impl RemoveNode {
+    pub(crate) async fn run(self, local: &Node) -> AdminResult {
+        if let Some(refusal) = self.plan(local).await?.refusal(self.node) {
+            return Err(conflict(refusal));
+        }
+        ask_meta(local, MetaRequest::Remove { node: self.node }).await.map(|_| AdminResponse::Decided)
+    }
+
+    pub(crate) async fn plan(&self, local: &Node) -> Result<RemovalPlan, AdminError> {
+        let node = self.node;
+        let meta = confirmed_meta(local).await?;
+        let after = meta.with_removal(node).map_err(refused)?;
+        if meta.nodes().get(&node).is_some_and(|entry| entry.incarnation == 0) {
+            return Ok(RemovalPlan::default());
+        }
+
+        let planning = moves::plan_for(&after, &local.cluster, &local.inventories);
+        if meta.is_leaving(node) {
+            return Ok(RemovalPlan { has_begun: true, ..RemovalPlan::of(&planning.await, node) });
+        }
+        let (moves, status) = tokio::join!(planning, cluster_status_now(local));
+
+        let mut plan = RemovalPlan::of(&moves, node);
+        plan.last_copies = LastCopies::at(node, &status);
+        plan.warnings = warnings(&after, node);
+        if plan.obstacles.is_empty() {
+            let hung = hung_disks(local, &status, node).await?;
+            plan.check_voters(&future_voters(&meta, &after, &moves, node), &status, &hung);
+        }
+        Ok(plan)
+    }
+
+    pub(crate) async fn cancel(self, local: &Node) -> AdminResult {
+        let node = self.node;
+        let request = MetaRequest::CancelRemoval { node };
+
+        // Decide here first, because an older leader cannot read the request.
+        let meta = confirmed_meta(local).await?;
+        let (changes, _) = meta.decide(&request).map_err(refused)?;
+        if changes.is_empty() {
+            return Ok(AdminResponse::Obeyed { text: format!("node {node} is not being removed; nothing has changed") });
+        }
+
+        ask_meta(local, request).await?;
+        let next = match meta.nodes().get(&node) {
+            Some(entry) if !entry.runs() => "start it".to_owned(),
+            Some(entry) if entry.draining => format!("end its drain with `conclave cluster undrain {node}`"),
+            _ => "it gets its share of the shards back".to_owned(),
+        };
+        Ok(AdminResponse::Obeyed { text: format!("node {node} is a member again; {next}") })
+    }
+}
+
+impl RemovalPlan {
+    /// Why the removal must not begin; `None` if it may, or has begun.
+    pub fn refusal(&self, node: u32) -> Option<String> {
+        let is_refused = !self.has_begun && !self.obstacles.is_empty();
+        is_refused.then(|| format!("node {node} cannot be removed now: {}", self.obstacles.join(". ")))
+    }
+
+    fn of(moves: &MovePlan, node: u32) -> RemovalPlan {
+        let own = MovePlan { moves: moves_off(moves, node).cloned().collect() };
+        let blocked = own.blocked();
+        let sentences = |is_transient: bool| {
+            let matching = blocked.iter().filter(|(obstacle, _)| obstacle.is_transient() == is_transient);
+            matching.map(|(obstacle, shards)| obstacle.explained(shards.len())).collect()
+        };
+
+        let mut all: Vec<&PlannedMove> = moves.moves.iter().collect();
+        all.sort_by_key(|planned| planned.shard);
+        RemovalPlan {
+            moves: all.into_iter().map(described).collect(),
+            shards_left: own.moves.iter().map(|planned| planned.shard).collect::<BTreeSet<u16>>().len(),
+            bytes_left: own.moves.iter().map(|planned| planned.bytes_left).sum(),
+            obstacles: sentences(false),
+            delays: sentences(true),
+            ..RemovalPlan::default()
+        }
+    }
+
+    /// Each group needs a majority of future voters whose disks and links work. Unlike a stop, a removal may go on while another
+    /// node is down, or two dead nodes would block each other.
+    fn check_voters(&mut self, future: &FutureVoters, status: &ClusterStatus, hung: &[u32]) {
+        let stalling = |excluded: &[NodeStands]| -> Vec<Option<u16>> {
+            let counts = |node: &u32| status.nodes.iter().any(|line| line.node == *node && !excluded.contains(&line.stands));
+            let stalls = |voters: &[u32]| {
+                let working: Vec<u32> = voters.iter().copied().filter(|node| counts(node) && !hung.contains(node)).collect();
+                status.working_together(&working) * 2 <= voters.len()
+            };
+            future.iter().filter(|(_, voters)| stalls(voters)).map(|(group, _)| *group).collect()
+        };
+
+        let stalled = stalling(&[NodeStands::Down]);
+        let in_doubt = stalling(&[NodeStands::Down, NodeStands::Silent]);
+        if !stalled.is_empty() {
+            self.obstacles.push(format!(
+                "{} would have no quorum with working disks and links; first repair or remove the faulty node",
+                named(&stalled)
+            ));
+        } else if !in_doubt.is_empty() {
+            self.delays.push(format!("{} would need a node that is not responding", named(&in_doubt)));
+        }
+
+        // A wait for a hung disk does not end by itself.
+        if !hung.is_empty() {
+            self.obstacles.append(&mut self.delays);
+        }
+        if !self.obstacles.is_empty() {
+            self.obstacles.extend(hung.iter().map(|node| format!("The disk of node {node} hangs")));
+            self.obstacles.extend(status.gray_alarms());
+        }
+    }
+}
+
+impl LastCopies {
+    pub fn at(node: u32, status: &ClusterStatus) -> Option<LastCopies> {
+        let can_be_fetched = status.nodes.iter().any(|line| line.node == node && !line.is_away());
+        Some(LastCopies { shards: status.only_whole_at(node)?, can_be_fetched })
+    }
+}
+
+async fn confirmed_meta(local: &Node) -> Result<Arc<Meta>, AdminError> {
+    let text =
+        "this node cannot reach the leader of meta, so nothing has changed; see `conclave cluster status`, or try another node";
+    local.cluster.confirmed_meta().await.ok_or_else(|| AdminError::unavailable(text))
+}
+
+/// The nodes other than `leaving` whose disks are known to stall, or do not finish a trial sync.
+async fn hung_disks(local: &Node, status: &ClusterStatus, leaving: u32) -> Result<Vec<u32>, AdminError> {
+    let others = status.nodes.iter().filter(|line| line.node != leaving && !line.is_away() && line.stands != NodeStands::Invited);
+    let (stalled, untried): (Vec<u32>, Vec<u32>) = others.map(|line| line.node).partition(|node| status.is_disk_stalled(*node));
+
+    let late = match status.witness {
+        None => Probes::try_disks(&local.cluster, &untried).await,
+        Some(witness) => witness::try_disks(local.cluster.raft(), witness, untried).await.ok_or_else(|| {
+            AdminError::unavailable(format!("node {witness} has not answered the request to test the disks; try again"))
+        })?,
+    };
+    Ok([stalled, late].concat())
+}
+
+fn moves_off(plan: &MovePlan, node: u32) -> impl Iterator<Item = &PlannedMove> {
+    plan.moves.iter().filter(move |planned| planned.reason == MoveReason::Leaving && planned.from.contains(&node))
+}
+
+fn future_voters(before: &Meta, after: &Meta, plan: &MovePlan, node: u32) -> FutureVoters {
+    let with_receiver = moves_off(plan, node).filter(|planned| !planned.to.contains(&node));
+    let mut future: FutureVoters = with_receiver.map(|planned| (Some(planned.shard), planned.to.clone())).collect();
+
+    let of_meta = after.meta_voters_after_removals();
+    if of_meta != before.meta_voters() {
+        future.insert(None, of_meta);
+    }
+    future
+}
+
+fn warnings(after: &Meta, node: u32) -> Vec<String> {
+    let mut warnings = Vec::new();
+    match after.meta_voters_after_removals().len() {
+        1 => warnings.push("one node remains, and has the only copy of all data".to_owned()),
+        2 => warnings.push("two nodes remain, and the cluster stops if either fails; add a third node".to_owned()),
+        _ => {}
+    }
+
+    let level = Feature::GradualRemovals.level();
+    if !after.all_speak(level) {
+        let text =
+            "some nodes run an older version, which moves all shards at once, and can fill a disk or drop archived messages";
+        warnings.push(text.to_owned());
+    }
+    if !after.has(Feature::GradualRemovals) {
+        warnings.push(format!("below feature level {level}, node {node} drains at once, and its removal cannot be cancelled"));
+    }
+    warnings
+}
+
+fn described(planned: &PlannedMove) -> String {
+    let PlannedMove { shard, from, to, reason, bytes_left, stage, .. } = planned;
+    let listed = |nodes: &[u32]| nodes.iter().map(u32::to_string).collect::<Vec<_>>().join(",");
+    let to = if to == from { "?".to_owned() } else { listed(to) };
+
+    let stage = match stage {
+        MoveStage::Due | MoveStage::Waiting => String::new(),
+        MoveStage::Begun => "; begun".to_owned(),
+        MoveStage::Blocked(obstacle) => format!("; blocked: {}", obstacle.name().replace('_', " ")),
+    };
+    format!("shard {shard}: {} -> {to}, {} to copy ({reason}{stage})", listed(from), bytes(*bytes_left))
+}
+
+#[cfg(test)]
+mod tests {
+    use NodeStands::{Down, Drained, Serving, Silent};
+
+    use super::*;
+
+    #[test]
+    fn a_removal_needs_a_working_majority_of_the_future_voters() {
+        for (stands, hung, verdict) in [
+            (&[Serving, Serving][..], &[][..], "go"),
+            (&[Serving, Drained], &[], "go"),
+            (&[Serving, Serving], &[2], "refuse"),
+            (&[Serving, Down], &[], "refuse"),
+            (&[Serving, Silent], &[], "wait"),
+            (&[Serving, Serving, Down], &[], "go"),
+            (&[Serving, Serving, Serving], &[3], "go"),
+            (&[Serving, Serving, Down], &[2], "refuse"),
+        ] {
+            let future = [(None, (1..).take(stands.len()).collect())].into();
+            let mut plan = RemovalPlan::default();
+            plan.check_voters(&future, &ClusterStatus::for_tests(stands), hung);
+
+            let found = match plan.refusal(9) {
+                Some(_) => "refuse",
+                None if plan.delays.is_empty() => "go",
+                None => "wait",
+            };
+            assert_eq!(found, verdict, "{stands:?}, {hung:?}");
+        }
+    }
+}
