@@ -86,6 +86,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I29", command: "--test quick inherits_nothing" }],
     },
     Planted {
+        name: "damaged-copies-ignored",
+        what: "A repair takes nothing from a peer's damaged segment, and replicas never compare their archives.",
+        proofs: &[Proof::Test { promise: "I21", command: "--lib ignoring_damaged_copies" }],
+    },
+    Planted {
         name: "deaf-after-move",
         what: "The edges learn of a resumed session only after its seats have moved.",
         proofs: &[

@@ -1,4 +1,4 @@
-//! Adoption: adds a segment that was fetched from another replica to the local archive.
+//! Adoption: puts a fetched or merged segment into the archive. It never drops an intact local record.
 //!
 //! When a new replica starts its first segment, the other replicas are partway through theirs. Its segment boundaries therefore
 //! differ, and a fetched segment may end inside a local one. The local records after that point are rewritten into new segments,
@@ -6,6 +6,7 @@
 //!
 //! If the node crashes at any step, the next start completes the adoption.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -16,40 +17,64 @@ use crate::disk::{self, File};
 use crate::index::SegmentSummary;
 use crate::index::live::Live;
 use crate::index::stored::Stored;
-use crate::salvage::read_what_is_left;
+use crate::merge::Merge;
+use crate::repair::{Loss, MergeError};
 use crate::segment::{ArchiveSegment, Index};
-use crate::segment_file::Scan;
+use crate::segment_copy::{SegmentCopy, StoredRecord};
 use crate::shared::writing;
 use crate::sync_mark::Synced;
 use crate::{Position, names};
 
 impl Archive {
     /// Verifies `file`, a segment from another replica, and moves it into the archive. `file` must be on the archive's file
-    /// system. Its records replace their local copies, even damaged ones. Adopt several segments newest first.
-    ///
-    /// An overlapping local segment may extend past the adopted one. Its remaining records are then rewritten. Damaged records
-    /// cannot be rewritten, so they count as [`missing`](Self::missing).
-    pub fn adopt_segment(&mut self, name: &str, file: &Path) -> Result<(), Damage> {
-        let first = names::segment_first(name).ok_or_else(|| Damage::new(file, 0, format!("invalid segment name {name:?}")))?;
-        let shared = Arc::clone(&self.shared);
-        let _files = writing(&shared.files);
-        self.adopt(first, file).map_err(|error| Damage::of(&error, file))
+    /// system. Local records in its range are merged with it. Adopt several segments newest first.
+    pub fn adopt_segment(&mut self, name: &str, file: &Path) -> Result<(), MergeError> {
+        let invalid_name = || MergeError::BadCopy(Damage::new(file, 0, format!("invalid segment name {name:?}")));
+        let first = names::segment_first(name).ok_or_else(invalid_name)?;
+        let live = match Live::of_whole(file, first) {
+            Ok(live) => live,
+            Err(error) => return Err(MergeError::BadCopy(Damage::lasting(error)?)),
+        };
+
+        let indexes = first..=live.last().0;
+        if self.overlapping(&indexes).is_empty() {
+            return Ok(self.put(file, &live)?);
+        }
+
+        let mut foreign = Merge::default();
+        foreign.add(SegmentCopy::read(file, first)?);
+        // The merged segment needs the space.
+        disk::remove(file)?;
+        let plan = self.plan_merge(&foreign, indexes, Loss::Refused)?;
+        Ok(self.install_cutting(plan, true)?)
     }
 
-    fn adopt(&mut self, first: u64, file: &Path) -> io::Result<()> {
-        let live = Live::of_whole(file, first)?;
-        let summary = live.summary();
+    /// Whether the segments from the log index `from` on can be appended again. That would hide damage.
+    pub(crate) fn can_rewrite_from(&self, from: u64) -> io::Result<bool> {
+        for segment in self.overlapping(&(from..=u64::MAX)) {
+            if !self.reader().damaged_segments().is_empty() {
+                break;
+            }
+            self.read_own(&segment)?;
+        }
+        Ok(self.reader().damaged_segments().is_empty())
+    }
+
+    /// Moves a verified segment into the archive. It must have all intact local records in its range.
+    pub(crate) fn put(&mut self, file: &Path, live: &Live) -> io::Result<()> {
         self.sync()?;
+        let shared = Arc::clone(&self.shared);
+        let _files = writing(&shared.files);
 
-        let precedes_tail = self.tail.as_ref().is_some_and(|tail| summary.last.0 < tail.segment.first);
-        if precedes_tail && self.touched(&self.shared.view().segments, &summary).is_empty() {
-            return self.insert(first, file, &live);
+        let summary = live.summary();
+        let (first, last) = (summary.first.0, summary.last.0);
+        let precedes_tail = self.tail.as_ref().is_some_and(|tail| last < tail.segment.first);
+        if precedes_tail && self.overlapping(&(first..=last)).is_empty() {
+            return self.insert(first, file, live);
         }
 
-        if let Some(lost) = self.lost_on_the_way(&summary)? {
-            self.set_missing(self.missing().max(Some(lost)))?;
-        }
-        self.move_in(file, &names::path(&self.dir, first, names::GOT))?;
+        let got = names::path(&self.dir, first, names::GOT);
+        self.move_in(file, &got).inspect_err(|_| self.is_unfinished = got.exists())?;
         self.place(&summary).inspect_err(|_| self.is_unfinished = true)
     }
 
@@ -88,128 +113,120 @@ impl Archive {
     }
 
     fn place(&mut self, new: &SegmentSummary) -> io::Result<()> {
-        self.mark(Synced::default())?;
-        let view = self.shared.view();
-        let touched = self.touched(&view.segments, new);
-        if touched.iter().all(|segment| self.is_covered(segment, new)) {
-            touched.iter().try_for_each(|segment| self.remove(segment.first))?;
-        } else {
-            // Move the segments aside from newest to oldest, so that a crash midway leaves an archive without a gap.
-            for segment in view.segments.iter().rev().take_while(|segment| segment.first >= touched[0].first) {
-                disk::remove(&segment.path.with_extension(names::INDEX))?;
-                disk::rename(&segment.path, &segment.path.with_extension(names::OLD))?;
-                self.shared.forget_damage(&segment.path);
-            }
+        let touched = self.overlapping(&(new.first.0..=new.last.0));
+        let mut must_rewrite = !names::list(&self.dir, names::OLD)?.is_empty();
+        for segment in &touched {
+            must_rewrite |= !self.is_covered(segment, new)?;
         }
-        disk::sync_dir(&self.dir)?;
-        self.load()?;
-        self.append_old(Some(new.first))?;
-        let first = new.first.0;
-        disk::rename(&names::path(&self.dir, first, names::GOT), &names::path(&self.dir, first, names::SEGMENT))?;
-        disk::sync_dir(&self.dir)?;
-        self.load()?;
-        self.append_old(None)?;
+
+        if must_rewrite {
+            self.rewrite_around(new, touched.first().map_or(new.first.0, |segment| segment.first))?;
+        } else {
+            self.replace(&touched, Some(new))?;
+        }
         self.sync()
     }
 
-    /// Appends the records from the `.old` files, up to the position `before` if given. A local segment is renamed to `.old` when
-    /// another replica's segment takes its place.
-    fn append_old(&mut self, before: Option<Position>) -> io::Result<()> {
-        let (old, mut is_damaged) = (names::list(&self.dir, names::OLD)?, false);
-        for first in old.iter().copied().filter(|first| before.is_none_or(|before| *first < before.0)) {
-            if let Err(error) = self.append_rest(first, before) {
-                Damage::lasting(error)?;
-                is_damaged = true;
-                for (head, body) in read_what_is_left(&names::path(&self.dir, first, names::OLD), first)? {
-                    if before.is_none_or(|before| head.position() < before) {
-                        self.write(&head, &body)?;
-                    }
-                }
+    /// Whether all intact records of `segment` lie in the range of `new`.
+    fn is_covered(&self, segment: &ArchiveSegment, new: &SegmentSummary) -> io::Result<bool> {
+        let range = new.first..=new.last;
+        if range.contains(&segment.begin()) && range.contains(&segment.last()) {
+            return Ok(true);
+        }
+        Ok(self.read_own(segment)?.records.iter().all(|record| range.contains(&record.head.position())))
+    }
+
+    /// Removes those of `segments` that are still damaged, and have no intact record.
+    pub(crate) fn drop_empty(&mut self, segments: &[Arc<ArchiveSegment>]) -> io::Result<()> {
+        let shared = Arc::clone(&self.shared);
+        for segment in segments.iter().filter(|segment| shared.damage_of(&segment.path).is_some()) {
+            if self.read_own(segment)?.records.is_empty() {
+                let _files = writing(&shared.files);
+                self.replace(std::slice::from_ref(segment), None).inspect_err(|_| self.is_unfinished = true)?;
             }
         }
+        Ok(())
+    }
+
+    /// Removes the `old` segments, and puts `new` in their place. All others stay as they are, damaged or not.
+    fn replace(&mut self, old: &[Arc<ArchiveSegment>], new: Option<&SegmentSummary>) -> io::Result<()> {
+        let mut lengths: BTreeMap<u64, u64> = self.all_segments().iter().map(|info| (info.first, info.bytes)).collect();
+        lengths.retain(|first, _| old.iter().all(|segment| segment.first != *first));
+        lengths.extend(new.map(|new| (new.first.0, new.bytes)));
+
+        // Without the length of the last segment, loading would take its damage for a torn write, and cut off all that follows.
+        self.mark(Synced {
+            last: self.last.max(new.map(|new| new.last)),
+            open: lengths.last_key_value().map_or((0, 0), |(first, bytes)| (*first, *bytes)),
+            day: self.synced.day,
+            segments: lengths.into_keys().collect(),
+        })?;
+
+        old.iter().try_for_each(|segment| self.remove(segment.first))?;
+        disk::sync_dir(&self.dir)?;
+        match new {
+            Some(new) => self.take_got(new),
+            None => self.load(),
+        }
+    }
+
+    /// Appends the segments from the log index `from` on again, before and after `new`.
+    fn rewrite_around(&mut self, new: &SegmentSummary, from: u64) -> io::Result<()> {
+        let last = self.last;
+        self.mark(Synced::default())?;
+
+        // Move the segments aside from newest to oldest, so that a crash midway leaves an archive without a gap.
+        for segment in self.shared.view().segments.iter().rev().take_while(|segment| segment.first >= from) {
+            disk::remove(&segment.path.with_extension(names::INDEX))?;
+            disk::rename(&segment.path, &segment.path.with_extension(names::OLD))?;
+            self.shared.forget_damage(&segment.path);
+        }
+        disk::sync_dir(&self.dir)?;
+        self.load()?;
+
+        self.append_old(Some(new.first))?;
+        self.take_got(new)?;
+        self.append_old(None)?;
+        self.last = self.last.max(last);
+        Ok(())
+    }
+
+    fn take_got(&mut self, new: &SegmentSummary) -> io::Result<()> {
+        let first = new.first.0;
+        disk::rename(&names::path(&self.dir, first, names::GOT), &names::path(&self.dir, first, names::SEGMENT))?;
+        disk::sync_dir(&self.dir)?;
+        self.load()
+    }
+
+    /// Appends the records from the `.old` files, up to the position `before` if given.
+    fn append_old(&mut self, before: Option<Position>) -> io::Result<()> {
+        let old = names::list(&self.dir, names::OLD)?;
         if old.is_empty() {
             return Ok(());
         }
+
+        let mut is_damaged = false;
+        for first in old.iter().copied().filter(|first| before.is_none_or(|before| *first < before.0)) {
+            let path = names::path(&self.dir, first, names::OLD);
+            let copy = SegmentCopy::read(&path, first)?;
+            is_damaged |= !copy.is_intact(disk::length(&path));
+
+            for StoredRecord { head, mut body } in copy.records {
+                if before.is_none_or(|before| head.position() < before) {
+                    body.resize(head.length as usize, 0);
+                    self.write(&head, &body)?;
+                }
+            }
+        }
+
         self.sync()?;
-        if is_damaged && self.missing().is_none() {
-            self.set_missing(self.last.map(|last| last.0))?;
+        if is_damaged {
+            self.set_missing(self.missing().max(self.last.map(|last| last.0)))?;
         }
         if before.is_none() {
             old.iter().try_for_each(|first| disk::remove(&names::path(&self.dir, *first, names::OLD)))?;
             disk::sync_dir(&self.dir)?;
         }
         Ok(())
-    }
-
-    fn append_rest(&mut self, first: u64, before: Option<Position>) -> io::Result<()> {
-        let mut scan = self.scan_rest(&names::path(&self.dir, first, names::OLD), first)?;
-        while let Some(record) = scan.next()?.filter(|record| before.is_none_or(|before| record.head.position() < before)) {
-            self.write(&record.head, &record.body)?;
-        }
-        Ok(())
-    }
-
-    /// Scans an `.old` file: a local segment that was renamed to make way for a fetched one. The scan may skip records that the
-    /// open segment already has.
-    fn scan_rest(&self, path: &Path, first: u64) -> io::Result<Scan> {
-        match self.tail.as_ref().filter(|tail| tail.segment.first == first) {
-            Some(tail) => scan_after(path, first, tail.bytes),
-            None => Scan::new(path, first),
-        }
-    }
-
-    /// Returns the highest log index that adopting the segment `new` could lose; `None` if nothing is at risk. Adoption may
-    /// rewrite local segments, and a rewrite drops damaged records.
-    fn lost_on_the_way(&self, new: &SegmentSummary) -> io::Result<Option<u64>> {
-        let view = self.shared.view();
-        let touched = self.touched(&view.segments, new);
-        let mut lost = None;
-        if touched.iter().all(|segment| self.is_covered(segment, new)) {
-            return Ok(lost);
-        }
-        for segment in view.segments.iter().filter(|segment| segment.first >= touched[0].first) {
-            let is_same = segment.first == new.first.0;
-            let scan = match is_same {
-                true => scan_after(&segment.path, segment.first, new.bytes),
-                false => Scan::new(&segment.path, segment.first),
-            };
-            if let Err(error) = scan.and_then(Scan::finish) {
-                Damage::lasting(error)?;
-                lost = lost.max(Some(self.end(segment).0));
-            }
-        }
-        Ok(lost)
-    }
-
-    /// The local segments that overlap `new`.
-    fn touched<'a>(&self, segments: &'a [Arc<ArchiveSegment>], new: &SegmentSummary) -> Vec<&'a Arc<ArchiveSegment>> {
-        segments.iter().filter(|segment| segment.begin() <= new.last && self.end(segment) >= new.first).collect()
-    }
-
-    fn is_covered(&self, segment: &ArchiveSegment, new: &SegmentSummary) -> bool {
-        let is_open = self.tail.as_ref().is_some_and(|tail| tail.segment.first == segment.first);
-        let is_same = segment.first == new.first.0;
-        let is_lost = matches!(segment.index, Index::Lost { .. });
-        // If a segment's index is lost, its end is unknown. But all replicas close a segment at the same record. So `new` covers
-        // any closed segment with the same start.
-        is_same && is_lost && !is_open || segment.begin() >= new.first && self.end(segment) <= new.last
-    }
-
-    /// The position of a segment's last record; an upper bound if the segment is damaged.
-    fn end(&self, segment: &ArchiveSegment) -> Position {
-        match (&segment.index, &self.tail, self.last) {
-            (Index::Lost { .. }, Some(tail), Some(last)) if tail.segment.first == segment.first => last,
-            _ => segment.last(),
-        }
-    }
-}
-
-/// Starts a scan of a segment. If the segment is damaged, the scan begins at the offset `bytes`.
-///
-/// The caller already has the skipped part, in another copy that is `bytes` long. Copies of a segment differ only in length.
-fn scan_after(path: &Path, first: u64, bytes: u64) -> io::Result<Scan> {
-    match Live::scan(path, first) {
-        (_, Ok(())) => Scan::new(path, first),
-        _ => Scan::starting_at(path, first, bytes),
     }
 }

@@ -1,6 +1,7 @@
 //! The archive's writer: appends records, closes full segments, and syncs.
 
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, RwLock};
 
@@ -14,7 +15,7 @@ use crate::segment::{ArchiveSegment, Index};
 use crate::segment_file::{HEADER_BYTES, header};
 use crate::shared::{SharedArchive, reading};
 use crate::sync_mark::Synced;
-use crate::{Damage, Position, Record, names};
+use crate::{Damage, Position, Record, SegmentInfo, names};
 
 /// The size limit of a segment. It is large enough that a busy day needs few files, and small enough that a replica fetches a
 /// segment in a second or two.
@@ -204,6 +205,45 @@ impl Archive {
     /// A handle through which other threads can query the archive while it is written.
     pub fn reader(&self) -> ArchiveReader {
         ArchiveReader { shared: Arc::clone(&self.shared) }
+    }
+
+    /// All segments without known damage, the oldest first.
+    pub fn segments(&self) -> Vec<SegmentInfo> {
+        self.reader().segments()
+    }
+
+    /// All segments, the oldest first.
+    pub fn all_segments(&self) -> Vec<SegmentInfo> {
+        self.shared.view().segments.iter().map(|segment| self.info(segment)).collect()
+    }
+
+    pub(crate) fn info(&self, segment: &ArchiveSegment) -> SegmentInfo {
+        if let Some(info) = segment.info() {
+            return SegmentInfo { is_damaged: self.shared.damage_of(&segment.path).is_some(), ..info };
+        }
+
+        let tail = self.tail.as_ref().filter(|tail| tail.segment.first == segment.first);
+        SegmentInfo {
+            name: names::segment_name(segment.first),
+            first: segment.first,
+            last: self.end(segment),
+            bytes: tail.map_or_else(|| disk::length(&segment.path), |tail| tail.bytes),
+            closed: tail.is_none(),
+            hash: [0; 32],
+            is_damaged: true,
+        }
+    }
+
+    /// The log index of a segment's last record; an upper bound if its index is lost.
+    pub(crate) fn end(&self, segment: &ArchiveSegment) -> u64 {
+        segment.last().min(self.last.unwrap_or_default()).0.max(segment.first)
+    }
+
+    /// The segments that may have records with these log indexes.
+    pub(crate) fn overlapping(&self, indexes: &RangeInclusive<u64>) -> Vec<Arc<ArchiveSegment>> {
+        let mut segments = self.shared.view().overlapping(indexes);
+        segments.retain(|segment| self.end(segment) >= *indexes.start());
+        segments
     }
 
     /// The unrepaired damage that was found since the archive was opened.

@@ -183,3 +183,27 @@ pub fn is_zero(bytes: &[u8]) -> bool {
 pub fn allocated(path: &Path) -> u64 {
     fs::metadata(path).map_or(0, |file| (file.blocks() * 512).min(file.len().next_multiple_of(BLOCK_BYTES)))
 }
+
+/// The length of a file; 0 if the file is missing.
+pub fn length(path: &Path) -> u64 {
+    fs::metadata(path).map_or(0, |file| file.len())
+}
+
+/// Reads at most `max` bytes of a file that may be damaged. A missing file is empty, and an unreadable block reads as zeros.
+pub fn read_readable(path: &Path, offset: u64, max: usize) -> io::Result<Vec<u8>> {
+    let file = match File::open(path) {
+        Ok(file) => file,
+        Err(error) => return Damage::lasting(error).map(|_| Vec::new()),
+    };
+    let length = max.min(usize::try_from(file.length()?.saturating_sub(offset)).unwrap_or(usize::MAX));
+    if let Ok(bytes) = file.read(offset, length) {
+        return Ok(bytes);
+    }
+
+    let mut bytes = vec![0; length];
+    for (block, at) in bytes.chunks_mut(BLOCK_BYTES as usize).zip((offset..).step_by(BLOCK_BYTES as usize)) {
+        let read = file.read(at, block.len()).or_else(|error| Damage::lasting(error).map(|_| Vec::new()))?;
+        block[..read.len()].copy_from_slice(&read);
+    }
+    Ok(bytes)
+}

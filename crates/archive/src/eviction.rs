@@ -61,8 +61,8 @@ fn trim(archives: &mut [&mut Archive], bytes: u64) -> io::Result<bool> {
     fronts.retain(|(_, front)| front.passed >= HOLE_BYTES_MIN);
     for (archive, front) in &mut fronts {
         let head = RecordHeader { owner: NOBODY, time_ms: front.head.time_ms, ..front.first.clone() };
+        archive.raise_floor(front.passed_index)?;
         archive.write_fillers(&front.segment, &[Filler { offset: HEADER_BYTES as u64, head, end: front.offset }])?;
-        archive.shared.note_forgotten(front.segment.first.saturating_sub(1));
     }
     Ok(has_deleted || !fronts.is_empty())
 }
@@ -78,6 +78,8 @@ struct Front {
     head: RecordHeader,
     /// The disk space of the records before the cursor, in bytes.
     passed: u64,
+    /// The log index of the record before the cursor.
+    passed_index: u64,
     is_at_end: bool,
 }
 
@@ -92,7 +94,18 @@ impl Front {
         let (file, offset) = (File::open(&segment.path)?, HEADER_BYTES as u64);
         let head = segment.head(&file, offset)?;
         let (length, later_ms) = (summary.bytes, archive.later_ms().unwrap_or(u64::MAX));
-        Ok(Some(Front { segment, file, length, later_ms, first: head.clone(), offset, head, passed: 0, is_at_end: false }))
+        Ok(Some(Front {
+            segment,
+            file,
+            length,
+            later_ms,
+            first: head.clone(),
+            offset,
+            head,
+            passed: 0,
+            passed_index: 0,
+            is_at_end: false,
+        }))
     }
 
     fn time_ms(&self) -> u64 {
@@ -112,7 +125,8 @@ impl Front {
         // count the same bytes again and make no progress.
         let is_freed = || self.head.owner == NOBODY || self.file.is_hole(self.offset + bytes / 2);
         let is_hole = self.head.wiped && bytes >= HOLE_BYTES_MIN && is_freed();
-        self.head = self.segment.head(&self.file, self.offset + bytes)?;
+        let next = self.segment.head(&self.file, self.offset + bytes)?;
+        self.passed_index = std::mem::replace(&mut self.head, next).index;
         self.offset += bytes;
         self.passed += if is_hole { 0 } else { bytes };
         Ok(true)

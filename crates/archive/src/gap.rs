@@ -41,6 +41,12 @@ impl Archive {
     /// Declares a gap: records up to the index `upto` may be missing. `None` removes the gap. Queries that reach into a gap fail,
     /// and [`damaged`](Self::damaged) reports it. The change is on disk when this returns.
     pub fn set_missing(&mut self, upto: Option<u64>) -> io::Result<()> {
+        // While there is a gap, the first record says nothing about the floor. When it ends, a replica may still have more.
+        let is_closing = upto.is_none() && self.missing().is_some();
+        if is_closing || self.floor() > 0 {
+            self.keep_floor(self.oldest()?)?;
+        }
+
         let path = path(&self.dir);
         match upto.map(u64::to_le_bytes) {
             Some(index) => disk::replace(&path, &[&crc32fast::hash(&index).to_le_bytes()[..], &index].concat())?,
@@ -61,6 +67,7 @@ impl Archive {
     pub fn narrow_gap(&mut self, rest: Option<u64>) -> io::Result<()> {
         self.last = self.last.max(self.missing().map(|upto| (upto, 0)));
         self.sync()?;
+        self.mark_uncompared()?;
         self.set_missing(rest)
     }
 

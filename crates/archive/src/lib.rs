@@ -1,5 +1,5 @@
 //! The message archive of one shard: the records of all its rooms and accounts, in segment files. Every replica writes it from
-//! the same log, so the files are identical, and a replica can replace a damaged file with another replica's copy.
+//! the same log, so replicas have the same records above their [floors](Archive::floor), and normally the same files.
 //!
 //! This crate knows nothing of XMPP. The caller decides what a record's body means, and when to sync, wipe or delete it.
 //!
@@ -15,29 +15,34 @@
 //!    [reads](ArchiveReader::read_segment) those that differ from that replica, and [adopts](Archive::adopt_segment) them.
 //! 3. When all segments match, it closes the gap.
 //!
-//! A damaged segment is replaced in the same way. Without another replica, a node can only [accept the
-//! loss](Archive::accept_loss).
+//! To repair damage, a replica collects the intact records of other copies in a [`Merge`], and [merges](Archive::plan_merge) them
+//! with its own. If a record is intact nowhere, the operator must [accept the loss](Archive::accept_loss).
 //!
 //! Benchmark: `cargo run --release -p conclave-archive --example pages`.
 
 mod adoption;
 mod archive;
-mod copy;
 mod damage;
+mod digest;
 mod disk;
 mod eviction;
 mod extent;
 mod filler;
+mod floor;
 mod gap;
 mod imported;
 mod index;
+mod markers;
+mod merge;
 mod names;
 mod open;
 mod page;
 mod reader;
 mod record;
-mod salvage;
+mod remains;
+mod repair;
 mod segment;
+mod segment_copy;
 mod segment_file;
 mod shared;
 mod sync_mark;
@@ -45,21 +50,26 @@ mod sync_mark;
 mod tests;
 mod ties;
 mod truncation;
-mod unwiped;
 mod usage;
 mod verification;
 mod wipe;
 
 pub use archive::Archive;
-pub use copy::{Remains, records_in};
 pub use damage::Damage;
+pub use digest::Digest;
 pub use disk::{take_reads, write_sparse};
 pub use eviction::evict;
 pub use extent::RecordExtent;
 pub use filler::NOBODY;
+pub use floor::floor_in;
 pub use imported::imported_part;
+pub use merge::{Conflict, Merge};
 pub use reader::ArchiveReader;
+pub use remains::Remains;
+pub use repair::{Loss, MergeError, MergePlan};
+pub use segment_copy::SegmentCopy;
 pub use usage::{OwnerUsage, usage_by_owner};
+pub use verification::{Checked, SegmentCheck};
 pub use wipe::OwnerWipe;
 
 /// A record's log index, and its number among the records of that log entry.
@@ -121,4 +131,6 @@ pub struct SegmentInfo {
     /// SHA-256 of all record headers. Wiping a record's body does not change the hash. Replacing evicted records with one
     /// placeholder record (`Filler`) does.
     pub hash: [u8; 32],
+    /// If so, `last` may be too high, `bytes` is the original length as far as it is known, and `hash` means nothing.
+    pub is_damaged: bool,
 }

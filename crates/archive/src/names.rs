@@ -5,10 +5,11 @@
 //! 00000000000000000017.idx     where the records of each owner are; written when the segment closes
 //! 00000000000000000017.got     a segment from another replica that is being adopted
 //! 00000000000000000017.old     a segment whose records are being appended again
+//! floor                        the index up to which records have expired or were evicted
 //! missing                      the index up to which records must be fetched from another replica
 //! synced                       the list of segments, and the synced length of the open one
+//! uncompared                   exists from the end of a gap or a loss until all replicas have been compared
 //! unwiped                      exists from before an adoption until the wipes have been repeated
-//! verified                     the name of the segment that was verified last
 //! *.new                        a temporary file, renamed when it is complete
 //! ```
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, RwLock};
 
 use crate::archive::{Archive, Tail, day_of};
@@ -13,7 +14,7 @@ use crate::index::stored::Stored;
 use crate::segment::{ArchiveSegment, Index};
 use crate::shared::{SegmentsSnapshot, SharedArchive, writing};
 use crate::sync_mark::Synced;
-use crate::{Position, names, segment_file};
+use crate::{Position, floor_in, names, segment_file};
 
 impl Archive {
     pub(crate) fn open_with(dir: &Path, segment_bytes_max: u64) -> io::Result<Self> {
@@ -28,7 +29,9 @@ impl Archive {
             Self { dir, segment_bytes_max, shared, tail: None, last: None, synced, is_unfinished: false, layout: 0 };
         archive.load()?;
         archive.load_missing()?;
+        archive.load_uncompared();
         archive.finish_adopting()?;
+        archive.shared.floor.store(floor_in(&archive.dir)?, Ordering::Relaxed);
         Ok(archive)
     }
 

@@ -2,9 +2,10 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use crate::damage::Damage;
-use crate::disk::File;
+use crate::disk::read_readable;
 use crate::shared::{SegmentsSnapshot, SharedArchive, reading};
 use crate::{Record, RecordPage, RecordQuery, SegmentInfo, names, page};
 
@@ -41,9 +42,15 @@ impl ArchiveReader {
         self.shared.missing().map(|missing| missing.upto)
     }
 
-    /// The log index up to which expiry or eviction has removed records. It starts at 0 whenever the archive is opened.
-    pub fn forgotten(&self) -> u64 {
-        self.shared.forgotten()
+    /// The log index up to which expiry or eviction may have removed records.
+    pub fn floor(&self) -> u64 {
+        self.shared.floor.load(Ordering::Relaxed)
+    }
+
+    /// The names of the damaged segments, which [`segments`](Self::segments) leaves out. It never waits for the writer.
+    pub fn damaged_segments(&self) -> Vec<String> {
+        let first = |damage: &Damage| names::segment_first(damage.file.file_name()?.to_str()?);
+        self.shared.damaged().iter().filter_map(first).map(names::segment_name).collect()
     }
 
     /// All segments without known damage, the oldest first.
@@ -54,20 +61,18 @@ impl ArchiveReader {
         good.filter_map(|segment| segment.info()).collect()
     }
 
-    /// Reads a chunk of a segment for another replica. A result shorter than `max` marks the end of the segment.
+    /// Reads a chunk of a segment, even a damaged one, for another replica. A result shorter than `max` marks the end of the segment.
     pub fn read_segment(&self, name: &str, offset: u64, max: usize) -> io::Result<Vec<u8>> {
         let _files = reading(&self.shared.files);
         let view = self.shared.view();
         let segment = view.by_name(name);
         let segment =
             segment.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("segment {name:?} does not exist")))?;
-        if let Some(damage) = self.shared.damage_of(&segment.path) {
-            return Err(damage.into());
-        }
+
         // Stop at the indexed length: the writer may be in the middle of appending a record.
-        let bytes = segment.summary().map_or(0, |summary| summary.bytes);
+        let bytes = segment.summary().map_or(u64::MAX, |summary| summary.bytes);
         let left = usize::try_from(bytes.saturating_sub(offset)).unwrap_or(usize::MAX);
-        File::open(&segment.path)?.read(offset, max.min(left))
+        read_readable(&segment.path, offset, max.min(left))
     }
 
     pub(crate) fn read<T>(&self, read: impl Fn(&SegmentsSnapshot) -> io::Result<T>) -> Result<T, Damage> {

@@ -55,7 +55,15 @@ impl ArchiveSegment {
     /// The segment's range of log indexes, its size and its hash; `None` if its index is lost.
     pub fn info(&self) -> Option<SegmentInfo> {
         let SegmentSummary { first: (first, _), last: (last, _), bytes, hash, .. } = self.summary()?;
-        Some(SegmentInfo { name: names::segment_name(self.first), first, last, bytes, closed: !self.is_open(), hash })
+        Some(SegmentInfo {
+            name: names::segment_name(self.first),
+            first,
+            last,
+            bytes,
+            closed: !self.is_open(),
+            hash,
+            is_damaged: false,
+        })
     }
 
     /// The `(index, part)` of the segment's first record. If the index file is lost, this is only a lower bound.

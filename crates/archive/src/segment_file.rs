@@ -6,7 +6,7 @@
 //! The header's checksum is seeded with the segment's first index, which binds the file to its name.
 
 use std::fs;
-use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom};
+use std::io::{self, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
 use crate::Position;
@@ -96,23 +96,18 @@ pub struct Scan {
 impl Scan {
     /// Starts at the segment's header. `first` is the log index of the segment's first record. The file may have any name.
     pub fn new(path: &Path, first: u64) -> io::Result<Self> {
-        let mut scan = Self::starting_at(path, first, 0)?;
+        let file = fs::File::open(path).map_err(Damage::failed("open", path, 0))?;
+        let length = file.metadata().map_err(Damage::failed("read the length of", path, 0))?.len();
+        let reader = BufReader::with_capacity(CHUNK_BYTES, file);
+        let mut scan = Self { reader, path: path.to_owned(), first, offset: 0, length, last: None };
+
         let header = scan.read(HEADER_BYTES)?;
         check_header(&header, first).map_err(|bad| match bad {
             BadHeader::Damaged(what) => Damage::new(path, 0, what),
             BadHeader::Newer(version) => newer(path, version),
         })?;
-        (scan.offset, scan.last) = (HEADER_BYTES as u64, None);
+        scan.offset = HEADER_BYTES as u64;
         Ok(scan)
-    }
-
-    /// Starts a scan at `offset`, where a record must begin. `first` is the log index of the segment's first record.
-    pub fn starting_at(path: &Path, first: u64, offset: u64) -> io::Result<Self> {
-        let mut file = fs::File::open(path).map_err(Damage::failed("open", path, 0))?;
-        file.seek(SeekFrom::Start(offset)).map_err(Damage::failed("read", path, offset))?;
-        let length = file.metadata().map_err(Damage::failed("read the length of", path, 0))?.len();
-        let reader = BufReader::with_capacity(CHUNK_BYTES, file);
-        Ok(Self { reader, path: path.to_owned(), first, offset, length, last: Some((0, 0)) })
     }
 
     /// Makes the scan stop at the offset `bytes`.
@@ -140,12 +135,6 @@ impl Scan {
         let scanned = Scanned { offset: self.offset, head, head_bytes, body };
         self.offset += scanned.head.whole_bytes();
         Ok(Some(scanned))
-    }
-
-    /// Verifies all remaining records.
-    pub fn finish(mut self) -> io::Result<()> {
-        while self.next()?.is_some() {}
-        Ok(())
     }
 
     pub fn damage(&self, what: &str) -> Damage {

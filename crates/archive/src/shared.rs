@@ -1,8 +1,9 @@
 //! The state that an archive's writer shares with its readers.
 
 use std::collections::{BTreeMap, HashMap};
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use crate::damage::Damage;
@@ -18,7 +19,8 @@ pub struct SharedArchive {
     view: RwLock<Arc<SegmentsSnapshot>>,
     damaged: Mutex<BTreeMap<PathBuf, Damage>>,
     pub missing: RwLock<Option<Arc<Missing>>>,
-    forgotten: AtomicU64,
+    pub floor: AtomicU64,
+    pub uncompared: AtomicU64,
     /// The segment in which the last search for an imported record ended.
     pub last_found: AtomicU64,
 }
@@ -83,6 +85,12 @@ impl SegmentsSnapshot {
         self.closed.get(&owner).copied().unwrap_or(0) + u64::from(open)
     }
 
+    /// The segments that may have records with these log indexes.
+    pub fn overlapping(&self, indexes: &RangeInclusive<u64>) -> Vec<Arc<ArchiveSegment>> {
+        let overlaps = |segment: &&Arc<ArchiveSegment>| segment.first <= *indexes.end() && segment.last().0 >= *indexes.start();
+        self.segments.iter().filter(overlaps).cloned().collect()
+    }
+
     pub fn by_name(&self, name: &str) -> Option<&Arc<ArchiveSegment>> {
         self.by_first(names::segment_first(name)?)
     }
@@ -113,14 +121,6 @@ impl SharedArchive {
 
     pub fn note(&self, damage: Damage) {
         self.lock_damaged().entry(damage.file.clone()).or_insert(damage);
-    }
-
-    pub fn note_forgotten(&self, upto: u64) {
-        self.forgotten.fetch_max(upto, Ordering::Relaxed);
-    }
-
-    pub fn forgotten(&self) -> u64 {
-        self.forgotten.load(Ordering::Relaxed)
     }
 
     pub fn missing(&self) -> Option<Arc<Missing>> {

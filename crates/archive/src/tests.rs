@@ -1,6 +1,8 @@
 mod copying;
 mod damage;
+mod floor;
 mod imported;
+mod merging;
 mod model;
 pub mod power;
 mod replicas;
@@ -12,7 +14,9 @@ use std::{fs, io};
 use tempfile::TempDir;
 
 use crate::archive::DAY_MS;
-use crate::{Archive, Damage, Record, RecordPage, RecordQuery, SegmentInfo, names};
+use crate::{
+    Archive, Checked, Damage, Loss, Merge, MergeError, Record, RecordPage, RecordQuery, SegmentCopy, SegmentInfo, names,
+};
 
 /// Some five records.
 const SEGMENT_BYTES: u64 = 600;
@@ -88,6 +92,39 @@ fn flip(file: &Path, at: usize) {
 
 fn segment_path(dir: &Path, info: &SegmentInfo) -> PathBuf {
     dir.join(&info.name)
+}
+
+/// Why the archive does not adopt a file.
+fn refusal(archive: &mut Archive, name: &str, file: &Path) -> Damage {
+    match archive.adopt_segment(name, file) {
+        Err(MergeError::BadCopy(damage)) => damage,
+        other => panic!("the file is not refused: {other:?}"),
+    }
+}
+
+fn find_damage(archive: &mut Archive) {
+    archive.all_segments().iter().for_each(|segment| drop(archive.verify(&segment.name)));
+}
+
+/// The intact records in all segments of these archives.
+fn union<'a>(archives: impl IntoIterator<Item = &'a Archive>) -> Merge {
+    let mut merge = Merge::default();
+    for archive in archives {
+        for segment in archive.all_segments() {
+            let bytes = archive.reader().read_segment(&segment.name, 0, usize::MAX).unwrap();
+            merge.add(SegmentCopy::parse(&bytes, segment.first));
+        }
+    }
+    merge
+}
+
+/// Merges the `foreign` records in the range of `segment`, and accepts no loss.
+fn merge_in(archive: &mut Archive, foreign: &Merge, segment: &SegmentInfo) -> Result<(), MergeError> {
+    let plan = archive.plan_merge(foreign, segment.first..=segment.last, Loss::Refused)?;
+    if plan.is_needed() {
+        archive.install(plan)?;
+    }
+    Ok(())
 }
 
 #[test]
@@ -174,9 +211,9 @@ fn bad_input_is_refused_with_its_name() {
     }
     let file = dir.path().join("file");
     fs::write(&file, "no segment").unwrap();
-    let damage = archive.adopt_segment("../x.seg", &file).unwrap_err();
+    let damage = refusal(&mut archive, "../x.seg", &file);
     assert_eq!((damage.file, damage.what.as_str()), (file.clone(), "invalid segment name \"../x.seg\""));
-    let damage = archive.adopt_segment(&names::segment_name(10), &file).unwrap_err();
+    let damage = refusal(&mut archive, &names::segment_name(10), &file);
     assert_eq!((damage.file, damage.what.as_str()), (file, "the file is truncated in its header"));
     assert_eq!(content(&archive), Ok(records(20)));
 }
@@ -197,18 +234,6 @@ fn files_of_a_newer_version_stay_as_they_are() {
         "{refused}"
     );
     assert_eq!(fs::read(&path).unwrap(), bytes);
-}
-
-#[test]
-fn the_round_of_verifying_goes_on_after_a_start() {
-    let (dir, mut archive) = example(30);
-    let names: Vec<_> = archive.segments().into_iter().map(|segment| segment.name).collect();
-    for name in [&names[..], &names[..3]].concat() {
-        assert_eq!(archive.next_to_verify(), Some(name.clone()));
-        archive.verify(&name).unwrap();
-        archive = open(dir.path());
-    }
-    assert_eq!(example(0).1.next_to_verify(), None);
 }
 
 #[test]

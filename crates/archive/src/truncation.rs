@@ -19,6 +19,9 @@ impl Archive {
         if self.last.is_none_or(|(last, _)| last < index) {
             return Ok(());
         }
+        if self.floor() >= index {
+            self.store_floor(index.saturating_sub(1), 0)?;
+        }
         self.sync()?;
         let shared = Arc::clone(&self.shared);
         let _files = writing(&shared.files);
@@ -75,6 +78,7 @@ impl Archive {
         let _files = writing(&shared.files);
         let view = shared.view();
         let (old, kept) = view.segments.split_at(count);
+        self.raise_floor(old.last().map_or(0, |segment| self.end(segment)))?;
         if kept.is_empty() {
             self.tail = None;
         }
@@ -82,7 +86,6 @@ impl Archive {
         self.mark(Synced { open, segments: kept.iter().map(|segment| segment.first).collect(), ..self.synced })?;
         for segment in old {
             self.remove(segment.first)?;
-            shared.note_forgotten(segment.last().0);
         }
         disk::sync_dir(&self.dir)?;
         shared.set_view(SegmentsSnapshot::new(kept.to_vec()));

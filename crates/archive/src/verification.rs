@@ -1,6 +1,5 @@
 //! Scrubs segments, to find damage before a query does.
 
-use std::fs;
 use std::io;
 use std::sync::Arc;
 
@@ -8,39 +7,66 @@ use crate::archive::Archive;
 use crate::damage::Damage;
 use crate::disk::is_zero;
 use crate::filler::NOBODY;
+use crate::index::SegmentSummary;
 use crate::index::live::Live;
+use crate::reader::ArchiveReader;
 use crate::segment::{ArchiveSegment, Index};
 use crate::segment_file::Scan;
 use crate::shared::writing;
-use crate::{SegmentInfo, names};
 
-/// The file in which the background scrub stores its progress: the name of the last verified segment.
-const VERIFIED: &str = "verified";
+/// Reads a segment and its index piece by piece, on any thread.
+///
+/// It takes no lock, so a wipe or an eviction in between can look like damage. [`Archive::verify`] settles that.
+pub struct SegmentCheck {
+    segment: Arc<ArchiveSegment>,
+    expected: SegmentSummary,
+    scan: Scan,
+    live: Live,
+}
+
+/// The outcome of one [step](SegmentCheck::step).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Checked {
+    /// This many more bytes are intact.
+    Bytes(u64),
+    Intact,
+    Suspect,
+}
+
+impl ArchiveReader {
+    /// Begins to check a segment; `None` if it is suspect already, or gone.
+    pub fn check(&self, name: &str) -> Option<SegmentCheck> {
+        let segment = Arc::clone(self.shared.view().by_name(name)?);
+        let expected = segment.summary().filter(|_| self.shared.damage_of(&segment.path).is_none())?;
+        let end = if segment.is_open() { expected.bytes } else { u64::MAX };
+        let scan = Scan::new(&segment.path, segment.first).ok()?.upto(end);
+        Some(SegmentCheck { segment, expected, scan, live: Live::new() })
+    }
+}
+
+impl SegmentCheck {
+    /// Reads about `bytes` more.
+    pub fn step(&mut self, bytes: u64) -> Checked {
+        let start = self.scan.offset;
+        if read_strictly(&self.segment, &mut self.scan, &mut self.live, start + bytes).is_err() {
+            return Checked::Suspect;
+        }
+        if self.scan.offset > start {
+            return Checked::Bytes(self.scan.offset - start);
+        }
+
+        let has_bad_index = matches!(&self.segment.index, Index::Stored(stored) if !stored.is_of(&self.live));
+        if has_bad_index || self.live.summary() != self.expected { Checked::Suspect } else { Checked::Intact }
+    }
+}
 
 impl Archive {
-    /// All segments without known damage, the oldest first.
-    pub fn segments(&self) -> Vec<SegmentInfo> {
-        self.reader().segments()
-    }
-
-    /// The segment that the background scrub verifies next; `None` if there are no segments. The scrub's position survives a
-    /// restart.
-    pub fn next_to_verify(&self) -> Option<String> {
-        let view = self.shared.view();
-        let verified = fs::read_to_string(self.dir.join(VERIFIED)).ok();
-        let verified = verified.and_then(|name| names::segment_first(name.trim_end()));
-        let next = view.segments.iter().find(|segment| verified.is_none_or(|verified| segment.first > verified));
-        next.or(view.segments.first()).map(|segment| names::segment_name(segment.first))
-    }
-
     /// Reads every byte of a segment and of its index, and rebuilds a corrupt index. Afterwards, [`damaged`](Self::damaged) lists
     /// the segment only if it is corrupt.
     pub fn verify(&mut self, name: &str) -> Result<(), Damage> {
         let view = self.shared.view();
         let segment = view.by_name(name).ok_or_else(|| Damage::new(&self.dir, 0, format!("segment {name:?} does not exist")))?;
         let verified = self.check(segment);
-        // Not synced: if this write is lost, the scrub merely verifies some segments again.
-        drop(fs::write(self.dir.join(VERIFIED), name));
         match &verified {
             Ok(()) => self.shared.forget_damage(&segment.path),
             Err(error) => Damage::within(error).into_iter().for_each(|damage| self.shared.note(damage.clone())),
@@ -49,7 +75,8 @@ impl Archive {
     }
 
     fn check(&mut self, segment: &ArchiveSegment) -> io::Result<()> {
-        let live = read_strictly(segment)?;
+        let mut live = Live::new();
+        read_strictly(segment, &mut Scan::new(&segment.path, segment.first)?, &mut live, u64::MAX)?;
         if let Some(known) = segment.summary().filter(|known| *known != live.summary()) {
             let is_cut = live.bytes() < known.bytes;
             let what =
@@ -74,9 +101,11 @@ impl Archive {
     }
 }
 
-fn read_strictly(segment: &ArchiveSegment) -> io::Result<Live> {
-    let (mut live, mut scan) = (Live::new(), Scan::new(&segment.path, segment.first)?);
-    while let Some(record) = scan.next()? {
+/// Adds the records that begin before the offset `end` to `live`.
+fn read_strictly(segment: &ArchiveSegment, scan: &mut Scan, live: &mut Live, end: u64) -> io::Result<()> {
+    while scan.offset < end
+        && let Some(record) = scan.next()?
+    {
         // A wiped body must be all zeros. Records owned by `NOBODY` are exempt: they are placeholders that span evicted records.
         // After a crash, the evicted bytes may remain until the next eviction.
         if record.head.wiped && record.head.owner != NOBODY && !is_zero(&record.body) {
@@ -84,5 +113,5 @@ fn read_strictly(segment: &ArchiveSegment) -> io::Result<Live> {
         }
         live.add(record.offset, &record.head, &record.head_bytes);
     }
-    Ok(live)
+    Ok(())
 }

@@ -72,7 +72,7 @@ impl Archive {
 
     /// Starts wiping the records of `owner`. The wipe runs in [slices](Self::wipe_slice), so the writer can do other work too.
     pub fn begin_wipe(&self, owner: u64, within: RangeInclusive<u64>) -> OwnerWipe {
-        let overlapping = self.segments_within(within);
+        let overlapping = self.overlapping(&within);
         let segments = overlapping.iter().filter(|segment| segment.may_have(owner)).map(|segment| segment.first).collect();
         OwnerWipe { owner, segments, after: None, runs: Some((Runs::default(), self.layout)), wiped: 0 }
     }
@@ -118,7 +118,7 @@ impl Archive {
         within: RangeInclusive<u64>,
     ) -> impl Iterator<Item = io::Result<Vec<Record>>> + use<> {
         let reader = self.reader();
-        self.segments_within(within).into_iter().map(move |segment| {
+        self.overlapping(&within).into_iter().map(move |segment| {
             let all = reader.read_if_whole(|view| view.by_first(segment.first).map_or(Ok(None), |segment| segment.owners()))?;
             let mut records = Vec::new();
             for (owner, _) in all.into_iter().flatten().filter(|(owner, _)| owners.contains(owner)) {
@@ -134,11 +134,6 @@ impl Archive {
     pub fn segment_start(&self, index: u64) -> u64 {
         let view = self.shared.view();
         view.segments.iter().map(|segment| segment.first).rfind(|first| *first <= index).unwrap_or(0)
-    }
-
-    fn segments_within(&self, indexes: RangeInclusive<u64>) -> Vec<Arc<ArchiveSegment>> {
-        let overlaps = |segment: &&Arc<ArchiveSegment>| segment.first <= *indexes.end() && segment.last().0 >= *indexes.start();
-        self.shared.view().segments.iter().filter(overlaps).cloned().collect()
     }
 
     /// If `result` reports damage, records the damage so that the segment is fetched again, and returns `T::default()`. Passes

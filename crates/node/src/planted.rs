@@ -17,6 +17,8 @@ switch::bugs! {
         CapacityIgnored = "capacity-ignored",
         /// Planted bug: a checkpoint does not wait until the archive is on disk.
         CheckpointAhead = "checkpoint-ahead",
+        /// Planted bug: a repair takes nothing from a peer's damaged segment, and replicas never compare their archives.
+        DamagedCopiesIgnored = "damaged-copies-ignored",
         /// Planted bug: an uploaded file stays only on the node that took it.
         FileUncopied = "file-uncopied",
         /// Planted bug: a client's archive queries do not wait for space in its outbound queue.

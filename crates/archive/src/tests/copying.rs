@@ -1,7 +1,7 @@
 //! Backups read everything, of a node that runs and of nodes that do not.
 
 use super::*;
-use crate::{Remains, records_in};
+use crate::Remains;
 
 const COUNT: u64 = 24;
 
@@ -12,12 +12,12 @@ fn left(dirs: &[&TempDir]) -> Vec<Record> {
 #[test]
 fn a_reader_gives_everything_in_its_order() {
     let (dir, archive) = example(COUNT);
-    let reader = archive.reader();
-    let all: Vec<_> = archive.segments().iter().flat_map(|info| reader.records(&info.name).unwrap()).collect();
-    assert_eq!(all, records(COUNT));
+    assert_eq!(union([&archive]).take_before(u64::MAX), records(COUNT));
+
     let last = archive.segments().pop().unwrap();
-    assert_eq!(records_in(&segment_path(dir.path(), &last), &last.name), reader.records(&last.name));
-    assert!(records_in(&segment_path(dir.path(), &last), &archive.segments()[0].name).is_err());
+    let bytes = fs::read(segment_path(dir.path(), &last)).unwrap();
+    assert!(SegmentCopy::parse(&bytes, last.first).is_intact(last.bytes));
+    assert!(SegmentCopy::parse(&bytes, last.first - 1).records.is_empty());
 }
 
 #[test]
@@ -38,7 +38,6 @@ fn what_one_node_lost_another_one_has() {
     assert_eq!(remains.newest, record(COUNT - 1).index);
     assert_eq!(left(&[&other]).len(), records(COUNT).len() - 1, "only the damaged record is lost");
     assert_eq!(archive.reader().damaged_segments(), Vec::<String>::new());
-    assert_eq!(archive.reader().records_left(&segments[0].name).unwrap(), archive.reader().records(&segments[0].name).unwrap());
 }
 
 #[test]

@@ -53,6 +53,24 @@ fn bounds(path: &Path) -> Vec<u64> {
     bounds
 }
 
+fn is_suspect(archive: &Archive, info: &SegmentInfo) -> bool {
+    let Some(mut check) = archive.reader().check(&info.name) else { return true };
+    std::iter::repeat_with(|| check.step(100)).find(|step| !matches!(step, Checked::Bytes(_))) == Some(Checked::Suspect)
+}
+
+#[test]
+fn a_check_notices_a_bad_index_and_ignores_new_records() {
+    let (dir, mut archive) = example(COUNT);
+    let segments = archive.segments();
+    flip(&segment_path(dir.path(), &segments[0]).with_extension(names::INDEX), 170);
+    assert!(is_suspect(&archive, &segments[0]));
+
+    let mut check = archive.reader().check(&segments.last().unwrap().name).unwrap();
+    feed(&mut archive, &records(COUNT + 9));
+    check.step(SEGMENT_BYTES * 2);
+    assert_eq!(check.step(1), Checked::Intact);
+}
+
 /// The record or header that has this byte.
 fn begin_of(bounds: &[u64], at: u64) -> u64 {
     *bounds.iter().rev().find(|begin| **begin <= at).unwrap()
@@ -69,6 +87,7 @@ fn each_byte_of_a_closed_segment() {
         let named = check(dir, what);
         assert!(named.iter().all(|damage| damage.file == path), "{what}: {named:?}");
         let mut archive = open(dir);
+        assert!(is_suspect(&archive, &info) && !is_suspect(&archive, &others[0]), "{what}");
         let damage = archive.verify(&info.name).unwrap_err();
         assert_eq!((&damage.file, damage.byte), (&path, begin_of(&bounds, at)), "{what}: {damage}");
         assert_eq!((archive.damaged()[0].file.clone(), archive.segments()), (path, others.clone()), "{what}");

@@ -100,7 +100,7 @@ impl Disk {
                 self.contents.push(Content::default());
             }
             FileStep::Write(path, offset, bytes) => self.content(path).write(*offset, bytes),
-            FileStep::Cut(path, length) => self.content(path).now.truncate(*length as usize),
+            FileStep::Cut(path, length) => self.content(path).now.resize(*length as usize, 0),
             FileStep::Sync(path) => {
                 let content = self.content(path);
                 (content.synced, content.last_write) = (content.now.clone(), None);
@@ -142,6 +142,12 @@ fn each_loss(mut disk: Disk, steps: &[FileStep], mut check: impl FnMut(&Path, us
             }
         }
     }
+}
+
+/// Runs `action` on the synced directory `dir`, and hands over what each possible power loss during it leaves.
+pub fn each_loss_during(dir: &Path, action: impl FnOnce(), mut check: impl FnMut(&Path, &str)) {
+    let before = Disk::new(dir);
+    each_loss(before, &steps_of(action), |dir, _, what| check(dir, what));
 }
 
 /// Opens what is left, repeats the log, and compares with an archive that never lost its power.

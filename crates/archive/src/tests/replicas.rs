@@ -118,10 +118,10 @@ fn a_segment_is_checked_before_it_is_adopted() {
         let mut flipped = bytes.clone();
         flipped[at] ^= 0x10;
         fs::write(&file, flipped).unwrap();
-        assert_eq!(archive.adopt_segment(&info.name, &file).unwrap_err().file, file, "byte {at}");
+        assert_eq!(refusal(&mut archive, &info.name, &file).file, file, "byte {at}");
     }
     fs::write(&file, &bytes).unwrap();
-    assert_eq!(archive.adopt_segment(&names::segment_name(info.first + 1), &file).unwrap_err().file, file);
+    assert_eq!(refusal(&mut archive, &names::segment_name(info.first + 1), &file).file, file);
     archive.adopt_segment(&info.name, &file).unwrap();
     assert_eq!(content(&archive), Ok(records(24)));
 }
@@ -233,7 +233,7 @@ impl Troubled {
             2 => self.damage(dice),
             3 => self.lose_entries(dice, whole_next),
             4 | 5 => drop(self.fetch_one(dice, whole)),
-            6 => drop(self.archive.next_to_verify().map(|name| self.archive.verify(&name))),
+            6 => find_damage(&mut self.archive),
             _ => self.advance(1 + dice.below(4_u64)),
         }
     }
@@ -270,7 +270,7 @@ impl Troubled {
     }
 
     /// What arrives may be refused: the other one may have less, and other segments may be damaged, too.
-    fn fetch_one(&mut self, dice: &mut Dice, whole: &Archive) -> Result<(), Damage> {
+    fn fetch_one(&mut self, dice: &mut Dice, whole: &Archive) -> Result<(), MergeError> {
         let infos = whole.segments();
         if infos.is_empty() {
             return Ok(());
@@ -299,8 +299,10 @@ fn any_trouble_is_healed_by_a_whole_replica() {
         let all = whole_next.max(troubled.next);
         feed(&mut whole, &records(all));
         troubled.advance(all - troubled.next);
-        for info in whole.segments() {
-            drop(troubled.archive.verify(&info.name));
+        find_damage(&mut troubled.archive);
+        for damaged in troubled.archive.all_segments().iter().filter(|segment| segment.is_damaged) {
+            let plan = troubled.archive.plan_merge(&union([&whole]), damaged.first..=damaged.last, Loss::Accepted).unwrap();
+            troubled.archive.install(plan).unwrap();
         }
         follow(&mut troubled.archive, troubled.dir.path(), &whole);
         troubled.archive.set_missing(None).unwrap();

@@ -6,12 +6,12 @@ use crate::{OwnerUsage, evict, usage_by_owner};
 const KIB: u64 = 1024;
 
 /// One record a millisecond.
-fn sized(index: u64, owner: u64, bytes: usize) -> Record {
+pub fn sized(index: u64, owner: u64, bytes: usize) -> Record {
     Record { index, owner, time_ms: index, body: vec![b'x'; bytes], ..Record::default() }
 }
 
 /// Segments of 1 MiB.
-fn large(dir: &Path) -> Archive {
+pub fn large(dir: &Path) -> Archive {
     Archive::open_with(dir, 1024 * KIB).unwrap()
 }
 
@@ -73,7 +73,7 @@ fn the_oldest_records_of_all_archives_go_first() {
         assert!(evict(&mut [&mut busy, &mut quiet], excess + 30 * KIB, u64::MAX).unwrap());
     }
     let mut kept = [indexes(&busy, 1), indexes(&quiet, 1)].concat();
-    assert!(busy.reader().forgotten() > 0 && busy.reader().forgotten() < kept[0]);
+    assert!((kept[0] - 2..kept[0]).contains(&busy.floor()));
     assert_eq!(busy.reader().count(1) + quiet.reader().count(1), kept.len() as u64);
     kept.sort_unstable();
     assert!((55..75).contains(&kept.len()) && kept.ends_with(&(945..=1000).collect::<Vec<_>>()), "{kept:?}");

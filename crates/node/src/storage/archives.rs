@@ -4,16 +4,22 @@
 //! has synced it, so a crash cannot lose a message that users saw.
 
 mod accepted_loss;
+mod check;
 mod cleanup;
+mod comparison;
+mod conflicts;
 mod copy;
 mod feed;
 mod fetch;
 mod files;
 mod gaps;
 mod leftovers;
+mod listing;
+mod merging;
 mod names;
-mod offer;
 mod records;
+mod repair;
+mod replica;
 mod source;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -39,6 +45,7 @@ use tracing::{error, warn};
 
 use crate::storage::refill::Refill;
 pub use accepted_loss::accept_loss;
+pub use comparison::{Comparison, Unchecked};
 pub use copy::{Copied, Copying};
 use files::Files;
 pub(crate) use gaps::ArchiveState;
@@ -67,6 +74,8 @@ const GATHERING: Duration = Duration::from_millis(20);
 /// How long the writer thread may run queued jobs before it deletes the next portion of old data.
 const BETWEEN_SLICES: Duration = Duration::from_millis(20);
 
+const STOPPED: &str = "the replica has stopped";
+
 #[derive(Clone)]
 pub struct Archives {
     dir: Arc<PathBuf>,
@@ -77,9 +86,10 @@ pub struct Archives {
     /// moderator's retraction.
     looking_up: Arc<Semaphore>,
     reading_feed: Arc<Semaphore>,
-    /// Held while a segment is fetched for a backup, so that only one is fetched at a time.
-    copying: Arc<Mutex<()>>,
-    /// Held while an archive is repaired. Shards take turns, so that the first ones are whole early.
+    scanning: Arc<Semaphore>,
+    /// Held while the copies of one segment are compared or merged, which bounds the memory that they take.
+    merging: Arc<Mutex<()>>,
+    /// Held while a gap is filled. Shards take turns, so that the first ones are whole early.
     fetching: Arc<Mutex<()>>,
     gaps: Arc<Gaps>,
     pub refill: Refill,
@@ -94,13 +104,6 @@ enum Job {
     Keep { shard: u16, records: Vec<Record>, names: Vec<Named> },
     /// Any other work. Before running it, the writer completes all earlier appends and erases all retracted messages.
     Run(Box<dyn FnOnce(&mut Files) + Send>),
-}
-
-/// The archive of a local replica.
-pub(crate) struct Found {
-    pub reader: ArchiveReader,
-    /// The log index of the newest record, even if that record has been deleted; 0 if there never was one.
-    pub last: u64,
 }
 
 impl Archives {
@@ -125,7 +128,8 @@ impl Archives {
             reading: Arc::new(Semaphore::new(READING_MAX)),
             looking_up: Arc::new(Semaphore::new(READING_MAX)),
             reading_feed: Arc::new(Semaphore::new(feed::READS_MAX)),
-            copying: Arc::default(),
+            scanning: Arc::new(Semaphore::new(transfer::SCANS_MAX)),
+            merging: Arc::default(),
             fetching: Arc::default(),
             gaps: Arc::default(),
             refill: Refill::default(),
@@ -180,12 +184,12 @@ impl Archives {
         self.disk_bytes.load(Ordering::Relaxed)
     }
 
-    /// Sets the disk reserve. The node stops fetching segments from peers when the free space falls to half the reserve.
+    /// Sets the disk reserve. The node stops fetching segments from peers before the free space falls to it.
     pub fn set_disk_reserve(&self, bytes: u64) {
         self.disk_reserve.store(bytes, Ordering::Relaxed);
     }
 
-    /// Deletes the messages older than `before`, and verifies one file. Each call verifies the next file.
+    /// Deletes the messages older than `before`.
     pub fn tend(&self, shard: u16, before: Option<Timestamp>) {
         self.run(move |files| files.tend(shard, before));
     }

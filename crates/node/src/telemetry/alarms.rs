@@ -24,6 +24,8 @@ pub enum Alarm {
     SnapshotRefused,
     /// A part of an archive is missing on this node, and no other node has supplied a copy.
     ArchiveDamaged,
+    /// Two replicas have different archived records at one position.
+    ArchiveConflict,
     /// A repair or another move of replicas cannot go on. Only the leader of meta raises it.
     MovesBlocked,
     /// A command waits until a node can be stopped safely.
@@ -62,6 +64,7 @@ const NAMES: [(Alarm, &str); 28] = [
     (Alarm::CheckpointSlow, "checkpoint_slow"),
     (Alarm::SnapshotRefused, "snapshot_refused"),
     (Alarm::ArchiveDamaged, "archive_damaged"),
+    (Alarm::ArchiveConflict, "archive_conflict"),
     (Alarm::MovesBlocked, "moves_blocked"),
     (Alarm::StopWaits, "stop_waits"),
     (Alarm::BackupIncomplete, "backup_incomplete"),

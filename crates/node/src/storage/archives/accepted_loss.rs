@@ -10,8 +10,8 @@ use super::wipe::repeat_wipes;
 use super::{DIR, archive_dir};
 use crate::membership::group_of;
 
-/// Drops the unreadable parts of a stopped node's archives, and keeps every intact message. Returns what was lost. Call it only
-/// if no other node has an intact copy.
+/// Drops the unreadable parts of a stopped node's archives, and keeps every intact message. Returns what was lost. After its next
+/// start, the node gets back what other replicas have.
 ///
 /// In a single-node cluster, pass the node's Raft log as `log`. New entries will reuse the indexes beyond the log's end, so
 /// messages with those indexes are dropped too.

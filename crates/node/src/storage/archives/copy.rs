@@ -1,16 +1,18 @@
-//! Copies a shard's archive for a backup. Each segment comes from the first replica that can read it.
+//! Copies a shard's archive for a backup: the union of the intact records of all replicas. Equal segments are read only once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use conclave_archive::{Record, records_in};
-use conclave_cluster::wholeness::LAG_MAX;
+use conclave_archive::{Merge, Record, SegmentInfo};
 use conclave_raft::{NodeId, RaftNode};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use super::transfer::{Destination, PeerArchive, Unreceived, list, wire};
-use super::{Archives, Found};
+use super::Archives;
+use super::listing::Listing;
+use super::merging::with_copy;
+use super::replica::{Replica, why};
 
 /// How many times a backup asks the replicas for archive data. Retries help if a replica is lagging or restarting. After the last
 /// attempt, the backup fails or continues with an incomplete archive.
@@ -24,32 +26,33 @@ pub struct Copying<'a> {
     shard: u16,
     /// The highest log index to copy.
     upto: u64,
-    replicas: Vec<Replica>,
-    /// The names of the segments that are not copied yet.
-    names: BTreeSet<String>,
-    /// The log index of the last copied record, and its position among the records of that log entry.
-    last: Option<(u64, u32)>,
+    /// The log index of the newest message up to there.
+    archived: u64,
+    sources: Vec<Source>,
+    /// The segments that are not copied yet, by their first log index.
+    pending: BTreeMap<u64, Vec<Listed>>,
+    /// Records wait here while a pending segment could hold earlier ones.
+    merge: Merge,
 }
 
 pub struct Copied {
-    /// The records copied from one archive segment, in log order.
+    /// The next records, in log order.
     pub records: Vec<Record>,
-    /// An error message if the segment is damaged on every replica, so that `records` may be incomplete.
+    /// An error message if `records` may be incomplete, because some are intact on no replica.
     pub lacks: Option<String>,
 }
 
-struct Replica {
-    node: NodeId,
-    way: Way,
-    segments: BTreeMap<String, wire::Segment>,
-    damaged: Vec<String>,
-    missing: Option<u64>,
-    last: u64,
+struct Source {
+    replica: Replica,
+    /// Whether the last call has failed. The node is then asked only for what no other has.
+    is_silent: bool,
 }
 
-enum Way {
-    Here(conclave_archive::ArchiveReader),
-    There(Box<PeerArchive>),
+/// One replica's copy of a segment.
+struct Listed {
+    /// The position in [`Copying::sources`].
+    source: usize,
+    segment: SegmentInfo,
 }
 
 impl Archives {
@@ -72,221 +75,166 @@ impl Archives {
             for node in nodes {
                 match self.replica(raft, shard, *node).await {
                     Ok(replica) => replicas.push(replica),
-                    Err(why) => said.push(format!("node {node}: {why}")),
+                    Err(status) => said.push(format!("node {node}: {}", why(status))),
                 }
             }
-            let has_all = |replica: &Replica| replica.missing.is_none() && replica.last >= archived;
-            if replicas.iter().any(has_all) {
-                // Use only the replicas with a complete archive. Segments are fetched by name. If a replica has a gap, its
-                // segment of that name may hold different records.
-                replicas.retain(has_all);
-            } else if attempts < ATTEMPTS {
+
+            let has_all = |replica: &Replica| replica.has.missing.is_none() && replica.has.last >= archived;
+            if attempts < ATTEMPTS && !replicas.iter().any(has_all) {
                 sleep(ROUND).await;
-                continue;
             } else if replicas.is_empty() {
                 return Err(said.join("; "));
-            }
-            return Ok(Copying::of(self, shard, upto, replicas));
-        }
-    }
-
-    /// Whether the shard's replica on node `old` may be removed. This requires that one node in `staying` has all of `old`'s
-    /// intact archive data. If `old` cannot be queried, the removal is allowed.
-    pub async fn may_go(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
-        let Ok(old) = self.replica(raft, shard, old).await else { return true };
-        for node in staying {
-            if self.replica(raft, shard, *node).await.is_ok_and(|other| other.can_replace(&old)) {
-                return true;
+            } else {
+                return Ok(Copying::of(self, shard, upto, archived, replicas));
             }
         }
-        false
-    }
-
-    async fn replica(&self, raft: &RaftNode, shard: u16, node: NodeId) -> Result<Replica, String> {
-        if node == raft.id() {
-            let found =
-                self.ask(move |files| files.find(shard)).await.flatten().ok_or("this node has no replica of the shard")?;
-            return Ok(Replica::here(node, found));
-        }
-        let peer = PeerArchive::list(raft, node, shard).await?;
-        let has = peer.has.clone();
-        Ok(Replica::of(node, Way::There(Box::new(peer)), has))
-    }
-}
-
-impl Replica {
-    fn can_replace(&self, old: &Replica) -> bool {
-        let lacks_more = self.missing > old.missing || self.damaged.iter().any(|name| old.segments.contains_key(name));
-        !lacks_more && self.last.max(self.missing.unwrap_or(0)) + LAG_MAX >= old.last
-    }
-
-    fn here(node: NodeId, found: Found) -> Replica {
-        let has = list(&found);
-        Replica::of(node, Way::Here(found.reader), has)
-    }
-
-    fn of(node: NodeId, way: Way, has: wire::ListReply) -> Replica {
-        let wire::ListReply { segments, missing, damaged, last } = has;
-        let segments = segments.into_iter().map(|segment| (segment.name.clone(), segment)).collect();
-        Replica { node, way, segments, damaged, missing, last }
     }
 }
 
 impl<'a> Copying<'a> {
-    fn of(archives: &'a Archives, shard: u16, upto: u64, replicas: Vec<Replica>) -> Copying<'a> {
-        let names = replicas.iter().flat_map(|replica| replica.segments.keys().chain(&replica.damaged).cloned()).collect();
-        Copying { archives, shard, upto, replicas, names, last: None }
-    }
-
-    /// The contents of the next segment; `None` after the last one.
-    ///
-    /// # Errors
-    /// No replica supplied the segment, even after retries. A segment that is damaged on all replicas is not an error: the result
-    /// reports it in `lacks`.
-    pub async fn next(&mut self) -> Result<Option<Copied>, String> {
-        let Some(name) = self.names.pop_first() else { return Ok(None) };
-        let mut attempts = 0;
-        let said = loop {
-            let (mut said, mut is_damaged) = (Vec::new(), true);
-            for at in 0..self.replicas.len() {
-                match self.read(at, &name).await {
-                    Ok(records) => return Ok(Some(Copied { records: self.unseen(records), lacks: None })),
-                    Err(unread) => {
-                        is_damaged &= unread.is_damaged;
-                        said.push(format!("node {}: {}", self.replicas[at].node, unread.why));
-                    }
-                }
+    pub(super) fn of(archives: &'a Archives, shard: u16, upto: u64, archived: u64, replicas: Vec<Replica>) -> Copying<'a> {
+        let mut pending: BTreeMap<u64, Vec<Listed>> = BTreeMap::new();
+        for (source, replica) in replicas.iter().enumerate() {
+            for segment in replica.has.overlapping(&(0..=upto)) {
+                pending.entry(segment.first).or_default().push(Listed { source, segment: segment.clone() });
             }
-            let said = said.join("; ");
-            attempts += 1;
-            if is_damaged {
-                break said;
-            }
-            if attempts == ATTEMPTS {
-                return Err(said);
-            }
-            sleep(ROUND).await;
-        };
-        let here = self.replicas.iter().find_map(|replica| match &replica.way {
-            Way::Here(reader) => Some(reader.clone()),
-            Way::There(_) => None,
-        });
-        let last = self.replicas.iter().find_map(|replica| Some(replica.segments.get(&name)?.last));
-        if here.as_ref().zip(last).is_some_and(|(reader, last)| last <= reader.forgotten()) {
-            // The segment has expired or was evicted since the backup began.
-            return Ok(Some(Copied { records: Vec::new(), lacks: None }));
         }
-        let segment = name.clone();
-        let left = spawn_blocking(move || here.and_then(|reader| reader.records_left(&segment).ok())).await;
-        let records = self.unseen(left.ok().flatten().unwrap_or_default());
-        Ok(Some(Copied { records, lacks: Some(format!("shard {}: {name} is damaged ({said})", self.shard)) }))
+
+        let sources = replicas.into_iter().map(|replica| Source { replica, is_silent: false }).collect();
+        Copying { archives, shard, upto, archived, sources, pending, merge: Merge::default() }
     }
 
     /// Describes the messages that are missing from every replica's archive; `None` if some replica has no gap.
     pub fn lacks(&self) -> Option<String> {
-        let missing = self.replicas.iter().map(|replica| replica.missing).min().flatten()?;
+        let missing = self.sources.iter().map(|source| source.replica.has.missing).min().flatten()?;
         Some(format!("shard {}: messages up to entry {missing}, which all replicas are still looking for", self.shard))
     }
 
-    async fn read(&mut self, at: usize, name: &str) -> Result<Vec<Record>, Unreceived> {
-        let damaged = |why: String| Unreceived { why, is_damaged: true };
-        let Replica { way, segments, .. } = &mut self.replicas[at];
-        let segment = segments.get(name).ok_or_else(|| damaged("the segment is missing".to_owned()))?;
-        let read = match way {
-            Way::Here(reader) => {
-                let (reader, name) = (reader.clone(), name.to_owned());
-                spawn_blocking(move || reader.records(&name)).await
+    /// The records up to the beginning of the next segment; `None` after the last one.
+    ///
+    /// # Errors
+    /// A replica that the backup needs does not answer, even after retries. Damage is not an error: `lacks` reports it.
+    pub async fn next(&mut self) -> Result<Option<Copied>, String> {
+        let Some((_, mut copies)) = self.pending.pop_first() else { return Ok(None) };
+        let had_conflict = self.merge.conflict().is_some();
+        copies.sort_by_key(|copy| self.sources[copy.source].is_silent);
+
+        let damaged = self.read_all(copies).await?;
+        let conflict = self.merge.conflict().filter(|_| !had_conflict).map(|conflict| {
+            format!("shard {}: {conflict}, and the backup may mix two histories; run `conclave cluster verify`", self.shard)
+        });
+        let lacks = conflict.into_iter().chain(self.describe_loss(&damaged)).reduce(|one, other| format!("{one}; {other}"));
+
+        let pending_from = self.pending.keys().next().copied().unwrap_or(self.upto.saturating_add(1));
+        let records = self.on_merge(move |merge| merge.take_before(pending_from)).await?;
+        Ok(Some(Copied { records, lacks }))
+    }
+
+    /// Merges the copies of a segment, and returns the damaged ones.
+    async fn read_all(&mut self, mut unread: Vec<Listed>) -> Result<Vec<Listed>, String> {
+        let mut intact = Vec::new();
+        let mut damaged = Vec::new();
+        let mut failures = BTreeMap::new();
+
+        for _ in 0..ATTEMPTS {
+            for copy in std::mem::take(&mut unread) {
+                if self.can_do_without(&copy) {
+                    unread.push(copy);
+                    continue;
+                }
+
+                let outcome = self.read(&copy, &intact).await;
+                let source = &mut self.sources[copy.source];
+                source.is_silent = outcome.is_err();
+                match outcome {
+                    Ok(true) => intact.push(copy.segment),
+                    Ok(false) => damaged.push(copy),
+                    Err(why) => {
+                        failures.insert(copy.source, format!("node {}: {why}", source.replica.node));
+                        unread.push(copy);
+                    }
+                }
             }
-            Way::There(peer) => {
-                let _alone = self.archives.copying.lock().await;
-                let file = self.archives.dir.join("copied");
-                peer.receive(segment, Destination { path: file.clone(), keep_free: 0 }, &self.archives.refill, |_| ()).await?;
-                let name = name.to_owned();
-                spawn_blocking(move || {
-                    let records = records_in(&file, &name);
-                    // A failed deletion is harmless: the next download of a segment overwrites this temporary file.
-                    let _ = std::fs::remove_file(&file);
-                    records
-                })
-                .await
+
+            if unread.iter().all(|copy| self.can_do_without(copy)) {
+                return Ok(damaged);
             }
+            sleep(ROUND).await;
+        }
+        Err(Vec::from_iter(failures.into_values()).join("; "))
+    }
+
+    /// Merges one copy, unless it adds nothing to the `intact` ones. Returns false if it is damaged.
+    async fn read(&mut self, copy: &Listed, intact: &[SegmentInfo]) -> Result<bool, String> {
+        if self.is_redundant(copy, intact).await? {
+            return Ok(true);
+        }
+
+        let Listed { source, segment } = copy;
+        let replica = &mut self.sources[*source].replica;
+        let records = replica.read(segment, &self.archives.refill).await?;
+        let is_intact = records.is_intact(segment.bytes);
+        self.merge = with_copy(std::mem::take(&mut self.merge), records).await?;
+
+        if !is_intact {
+            // The segment may have expired. But the rest of the list must go on describing the pending segments.
+            let listed = replica.has.clone();
+            replica.refresh().await.map_err(why)?;
+            replica.has = Listing { floor: replica.has.floor, ..listed };
+            replica.has.segments.iter_mut().for_each(|listed| listed.is_damaged |= listed.first == segment.first);
+        }
+        Ok(is_intact)
+    }
+
+    async fn is_redundant(&mut self, copy: &Listed, intact: &[SegmentInfo]) -> Result<bool, String> {
+        let replica = &self.sources[copy.source].replica;
+        if intact.iter().any(|other| replica.has.matches(&copy.segment, other)) {
+            return Ok(true);
+        }
+
+        // A digest does not show damage, so an intact copy must cover the same range.
+        let is_covered = intact.iter().any(|other| other.last >= *self.needed(copy).end());
+        if replica.has.is_old || !is_covered {
+            return Ok(false);
+        }
+
+        let indexes = copy.segment.first..=copy.segment.last.min(self.upto);
+        let digest = replica.digest(&indexes).await?;
+        self.on_merge(move |merge| merge.digest(&indexes) == digest).await
+    }
+
+    /// Whether the copy's node has stopped answering, and another has the same range.
+    fn can_do_without(&self, copy: &Listed) -> bool {
+        self.sources[copy.source].is_silent && self.is_complete_elsewhere(copy, u64::MAX)
+    }
+
+    fn is_complete_elsewhere(&self, copy: &Listed, floor: u64) -> bool {
+        self.sources.iter().any(|source| !source.is_silent && source.replica.has.is_complete(&self.needed(copy), floor))
+    }
+
+    fn needed(&self, copy: &Listed) -> RangeInclusive<u64> {
+        copy.segment.first..=copy.segment.last.min(self.archived).max(copy.segment.first)
+    }
+
+    /// `None` if other copies make up for the `damaged` ones.
+    fn describe_loss(&self, damaged: &[Listed]) -> Option<String> {
+        let is_lost = |copy: &&Listed| {
+            let SegmentInfo { first, last, bytes, .. } = copy.segment;
+            let floor = self.sources[copy.source].replica.has.floor;
+            last > floor && !self.is_complete_elsewhere(copy, floor) && !self.merge.fills(&(first..=last), bytes)
         };
-        read.map_err(|cause| damaged(cause.to_string()))?.map_err(|damage| damaged(damage.to_string()))
+        let name = &damaged.iter().find(is_lost)?.segment.name;
+
+        let nodes = damaged.iter().map(|copy| format!("node {}", self.sources[copy.source].replica.node));
+        let nodes = Vec::from_iter(nodes).join(", ");
+        Some(format!("shard {}: {name} is damaged ({nodes}: some of its records are intact in no copy)", self.shard))
     }
 
-    /// Returns the records up to the log index `upto` that have not been copied yet.
-    fn unseen(&mut self, mut records: Vec<Record>) -> Vec<Record> {
-        records.retain(|record| record.index <= self.upto && self.last.is_none_or(|last| (record.index, record.part) > last));
-        self.last = records.last().map(|last| (last.index, last.part)).or(self.last);
-        records
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::fs;
-    use std::path::Path;
-
-    use conclave_archive::Archive;
-
-    use super::*;
-
-    fn records() -> Vec<Record> {
-        (1..=6).map(|index| Record { index, body: vec![b'a'; 30], ..Record::default() }).collect()
-    }
-
-    /// A replica whose archive has these records.
-    fn replica(dir: &Path, node: u64, records: &[Record], is_damaged: bool) -> Replica {
-        let dir = dir.join(node.to_string());
-        let mut archive = Archive::open(&dir).unwrap();
-        records.iter().for_each(|record| archive.append(record).unwrap());
-        archive.sync().unwrap();
-        if is_damaged {
-            let path = dir.join(&archive.segments()[0].name);
-            let mut bytes = fs::read(&path).unwrap();
-            // Within the body of the first record.
-            bytes[80] ^= 1;
-            fs::write(path, bytes).unwrap();
-        }
-        Replica::here(NodeId(node), Found { reader: archive.reader(), last: 6 })
-    }
-
-    async fn copied(dir: &Path, replicas: Vec<Replica>) -> (Vec<u64>, Vec<String>) {
-        let archives = Archives::start(dir.join("archive")).unwrap();
-        let mut copying = Copying::of(&archives, 7, 5, replicas);
-        let (mut indexes, mut lacks) = (Vec::new(), Vec::new());
-        while let Some(copied) = copying.next().await.unwrap() {
-            indexes.extend(copied.records.iter().map(|record| record.index));
-            lacks.extend(copied.lacks);
-        }
-        (indexes, lacks)
-    }
-
-    #[test]
-    fn a_damaged_replica_does_not_give_way_to_one_that_has_less() {
-        let root = tempfile::tempdir().unwrap();
-        let whole = |node| replica(root.path(), node, &records(), false);
-        let damaged =
-            |whole: Replica| Replica { damaged: whole.segments.keys().cloned().collect(), segments: BTreeMap::new(), ..whole };
-        let all = [whole(1), damaged(whole(2)), Replica { missing: Some(6), segments: BTreeMap::new(), ..whole(3) }];
-        let replaces = all.each_ref().map(|new| all.each_ref().map(|old| new.can_replace(old)));
-        assert_eq!(replaces, [[true, true, true], [false, true, true], [false, false, true]]);
-    }
-
-    #[tokio::test]
-    async fn what_one_replica_cannot_read_another_one_gives() {
-        let root = tempfile::tempdir().unwrap();
-        let dir = root.path();
-        let replicas = vec![replica(dir, 1, &records(), true), replica(dir, 2, &records(), false)];
-        assert_eq!(copied(dir, replicas).await, (vec![1, 2, 3, 4, 5], vec![]));
-    }
-
-    #[tokio::test]
-    async fn damage_that_all_have_costs_no_more_than_it_must() {
-        let root = tempfile::tempdir().unwrap();
-        let dir = root.path();
-        let (indexes, lacks) = copied(dir, vec![replica(dir, 1, &records(), true)]).await;
-        assert_eq!(indexes, [2, 3, 4, 5]);
-        assert!(lacks.len() == 1 && lacks[0].starts_with("shard 7: 00000000000000000001.seg is damaged (node 1: "), "{lacks:?}");
+    /// Runs `work` on a blocking thread.
+    async fn on_merge<T: Send + 'static>(&mut self, work: impl FnOnce(&mut Merge) -> T + Send + 'static) -> Result<T, String> {
+        let mut merge = std::mem::take(&mut self.merge);
+        let (result, merge) = spawn_blocking(move || (work(&mut merge), merge)).await.map_err(|cause| cause.to_string())?;
+        self.merge = merge;
+        Ok(result)
     }
 }

@@ -1,20 +1,35 @@
 //! The state of the archive writer thread: the open archives of all shards.
 
 use std::collections::BTreeMap;
+use std::io;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use conclave_archive::{Archive, ArchiveReader, Record};
+use conclave_archive::{Archive, ArchiveReader, Loss, Merge, MergeError, Record};
 use conclave_raft::SyncTimer;
-use conclave_raft::fatal::{explained, stop};
+use conclave_raft::directory::check_room;
+use conclave_raft::fatal::stop;
 use conclave_xmpp::Timestamp;
 use tracing::{error, info, warn};
 
-use super::Found;
 use super::cleanup::{Freeing, Pending};
+use super::listing::first_of;
 use super::names::{Named, OwnerNames};
-use super::offer::first_of;
 use super::records::Wipe;
 use super::wipe::{TombstoneCache, repeat_wipes_from, wipe};
+
+/// Records of other replicas, to be merged into a shard's archive.
+#[derive(Clone)]
+pub(super) struct MergeJob {
+    pub shard: u16,
+    pub foreign: Arc<Merge>,
+    /// The log indexes of the records to take.
+    pub indexes: RangeInclusive<u64>,
+    pub loss: Loss,
+    /// The merge fails if it would leave fewer bytes of the disk free.
+    pub keep_free: u64,
+}
 
 pub(super) struct Files {
     pub dir: PathBuf,
@@ -96,15 +111,6 @@ impl Files {
         if let Some(before) = before {
             self.forget_before(shard, before);
         }
-        let archive = self.of(shard).1;
-        // Verify the next segment. Damage is only logged here, because `fetch_missing` repairs it from another node.
-        match archive.next_to_verify().map(|name| archive.verify(&name)) {
-            Some(Err(damage)) if archive.damaged().iter().any(|known| known.file == damage.file) => {
-                error!(name: "archive_damaged", shard, "an archive is damaged: {}", explained(&damage));
-            }
-            Some(Err(failure)) => warn!(shard, "could not verify an archive: {}", explained(&failure)),
-            Some(Ok(())) | None => {}
-        }
     }
 
     pub fn forget_before(&mut self, shard: u16, before: Timestamp) {
@@ -136,12 +142,6 @@ impl Files {
         }
     }
 
-    /// The shard's archive; `None` unless it is open.
-    pub fn find(&self, shard: u16) -> Option<Found> {
-        let archive = self.shards.get(&shard)?;
-        Some(Found { reader: archive.reader(), last: archive.last().map_or(0, |(index, _)| index) })
-    }
-
     /// Deletes a shard's archive. A failure is only logged, because nothing reads these files any more.
     pub fn forget(&mut self, shard: u16) {
         self.shards.remove(&shard);
@@ -157,7 +157,7 @@ impl Files {
     }
 
     /// Installs a segment that was fetched from another replica.
-    pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
+    pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), MergeError> {
         let bytes = std::fs::metadata(file).map_or(0, |file| file.len());
         self.mark_and_adopt(shard, name, file)?;
 
@@ -173,33 +173,66 @@ impl Files {
     }
 
     /// The part of [`Files::adopt`] before the wipes. After a crash, either the gap or the marker has them repeated.
-    pub fn mark_and_adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
-        // Opening the archive again would make one of this segment alone, without a record of its gap.
-        let archive = self.shards.get_mut(&shard).ok_or("the replica has moved to another node")?;
+    pub fn mark_and_adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), MergeError> {
+        let is_readable = is_after_gap(self.existing(shard)?, name);
+        self.expect_unwiped(shard, first_of(name), is_readable)?;
+        self.existing(shard)?.adopt_segment(name, file)
+    }
 
-        // An adoption can also make records of a damaged neighbour readable, which their wipes have skipped.
-        let damaged = archive.reader().damaged_segments();
-        let changed_from = damaged.iter().map(|name| first_of(name)).fold(first_of(name), u64::min);
+    /// Returns the length of the merged segment; `None` if the archive had all the records already.
+    pub fn merge(&mut self, job: &MergeJob) -> Result<Option<u64>, MergeError> {
+        let shard = job.shard;
+        let plan = self.existing(shard)?.plan_merge(&job.foreign, job.indexes.clone(), job.loss)?;
+        if !plan.is_needed() {
+            return Ok(None);
+        }
+
+        let bytes = plan.disk_bytes();
+        check_room(&self.dir, job.keep_free.saturating_add(bytes))?;
+        let is_readable = self.existing(shard)?.missing() < Some(*plan.indexes().end());
+        self.expect_unwiped(shard, *plan.indexes().start(), is_readable)?;
+        self.existing(shard)?.install(plan)?;
+
+        if is_readable {
+            self.repeat_wipes(shard);
+        }
+        self.measure(shard);
+        Ok(Some(bytes))
+    }
+
+    /// Call this before another replica's records arrive from the log index `from` on. `is_readable` is false if they lie in
+    /// the gap, whose end repeats the wipes anyway.
+    fn expect_unwiped(&mut self, shard: u16, from: u64, is_readable: bool) -> io::Result<()> {
+        let archive = self.existing(shard)?;
+        if is_readable {
+            archive.mark_unwiped()?;
+        }
+
+        // The change can also make records of a damaged neighbour readable, which their wipes have skipped.
+        let changed_from = archive.reader().damaged_segments().iter().map(|name| first_of(name)).fold(from, u64::min);
         let repeat_from = self.repeat_from.entry(shard).or_default();
         *repeat_from = changed_from.min(*repeat_from);
         self.tombstones.remove(&shard);
+        Ok(())
+    }
 
-        if is_after_gap(archive, name) {
-            archive.mark_unwiped().map_err(|cause| cause.to_string())?;
-        }
-        archive.adopt_segment(name, file).map_err(|damage| damage.to_string())
+    /// Opening a deleted archive again would make one of a fetched segment alone, without a record of its gap.
+    fn existing(&mut self, shard: u16) -> io::Result<&mut Archive> {
+        self.shards.get_mut(&shard).ok_or_else(|| io::Error::other("the replica has moved to another node"))
     }
 
     /// Lets the archive's gap end at the log index `rest`, or closes it, if it still ends at `upto`. The fetched segments may contain
-    /// `Wipe` records for messages in other segments, so the wipes are repeated first.
-    pub fn narrow_gap(&mut self, shard: u16, upto: u64, rest: Option<u64>) {
+    /// `Wipe` records for messages in other segments, so the wipes are repeated first. No other replica has records up to the log
+    /// index `lowest_floor`.
+    pub fn narrow_gap(&mut self, shard: u16, upto: u64, rest: Option<u64>, lowest_floor: u64) {
         if self.shards.get(&shard).and_then(Archive::missing) != Some(upto) {
             return;
         }
         self.repeat_wipes(shard);
 
         let (dir, archive) = self.of(shard);
-        archive.narrow_gap(rest).unwrap_or_else(|cause| stop(dir, "mark the archive as complete in", &cause));
+        let narrowed = archive.inherit_floor(lowest_floor.min(upto)).and_then(|()| archive.narrow_gap(rest));
+        narrowed.unwrap_or_else(|cause| stop(dir, "mark the archive as complete in", &cause));
         self.measure(shard);
     }
 

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use conclave_archive::ArchiveReader;
 
+use super::conflicts::PeerConflict;
 use crate::locks::Locked;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -48,12 +49,22 @@ pub(super) struct Repair {
     pub is_stuck: bool,
 }
 
+impl Repair {
+    pub fn note_progress(&mut self) {
+        *self = Repair { bytes_left: self.bytes_left, ..Repair::default() };
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Gaps {
     /// By shard. A slot is empty until the writer has compared the archive with the replica's newest state.
     readers: Mutex<BTreeMap<u16, Arc<OnceLock<ArchiveReader>>>>,
     /// The shards whose repair is under way.
     pub repairs: Mutex<BTreeMap<u16, Repair>>,
+    /// The shards that a task compares with their other voters.
+    pub comparing: Mutex<BTreeSet<u16>>,
+    /// The shards that merge nothing.
+    pub conflicts: Mutex<BTreeMap<u16, PeerConflict>>,
     /// The shards that have moved away, and whose archives may still fill the gaps of their voters.
     pub leftovers: Mutex<BTreeSet<u16>>,
 }
@@ -68,6 +79,7 @@ impl Gaps {
 
     pub fn forget(&self, shard: u16) {
         self.readers.locked().remove(&shard);
+        self.conflicts.locked().remove(&shard);
     }
 
     /// Whether a replica on this node writes the shard's archive.
@@ -87,6 +99,16 @@ impl Gaps {
     pub fn lacking_shards(&self) -> Vec<u16> {
         let shards: Vec<u16> = self.readers.locked().keys().copied().collect();
         shards.into_iter().filter(|shard| self.lack(*shard).is_some()).collect()
+    }
+
+    /// How often the archive has asked for a comparison; 0 while its repair has to come first.
+    pub fn uncompared(&self, shard: u16) -> u64 {
+        self.reader(shard).filter(|reader| Lack::of(reader).is_empty()).map_or(0, |reader| reader.uncompared())
+    }
+
+    pub fn uncompared_shards(&self) -> Vec<u16> {
+        let shards: Vec<u16> = self.readers.locked().keys().copied().collect();
+        shards.into_iter().filter(|shard| self.uncompared(*shard) > 0).collect()
     }
 
     pub fn update(&self, shard: u16, change: impl FnOnce(&mut Repair)) {
@@ -115,7 +137,7 @@ impl super::Archives {
     }
 
     pub fn missing_bytes(&self) -> u64 {
-        self.gaps.repairs.locked().values().map(|repair| repair.bytes_left).sum()
+        self.gaps.repairs.locked().values().filter(|repair| repair.lost.is_none()).map(|repair| repair.bytes_left).sum()
     }
 
     /// Why a repair that can still succeed has failed so far.

@@ -1,4 +1,5 @@
 mod events;
+mod replicas;
 mod wipes;
 
 use std::sync::Arc;
@@ -41,13 +42,13 @@ pub(crate) fn retracted(index: u64, of: u64) -> Archived {
 
 /// Closes the gap up to an entry with the segments from `first` on.
 async fn fetch(archives: &Archives, whole: &Archives, first: u64, upto: u64) {
-    let reader = whole.ask(|files| files.find(7)).await.unwrap().unwrap().reader;
+    let reader = whole.ask(|files| files.reader(7)).await.unwrap();
     for segment in reader.segments().into_iter().rev().filter(|segment| segment.first >= first) {
         let (name, file) = (segment.name, archives.dir.join("fetched"));
         std::fs::write(&file, reader.read_segment(&name, 0, 1 << 20).unwrap()).unwrap();
         archives.ask(move |files| files.adopt(7, &name, &file)).await.unwrap().unwrap();
     }
-    archives.ask(move |files| files.narrow_gap(7, upto, None)).await.unwrap();
+    archives.ask(move |files| files.narrow_gap(7, upto, None, 0)).await.unwrap();
 }
 
 async fn lacks_of(archives: &Archives) -> Vec<(u16, Lack)> {
@@ -155,7 +156,7 @@ async fn damage_is_found_and_named_and_old_messages_go() {
     let at = bytes.windows(6).position(|part| part == b"<body>").unwrap();
     bytes[at] ^= 1;
     std::fs::write(&file, &bytes).unwrap();
-    archives.tend(7, None);
+    archives.check(7, |_| async {}).await.unwrap();
     let lacks = lacks_of(&archives).await;
     let name = file.file_name().unwrap().to_str().unwrap().to_owned();
     assert_eq!(lacks, [(7, Lack { upto: None, damaged: vec![name] })]);
@@ -166,7 +167,7 @@ async fn damage_is_found_and_named_and_old_messages_go() {
 async fn a_gap_of_messages_that_are_too_old_stays_closed() {
     let (_dir, archives) = start();
     archives.begin(7, 5);
-    archives.ask(move |files| files.narrow_gap(7, 5, None)).await.unwrap();
+    archives.ask(move |files| files.narrow_gap(7, 5, None, 0)).await.unwrap();
     archives.begin(7, 5);
     assert_eq!(lacks_of(&archives).await, []);
 }
@@ -200,5 +201,5 @@ async fn fewer_days_delete_files_at_once_but_a_clock_that_is_ahead_deletes_none(
     assert_eq!(said(&archives).await.unwrap(), "abc");
     archives.expire(1, Default::default(), Timestamp(6 * DAY_MS));
     assert_eq!(said(&archives).await.unwrap(), "bc");
-    assert_eq!(archives.ask(|files| files.reader(7)).await.unwrap().forgotten(), 4, "it is not fetched again");
+    assert_eq!(archives.ask(|files| files.reader(7)).await.unwrap().floor(), 4, "it is not fetched again");
 }

@@ -114,7 +114,7 @@ impl ClusterStatus {
 
         Some(format!(
             "no replica has a part of the archive of {lost}; restore a backup, or give that part up with `conclave cluster \
-             accept-loss --archives` at the oldest of these nodes"
+             accept-loss --archives` at any of these nodes"
         ))
     }
 }

@@ -13,6 +13,9 @@ const SHARD: u16 = 0;
 /// Where the file `synced` of an archive has the synced length of the open segment.
 const SYNCED_LENGTH: Range<usize> = 24..32;
 
+/// What [`damage_message`] makes of `<body>`.
+const DAMAGED_TAG: &str = "=body>";
+
 /// Flips a bit of a message in the archive of a stopped node.
 fn damage_message(machine: &Machine, text: &str) {
     let segment = machine.files(&format!("archive/{SHARD}"), "seg").remove(0);
@@ -34,11 +37,9 @@ fn await_checkpoint(machine: &Machine) {
     });
 }
 
-/// Damages the same message in all replicas, and another in only one. Only the first may be lost.
+/// Damages the same message in all replicas, and another only at the one that accepts the loss. Only the first may be lost.
 pub fn archive(site: &mut Site, section: &Section) {
     let replicas = site.voters(Some(SHARD));
-    let mut oldest_first = site.running();
-    oldest_first.sort_by_cached_key(|machine| site.line(*machine).node);
     let messages = site.content.messages[&SHARD].clone();
     for machine in &replicas {
         await_checkpoint(&site.machines[*machine]);
@@ -53,6 +54,7 @@ pub fn archive(site: &mut Site, section: &Section) {
     for machine in &replicas {
         damage_message(&site.machines[*machine], &messages[0]);
     }
+    damage_message(&site.machines[replicas[2]], &messages[1]);
     site.start(site.all());
     site.talk();
     eventually(|| match content::archive(&mut site.client(0), SHARD) {
@@ -60,12 +62,19 @@ pub fn archive(site: &mut Site, section: &Section) {
         other => Err(format!("the damaged archive gives {other:?}")),
     });
 
-    for machine in oldest_first {
-        site.machines[machine].stop();
-        site.run(machine, &section.script("accept-loss"));
-        site.start([machine]);
-    }
+    site.machines[replicas[2]].stop();
+    site.run(replicas[2], &section.script("accept-loss"));
+    site.start([replicas[2]]);
     site.content.messages.get_mut(&SHARD).unwrap().remove(0);
+    site.check_replicas();
+
+    // The other replicas follow without the command.
+    let has_dropped_it = |machine: &usize| {
+        let segments = site.machines[*machine].files(&format!("archive/{SHARD}"), "seg");
+        let bytes = segments.first().and_then(|path| fs::read(path).ok());
+        bytes.is_some_and(|bytes| !String::from_utf8_lossy(&bytes).contains(DAMAGED_TAG))
+    };
+    eventually(|| if replicas.iter().all(has_dropped_it) { Ok(()) } else { Err("a replica is still damaged".to_owned()) });
 }
 
 /// A member must not drop its damaged log. The operator replaces its machine.

@@ -70,7 +70,7 @@ fn closing_a_gap_takes_no_more_reads_after_more_past_wipes() {
         adopt(&mut files, kept(100, "c"));
 
         take_reads();
-        files.narrow_gap(SHARD, 101, None);
+        files.narrow_gap(SHARD, 101, None, 0);
         let reads = take_reads();
 
         assert_eq!([98, 99, 100].map(|index| is_wiped(&mut files, ROOM, index)), [true, false, true]);
@@ -91,7 +91,7 @@ fn a_fetched_old_segment_brings_no_text_back_even_across_a_restart() {
         if restarts {
             files = start(dir.path(), 102);
         }
-        files.narrow_gap(SHARD, 101, None);
+        files.narrow_gap(SHARD, 101, None, 0);
         assert!(is_wiped(&mut files, ROOM, 10), "restarts: {restarts}");
     }
 }
