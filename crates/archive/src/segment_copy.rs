@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use crate::SegmentInfo;
 use crate::damage::Damage;
 use crate::disk::{is_zero, read_readable};
 use crate::filler::NOBODY;
@@ -69,8 +70,13 @@ impl SegmentCopy {
     }
 
     /// Whether intact records fill exactly `bytes`, the length that the segment should have.
-    pub fn is_intact(&self, bytes: u64) -> bool {
+    pub(crate) fn is_intact(&self, bytes: u64) -> bool {
         !self.records.is_empty() && self.intact_bytes == bytes
+    }
+
+    /// Whether this is an intact copy of the segment as it was listed. A merge may have moved its records since.
+    pub fn is_all_of(&self, listed: &SegmentInfo) -> bool {
+        self.is_intact(listed.bytes) && self.records.last().is_some_and(|record| record.head.index == listed.last)
     }
 
     /// Names the first unreadable byte of a copy that is not intact.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
+use conclave_archive::{Archive, Record, Remains};
 use conclave_server::admin::cluster::ClusterStatus;
 use conclave_testkit::{Finished, Serving, poll, within};
 use rustix::process::Signal;
@@ -218,4 +219,26 @@ fn a_replaced_voter_supplies_its_outdated_copy_while_a_voter_is_down() {
     site.run(0, "wait --timeout 90").success();
     assert_eq!(texts(&mut log_in(&site.nodes[0])), "night rain door again");
     slot.get(web(&site.nodes[0])).has(b"picture");
+}
+
+#[test]
+fn two_histories_raise_an_alarm_until_one_is_moved_away() {
+    let mut site = Site::new(3);
+    let dirs = [0, 2].map(|machine| site.nodes[machine].dir.join("archive/0"));
+    let mut records: Vec<Record> = Remains::of([dirs[0].clone()]).unwrap().map(Result::unwrap).collect();
+    records[0].time_ms += 1;
+
+    site.lose_archive(2);
+    Archive::open(&dirs[1]).unwrap().append_all(&records).unwrap();
+    site.nodes[2] = site.start(2).listening();
+    site.nodes[0].end(Signal::TERM);
+    Archive::open(&dirs[0]).unwrap().mark_uncompared().unwrap();
+    site.nodes[0] = site.start(0).listening();
+    site.await_status("the archive of shard 0 has two histories: node 3 contradicts");
+
+    site.lose_archive(2);
+    site.nodes[2] = site.start(2).listening();
+    site.nodes[2].await_said("the archive is complete again");
+    assert_eq!(files(&site.nodes[2].dir), files(&site.nodes[0].dir));
+    within(LIMIT, "the end of the alarm", || (!site.run(1, "status --json").stdout.contains("archive_conflict")).then_some(()));
 }

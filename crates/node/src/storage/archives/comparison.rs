@@ -139,7 +139,7 @@ impl Archives {
             return Err(format!("node {} has not caught up with it", here.node));
         }
 
-        // The repair task copies a gap faster. And only a peer that is kept can tell it that the gap is closed.
+        // The repair task fills the gap. It needs a complete peer to close it, so such a peer must not go yet.
         let is_filling_gap = self.is_filling_gap(here.shard);
         if is_filling_gap && peer.has.missing.is_none() {
             return Ok(false);

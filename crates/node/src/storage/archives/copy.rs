@@ -10,13 +10,15 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use super::Archives;
-use super::listing::Listing;
 use super::merging::with_copy;
 use super::replica::{Replica, why};
 
 /// How many times a backup asks the replicas for archive data. Retries help if a replica is lagging or restarting. After the last
 /// attempt, the backup fails or continues with an incomplete archive.
 const ATTEMPTS: usize = 10;
+
+/// How often a backup reads a segment that its node lists as intact. A wipe or an eviction between two pieces looks like damage.
+const READS_MAX: usize = 4;
 
 const ROUND: Duration = Duration::from_secs(1);
 
@@ -170,20 +172,25 @@ impl<'a> Copying<'a> {
             return Ok(true);
         }
 
-        let Listed { source, segment } = copy;
-        let replica = &mut self.sources[*source].replica;
-        let records = replica.read(segment, &self.archives.refill).await?;
-        let is_intact = records.is_intact(segment.bytes);
-        self.merge = with_copy(std::mem::take(&mut self.merge), records).await?;
+        let replica = &mut self.sources[copy.source].replica;
+        let mut segment = copy.segment.clone();
+        for _ in 0..READS_MAX {
+            let records = replica.read(&segment, &self.archives.refill).await?;
+            let is_intact = records.is_all_of(&segment);
+            self.merge = with_copy(std::mem::take(&mut self.merge), records).await?;
+            if is_intact {
+                return Ok(true);
+            }
 
-        if !is_intact {
-            // The segment may have expired. But the rest of the list must go on describing the pending segments.
-            let listed = replica.has.clone();
-            replica.refresh().await.map_err(why)?;
-            replica.has = Listing { floor: replica.has.floor, ..listed };
-            replica.has.segments.iter_mut().for_each(|listed| listed.is_damaged |= listed.first == segment.first);
+            // The segment may have expired or changed. But the stored list must go on describing the pending segments.
+            let now = replica.list().await.map_err(why)?;
+            replica.has.floor = now.floor;
+            let Some(changed) = now.intact(segment.first) else { break };
+            segment = changed.clone();
         }
-        Ok(is_intact)
+
+        replica.has.segments.iter_mut().for_each(|listed| listed.is_damaged |= listed.first == segment.first);
+        Ok(false)
     }
 
     async fn is_redundant(&mut self, copy: &Listed, intact: &[SegmentInfo]) -> Result<bool, String> {

@@ -41,7 +41,7 @@ impl Archives {
         let _turn = self.merging.lock().await;
 
         let copy = peer.read(segment, &self.refill).await?;
-        let is_as_listed = segment.is_damaged || copy.is_intact(segment.bytes);
+        let is_as_listed = segment.is_damaged || copy.is_all_of(segment);
         let foreign = Arc::new(with_copy(Merge::default(), copy).await?);
 
         let job = MergeJob { shard: peer.shard, foreign, indexes, loss: Loss::Refused, keep_free: self.keep_free() };
@@ -102,7 +102,7 @@ impl Archives {
         let mut is_intact = true;
         for segment in peer.has.overlapping(&job.indexes) {
             let copy = peer.read(segment, &self.refill).await?;
-            is_intact &= copy.is_intact(segment.bytes);
+            is_intact &= copy.is_all_of(segment);
             if !is_intact && planted::is(Bug::DamagedCopiesIgnored) {
                 continue;
             }

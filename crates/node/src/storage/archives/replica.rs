@@ -43,7 +43,7 @@ pub(super) struct Replica {
     link: Link,
 }
 
-pub(super) enum Link {
+enum Link {
     Local(Box<Archives>),
     Remote(Box<ArchivesClient<Channel>>),
 }
@@ -93,25 +93,29 @@ impl Archives {
 
         let channel = raft.channel(node).ok_or_else(|| Status::unavailable("it is no longer a peer"))?;
         let client = ArchivesClient::new(channel).max_decoding_message_size(REPLY_BYTES_MAX);
-        Replica::list(Link::Remote(Box::new(client)), node, shard).await
+        Replica::open(Link::Remote(Box::new(client)), node, shard).await
     }
 
     /// `me` is this node.
     pub(super) async fn own_replica(&self, shard: u16, me: NodeId) -> Result<Replica, Status> {
-        Replica::list(Link::Local(Box::new(self.clone())), me, shard).await
+        Replica::open(Link::Local(Box::new(self.clone())), me, shard).await
     }
 }
 
 impl Replica {
-    async fn list(link: Link, node: NodeId, shard: u16) -> Result<Replica, Status> {
+    async fn open(link: Link, node: NodeId, shard: u16) -> Result<Replica, Status> {
         let mut replica = Replica { node, shard, has: Listing::default(), is_former: false, link };
         replica.refresh().await?;
         Ok(replica)
     }
 
-    pub async fn refresh(&mut self) -> Result<(), Status> {
+    pub async fn list(&self) -> Result<Listing, Status> {
         let request = wire::ListRequest { shard: self.shard.into() };
-        self.has = call!(&self.link, list, request, ANSWER_MAX)?.into();
+        call!(&self.link, list, request, ANSWER_MAX).map(Listing::from)
+    }
+
+    pub async fn refresh(&mut self) -> Result<(), Status> {
+        self.has = self.list().await?;
         Ok(())
     }
 
@@ -154,7 +158,7 @@ impl Replica {
 
         let first = segment.first;
         let copy = spawn_blocking(move || SegmentCopy::parse(&bytes, first)).await.map_err(|cause| cause.to_string())?;
-        if !segment.is_damaged && !copy.is_intact(segment.bytes) {
+        if !segment.is_damaged && !copy.is_all_of(segment) {
             self.report_damage(segment).await;
         }
         Ok(copy)

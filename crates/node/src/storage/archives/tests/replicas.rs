@@ -293,3 +293,13 @@ async fn a_backup_goes_on_when_a_source_stops_or_a_segment_expires() {
     nodes[1].archives.tend(SHARD, Some(Timestamp(DAY_MS)));
     assert_eq!(backup(second).await, (Vec::from_iter(10..=24), vec![]));
 }
+
+#[tokio::test]
+async fn a_backup_reads_a_segment_again_that_has_changed_since_its_list() {
+    let (node, whole) = (Node::damaged(1, &[5]).await, Node::with(2, 1..=25).await);
+    node.accept_loss().await;
+    let listed = replicas(&[&node]).await;
+
+    node.verify(&[&whole]).await;
+    assert_eq!(backup(listed).await, (all_but(&[25]), vec![]));
+}

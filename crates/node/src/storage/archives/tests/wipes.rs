@@ -37,6 +37,13 @@ fn aged(retractions: u64) -> TempDir {
     dir
 }
 
+/// An archive that has lost the segment of a retracted message. Only the tombstone says that a fetched copy must be wiped.
+fn without_wiped_message() -> TempDir {
+    let dir = aged(1);
+    std::fs::remove_file(dir.path().join(format!("{SHARD}/{:020}.seg", 10))).unwrap();
+    dir
+}
+
 /// Adopts a segment with this entry from a peer that has wiped nothing.
 fn adopt(files: &mut Files, entry: Archived) {
     fetch(entry, |name, file| files.adopt(SHARD, name, file).unwrap());
@@ -82,7 +89,7 @@ fn closing_a_gap_takes_no_more_reads_after_more_past_wipes() {
 #[test]
 fn a_fetched_old_segment_brings_no_text_back_even_across_a_restart() {
     for restarts in [false, true] {
-        let dir = aged(1);
+        let dir = without_wiped_message();
         let mut files = start(dir.path(), 99);
         files.begin(SHARD, 101);
         apply(&mut files, &[kept(102, "c")]);
@@ -98,7 +105,7 @@ fn a_fetched_old_segment_brings_no_text_back_even_across_a_restart() {
 
 #[test]
 fn a_start_wipes_a_segment_that_was_adopted_just_before_a_crash() {
-    let dir = aged(1);
+    let dir = without_wiped_message();
     let mut files = start(dir.path(), 99);
     fetch(kept(10, "old"), |name, file| files.mark_and_adopt(SHARD, name, file).unwrap());
     assert!(!is_wiped(&mut files, ROOM, 10));
