@@ -1,6 +1,7 @@
 //! The names of stored bytes. No part of a name comes from a user.
 
 use std::fmt;
+use std::path::Path;
 
 /// The bytes of one upload. Its text form is its path in a store.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -26,6 +27,11 @@ impl Blob {
         let blob =
             Blob { shard: shard.parse().ok()?, slot: (epoch.parse().ok()?, entry.parse().ok()?), size: size.parse().ok()?, hash };
         (blob.to_string() == text).then_some(blob)
+    }
+
+    /// The blob that has this path below `dir`, if any.
+    pub(crate) fn at(dir: &Path, path: &Path) -> Option<Blob> {
+        Blob::parse(path.strip_prefix(dir).ok()?.to_str()?)
     }
 
     /// The hash in hexadecimal digits.

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
-use sha2::{Digest, Sha256};
 
+use crate::checksums::BlobHasher;
 use crate::store::{DRAFTS, read_piece, sync_directories};
 use crate::{Blob, PIECE_BYTES, Store, blocking};
 
@@ -23,7 +23,7 @@ const BLOBS_PER_SLOT_MAX: usize = 3;
 pub struct Draft {
     claim: Arc<Claim>,
     file: Arc<File>,
-    hasher: Sha256,
+    hasher: BlobHasher,
     unwritten: Unwritten,
 }
 
@@ -45,7 +45,7 @@ impl Draft {
             let (claim, unwritten) = Claim::take(&store, blob)?;
             fs::create_dir_all(store.dir.join(DRAFTS))?;
             let file = Arc::new(File::create_new(claim.path())?);
-            Ok(Draft { claim: Arc::new(claim), file, hasher: Sha256::new(), unwritten })
+            Ok(Draft { claim: Arc::new(claim), file, hasher: BlobHasher::default(), unwritten })
         })
         .await
     }
@@ -57,7 +57,7 @@ impl Draft {
 
     /// The blob with the hash of the bytes so far.
     pub fn blob(&self) -> Blob {
-        Blob { hash: self.hasher.clone().finalize().into(), ..self.claim.blob }
+        Blob { hash: self.hasher.hash(), ..self.claim.blob }
     }
 
     /// Appends a piece. After an error, the caller must drop the draft.
@@ -66,7 +66,8 @@ impl Draft {
         if length > self.missing() {
             return Err(io::Error::new(ErrorKind::InvalidInput, "the file is longer than its slot"));
         }
-        let (claim, file, mut hasher) = (self.claim.clone(), self.file.clone(), self.hasher.clone());
+        let (claim, file) = (self.claim.clone(), self.file.clone());
+        let mut hasher = std::mem::take(&mut self.hasher);
         self.hasher = blocking(move || {
             // Archives and other programs may have taken the reserved space.
             check_room(length, (claim.store.space)().spare)?;
@@ -74,7 +75,7 @@ impl Draft {
             if offset / SYNC_BYTES < (offset + length) / SYNC_BYTES {
                 file.sync_data()?;
             }
-            hasher.update(piece);
+            hasher.update(&piece);
             Ok(hasher)
         })
         .await?;
@@ -98,6 +99,7 @@ impl Draft {
             fs::create_dir_all(&shard)?;
             fs::rename(self.claim.path(), store.dir.join(blob.to_string()))?;
             let synced = sync_directories(&shard);
+            store.checksums.save(blob, &self.hasher);
             store.index().note(blob, Some(synced.is_ok()));
             synced
         })

@@ -5,8 +5,10 @@
 
 mod blob;
 mod bucket;
+mod checksums;
 mod draft;
 mod probes;
+mod reading;
 mod store;
 #[cfg(test)]
 mod tests;

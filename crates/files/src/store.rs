@@ -3,23 +3,24 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
-use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use rustix::io::Errno;
-use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
 
-use crate::{Blob, PIECE_BYTES, blocking};
+use crate::checksums::Checksums;
+use crate::{Blob, PIECE_BYTES};
 
 /// The subdirectory of the temporary files.
 pub const DRAFTS: &str = "drafts";
 
 /// The maximum number of concurrent reads. Each takes a thread and a file descriptor.
 const READS_MAX: usize = 8;
+
+/// For how many blobs readers rebuild the checksums at a time. The other half of the reads stays free for downloads.
+const REBUILDS_MAX: usize = READS_MAX / 2;
 
 /// What the disk allows.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +36,9 @@ pub struct Store {
     pub(crate) dir: PathBuf,
     pub(crate) space: Box<dyn Fn() -> Space + Send + Sync>,
     index: Mutex<Index>,
-    reads: Semaphore,
+    pub(crate) checksums: Checksums,
+    pub(crate) reads: Semaphore,
+    pub(crate) rebuilds: Arc<Semaphore>,
 }
 
 #[derive(Default)]
@@ -80,19 +83,32 @@ impl Store {
         let mut index = Index::default();
         for shard in entries(&dir)?.iter().filter(|path| path.is_dir()) {
             for path in entries(shard)? {
-                if let Some(blob) = path.strip_prefix(&dir).ok().and_then(|name| Blob::parse(name.to_str()?)) {
+                if let Some(blob) = Blob::at(&dir, &path) {
                     index.note(blob, Some(path.metadata().is_ok_and(|found| found.len() == blob.size)));
                 }
             }
             // The earlier process may have crashed between a rename and its sync.
             sync_directories(shard)?;
         }
-        Ok(Arc::new(Store { dir, space: Box::new(space), index: Mutex::new(index), reads: Semaphore::new(READS_MAX) }))
+
+        Ok(Arc::new(Store {
+            checksums: Checksums::open(&dir, &index.blobs),
+            dir,
+            space: Box::new(space),
+            index: Mutex::new(index),
+            reads: Semaphore::new(READS_MAX),
+            rebuilds: Arc::new(Semaphore::new(REBUILDS_MAX)),
+        }))
     }
 
     /// Whether the store has the blob, and knows of no damage.
     pub fn has(&self, blob: &Blob) -> bool {
         self.index().blobs.get(blob) == Some(&true)
+    }
+
+    /// Whether the blob was stored and not removed, but its file has changed or vanished.
+    pub fn is_damaged(&self, blob: &Blob) -> bool {
+        self.index().blobs.get(blob) == Some(&false)
     }
 
     /// Whether a draft for the blob's slot is under way.
@@ -122,48 +138,12 @@ impl Store {
         self.index().room(space)
     }
 
-    /// Reads the first piece of a range. A missing or damaged blob gives `NotFound`.
-    pub async fn read(&self, blob: Blob, range: Range<u64>) -> io::Result<Bytes> {
-        if !self.has(&blob) {
-            return Err(io::Error::new(ErrorKind::NotFound, "the node has no intact copy"));
-        }
-        self.read_disk(blob, range).await
-    }
-
-    async fn read_disk(&self, blob: Blob, range: Range<u64>) -> io::Result<Bytes> {
-        let _turn = self.reads.acquire().await;
-        let path = self.dir.join(blob.to_string());
-        blocking(move || read_piece(&File::open(path)?, range.start, range.end.min(blob.size))).await.map_err(|cause| {
-            if matches!(Errno::from_io_error(&cause), Some(Errno::ACCESS | Errno::MFILE | Errno::NFILE | Errno::NOMEM)) {
-                return cause;
-            }
-            self.note_state(blob, false);
-            io::Error::new(ErrorKind::NotFound, cause)
-        })
-    }
-
-    /// Checks the hash of a blob. The result decides whether the store has it.
-    pub async fn verify(&self, blob: Blob) {
-        let mut hasher = Sha256::new();
-        for offset in (0..blob.size).step_by(PIECE_BYTES) {
-            let Ok(piece) = self.read_disk(blob, offset..blob.size).await else { return };
-            hasher.update(piece);
-        }
-        self.note_state(blob, hasher.finalize()[..] == blob.hash);
-    }
-
     /// Deletes a blob. The call blocks.
     pub fn remove(&self, blob: Blob) -> io::Result<()> {
         if_present(fs::remove_file(self.dir.join(blob.to_string())))?;
         self.index().note(blob, None);
+        self.checksums.remove(blob);
         Ok(())
-    }
-
-    fn note_state(&self, blob: Blob, is_intact: bool) {
-        let mut index = self.index();
-        if index.blobs.contains_key(&blob) {
-            index.note(blob, Some(is_intact));
-        }
     }
 
     pub(crate) fn index(&self) -> MutexGuard<'_, Index> {

@@ -1,6 +1,7 @@
 use std::fs;
 use std::io::ErrorKind;
-use std::path::Path;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use conclave_preload::Dice;
@@ -66,9 +67,120 @@ async fn a_damaged_blob_counts_as_missing_but_stays_on_the_disk() {
     let blob = put(&store, "picture").await.unwrap();
     for (content, is_intact) in [("pictuRe", false), ("pict", false), ("picture", true)] {
         fs::write(dir.path().join(format!("files/{blob}")), content).unwrap();
-        store.verify(blob).await;
+        assert_eq!(store.verify(blob).await.is_ok(), is_intact);
         assert_eq!((store.read(blob, 0..1).await.is_ok(), store.blobs(0), store.bytes()), (is_intact, vec![blob], 7));
     }
+}
+
+/// A store with one blob, which arrived in portions of random sizes.
+struct Stored {
+    dir: tempfile::TempDir,
+    store: Arc<Store>,
+    blob: Blob,
+    content: Vec<u8>,
+}
+
+impl Stored {
+    async fn new(size: usize, dice: &mut Dice) -> Stored {
+        let dir = tempfile::tempdir().unwrap();
+        let store = open(dir.path(), u64::MAX, u64::MAX);
+        let mut content = Vec::from_iter(0..251).repeat(size / 251 + 1);
+        content.truncate(size);
+
+        let mut draft = begin(&store, size as u64).await.unwrap();
+        for portion in content.chunks(1000 + dice.below(2 * PIECE_BYTES)) {
+            draft.write(portion.to_vec().into()).await.unwrap();
+        }
+        let blob = draft.blob();
+        draft.keep().await.unwrap();
+        Stored { dir, store, blob, content }
+    }
+
+    fn path(&self) -> PathBuf {
+        self.dir.path().join(format!("files/{}", self.blob))
+    }
+
+    fn side_file(&self) -> PathBuf {
+        self.dir.path().join(format!("files/sums/{}", self.blob))
+    }
+
+    fn flip(&self, offset: usize) {
+        let mut changed = self.content.clone();
+        changed[offset] ^= 1;
+        fs::write(self.path(), changed).unwrap();
+    }
+
+    /// Panics if the store returns other bytes than it got.
+    async fn read(&self, mut range: Range<usize>) -> Result<(), ErrorKind> {
+        while !range.is_empty() {
+            let piece = self.store.read(self.blob, range.start as u64..range.end as u64).await.map_err(|cause| cause.kind())?;
+            assert!(!piece.is_empty() && self.content[range.clone()].starts_with(&piece), "{range:?}");
+            range.start += piece.len();
+        }
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn a_range_has_the_uploaded_bytes_or_fails() {
+    let mut dice = Dice::new(30);
+    for size in [1, PIECE_BYTES, PIECE_BYTES + 1, 2 * PIECE_BYTES, 1_000_000] {
+        for loses_side_file in [false, true] {
+            let stored = Stored::new(size, &mut dice).await;
+            let flipped = dice.below(size);
+            let range = dice.below(flipped + 1)..size - dice.below(size - flipped);
+            assert_eq!(stored.read(range.clone()).await, Ok(()));
+
+            stored.flip(flipped);
+            if loses_side_file {
+                assert_eq!(fs::remove_file(stored.side_file()).is_ok(), size > PIECE_BYTES);
+            }
+            assert_eq!(stored.read(range).await, Err(ErrorKind::NotFound), "byte {flipped} of {size}");
+            assert!(!stored.store.has(&stored.blob));
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_bad_side_file_is_rebuilt_and_costs_no_blob() {
+    let stored = Stored::new(1_000_000, &mut Dice::new(31)).await;
+    let original = fs::read(stored.side_file()).unwrap();
+
+    for content in [None, Some(&original[..7]), Some(&[0; 16])] {
+        match content {
+            Some(content) => fs::write(stored.side_file(), content).unwrap(),
+            None => fs::remove_file(stored.side_file()).unwrap(),
+        }
+        assert_eq!(stored.read(500_000..1_000_000).await, Ok(()));
+        assert_eq!(fs::read(stored.side_file()).unwrap(), original);
+    }
+}
+
+#[tokio::test]
+async fn a_blob_is_hashed_only_once_if_its_side_file_cannot_be_written() {
+    let stored = Stored::new(1_000_000, &mut Dice::new(32)).await;
+    fs::remove_file(stored.side_file()).unwrap();
+    fs::create_dir(stored.side_file()).unwrap();
+    assert_eq!(stored.read(0..1).await, Ok(()));
+
+    stored.flip(0);
+    assert_eq!(stored.read(500_000..1_000_000).await, Ok(()));
+    assert_eq!(stored.read(0..1).await, Err(ErrorKind::NotFound));
+}
+
+#[tokio::test]
+async fn a_side_file_lasts_as_long_as_its_blob() {
+    let removed = Stored::new(300_000, &mut Dice::new(33)).await;
+    removed.store.remove(removed.blob).unwrap();
+    assert!(!removed.side_file().exists());
+
+    let orphaned = Stored::new(300_000, &mut Dice::new(34)).await;
+    open(orphaned.dir.path(), 0, 0);
+    assert!(orphaned.side_file().exists());
+
+    fs::remove_file(orphaned.path()).unwrap();
+    open(orphaned.dir.path(), 0, 0);
+    assert!(!orphaned.side_file().exists());
 }
 
 #[tokio::test]

@@ -162,15 +162,31 @@ impl Files {
             .note(format!("could not {what}: {cause}"), |text, times| warn!(name: "file_failed", times, "{}", explained(&text)));
     }
 
-    /// Reads a piece of this node's copy. It logs a refusal, which the copy of another node would hide.
+    /// Reads a piece of this node's copy.
     async fn read_here(&self, blob: Blob, range: Range<u64>) -> io::Result<Bytes> {
-        self.store.read(blob, range).await.inspect_err(|cause| {
-            if cause.kind() == io::ErrorKind::PermissionDenied {
+        self.log_faults(blob, self.store.read(blob, range)).await
+    }
+
+    /// Whether this node's copy has the right hash.
+    async fn verify_here(&self, blob: Blob) -> bool {
+        self.log_faults(blob, self.store.verify(blob)).await.is_ok()
+    }
+
+    /// Logs the refusal or the new damage that `read` meets, which the copy of another node would hide.
+    async fn log_faults<T>(&self, blob: Blob, read: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+        let was_intact = self.store.has(&blob);
+        read.await.inspect_err(|cause| {
+            let path = self.dir.join(DIR).join(blob.to_string());
+            let why = if cause.kind() == io::ErrorKind::PermissionDenied {
                 self.count_disk_failure(cause);
-                let why = Need::Own(&self.dir).explain(&self.dir.join(DIR).join(blob.to_string()), cause);
-                self.failures
-                    .note(format!("could not read a file: {why}"), |text, times| warn!(name: "file_failed", times, "{text}"));
-            }
+                Need::Own(&self.dir).explain(&path, cause)
+            } else if was_intact && self.store.is_damaged(&blob) {
+                format!("{} is damaged: {cause}; check the disk", path.display())
+            } else {
+                return;
+            };
+            self.failures
+                .note(format!("could not read a file: {why}"), |text, times| warn!(name: "file_failed", times, "{text}"));
         })
     }
 

@@ -42,7 +42,7 @@ pub fn bytes(length: usize) -> Vec<u8> {
 /// The uploaded and the temporary files in a node's directory.
 pub fn on_disk(node: &Path) -> Vec<PathBuf> {
     let entries = |dir: PathBuf| std::fs::read_dir(dir).into_iter().flatten().map(|entry| entry.unwrap().path());
-    entries(node.join("files")).flat_map(entries).collect()
+    entries(node.join("files")).filter(|dir| !dir.ends_with("sums")).flat_map(entries).collect()
 }
 
 #[derive(Clone, Debug)]

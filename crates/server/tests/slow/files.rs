@@ -107,7 +107,7 @@ fn an_upload_needs_a_majority_and_missing_or_damaged_copies_are_fetched() {
 
     let copy = on_disk(&first).remove(0);
     fs::write(&copy, vec![0; MIB]).unwrap();
-    assert!(slot.get(server.web(3)).body.len() < MIB, "a damaged file must not arrive as a whole");
+    slot.request(server.web(1), "GET", "Range: bytes=500000-\r\n").is(206, "").has(&picture[500_000..]);
     slot.get(server.web(3)).has(&picture);
     unblock_drafts(&third);
     await_status(&first, "\"healthy\"");

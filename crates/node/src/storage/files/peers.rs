@@ -91,6 +91,11 @@ impl files_server::Files for FilesService {
         if !files.cluster.keeps(blob.shard) {
             return Err(Status::unavailable("the node has no replica of the shard"));
         }
+        // The caller may delete its copy after the reply, so an earlier copy counts only if it is still intact.
+        if files.store.has(&blob) && !files.verify_here(blob).await && files.store.has(&blob) {
+            return Err(Status::unavailable("the node cannot read its copy"));
+        }
+
         let sources = [request.get_ref().from].into_iter().chain(files.sources(blob.shard)).collect();
         files.fetch(blob, sources, Purpose::Upload).await.map_err(status)?;
         Ok(Response::new(wire::Done {}))
@@ -109,7 +114,7 @@ impl files_server::Files for FilesService {
 
     async fn verify(&self, request: Request<wire::Blobs>) -> Reply<wire::Done> {
         for name in request.into_inner().names {
-            self.files()?.store.verify(parse(&name)?).await;
+            self.files()?.verify_here(parse(&name)?).await;
         }
         Ok(Response::new(wire::Done {}))
     }
@@ -156,7 +161,7 @@ impl Files {
 
     pub(super) async fn verify_at(&self, node: u32, blob: Blob) {
         if node == self.me {
-            self.store.verify(blob).await;
+            self.verify_here(blob).await;
         } else if let Ok(mut client) = self.client(node) {
             // After a failure, the next reader finds the damage again.
             let _ = answer(node, time_for(blob), client.verify(wire::Blobs { names: vec![blob.to_string()] })).await;

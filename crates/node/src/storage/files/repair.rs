@@ -62,7 +62,8 @@ impl Files {
             if !is_idle(&blob) {
                 continue;
             }
-            if self.store.has(&blob) {
+            // A copy that counts as damaged may only have met a passing read error.
+            if self.store.has(&blob) || self.verify_here(blob).await {
                 self.spread(blob, &self.quorum(shard), ()).await?;
             }
             if is_idle(&blob) {
@@ -89,7 +90,7 @@ impl Files {
         }
         for blob in self.note_gaps(&Vec::from_iter(lost), Gap::Lost).await {
             // The copy here may only have met a passing read error.
-            self.store.verify(blob).await;
+            self.verify_here(blob).await;
         }
     }
 
