@@ -23,6 +23,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(".conclave.files.v1")
         .message_attribute(".conclave.inventory.v1", "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default)]")
         .message_attribute(".conclave.inventory.v1.NodeInventory", "#[derive(Eq)]")
+        .message_attribute(".conclave.inventory.v1.ScrubReply", "#[derive(Eq)]")
         .compile_fds(descriptors)?;
     Ok(())
 }

@@ -21,6 +21,8 @@ switch::bugs! {
         DamagedCopiesIgnored = "damaged-copies-ignored",
         /// Planted bug: an uploaded file stays only on the node that took it.
         FileUncopied = "file-uncopied",
+        /// Planted bug: a replica goes although those that stay have not read their copies.
+        GoesUnscrubbed = "goes-unscrubbed",
         /// Planted bug: a client's archive queries do not wait for space in its outbound queue.
         PageTorn = "page-torn",
         /// Planted bug: a node with a low score keeps its homes, and stays ready.

@@ -6,4 +6,5 @@ pub mod checkpoints;
 pub mod files;
 pub mod refill;
 pub mod restore;
+pub mod scrub;
 pub mod space;

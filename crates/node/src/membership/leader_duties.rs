@@ -184,7 +184,7 @@ async fn take(group: &Group, step: MembershipStep, planned_from: ReplicaStatus) 
     }
 }
 
-/// Whether `step` may be taken now. A voter may have the only complete archive, so removing a reachable voter needs the
+/// Whether `step` may be taken now. A voter may have the only complete archive, so removing a voter needs the
 /// `ReplicaGuard`'s approval. All other steps are allowed.
 async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: MembershipStep) -> bool {
     let (old, new) = match step {
@@ -192,7 +192,7 @@ async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: Members
         MembershipStep::Remove(old) => (old, None),
         MembershipStep::AddLearner(_) | MembershipStep::Promote(_) => return true,
     };
-    let Some(guard) = inner.replica_guard.get().filter(|_| view.voters.contains(&old) && view.reached.contains(&old)) else {
+    let Some(guard) = inner.replica_guard.get().filter(|_| view.voters.contains(&old)) else {
         return true;
     };
     let staying = view.voters.iter().copied().filter(|node| *node != old).chain(new).map(raft_id);

@@ -5,8 +5,8 @@ mod capacity;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::wholeness::{GroupReplicas, ReplicaReport};
-use conclave_raft::{NodeId, PeerState, RaftNode};
+use conclave_cluster::wholeness::{GroupReplicas, ReplicaReport, Wholeness};
+use conclave_raft::{NodeId, RaftNode};
 use futures_util::future::join_all;
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
@@ -16,15 +16,16 @@ use crate::planted::{self, Bug};
 use crate::shards::shard_task::Replicas;
 use crate::storage::archives::{ArchiveState, Archives};
 use crate::storage::files::{FilesService, MissingFiles};
+use crate::storage::scrub::{Handover, Holders, Scrubber, is_connected, is_down};
 
 #[allow(missing_docs, clippy::all)]
 mod wire {
     tonic::include_proto!("conclave.inventory.v1");
 }
 
-use wire::inventory_client::InventoryClient;
+pub(crate) use wire::inventory_client::InventoryClient;
 pub use wire::inventory_server::InventoryServer;
-pub use wire::{Gaps, NodeInventory, ReplicaInventory, SnapshotProgress};
+pub use wire::{AwaitedReplica, Gaps, NodeInventory, ReplicaInventory, ReplicaScrub, ScrubReply, ScrubRequest, SnapshotProgress};
 
 /// The timeout for a node's inventory. The status waits as long for a frozen node anyway.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
@@ -35,6 +36,7 @@ pub struct Inventories {
     pub replicas: Arc<Replicas>,
     pub archives: Archives,
     pub files: FilesService,
+    pub scrubber: Arc<Scrubber>,
 }
 
 impl Inventories {
@@ -60,18 +62,10 @@ impl Inventories {
         cluster.guard_replicas(Box::new(self));
     }
 
-    async fn can_spare(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
-        let Some(old) = number_of(old) else { return true };
-        // A voter that is down does not become whole by waiting.
-        let peers = raft.peers();
-        let runs = |node: &NodeId| {
-            *node == raft.id() || peers.iter().any(|peer| peer.node == *node && peer.state == PeerState::Connected)
-        };
-        let staying: Vec<u32> = staying.iter().copied().filter(runs).filter_map(number_of).collect();
-
+    async fn reports(&self, raft: &RaftNode, shard: u16, nodes: &[u32]) -> GroupReplicas {
         let report = |node| async move { Some((node, self.of(raft, node, Some(shard)).await?.report(shard))) };
-        let reports = join_all(staying.iter().copied().chain([old]).map(report)).await;
-        GroupReplicas { reports: reports.into_iter().flatten().collect(), ..GroupReplicas::default() }.can_spare(old, &staying)
+        let reports = join_all(nodes.iter().copied().map(report)).await;
+        GroupReplicas { reports: reports.into_iter().flatten().collect(), ..GroupReplicas::default() }
     }
 
     async fn local(&self, request: wire::ReportRequest) -> NodeInventory {
@@ -95,6 +89,8 @@ impl Inventories {
             failure: self.archives.fetch_failure(),
             leftovers: self.archives.leftovers().union(&self.files.leftovers()).copied().map(u32::from).collect(),
             snapshots: self.snapshots(),
+            verified_at_ms: self.scrubber.verified_at_ms(),
+            awaited: self.scrubber.awaited(),
         }
     }
 
@@ -109,10 +105,34 @@ impl Inventories {
 #[tonic::async_trait]
 impl ReplicaGuard for Inventories {
     async fn may_remove(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
-        // The last two checks protect the last copies where inventories do not: at older nodes, and if no replica is whole.
-        self.can_spare(raft, shard, old, staying).await
-            && self.archives.may_go(raft, shard, old, staying).await
-            && self.files.allows_removal(shard, old, staying).await
+        let Some(old) = number_of(old) else { return true };
+        let Ok(files) = self.files.files() else { return false };
+        let cluster = &files.cluster;
+
+        let handover = Handover { shard, from: old };
+        if is_down(cluster, old) {
+            self.scrubber.forget(handover);
+            return true;
+        }
+
+        // The scrubs begin only when the new replica is whole, so that they cover all that it has fetched.
+        let staying: Vec<u32> = staying.iter().copied().filter_map(number_of).collect();
+        let connected: Vec<u32> = staying.iter().copied().filter(|node| is_connected(cluster, *node)).collect();
+        let replicas = self.reports(raft, shard, &[&connected[..], &[old]].concat()).await;
+        if !replicas.can_spare(old, &connected) {
+            return false;
+        }
+
+        let holders = match replicas.wholeness(old) {
+            // A starting node would tell the others that it has no archive.
+            Wholeness::Loading => {
+                self.scrubber.note_silence(handover);
+                return false;
+            }
+            Wholeness::Fetching => Holders::One,
+            _ => Holders::All,
+        };
+        self.scrubber.allows(cluster, handover, &staying, holders).await
     }
 
     async fn has_archive(&self, raft: &RaftNode, shard: u16, node: u32) -> bool {
@@ -153,6 +173,10 @@ impl NodeInventory {
 impl wire::inventory_server::Inventory for Inventories {
     async fn report(&self, request: Request<wire::ReportRequest>) -> Result<Response<NodeInventory>, Status> {
         Ok(Response::new(self.local(request.into_inner()).await))
+    }
+
+    async fn scrub(&self, request: Request<ScrubRequest>) -> Result<Response<ScrubReply>, Status> {
+        self.scrubber.answer(request.into_inner()).await.map(Response::new)
     }
 
     async fn capacity(&self, _: Request<wire::CapacityRequest>) -> Result<Response<wire::NodeCapacity>, Status> {

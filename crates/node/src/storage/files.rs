@@ -7,6 +7,7 @@
 //! probes     whether the directory and the bucket work, for their alarms
 //! survey     finds what the disk lacks, and deletes what no record names
 //! repair     fetches what the disk lacks, and hands over what belongs elsewhere
+//! scrub      verifies all files of a shard
 //! ```
 
 mod copies;
@@ -14,6 +15,7 @@ mod download;
 mod peers;
 mod probes;
 mod repair;
+mod scrub;
 mod survey;
 
 use std::collections::{BTreeMap, BTreeSet};

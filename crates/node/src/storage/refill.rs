@@ -1,5 +1,6 @@
-//! The pace and the progress of this node's fetches. Archives and files share both, as they share the disk and the network.
+//! The pace and the progress of this node's fetches and scrubs. Archives and files share both, as they share the disk.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -11,6 +12,12 @@ use crate::locks::Locked;
 /// After this time without a piece, a fetch has ended or stalled. Its speed then says nothing about the next one.
 const IDLE_MAX: Duration = Duration::from_secs(15);
 
+/// The speed of a slow scrub. It covers 6 TB in a week.
+const SLOW_BYTES_PER_SECOND: u64 = 10_000_000;
+
+/// A slow scrub counts each read as at least this large. Small files then cost at most 150 reads a second.
+const SLOW_READ_BYTES_MIN: u64 = 64 * 1024;
+
 /// All clones share their state.
 #[derive(Clone, Default)]
 pub struct Refill(Arc<Mutex<State>>);
@@ -19,6 +26,7 @@ pub struct Refill(Arc<Mutex<State>>);
 struct State {
     pace: CopyPace,
     kept_bytes: u64,
+    scrubbed_bytes: u64,
     burst: Option<Burst>,
 }
 
@@ -67,6 +75,10 @@ impl Refill {
         self.0.locked().kept_bytes
     }
 
+    pub(super) fn scrubbed_bytes(&self) -> u64 {
+        self.0.locked().scrubbed_bytes
+    }
+
     /// 0 if no bytes arrive.
     pub(crate) fn bytes_per_second(&self) -> u64 {
         let state = self.0.locked();
@@ -76,9 +88,73 @@ impl Refill {
     }
 }
 
+/// The pace and the progress of one pass of the scrub. All clones share their counts.
+#[derive(Clone, Default)]
+pub(crate) struct ScrubPace {
+    refill: Refill,
+    is_slow: bool,
+    read_bytes: Arc<AtomicU64>,
+    damaged: Arc<AtomicU64>,
+}
+
+impl ScrubPace {
+    pub(super) fn new(refill: &Refill, is_slow: bool) -> ScrubPace {
+        ScrubPace { refill: refill.clone(), is_slow, ..ScrubPace::default() }
+    }
+
+    /// Counts a read, and gives way to talk.
+    pub(super) async fn after(&self, bytes: u64) {
+        let pause = self.count_read(bytes);
+        if !pause.is_zero() {
+            sleep(pause).await;
+        }
+    }
+
+    /// Returns the pause that is due.
+    fn count_read(&self, bytes: u64) -> Duration {
+        self.read_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let mut state = self.refill.0.locked();
+        state.scrubbed_bytes += bytes;
+
+        let for_talk = state.pace.pause_after(bytes.try_into().unwrap_or(u32::MAX));
+        if !self.is_slow {
+            return for_talk;
+        }
+        for_talk + Duration::from_micros(bytes.max(SLOW_READ_BYTES_MIN) * 1_000_000 / SLOW_BYTES_PER_SECOND)
+    }
+
+    pub(super) fn count_damaged(&self, files: u64) {
+        self.damaged.fetch_add(files, Ordering::Relaxed);
+    }
+
+    pub(super) fn read_bytes(&self) -> u64 {
+        self.read_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The number of damaged segments and uploaded files.
+    pub(super) fn damaged(&self) -> u64 {
+        self.damaged.load(Ordering::Relaxed)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_scrub_pauses_if_it_is_slow_and_if_talk_is_delayed() {
+        for (is_slow, is_talk_delayed, bytes, pause_ms) in [
+            (false, false, 1_000_000, 0),
+            (false, true, 1_000_000, 4),
+            (true, false, 1_000_000, 100),
+            (true, true, 1_000_000, 104),
+            (true, false, 1, 6),
+        ] {
+            let refill = Refill::default();
+            refill.adjust_pace(is_talk_delayed);
+            assert_eq!(ScrubPace::new(&refill, is_slow).count_read(bytes).as_millis(), pause_ms);
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn the_speed_is_that_of_the_fetch_under_way() {

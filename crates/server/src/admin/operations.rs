@@ -33,6 +33,7 @@ pub mod teams;
 pub mod tokens;
 pub mod undrain;
 pub mod upkeep;
+pub mod verify;
 
 use std::time::Duration;
 

@@ -19,7 +19,7 @@ use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
     account_moves, accounts, affiliations, archive, cluster, in_time, invitations, logins, messages, mutes, occupants, resets,
-    room_moves, rooms, sessions, settings, suspensions, teams, tokens, undrain, upkeep,
+    room_moves, rooms, sessions, settings, suspensions, teams, tokens, undrain, upkeep, verify,
 };
 use super::rooms::{
     AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomRow, RoomShown, Rooms, UserRoomLine,
@@ -75,6 +75,7 @@ pub enum AdminRequest {
     /// Raises the feature level to the highest that all nodes support.
     Upgrade,
     RepairTime(cluster::RepairTime),
+    Verify(verify::Verify),
     Settings,
     Set(settings::SetSetting),
     CompareAndSet(CompareAndSet),
@@ -170,6 +171,8 @@ pub enum AdminResponse {
     BackupFollows,
     /// The response to `FileDelete`, `Linger`, `Log`, `Reload` and `RepairTime`. The text tells the operator what was done.
     Obeyed { text: String },
+    /// The response to `Verify`.
+    Scrubs { nodes: Vec<verify::NodeScrub> },
     /// The response to `Upgrade`.
     Upgraded(Upgraded),
     /// The settings, in the order in which they are printed.
@@ -339,6 +342,7 @@ impl AdminRequest {
             Self::PlanRemoval(request) => request.plan(target.node()).await.map(AdminResponse::Removal),
             Self::CancelRemoval(request) => request.cancel(target.node()).await,
             Self::Upgrade => in_time(target.membership().upgrade()).await.map(AdminResponse::Upgraded),
+            Self::Verify(request) => request.run(target.node()).await,
             Self::RepairTime(request) => request.run(target.node()).await,
             Self::Settings => Ok(settings::list(target.node())),
             Self::Set(request) => request.run(target.node()).await,
@@ -401,6 +405,7 @@ impl AdminRequest {
             // The URL is a secret, and can carry the key of an encrypted file.
             Self::FileDelete(_) => "delete a file".to_owned(),
             Self::Upgrade => "raise the feature level".to_owned(),
+            Self::Verify(verify) if verify.tickets.is_empty() => "verify all archives and files".to_owned(),
             Self::RepairTime(repair) if repair.accept_clocks => "accept the system clocks".to_owned(),
             Self::RepairTime(_) => "repair the time of the shards".to_owned(),
             Self::Set(settings::SetSetting { key, value }) => format!("set {key} to {value:?}"),

@@ -10,6 +10,7 @@ mod startup;
 mod table;
 #[cfg(test)]
 mod tests;
+mod verify;
 mod wait;
 
 use std::io::Write;
@@ -74,6 +75,9 @@ pub enum ClusterCommand {
     /// Do a rolling restart or upgrade: drain each node in turn, run a command, and wait until the node is back
     #[command(after_help = roll::HELP)]
     Roll(roll::ClusterRoll),
+    /// Read all archives and uploaded files on all nodes, and repair damage from other replicas. Exits with 1 if any data stays
+    /// unchecked or unrepaired
+    Verify(verify::ClusterVerify),
     /// Show recent cluster events, such as failovers and their causes
     Events(AsJson),
     /// Permanently remove a node; its number is never reused
@@ -128,6 +132,7 @@ pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), CliError> 
         ClusterCommand::CanStop { node: number } => drain::can_stop(*number, node, out),
         ClusterCommand::Wait { node: number, timeout } => wait::wait(*number, polling::Timeout::of(*timeout), node, out),
         ClusterCommand::Roll(roll) => roll::roll(roll, node, out),
+        ClusterCommand::Verify(asked) => verify::verify(asked, node, out),
         ClusterCommand::Events(form) => events::show(form, node, out),
         ClusterCommand::Remove(asked) => remove::remove(asked, node, out),
         ClusterCommand::Upgrade => upgrade(node, out),

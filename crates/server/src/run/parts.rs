@@ -30,6 +30,7 @@ use conclave_node::shards::shard_task::{Cleared, Replicas};
 use conclave_node::shards::{home_terms, shard_task};
 use conclave_node::storage::archives::{self, Archives, ArchivesServer};
 use conclave_node::storage::files::{self, Files, FilesService};
+use conclave_node::storage::scrub::Scrubber;
 use conclave_node::storage::{checkpoints, space};
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::vital;
@@ -83,7 +84,13 @@ pub(super) async fn start(
     let standby = Standby::default();
     let probes = Probes::new(&settings.dir, metrics.alarms.clone(), replicas.clone());
     let forwarding = Forwarding::default();
-    let inventories = Inventories { replicas: replicas.clone(), archives: archives.clone(), files: files_service.clone() };
+    let scrubber = Scrubber::new(&settings.dir, archives.clone(), files_service.clone());
+    let inventories = Inventories {
+        replicas: replicas.clone(),
+        archives: archives.clone(),
+        files: files_service.clone(),
+        scrubber: scrubber.clone(),
+    };
     let services = Routes::new(DeliveryService::new(replicas.clone(), metrics.clone()))
         .add_service(standby.service())
         .add_service(forwarding.service())
@@ -141,7 +148,8 @@ pub(super) async fn start(
         asker: backend.map(|backend| Arc::new(backend) as Arc<dyn Asker>),
     };
     vital::spawn("the archive repair task", archives.clone().fetch_missing(cluster.clone(), metrics.alarms.clone()));
-    vital::spawn("the deletion of moved archives", archives.clone().delete_leftovers(cluster.clone()));
+    vital::spawn("the deletion of moved archives", archives.clone().delete_leftovers(cluster.clone(), scrubber.clone()));
+    vital::spawn("the weekly scrub", scrubber.scrub_weekly(files.clone()));
     vital::spawn("the moves of replicas", moves::supervise(cluster.clone(), inventories.clone(), metrics.clone()));
     vital::spawn("the replica starter", async move {
         while let Some((shard, group, applied)) = replicas_started.recv().await {

@@ -37,6 +37,7 @@ mod released;
 mod removals;
 mod returning;
 mod rolling;
+mod scrub;
 mod stopping;
 mod team;
 mod watching;

@@ -192,7 +192,10 @@ impl Archives {
     /// Whether a node in `staying` has all intact segments of the node `old`, going by their lists. This is the only test that
     /// nodes before 0.21.0 allow.
     pub async fn may_go(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
-        let Ok(old) = self.replica(raft, shard, old).await else { return true };
+        let old = match self.replica(raft, shard, old).await {
+            Ok(old) => old,
+            Err(status) => return status.code() == Code::NotFound,
+        };
 
         for node in staying {
             if self.replica(raft, shard, *node).await.is_ok_and(|other| can_replace(&other.has, &old.has)) {

@@ -1,18 +1,20 @@
 //! Deletes the archives of replicas that have moved away.
 //!
 //! A voter that was replaced while it was down may have the last copy of some messages. So an archive stays, and the voters can
-//! fetch from it, until one of them has all that it has.
+//! fetch from it, until they have all that it has.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_raft::NodeId;
+use futures_util::future::join_all;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep_until;
 use tracing::info;
 
 use super::Archives;
 use crate::locks::Locked;
-use crate::membership::{Cluster, raft_id, watches};
+use crate::membership::{Cluster, watches};
+use crate::storage::scrub::{Handover, Holders, Scrubber, other_voters};
 use crate::ticks;
 
 /// How often the node asks the voters again while it keeps such an archive.
@@ -20,7 +22,7 @@ const LOOK: Duration = Duration::from_secs(1);
 
 impl Archives {
     /// Runs for as long as the node does.
-    pub async fn delete_leftovers(self, cluster: Cluster) {
+    pub async fn delete_leftovers(self, cluster: Cluster, scrubber: Arc<Scrubber>) {
         let mut places = watches::places(cluster.meta());
         loop {
             let meta = places.borrow_and_update().clone();
@@ -30,9 +32,7 @@ impl Archives {
 
             let leftovers = self.on_disk(shards).await;
             *self.gaps.leftovers.locked() = leftovers.iter().copied().collect();
-            for shard in &leftovers {
-                self.delete_if_spare(&cluster, *shard).await;
-            }
+            join_all(leftovers.iter().map(|shard| self.delete_if_spare(&cluster, &scrubber, *shard))).await;
 
             if !leftovers.is_empty() {
                 sleep_until(ticks::next(LOOK)).await;
@@ -48,13 +48,12 @@ impl Archives {
         spawn_blocking(move || shards.into_iter().filter(exists).collect()).await.unwrap_or_default()
     }
 
-    async fn delete_if_spare(&self, cluster: &Cluster, shard: u16) {
+    async fn delete_if_spare(&self, cluster: &Cluster, scrubber: &Arc<Scrubber>, shard: u16) {
         // After a restart, no replica has opened the archive.
         self.run(move |files| files.open(shard));
 
-        let placement = cluster.meta().borrow().placement(shard).cloned().unwrap_or_default();
-        let voters: Vec<NodeId> = placement.voters.into_iter().map(raft_id).filter(|node| *node != cluster.raft().id()).collect();
-        if !self.may_go(cluster.raft(), shard, cluster.raft().id(), &voters).await {
+        let handover = Handover { shard, from: cluster.me().borrow().node };
+        if cluster.keeps(shard) || !scrubber.allows(cluster, handover, &other_voters(cluster, shard), Holders::All).await {
             return;
         }
 

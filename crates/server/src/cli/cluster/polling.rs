@@ -81,7 +81,7 @@ impl Waiting {
         self.since.elapsed().as_secs() >= self.timeout.seconds
     }
 
-    fn note_progress(&mut self, progress: &NodeProgress) {
+    pub fn note_progress(&mut self, progress: &NodeProgress) {
         let NodeProgress { node, snapshot_of, fetching_since_ms, .. } = *progress;
         let highest = self.steps.entry(CountKey { node, snapshot_of, fetching_since_ms }).or_default();
         if self.timeout.follows_progress && progress.steps > *highest {

@@ -1,0 +1,146 @@
+//! Reads all archive segments and uploaded files, to find damage while another replica can still repair it.
+//!
+//! A *pass* scrubs one replica. It notes the damage that it finds, and the usual repairs of archives and files fetch that data.
+//!
+//! ```text
+//! weekly     the passes in the background, and the file with their times
+//! requests   the passes that `cluster verify` and the handover ask for
+//! handover   whether a node may give up its copy of a shard
+//! ```
+
+mod handover;
+mod requests;
+mod weekly;
+
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use conclave_cluster::meta::NodeEntry;
+use conclave_raft::{NodeId, PeerState};
+use conclave_xmpp::Timestamp;
+use tokio::sync::{Semaphore, watch};
+
+use crate::membership::{Cluster, number_of, raft_id};
+use crate::storage::archives::{Archives, Comparison};
+use crate::storage::files::{Files, FilesService};
+use crate::storage::refill::ScrubPace;
+use crate::ticks;
+pub(crate) use handover::{Handover, Holders};
+pub use requests::Unscrubbed;
+
+/// The maximum number of passes at full speed. With two, a large shard does not hold up all others.
+const FAST_PASSES_MAX: usize = 2;
+
+pub struct Scrubber {
+    archives: Archives,
+    files: FilesService,
+    began: Timestamp,
+    fast_turns: Semaphore,
+    /// A slow pass can take hours, so no fast one waits for it.
+    slow_turns: Semaphore,
+    times: weekly::PassTimes,
+    requested: watch::Sender<requests::RequestedPasses>,
+    handovers: Mutex<handover::Handovers>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Pass {
+    shard: u16,
+    /// The only node with which to compare the archive; `None` for all voters.
+    leaving: Option<u32>,
+    is_slow: bool,
+}
+
+/// What a pass could not check or repair.
+#[derive(Clone, Default, PartialEq)]
+struct Problems {
+    failures: Vec<String>,
+    /// The peers whose version cannot compare archives.
+    old_peers: Vec<u32>,
+}
+
+impl Scrubber {
+    /// `dir` is the node's data directory.
+    pub fn new(dir: &Path, archives: Archives, files: FilesService) -> Arc<Scrubber> {
+        Arc::new(Scrubber {
+            archives,
+            files,
+            began: ticks::wall_clock(),
+            fast_turns: Semaphore::new(FAST_PASSES_MAX),
+            slow_turns: Semaphore::new(1),
+            times: weekly::PassTimes::in_directory(dir),
+            requested: watch::Sender::default(),
+            handovers: Mutex::default(),
+        })
+    }
+
+    async fn run(&self, files: &Files, pass: Pass, pace: &ScrubPace) -> Problems {
+        let turns = if pass.is_slow { &self.slow_turns } else { &self.fast_turns };
+        let _turn = turns.acquire().await;
+        let began = ticks::wall_clock();
+
+        let mut problems = Problems::default();
+        if let Err(why) = files.scrub(pass.shard, pace).await {
+            problems.failures.push(format!("cannot read an uploaded file: {why}"));
+        }
+        match self.archives.check(pass.shard, |bytes| pace.after(bytes)).await {
+            Ok(damaged) => pace.count_damaged(damaged.len() as u64),
+            Err(why) => problems.failures.push(format!("cannot read the archive: {why}")),
+        }
+
+        let peers = pass.leaving.map_or_else(|| other_voters(&files.cluster, pass.shard), |node| vec![node]);
+        let peers: Vec<NodeId> = peers.into_iter().map(raft_id).collect();
+        let comparison = self.archives.compare(files.cluster.raft(), pass.shard, &peers).await;
+        match pass.leaving {
+            // Damage that the leaving copy cannot repair is no reason to keep that copy.
+            Some(node) if comparison.held.contains(&raft_id(node)) => {}
+            Some(node) => {
+                problems.failures.push(format!("may lack messages that node {node} has"));
+                problems.add(comparison);
+            }
+            None => problems.add(comparison),
+        }
+
+        if pass.leaving.is_none() && problems == Problems::default() {
+            self.times.record(pass.shard, began).await;
+        }
+        problems
+    }
+}
+
+impl Problems {
+    fn add(&mut self, comparison: Comparison) {
+        self.failures.extend(comparison.unrepaired);
+        for peer in comparison.unchecked {
+            if peer.is_old {
+                self.old_peers.extend(number_of(peer.node));
+            } else {
+                self.failures.push(format!("cannot compare the archive with node {}: {}", peer.node, peer.why));
+            }
+        }
+    }
+}
+
+/// The shards that meta has placed on this node.
+fn local_shards(cluster: &Cluster) -> Vec<u16> {
+    let meta = cluster.meta().borrow().clone();
+    let me = cluster.me().borrow().node;
+    (0..meta.shards()).filter(|shard| meta.placement(*shard).is_some_and(|placement| placement.has(me))).collect()
+}
+
+pub(super) fn other_voters(cluster: &Cluster, shard: u16) -> Vec<u32> {
+    let mut voters = cluster.meta().borrow().placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
+    voters.retain(|node| *node != cluster.me().borrow().node);
+    voters
+}
+
+/// Silence alone is no proof: a node behind a broken link may have the last copy.
+pub(crate) fn is_down(cluster: &Cluster, node: u32) -> bool {
+    let runs = cluster.meta().borrow().nodes().get(&node).is_some_and(NodeEntry::runs);
+    !runs && !is_connected(cluster, node)
+}
+
+pub(crate) fn is_connected(cluster: &Cluster, node: u32) -> bool {
+    let raft = cluster.raft();
+    raft_id(node) == raft.id() || raft.peers().iter().any(|peer| peer.node == raft_id(node) && peer.state == PeerState::Connected)
+}
