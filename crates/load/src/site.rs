@@ -13,6 +13,7 @@ mod status;
 pub mod table;
 pub mod talk;
 mod upgrade;
+mod verify;
 mod writers;
 
 use std::path::{Path, PathBuf};
@@ -79,6 +80,8 @@ enum Part {
     LostDisk,
     /// A return by snapshots on a volume that is 65 % full. Needs a dynamically linked program
     Snapshots,
+    /// `cluster verify` beside sha256sum, with memory; and the delay of talk with and without the weekly scrub
+    Verify,
     /// The working day of `load day`, on fresh servers. Needs ejabberd
     Day,
 }
@@ -140,6 +143,7 @@ impl Site {
                 Part::Backup => backup::measure(cluster, table).await?,
                 Part::Keys => keys::measure(cluster, self.members as usize, table).await?,
                 Part::Writers => writers::measure(cluster, Duration::from_secs(self.write_seconds.into()), table).await?,
+                Part::Verify => verify::measure(cluster, table).await?,
                 Part::Kill => kills::measure(cluster, table).await?,
                 Part::LostDisk => returns::without_disk(cluster, table).await?,
                 Part::Snapshots => returns::by_snapshots(cluster, self.messages as usize, table).await?,

@@ -40,6 +40,7 @@ const C2S_PORT: u16 = 15_200;
 const HTTP_PORT: u16 = 15_210;
 const PEER_PORT: u16 = 15_220;
 const JOIN_PORT: u16 = 15_230;
+const WEB_PORT: u16 = 15_240;
 
 /// The file that marks a filled site. It holds a `Description`.
 const DESCRIPTION: &str = "site.json";
@@ -118,9 +119,10 @@ impl SiteCluster {
         for node in NODES {
             let data = self.data(node);
             let [c2s, http, peer, join] = [C2S_PORT, HTTP_PORT, PEER_PORT, JOIN_PORT].map(|port| self.address(port, node));
+            let web = self.web(node);
             let settings = format!(
                 "dir = {data:?}\nc2s = ['{c2s}']\nhttp = ['{http}']\npeer_listen = '{peer}'\npeer_advertise = '{peer}'\n\
-                 enter_listen = '{join}'\nseeds = {seeds:?}\ncluster_secret_file = {secret:?}\n{SETTINGS}"
+                 websocket = ['{web}']\nenter_listen = '{join}'\nseeds = {seeds:?}\ncluster_secret_file = {secret:?}\n{SETTINGS}"
             );
             fs::write(data.with_extension("toml"), settings)?;
         }
@@ -162,6 +164,10 @@ impl SiteCluster {
 
     pub fn http(&self, node: u16) -> SocketAddr {
         self.address(HTTP_PORT, node)
+    }
+
+    pub fn web(&self, node: u16) -> SocketAddr {
+        self.address(WEB_PORT, node)
     }
 
     pub fn peer(&self, node: u16) -> SocketAddr {

@@ -12,7 +12,9 @@ enum Unit {
     Count,
     Seconds,
     Milliseconds,
+    Microseconds,
     Megabytes,
+    Percent,
 }
 
 pub struct Figure {
@@ -41,6 +43,14 @@ impl Figure {
         Figure::milliseconds(delay.as_secs_f64() * 1e3)
     }
 
+    pub fn short_delay(delay: Duration) -> Figure {
+        Figure { value: delay.as_secs_f64() * 1e6, unit: Unit::Microseconds }
+    }
+
+    pub fn ratio(time: Duration, base: Duration) -> Figure {
+        Figure { value: 100.0 * time.div_duration_f64(base), unit: Unit::Percent }
+    }
+
     pub fn bytes(bytes: u64) -> Figure {
         Figure { value: bytes as f64 / 1e6, unit: Unit::Megabytes }
     }
@@ -57,6 +67,8 @@ impl fmt::Display for Figure {
             Unit::Count => format!("{value:.0}"),
             Unit::Seconds => format!("{value:.2} s"),
             Unit::Milliseconds => format!("{value:.0} ms"),
+            Unit::Microseconds => format!("{value:.0} µs"),
+            Unit::Percent => format!("{value:.0} %"),
             Unit::Megabytes => format!("{value:.1} MB"),
         })
     }

@@ -17,6 +17,7 @@ use super::status::Status;
 use super::table::{Figure, Table};
 use crate::accounts::name;
 use crate::client::{ANSWER_MAX, LoadClient};
+use crate::figures::Distribution;
 use crate::heard::{SharedHeard, Speech, listen};
 use crate::{Result, room};
 
@@ -122,7 +123,7 @@ impl Speaker {
         for (number, heard_at) in heard.messages {
             let said_at =
                 said.get(number as usize).ok_or_else(|| format!("the talk heard message {number}, which it never sent"))?;
-            outcome.longest_delay = outcome.longest_delay.max(heard_at - *said_at);
+            outcome.delays.push(heard_at - *said_at);
             outcome.duplicated += usize::from(!seen.insert(number));
             outcome.heard.push(number);
         }
@@ -140,12 +141,18 @@ pub struct Outcome {
     refused: usize,
     lost: usize,
     duplicated: usize,
-    longest_delay: Duration,
+    delays: Vec<Duration>,
 }
 
 impl Outcome {
+    /// Zero if no message came back.
+    pub fn delay_percentile(&self, percent: f64) -> Duration {
+        let seconds = Distribution::new(self.delays.iter().map(Duration::as_secs_f64), "s");
+        Duration::try_from_secs_f64(seconds.percentile(percent)).unwrap_or_default()
+    }
+
     pub fn report(&self, part: &str, table: &mut Table) {
-        table.add(&format!("{part}: longest delay of talk"), Figure::delay(self.longest_delay));
+        table.add(&format!("{part}: longest delay of talk"), Figure::delay(self.delay_percentile(100.0)));
         table.add(&format!("{part}: messages"), Figure::count(self.sent));
         table.add(&format!("{part}: messages refused"), Figure::count(self.refused));
         table.add_faults(&format!("{part}: messages lost"), self.lost);
