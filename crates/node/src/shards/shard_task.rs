@@ -3,6 +3,7 @@
 mod commits;
 mod group;
 mod reads;
+mod replay;
 mod replicas;
 mod streams;
 mod teams;
@@ -45,6 +46,7 @@ use crate::telemetry::metrics::{Metrics, Refused};
 use crate::{ticks, vital};
 use commits::AfterBatch;
 use group::Proposals;
+use replay::Replay;
 pub use replicas::{ReplicaFigures, Replicas};
 pub use streams::EdgeStream;
 use streams::EdgeStreams;
@@ -166,6 +168,7 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
         barrier: None,
         early_checkpoint: None,
         is_packing: false,
+        replay: Replay::Over,
         proposed_at: VecDeque::new(),
         bounced: VecDeque::new(),
         rests: false,
@@ -207,6 +210,7 @@ struct ShardTask {
     early_checkpoint: Option<JoinHandle<Option<u64>>>,
     /// Whether the packing of the shard was under way at the last tick.
     is_packing: bool,
+    replay: Replay,
     /// The time at which each uncommitted entry was proposed, oldest first.
     proposed_at: VecDeque<Instant>,
     /// Undelivered stanzas wait here while the queue of the bounce task is full. A node's crash can cause many bounces at once.
@@ -378,6 +382,7 @@ impl ShardTask {
         self.release_saved();
         self.checkpoint_early();
         self.log_packing();
+        self.advance_replay();
         if Instant::now() >= self.tend_at {
             self.tend_at = Instant::now() + TEND;
             self.shared.archives.tend(self.shard, self.forgotten_before());

@@ -4,6 +4,7 @@
 //! has synced it, so a crash cannot lose a message that users saw.
 
 mod accepted_loss;
+mod ceiling;
 mod check;
 mod cleanup;
 mod comparison;
@@ -45,6 +46,7 @@ use tracing::{error, warn};
 
 use crate::storage::refill::Refill;
 pub use accepted_loss::accept_loss;
+pub(crate) use ceiling::mark_restored;
 pub use comparison::{Comparison, Unchecked};
 pub use copy::{Copied, Copying};
 use files::Files;
@@ -94,6 +96,7 @@ pub struct Archives {
     gaps: Arc<Gaps>,
     pub refill: Refill,
     disk_bytes: Arc<AtomicU64>,
+    ceiling: Arc<AtomicU64>,
     disk_reserve: Arc<AtomicU64>,
     sync_timer: SyncTimer,
 }
@@ -118,6 +121,7 @@ impl Archives {
         let (jobs, received) = channel();
         let mut files = Files::new(dir.clone());
         let disk_bytes = files.freeing.total.clone();
+        let ceiling = files.freeing.ceiling.published.clone();
         let sync_timer = files.sync_timer.clone();
         let writer =
             thread::Builder::new().name("archives".to_owned()).spawn(move || write(&mut files, &received))?.thread().clone();
@@ -134,6 +138,7 @@ impl Archives {
             gaps: Arc::default(),
             refill: Refill::default(),
             disk_bytes,
+            ceiling,
             disk_reserve: Arc::default(),
             sync_timer,
         })
@@ -162,7 +167,7 @@ impl Archives {
 
     /// Limits the total size of all archives; above it, the oldest messages are deleted. 0 means no limit.
     pub fn limit(&self, bytes_max: u64) {
-        self.run(move |files| files.freeing.limit(bytes_max));
+        self.run(move |files| files.limit(bytes_max));
     }
 
     /// How many more bytes the archives can take within that limit; `None` if the node is shutting down.

@@ -79,6 +79,13 @@ pub fn restore(dir: &Path, peer: Option<String>, from: impl Read) -> Result<Rest
     let built = Restoring::begin(&unfinished.path(), RAFT)?;
     let restored = fill(built, &unfinished.path(), head, &mut reader, peer.as_deref())?;
     reader.close()?;
+
+    // This node has all shards until others join, but `archive_bytes_max` was chosen for its share of them.
+    let archives = unfinished.path().join(archives::DIR);
+    if archives.exists() {
+        archives::mark_restored(&archives).map_err(failed("write", &archives))?;
+    }
+
     let record = NodeRecord::new(restored.cluster.clone(), restored.node, peer, BTreeMap::new());
     identity::store(&unfinished.path().join(NODE), &identity_of(&restored.authority, record)?, None)?;
     unfinished.put_in_place()?;

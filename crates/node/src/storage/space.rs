@@ -20,7 +20,7 @@ use reserve::Reserve;
 pub(crate) use usage::state_bytes;
 pub use usage::{AccountUsage, DiskUsage, RoomUsage, bytes_below};
 
-use crate::membership::Cluster;
+use crate::membership::{Cluster, watches};
 use crate::storage::archives::Archives;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::telemetry::metrics::Metrics;
@@ -66,8 +66,13 @@ pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metric
     metrics.register_bytes("disk_reserve", "Free bytes below which the alarm disk_full is raised", move || of_reserve.reserve());
     vital::spawn("the log compaction", watcher.clone().compact());
     vital::spawn("the disk watcher", watcher.run());
-    let limits = follow_limits(archives.clone(), cluster.meta(), settings.of_the_service(), metrics.alarms.clone(), gaps);
+
+    // The node has registered, so meta has caught up. The archives must know their limit before they get a copy.
+    let own = settings.of_the_service();
+    archives.limit(ServiceTerms::read(cluster.meta().borrow().service(), &own).0.limits.archive_bytes_max);
+    let limits = follow_limits(archives.clone(), cluster.meta(), own, metrics.alarms.clone(), gaps);
     vital::spawn("the task that limits the archives", limits);
+    vital::spawn("the task that tells the archives of moves", follow_moves(archives.clone(), watches::places(cluster.meta())));
 }
 
 struct Watcher {
@@ -131,6 +136,14 @@ fn shortage_text(shortage: SnapshotShortage, volume: Volume) -> String {
         shortage.needed_bytes.div_ceil(1_000_000),
         volume.free / 1_000_000
     )
+}
+
+async fn follow_moves(archives: Archives, mut places: watch::Receiver<Arc<Meta>>) {
+    places.mark_changed();
+    while places.changed().await.is_ok() {
+        let meta = places.borrow_and_update().clone();
+        archives.note_moves(!meta.shards_to_move().is_empty());
+    }
 }
 
 /// Applies the settings `archive_bytes_max` and `archive_days` to the archives whenever they change in meta.

@@ -4,7 +4,7 @@ use conclave_raft::{Applied, Step};
 use tokio::task::JoinHandle;
 use tracing::{error, info};
 
-use super::{EVENTS_AT_ONCE, ShardTask};
+use super::{EVENTS_AT_ONCE, Replay, ShardTask};
 use crate::planted::{self, Bug};
 use crate::{tasks, vital};
 
@@ -48,9 +48,12 @@ impl ShardTask {
     /// Passes the records of all applied entries to the archive in one job. It must precede each read and each checkpoint.
     fn archive(&mut self) {
         let archived = self.driver.take_archived();
-        if !archived.is_empty() {
-            self.shared.archives.keep(self.shard, &archived);
+        match self.replay {
+            _ if archived.is_empty() => {}
+            Replay::Over => self.shared.archives.keep(self.shard, &archived),
+            Replay::Joining | Replay::UpTo(_) => self.shared.archives.keep_copied(self.shard, &archived),
         }
+        self.advance_replay();
     }
 
     fn step(&mut self, step: Step) {
@@ -63,6 +66,7 @@ impl ShardTask {
                 self.driver.restore(index, &pairs).unwrap_or_else(|undecodable| self.stop(index.unwrap_or(0), &undecodable));
                 self.shared.archives.begin(self.shard, self.driver.replica().shard().archived());
                 self.shared.archives.name_rooms(self.shard, self.driver.replica().shard(), &pairs);
+                self.begin_replay(index);
             }
             Step::Entry { index, proposal } => {
                 let committed = self.driver.committed(index, proposal.as_deref(), self.moment());

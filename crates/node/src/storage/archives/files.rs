@@ -49,9 +49,9 @@ pub(super) struct Files {
 impl Files {
     pub fn new(dir: PathBuf) -> Files {
         Files {
+            freeing: Freeing::new(&dir),
             dir,
             shards: BTreeMap::new(),
-            freeing: Freeing::default(),
             sync_timer: SyncTimer::default(),
             names: BTreeMap::new(),
             wipes: BTreeMap::new(),
@@ -159,6 +159,7 @@ impl Files {
     /// Installs a segment that was fetched from another replica.
     pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), MergeError> {
         let bytes = std::fs::metadata(file).map_or(0, |file| file.len());
+        self.freeing.admit_copy(shard, bytes);
         self.mark_and_adopt(shard, name, file)?;
 
         // The fetched segment may hold messages that the peer had not wiped yet, so repeat the wipes. Skip this for a segment in
