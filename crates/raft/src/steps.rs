@@ -15,8 +15,8 @@ pub type Pair = (Bytes, Bytes);
 
 /// The key prefix of large values, which the application need not hold in memory. [`Step::State`] leaves them out, and
 /// [`crate::Group::read`] reads them. A large value is never empty and never changes, but it can be deleted. The store is
-/// most efficient if 20 bytes follow the prefix, and rise from value to value. A start skips a value only if the first four
-/// of them are zero.
+/// most efficient if 20 bytes follow the prefix, and rise from value to value. A start skips a value only if the first of them
+/// is zero.
 pub const LARGE_PREFIX: &[u8] = b"value/";
 
 pub(crate) fn is_large(key: &[u8]) -> bool {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 
-use super::record::{seal, unseal, value_number};
+use super::record::{ValueNumber, seal, unseal, value_number};
 use super::sum::Sum;
 use super::{StateError, StateHash};
 
@@ -38,7 +38,7 @@ pub(super) struct Head {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Verified {
     /// The lowest value number that the pass has yet to read.
-    pub(super) next: u128,
+    pub(super) next: ValueNumber,
     /// The sum of the values with lower numbers.
     pub(super) sum: Sum,
 }

@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::database::{Database, guarded};
 use super::head::Head;
-use super::record::{Assembly, generation_of, group_prefix, value_number, values_end, values_prefix};
+use super::record::{Assembly, generation_of, group_prefix, range_end, range_prefix, value_number};
 use super::sum::Sum;
 use super::writer::Writer;
 use super::{Pair, StateError, StateHash};
@@ -121,8 +121,8 @@ fn scan(database: &Database, group: u32, head: Option<&Head>, skipped: Option<Su
 
     let prefix = group_prefix(group);
     let generation = head.map_or(0, |head| head.generation);
-    let skip_from = values_prefix(group, generation);
-    let skip_to = values_end(group, generation);
+    let skip_from = range_prefix(group, generation, 0);
+    let skip_to = range_end(group, generation, 0);
 
     let mut block = BytesMut::new();
     let mut assembly = if skipped.is_some() { Assembly::trusting_ids() } else { Assembly::default() };
@@ -140,6 +140,14 @@ fn scan(database: &Database, group: u32, head: Option<&Head>, skipped: Option<Su
         }
 
         let Some(pair) = assembly.take(&key, &chunk).map_err(damaged)? else { continue };
+        // Only its first value tells a later range from the small pairs around it.
+        if let Some(number) = value_number(pair.key).filter(|_| skipped.is_some())
+            && key.starts_with(&range_prefix(group, generation, number.range))
+        {
+            records = database.scan_from(&range_end(group, generation, number.range))?;
+            continue;
+        }
+
         found.all.add(pair.sum);
         if !is_large(pair.key) {
             found.pairs.push(pack(&mut block, pair.key, pair.value));

@@ -22,8 +22,8 @@ const ID_BYTES: usize = 20;
 /// Keys with this prefix go on with a hash of their owner. Their id begins with `OWNER_BYTES` of it.
 const OWNED_PREFIX: &[u8] = b"data/";
 const OWNER_BYTES: usize = 4;
-/// The ids of large values begin with these bytes, as does one hashed id in four billion.
-const VALUE_ID_PREFIX: &[u8] = &[0; 4];
+/// The ids of large values begin with this byte, as does one hashed id in 256.
+const VALUE_ID_PREFIX: &[u8] = &[0];
 const CRC_BYTES: usize = 4;
 /// The header size of a key-value pair's first chunk: checksum, digest, key length (2 bytes) and value length (4 bytes).
 const FIRST_HEAD_BYTES: usize = CRC_BYTES + StateHash::BYTES + 6;
@@ -74,20 +74,34 @@ fn id_of(key: &[u8]) -> [u8; ID_BYTES] {
     std::array::from_fn(|at| *owner.get(at).unwrap_or(&hash[at]))
 }
 
-/// The rest of a large value's id. `None` for a small pair, and for a value with an unusual id, which every start verifies.
-pub(super) fn value_number(key: &[u8]) -> Option<u128> {
-    let rest = key.strip_prefix(LARGE_PREFIX)?.strip_prefix(VALUE_ID_PREFIX)?;
-    Some(u128::from_be_bytes(rest.try_into().ok()?))
+/// The id of a large value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ValueNumber {
+    /// The first four bytes. They are zero until the log jumps ahead, as in a restore. One hashed id in four billion shares them.
+    pub(super) range: u32,
+    pub(super) within: u128,
 }
 
-/// The prefix of the chunk keys of all pairs that have a [`value_number`]. The number follows it.
+/// `None` for a small pair, and for a value with an unusual id, which every start verifies.
+pub(super) fn value_number(key: &[u8]) -> Option<ValueNumber> {
+    let id = key.strip_prefix(LARGE_PREFIX).filter(|id| id.starts_with(VALUE_ID_PREFIX))?;
+    let (range, within) = id.split_first_chunk()?;
+    Some(ValueNumber { range: u32::from_be_bytes(*range), within: u128::from_be_bytes(within.try_into().ok()?) })
+}
+
+/// The prefix of the chunk keys of all pairs that have a [`value_number`].
 pub(super) fn values_prefix(group: u32, generation: u32) -> Vec<u8> {
     [generation_prefix(group, generation).as_slice(), VALUE_ID_PREFIX].concat()
 }
 
-/// A key between the chunk keys with [`values_prefix`] and all later ones.
-pub(super) fn values_end(group: u32, generation: u32) -> Vec<u8> {
-    let mut key = values_prefix(group, generation);
+/// The prefix of the chunk keys of the values with this [`ValueNumber::range`].
+pub(super) fn range_prefix(group: u32, generation: u32, range: u32) -> Vec<u8> {
+    [generation_prefix(group, generation).as_slice(), &range.to_be_bytes()].concat()
+}
+
+/// A key between the chunk keys with [`range_prefix`] and all later ones.
+pub(super) fn range_end(group: u32, generation: u32, range: u32) -> Vec<u8> {
+    let mut key = range_prefix(group, generation, range);
     key.resize(CHUNK_KEY_BYTES + 1, u8::MAX);
     key
 }

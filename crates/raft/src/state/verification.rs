@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use super::head::Verified;
-use super::record::{Assembly, value_number, values_prefix};
+use super::record::{Assembly, ValueNumber, range_prefix, value_number, values_prefix};
 use super::writer::Writer;
 use super::{StateError, StateStore};
 use crate::node::blocking;
@@ -72,7 +72,8 @@ fn verify_next(writer: &Writer, group: u32) -> Result<Option<Verified>, StateErr
     let Some(head) = writer.head(group) else { return Ok(None) };
     let damaged = |reason: String| StateError::damaged(writer.database.path(), format!("group {group}: {reason}"));
     let prefix = values_prefix(group, head.generation);
-    let from = [prefix.as_slice(), &head.verified.next.to_be_bytes()].concat();
+    let ValueNumber { range, within } = head.verified.next;
+    let from = [range_prefix(group, head.generation, range).as_slice(), &within.to_be_bytes()].concat();
 
     let mut sum = head.verified.sum;
     let mut bytes = 0;
@@ -87,8 +88,8 @@ fn verify_next(writer: &Writer, group: u32) -> Result<Option<Verified>, StateErr
         let Some(pair) = assembly.take(&key, &chunk).map_err(damaged)? else { continue };
         let Some(number) = value_number(pair.key) else { continue };
         sum.add(pair.sum);
-        if bytes >= STEP_BYTES && number < u128::MAX {
-            return Ok(Some(Verified { next: number + 1, sum }));
+        if bytes >= STEP_BYTES && number.within < u128::MAX {
+            return Ok(Some(Verified { next: ValueNumber { within: number.within + 1, ..number }, sum }));
         }
     }
 

@@ -60,6 +60,21 @@ fn a_start_skips_a_damaged_value_until_the_damage_is_found() {
 }
 
 #[test]
+fn values_from_after_a_restore_are_skipped_and_verified_too() {
+    let key = |number: u128| Bytes::from([crate::LARGE_PREFIX, &[0, 6, 99, 1], &number.to_be_bytes()].concat());
+    let dir = filled();
+    let store = start(dir.path()).unwrap();
+    save(&store, GROUP, 3, vec![(key(1), Some(value(STEP_BYTES, 1))), (key(2), Some(value(10_000, 2)))]);
+    assert_eq!([step(&store).unwrap(), step(&store).unwrap()], [true, false]);
+    store.close();
+
+    remove_chunk(dir.path(), &key(2), 1);
+    let store = start(dir.path()).unwrap();
+    assert!(step(&store).unwrap());
+    assert!(matches!(step(&store), Err(StateError::Damaged { .. })));
+}
+
+#[test]
 fn damage_that_the_pass_of_a_lone_node_finds_stops_neither_it_nor_its_next_start() {
     let dir = filled();
     remove_chunk(dir.path(), &value_key(2), 1);
@@ -155,7 +170,7 @@ async fn the_pass_begins_late_pauses_between_steps_and_repeats() {
     let mut positions = Vec::new();
     for pause in [FIRST_PASS_AFTER - STEP_PAUSE / 2, STEP_PAUSE, STEP_PAUSE, PASS_PAUSE, STEP_PAUSE] {
         sleep(pause).await;
-        positions.push(header(&store).verified.next);
+        positions.push(header(&store).verified.next.within);
     }
     assert_eq!(positions, [0, 11, 0, 0, 11]);
 }
@@ -170,7 +185,7 @@ async fn a_missed_value_starts_a_pass_but_not_within_the_minimum_pause() {
     for pause in [STEP_PAUSE / 2, STEP_PAUSE, STEP_PAUSE, PASS_PAUSE_MIN] {
         assert_eq!(store.read_expected(GROUP, &value_key(9)).unwrap(), None);
         sleep(pause).await;
-        positions.push(header(&store).verified.next);
+        positions.push(header(&store).verified.next.within);
     }
     assert_eq!(positions, [11, 0, 0, 11]);
 }
