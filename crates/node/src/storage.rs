@@ -4,6 +4,7 @@ pub mod archives;
 pub mod backup;
 pub mod checkpoints;
 pub mod files;
+pub mod new_history;
 pub mod refill;
 pub mod restore;
 pub mod scrub;

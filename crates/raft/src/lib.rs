@@ -36,6 +36,7 @@ mod ids;
 mod inspection;
 mod leadership;
 mod log;
+mod log_jump;
 mod memory;
 mod node;
 mod offline_reader;

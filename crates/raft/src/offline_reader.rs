@@ -25,8 +25,8 @@ pub struct Position {
 /// The data directory of a stopped node, locked by this process.
 pub struct Stopped {
     data_dir: DataDir,
-    log: Option<Log>,
-    state: Option<StateStore>,
+    pub(crate) log: Option<Log>,
+    pub(crate) state: Option<StateStore>,
     replicas: BTreeMap<GroupId, Stored>,
     histories: BTreeMap<GroupId, History>,
     faults: Vec<String>,
@@ -129,7 +129,7 @@ impl Stopped {
         self.replicas.get(&group).is_some_and(|stored| stored.checkpoint.is_some())
     }
 
-    fn dir(&self) -> &PathBuf {
+    pub(crate) fn dir(&self) -> &PathBuf {
         &self.data_dir.path
     }
 

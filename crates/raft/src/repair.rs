@@ -12,7 +12,7 @@ use crate::log::{self, Log, LogError};
 use crate::open_error::advice;
 use crate::settings::Sizes;
 use crate::state::{self, Scope, StateError, StateStore};
-use crate::{GroupId, OpenError, formats};
+use crate::{GroupId, OpenError, formats, log_jump};
 
 /// A report for the operator of the data that a repair discarded.
 #[derive(Debug)]
@@ -59,6 +59,7 @@ fn repair_log(data_dir: &DataDir, loss: &mut Loss) -> Result<Log, OpenError> {
     let settings = || disk::log_settings(Sizes::default(), data_dir);
     match Log::open(settings()) {
         Err(LogError::Damaged { .. }) => {
+            log_jump::mark_entries_lost(&data_dir.path)?;
             let copy = free_name(&data_dir.path, "log.damaged");
             let report = log::accept_loss(settings(), &copy).map_err(|error| disk::log_error(error, ""))?;
             loss.lost.push(report.to_string());

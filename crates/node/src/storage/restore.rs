@@ -23,7 +23,7 @@ use crate::membership::{META, raft_id};
 use crate::storage::backup::{
     ArchiveChunk, BackupError, BackupHeader, BackupReader, BackupSection, Contents, GroupHeader, name_of,
 };
-use crate::storage::{archives, files};
+use crate::storage::{archives, files, new_history};
 
 /// The subdirectory of the data directory in which a restore builds its files, before it moves them into place.
 const UNFINISHED: &str = "restoring";
@@ -132,7 +132,7 @@ fn fill(
         if group == META {
             meta = Some((index, pairs.collect::<Result<Vec<_>, _>>()?));
         } else {
-            built.put(group, index, pairs)?;
+            built.put(group, new_history::continuation(index), pairs)?;
         }
     }
     let (index, records) = meta.ok_or_else(|| unreadable(META, &"they are missing"))?;

@@ -19,7 +19,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use conclave_config::Need;
 use conclave_node::membership;
-use conclave_node::storage::archives;
+use conclave_node::storage::{archives, new_history};
 
 use crate::admin::call::{CliError, obey, obtain};
 use crate::admin::cluster::{ClusterHealth, Upgraded};
@@ -184,6 +184,10 @@ fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> R
     // `stopped` locks the data directory, so that the node cannot start while its archives are changed.
     let stopped = conclave_raft::Stopped::open(&membership::raft_dir(&dir)).map_err(|error| failed(&error))?;
     let lost = archives::accept_loss(&dir, loss.as_ref().map(|_| &stopped)).map_err(|error| failed(&error))?;
+    if loss.is_some() {
+        new_history::begin_after_loss(&dir, stopped).map_err(CliError::Refused)?;
+    }
+
     match loss {
         Some(loss) if lost.is_empty() || !loss.lost.is_empty() => loss.to_string().lines().try_for_each(|line| say(out, line))?,
         None if lost.is_empty() => say(out, "The archives are intact; nothing was discarded.")?,

@@ -16,7 +16,7 @@ mod contents;
 mod destination;
 mod files;
 mod reader;
-mod replay;
+pub(super) mod replay;
 mod rooms;
 mod salvage;
 #[cfg(test)]

@@ -8,7 +8,7 @@ use conclave_raft::{GroupId, Pair, Stopped};
 use conclave_xmpp::Timestamp;
 
 /// A replica's state with all its entries applied.
-pub(super) struct Replayed<S> {
+pub(crate) struct Replayed<S> {
     pub state: S,
     /// The index of the last applied entry.
     pub index: u64,
@@ -29,7 +29,7 @@ pub(super) fn meta(stopped: &Stopped, group: GroupId) -> Result<Replayed<Meta>, 
     Ok(Replayed { state, index })
 }
 
-pub(super) struct ReplayedShard {
+pub(crate) struct ReplayedShard {
     pub applied: Replayed<Shard>,
     /// All records of the state, with the large values from the replica's disk.
     pub records: Box<dyn Iterator<Item = std::io::Result<Pair>>>,
@@ -39,7 +39,7 @@ pub(super) struct ReplayedShard {
     pub archived: Vec<Archived>,
 }
 
-pub(super) fn shard(stopped: &Stopped, group: GroupId) -> Result<ReplayedShard, String> {
+pub(crate) fn shard(stopped: &Stopped, group: GroupId) -> Result<ReplayedShard, String> {
     let (checkpoint, pairs) = stopped.checkpoint(group).map_err(|error| error.to_string())?;
     let mut state = Shard::read(checkpoint, &pairs).map_err(|cause| cause.to_string())?;
     drop(pairs);

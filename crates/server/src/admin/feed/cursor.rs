@@ -180,9 +180,12 @@ mod tests {
     }
 
     #[test]
-    fn the_most_shards_with_a_trillion_events_each_fit_into_a_request() {
-        let cursor = ShardCursor { number: 1 << 40, index: 1 << 40, part: 500_000, time: Timestamp(1 << 41), is_stored: true };
-        let text = FeedCursor { turn: 1023, shards: vec![Some(cursor); 1024] }.encode(ORIGIN);
-        assert!(text.len() <= CURSOR_CHARS_MAX, "{}", text.len());
+    fn the_most_shards_with_billions_of_events_each_fit_into_a_request() {
+        let old = ShardCursor { number: 1 << 40, index: 1 << 40, part: 500_000, time: Timestamp(1 << 41), is_stored: true };
+        let restored = ShardCursor { number: 1 << 34, index: 1 << 52, part: 8_000, ..old };
+        for cursor in [old, restored] {
+            let text = FeedCursor { turn: 1023, shards: vec![Some(cursor); 1024] }.encode(ORIGIN);
+            assert!(text.len() <= CURSOR_CHARS_MAX, "{}", text.len());
+        }
     }
 }
