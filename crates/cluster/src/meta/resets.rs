@@ -1,12 +1,10 @@
 //! A reset is an invitation for an existing account. One entry spends it, sets the password, and raises `Account::resets`.
 
-use std::sync::Arc;
-
 use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest};
 use conclave_xmpp::{BareJid, Credentials};
 
 use super::decide::Decided;
-use super::{AccountInvitation, InvitationKind, Meta, MetaChange};
+use super::{AccountInvitation, Meta, MetaChange};
 
 /// A session's change of its own account (XEP-0077).
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -58,10 +56,5 @@ impl Meta {
             Some(credentials) => AccountRequest::SetPassword(account.clone(), credentials.clone()),
             None => AccountRequest::Delete(account.clone()),
         })
-    }
-
-    /// A reset in a backup may have been used since, and must not open the account a second time.
-    pub(super) fn drop_resets(&mut self) {
-        Arc::make_mut(&mut self.invitations).retain(|_, invitation| invitation.kind != InvitationKind::Reset);
     }
 }

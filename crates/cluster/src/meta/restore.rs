@@ -54,8 +54,9 @@ impl Meta {
             // Meta waits for only one node to register before it places the shards that the backup lacks.
             wait_for: 1,
             authority: Some(new.authority),
-            // They may have ended since the backup.
+            // These may have been ended, used or withdrawn since the backup.
             console_logins: Default::default(),
+            invitations: Default::default(),
             last_node: node,
             nodes: [(node, NodeEntry::invited(new.peer))].into(),
             meta_voters: vec![node],
@@ -63,7 +64,6 @@ impl Meta {
             last_backup: backed_up,
             ..self
         };
-        meta.drop_resets();
 
         // An account may have been deleted during the backup. It then still exists in meta, but the shards refuse its generation.
         // To make it usable again, raise all accounts to the highest generation in the shards.

@@ -44,6 +44,9 @@ pub struct Restored {
     authority: Authority,
     pub head: BackupHeader,
     pub contents: Contents,
+    /// The names of the API tokens. Like the console admins, they may have been revoked after the backup.
+    pub api_tokens: Vec<String>,
+    pub console_admins: Vec<String>,
 }
 
 /// Why a restore failed. A failed restore leaves the data directory unchanged.
@@ -151,7 +154,11 @@ fn fill(
     let records = meta.records().into_iter().map(|(key, value)| Ok::<Pair, RestoreError>((key.into(), value.into())));
     built.put(META, index, records)?;
     built.finish(&cluster, raft_id(node))?;
-    Ok(Restored { node, cluster, authority, head, contents })
+
+    let api_tokens = meta.api_tokens().keys().cloned().collect();
+    let admins = meta.accounts().after(None).filter(|account| meta.is_console_admin(account));
+    let console_admins = admins.map(ToString::to_string).collect();
+    Ok(Restored { node, cluster, authority, head, contents, api_tokens, console_admins })
 }
 
 /// Appends a chunk of records from the backup to its shard's archive. The shard's first chunk opens the archive.

@@ -47,7 +47,7 @@ const PICTURE: &str = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAIAAACQd1PeAAAADElEQVR42
 fn what_released_versions_have_stored_still_opens() {
     let (mut opened, mut restored) = (0, 0);
     for release in unpack_all(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released")) {
-        let check = |c2s: SocketAddr, web: SocketAddr, node: &Path| {
+        let check = |c2s: SocketAddr, web: SocketAddr, node: &Path, is_restored: bool| {
             let commit = release.commit.as_str();
             check_room(c2s);
             if WITHOUT_MEDIA.contains(&commit) {
@@ -80,7 +80,7 @@ fn what_released_versions_have_stored_still_opens() {
             }
             check_events_and_guard(c2s, node);
             if commit != WITHOUT_GROUPS {
-                check_admin_invitation_and_token(node);
+                check_admin_invitation_and_token(node, is_restored);
                 check_group(c2s, node);
             }
         };
@@ -91,11 +91,11 @@ fn what_released_versions_have_stored_still_opens() {
             if path.is_dir() {
                 fs::rename(&path, dir.path()).unwrap();
                 let server = DevServer::start_in(dir, name.rsplit_once("nodes").unwrap().1.parse().unwrap(), &[]);
-                check(server.c2s, server.web(1), &server.dev.node_dir(1));
+                check(server.c2s, server.web(1), &server.dev.node_dir(1), false);
                 opened += 1;
             } else {
                 let node = restore(&path, dir.path());
-                check(node.status().addresses.c2s[0], web(&node), &node.dir);
+                check(node.status().addresses.c2s[0], web(&node), &node.dir, true);
                 restored += 1;
             }
         }
@@ -226,16 +226,16 @@ fn check_events_and_guard(c2s: SocketAddr, node: &Path) {
     RawClient::after(c2s, 4, "user2", "guarded").ask(&join("stage", "Bruno"), "type='wait'");
 }
 
-fn check_admin_invitation_and_token(node: &Path) {
+fn check_admin_invitation_and_token(node: &Path, is_restored: bool) {
     let meta = meta_of(node);
     let is_admin = |account| meta.accounts().get(&BareJid::parse(account).unwrap()).unwrap().is_admin;
     assert!(is_admin("warden@localhost") && !is_admin("editor@localhost"));
 
     // No command lists an invitation a week after the recording. At the time 0, none has expired.
     let apprentice = BareJid::parse("apprentice@localhost").ok();
-    let invited = meta.pending_invitations(0).find(|pending| pending.invitation.account == apprentice).unwrap();
-    assert!(invited.is_open);
-    assert_eq!(invited.invitation.teams, [1]);
+    let invited = meta.pending_invitations(0).find(|pending| pending.invitation.account == apprentice);
+    assert_eq!(invited.is_none(), is_restored, "only a restore ends the invitation");
+    assert!(invited.is_none_or(|invited| invited.is_open && invited.invitation.teams == [1]));
 
     let tokens = CONCLAVE.run(node, &["token", "list"]).success();
     assert!(tokens.contains("console: groups, operate, settings, announce;"), "{tokens}");

@@ -3,7 +3,8 @@
 use std::io::Write;
 use std::path::Path;
 
-use conclave_node::storage::restore;
+use conclave_node::storage::restore::{self, Restored};
+use conclave_xmpp::Timestamp;
 
 use super::check::{complain_of, summary};
 use super::{name_of, open, refused};
@@ -26,7 +27,9 @@ pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut i
         out,
         "{dir} is node {node} of the new cluster {cluster}, with {what}.{lost}\n\
          Start it with `conclave serve` and the domains {domain} and {service_domain}. Other nodes join with empty directories.\n\
-         Do not run any node of the old cluster again.",
+         Do not restore the backup on them, and do not run any node of the old cluster again.\n\n\
+         {access}",
+        access = access(&restored),
         dir = dir.display(),
         node = restored.node,
         cluster = restored.cluster,
@@ -35,4 +38,19 @@ pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut i
         service_domain = head.service_domain,
     )
     .map_err(CliError::Output)
+}
+
+/// A backup cannot know what was revoked after it, so the operator must check.
+fn access(restored: &Restored) -> String {
+    let listed = |names: &[String]| if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+    let made = Timestamp(restored.head.time.saturating_mul(1000));
+    let date = if restored.head.salvaged { "the salvaged directories".to_owned() } else { made.to_string() };
+    format!(
+        "Passwords, login tokens, room invitations, bans and memberships are as of {date}. Repeat any later revocation.\n\
+         All links that create an account or reset a password have ended. These have access:\n\
+         API tokens      {}\n\
+         console admins  {}",
+        listed(&restored.api_tokens),
+        listed(&restored.console_admins),
+    )
 }

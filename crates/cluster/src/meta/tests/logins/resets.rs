@@ -132,7 +132,7 @@ fn links_end_for_good_with_the_access_of_their_issuer() {
 }
 
 #[test]
-fn a_restore_drops_resets_and_keeps_invitations() {
+fn a_restore_drops_resets_and_invitations() {
     let mut site = Site::new();
     site.ask(reset(1, "user", None)).unwrap();
     site.invite(2, None, None).unwrap();
@@ -147,7 +147,7 @@ fn a_restore_drops_resets_and_keeps_invitations() {
         backed_up: 0,
     };
     let (restored, _) = Meta::read(&site.0.records()).unwrap().restored(new).unwrap();
-    assert_eq!([1, 2].map(|token| restored.open_invitation(&digest(token), 0).is_ok()), [false, true]);
+    assert_eq!([1, 2].map(|token| restored.open_invitation(&digest(token), 0).is_ok()), [false, false]);
 }
 
 #[test]
