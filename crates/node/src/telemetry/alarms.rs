@@ -54,11 +54,13 @@ pub enum Alarm {
     PeerRefused,
     /// Another node has applied entries that contradict those of this node, and has not been removed.
     TwoHistories,
+    /// A seed belongs to another cluster.
+    OtherCluster,
     /// Client connections use all the file descriptors that the node allows them.
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 28] = [
+const NAMES: [(Alarm, &str); 30] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::DiskStalled, "disk_stalled"),
     (Alarm::CheckpointSlow, "checkpoint_slow"),
@@ -87,6 +89,7 @@ const NAMES: [(Alarm, &str); 28] = [
     (Alarm::LinkUnsteady, "link_unsteady"),
     (Alarm::PeerRefused, "peer_refused"),
     (Alarm::TwoHistories, "two_histories"),
+    (Alarm::OtherCluster, "other_cluster"),
     (Alarm::OpenFiles, "open_files"),
 ];
 

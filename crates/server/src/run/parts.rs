@@ -119,6 +119,7 @@ pub(super) async fn start(
         probes.clone().run(cluster.clone(), metrics.commit_seconds.clone(), archives.clone()),
     );
     probes.compared().await;
+    cluster.watch_seeds(metrics.alarms.clone()).await;
     let sessions = Arc::new(clients::session_table(&settings.limits, cluster.me().borrow().node, metrics.clone()));
     let accounts = Arc::new(AccountStore::new(cluster.clone(), settings.domain.clone(), settings.password_iterations));
     let (bounces, bounced) = mpsc::channel(BOUNCES_MAX);

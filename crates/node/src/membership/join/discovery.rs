@@ -35,8 +35,7 @@ pub(in crate::membership) async fn seek(
     let mut said = String::new();
     loop {
         let secrets = Secrets::read(&entering.secret_file)?;
-        let asked = entering.seeds.iter().map(|seed| async { (seed.clone(), who(seed, &secrets).await) });
-        let answers: BTreeMap<String, SeedReply> = join_all(asked).await.into_iter().collect();
+        let answers = ask_seeds(&entering.seeds, &secrets).await;
         let why = match forming.next(&answers) {
             FormationStep::Found => {
                 info!(name: "cluster_founded", "all seeds are new: this node is creating the cluster");
@@ -63,6 +62,12 @@ pub(in crate::membership) async fn seek(
         waits(why);
         sleep(AGAIN).await;
     }
+}
+
+/// Asks each seed which cluster it belongs to.
+pub(super) async fn ask_seeds(seeds: &[String], secrets: &Secrets) -> BTreeMap<String, SeedReply> {
+    let asked = seeds.iter().map(|seed| async { (seed.clone(), who(seed, secrets).await) });
+    join_all(asked).await.into_iter().collect()
 }
 
 async fn who(seed: &str, secrets: &Secrets) -> SeedReply {

@@ -11,6 +11,7 @@ mod rediscovery;
 mod secret;
 #[cfg(test)]
 mod tests;
+mod twins;
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,7 @@
 //! Nodes that form a cluster by themselves, on loopback.
 
 mod moving;
+mod twins;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;

@@ -124,6 +124,9 @@ impl Health {
         if node.cluster.meta().borrow().nodes().get(&me).is_some_and(|entry| entry.draining) {
             return Err("this node is being drained".to_owned());
         }
+        if node.cluster.is_lone_twin(&node.metrics.alarms) {
+            return Err("this node is alone, and a seed belongs to another cluster; see `conclave cluster status`".to_owned());
+        }
         if !self.has_caught_up.load(Ordering::Relaxed) {
             return Err("the replicas on this node are catching up".to_owned());
         }
