@@ -12,13 +12,15 @@ const LENGTH_BYTES: usize = 4;
 const DIGEST_BYTES: usize = 32;
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| {
-    let mut backup = input.to_vec();
-    repair_checksums(&mut backup);
-    let _ = read(&backup);
+    for are_chained in [true, false] {
+        let mut backup = input.to_vec();
+        repair_checksums(&mut backup, are_chained);
+        let _ = read(&backup);
+    }
 });
 
-/// Without this, the reader would refuse every mutation before it decodes anything.
-fn repair_checksums(backup: &mut [u8]) -> Option<()> {
+/// Without this, the reader would refuse every mutation before it decodes anything. Up to format 2, checksums are chained.
+fn repair_checksums(backup: &mut [u8], are_chained: bool) -> Option<()> {
     let (magic, mut rest) = backup.split_at_mut_checked(MAGIC_BYTES)?;
     let mut digest = Sha256::new_with_prefix(magic);
 
@@ -29,7 +31,7 @@ fn repair_checksums(backup: &mut [u8]) -> Option<()> {
 
         let (checksum, after_checksum) = after_part.split_at_mut_checked(DIGEST_BYTES)?;
         checksum.copy_from_slice(&digest.clone().finalize());
-        digest.update(checksum);
+        digest = if are_chained { digest.chain_update(checksum) } else { Sha256::new() };
         rest = after_checksum;
     }
 }

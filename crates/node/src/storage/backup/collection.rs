@@ -81,6 +81,8 @@ pub async fn collect<W: Write + Send + 'static>(
     let shortage = destination.check(writer.written_bytes(), blobs.iter().map(|blob| blob.size).sum()).err();
     // The files come last, so that the states stay seconds apart.
     if let Some(uploads) = uploads.filter(|_| shortage.is_none()) {
+        // In the order of their slots, new files do not come between old ones, which a store can then deduplicate.
+        blobs.sort_unstable();
         for blob in blobs {
             writer =
                 files::write(writer, uploads, blob).await.map_err(|cause| format!("a file could not be written: {cause}"))?;

@@ -9,7 +9,10 @@ use conclave_cluster::shard::stored_files::file_in;
 use conclave_raft::GroupId;
 use conclave_xmpp::Feature;
 
-use super::{ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FORMAT_WITHOUT_ARCHIVES, FilePiece, META, wire};
+use super::{
+    ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FORMAT_WITH_CHAINED_CHECKSUMS, FORMAT_WITHOUT_ARCHIVES,
+    FilePiece, META, wire,
+};
 
 /// Describes the cluster that was backed up, and the program that wrote the backup.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -69,7 +72,13 @@ impl BackupHeader {
     pub(super) fn to_wire(&self) -> wire::Head {
         let BackupHeader { version, feature_level, time, cluster, domain, service_domain, shards, salvaged } = self.clone();
         let shards = shards.into();
-        let format = if Feature::Archives.exists_at(feature_level) { FORMAT } else { FORMAT_WITHOUT_ARCHIVES };
+        let format = if Feature::SeparateBackupHashes.exists_at(feature_level) {
+            FORMAT
+        } else if Feature::Archives.exists_at(feature_level) {
+            FORMAT_WITH_CHAINED_CHECKSUMS
+        } else {
+            FORMAT_WITHOUT_ARCHIVES
+        };
         wire::Head { format, version, feature_level, time, cluster, domain, service_domain, shards, salvaged }
     }
 

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! writer, reader    the file, part by part; each part's checksum is verified first
+//! checksums         what those cover in each format
 //! contents          what is in a backup, in numbers
 //! collection, files a backup of a running cluster, from the leaders of all groups
 //! destination       whether the uploaded files fit where the backup goes
@@ -11,6 +12,7 @@
 //!
 //! `storage::restore` makes a backup the first node of a new cluster.
 
+mod checksums;
 mod collection;
 mod contents;
 mod destination;
@@ -46,7 +48,10 @@ mod wire {
 const MAGIC: [u8; 16] = *b"conclave backup\n";
 
 /// The highest backup format version that this program reads and writes.
-const FORMAT: u32 = 2;
+const FORMAT: u32 = 3;
+
+/// The last backup format version in which each checksum covers all bytes before it.
+const FORMAT_WITH_CHAINED_CHECKSUMS: u32 = 2;
 
 /// The backup format version for clusters without room archives. Versions of Conclave that predate archives can read it.
 const FORMAT_WITHOUT_ARCHIVES: u32 = 1;

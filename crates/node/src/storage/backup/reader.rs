@@ -8,15 +8,15 @@ use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_files::Blob;
 use conclave_raft::{GroupId, Pair};
 use prost::Message;
-use sha2::{Digest, Sha256};
 
+use super::checksums::Checksums;
 use super::contents::BackupHeader;
 use super::{BackupError, DIGEST_BYTES, FORMAT, MAGIC, META, PART_BYTES_MAX, name_of, wire};
 use wire::part::Part;
 
 pub struct BackupReader<R> {
     from: R,
-    digest: Sha256,
+    checksums: Checksums,
     /// The name of the part of the backup that is being read, for error messages.
     place: String,
     groups: u32,
@@ -61,7 +61,7 @@ impl<R: Read> BackupReader<R> {
     /// # Errors
     /// The input is not a backup, or this version cannot read it.
     pub fn open(from: R) -> Result<(BackupHeader, BackupReader<R>), BackupError> {
-        let mut reader = BackupReader { from, digest: Sha256::new(), place: "its header".to_owned(), groups: 0 };
+        let mut reader = BackupReader { from, checksums: Checksums::new(), place: "its header".to_owned(), groups: 0 };
         let magic = reader.read(MAGIC.len()).map_err(|error| match error {
             BackupError::Cut { .. } => BackupError::Strange,
             other => other,
@@ -73,12 +73,15 @@ impl<R: Read> BackupReader<R> {
         if head.format > FORMAT || head.feature_level > FEATURE_LEVEL {
             return Err(BackupError::Newer { version: head.version });
         }
+        reader.checksums.follow_format(head.format);
+
         let head = BackupHeader::from_wire(head).ok_or_else(|| reader.damaged("it has too many shards"))?;
         Ok((head, reader))
     }
 
     /// Reads the next section; `None` at the end of a complete backup.
     pub fn next_section(&mut self) -> Result<Option<BackupSection>, BackupError> {
+        let whole = self.checksums.of_whole();
         match self.part()? {
             Part::Records(wire::Records { group, records, lacks }) if group > META.0 => {
                 self.place = name_of(GroupId(group));
@@ -98,8 +101,12 @@ impl<R: Read> BackupReader<R> {
                 let blob = blob.ok_or_else(|| self.damaged("a piece belongs to no valid file"))?;
                 Ok(Some(BackupSection::File(FilePiece { blob, offset, bytes })))
             }
-            Part::End(wire::End { groups }) if groups == self.groups => Ok(None),
-            Part::End(_) => Err(self.damaged("the next group is missing")),
+            Part::End(end) if end.groups != self.groups => Err(self.damaged("the next group is missing")),
+            Part::End(end) if end.hash != whole => Err(BackupError::Damaged {
+                place: "the sequence of its parts".to_owned(),
+                reason: "some are missing, repeated or out of order".to_owned(),
+            }),
+            Part::End(_) => Ok(None),
             _ => Err(self.damaged("its parts are out of order")),
         }
     }
@@ -151,13 +158,12 @@ impl<R: Read> BackupReader<R> {
     fn part(&mut self) -> Result<Part, BackupError> {
         let mut length = [0; 4];
         length.copy_from_slice(&self.read(4)?);
-        let length = u32::from_be_bytes(length) as usize;
-        if length > PART_BYTES_MAX {
+        let bytes = u32::from_be_bytes(length) as usize;
+        if bytes > PART_BYTES_MAX {
             return Err(self.damaged("a part exceeds the maximum length"));
         }
-        let part = self.read(length)?;
-        let digest = self.digest.clone().finalize();
-        if self.read(DIGEST_BYTES)? != digest[..] {
+        let part = self.read(bytes)?;
+        if self.read(DIGEST_BYTES)? != self.checksums.add(length, &part) {
             return Err(self.damaged("checksum mismatch"));
         }
         let part = wire::Part::decode(Bytes::from(part)).ok().and_then(|part| part.part);
@@ -174,7 +180,6 @@ impl<R: Read> BackupReader<R> {
         if read.len() < bytes {
             return Err(BackupError::Cut { place: self.place.clone() });
         }
-        self.digest.update(&read);
         Ok(read)
     }
 

@@ -4,13 +4,15 @@ use std::io;
 
 use bytes::Bytes;
 use conclave_raft::{GroupId, Pair, ProgressCounter};
+use conclave_xmpp::Feature;
+use sha2::{Digest, Sha256};
 
 use super::*;
 
 fn head() -> BackupHeader {
     BackupHeader {
         version: "9.8.7".to_owned(),
-        feature_level: 1,
+        feature_level: Feature::SeparateBackupHashes.level(),
         time: 5,
         cluster: "c".to_owned(),
         domain: "example.org".to_owned(),
@@ -63,7 +65,13 @@ fn what_is_written_is_read() {
 
 #[test]
 fn every_flipped_bit_and_every_cut_is_found() {
-    let whole = written(&head());
+    for feature_level in [1, head().feature_level] {
+        assert_faults_are_found(written(&BackupHeader { feature_level, ..head() }));
+    }
+}
+
+fn assert_faults_are_found(whole: Vec<u8>) {
+    read(&whole).unwrap();
     let places = (0..whole.len()).filter(|at| *at < 1000 || at % 997 == 0 || *at > whole.len() - 200);
     for at in places {
         let mut bytes = whole.clone();
@@ -74,6 +82,60 @@ fn every_flipped_bit_and_every_cut_is_found() {
     let mut longer = whole.clone();
     longer.push(0);
     assert_eq!(said(&longer), "is damaged in its end: unexpected data follows the end marker. Use another backup");
+}
+
+/// The magic bytes, and then each part with its length and checksum.
+fn parts(backup: &[u8]) -> Vec<&[u8]> {
+    let (magic, mut rest) = backup.split_at(MAGIC.len());
+    let mut parts = vec![magic];
+    while let Some(length) = rest.first_chunk() {
+        let (part, after) = rest.split_at(4 + u32::from_be_bytes(*length) as usize + DIGEST_BYTES);
+        parts.push(part);
+        rest = after;
+    }
+    parts
+}
+
+#[test]
+fn every_missing_repeated_or_swapped_part_is_found() {
+    let whole = written(&head());
+    let parts = parts(&whole);
+    for at in 1..parts.len() {
+        let [mut missing, mut repeated, mut swapped] = [(); 3].map(|()| parts.clone());
+        missing.remove(at);
+        repeated.insert(at, parts[at]);
+        swapped.swap(at - 1, at);
+        assert!([missing, repeated, swapped].iter().all(|changed| read(&changed.concat()).is_err()), "part {at}");
+    }
+}
+
+#[test]
+fn an_old_program_can_verify_each_header_and_all_parts_of_its_own_levels() {
+    let is_chained = |bytes: &[u8]| {
+        let (before, checksum) = bytes.split_at(bytes.len() - DIGEST_BYTES);
+        Sha256::digest(before)[..] == *checksum
+    };
+    assert!(is_chained(&parts(&written(&head()))[..2].concat()));
+
+    let old = BackupHeader { feature_level: head().feature_level - 1, ..head() };
+    assert_eq!([old.to_wire().format, head().to_wire().format], [2, 3]);
+    assert!(is_chained(&written(&old)));
+}
+
+#[test]
+fn a_later_backup_repeats_the_parts_between_the_expired_and_the_new_messages() {
+    let backup = |time, indexes: std::ops::Range<u64>, batch| {
+        let mut writer = Writer::begin(Vec::new(), &BackupHeader { time, ..head() }).unwrap();
+        let records = Vec::from_iter(indexes.map(|index| Record { index, body: vec![6; 1000], ..Record::default() }));
+        records.chunks(batch).for_each(|records| writer.archive(GroupId(2), records.to_vec(), None).unwrap());
+        writer.end().unwrap()
+    };
+    let earlier = backup(1, 0..5000, 100);
+    let later = backup(2, 33..5050, 777);
+
+    let known = parts(&earlier);
+    let new_bytes: usize = parts(&later).into_iter().filter(|part| !known.contains(part)).map(<[u8]>::len).sum();
+    assert!(new_bytes < later.len() / 10, "{new_bytes} of {}", later.len());
 }
 
 fn said(bytes: &[u8]) -> String {
