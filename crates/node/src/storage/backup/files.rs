@@ -1,23 +1,30 @@
 //! Adds the uploaded files on the nodes' disks to a backup.
 
-use std::io::{self, ErrorKind, Write};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read, Write};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use conclave_cluster::shard::stored_files::file_in;
-use conclave_files::Blob;
-use conclave_raft::GroupState;
+use conclave_files::{Blob, PIECE_BYTES};
+use conclave_raft::{GroupState, Pair};
+use sha2::{Digest, Sha256};
 
 use super::collection::blocking;
 use super::{FilePiece, Writer};
-use crate::storage::files::{Download, Files, blob_on_disk};
+use crate::storage::files::{DIR, Download, Files, blob_on_disk};
 
 /// How often a file is read at most: each of the three copies may be damaged.
 const ATTEMPTS_MAX: usize = 3;
 
 /// The blobs that a shard's state names.
 pub(super) fn blobs_in(shard: u16, state: &GroupState) -> io::Result<Vec<Blob>> {
-    let blob = |key: &[u8], value: &[u8]| blob_on_disk(shard, &file_in(key, value)?.1);
-    state.pairs().filter_map(|pair| pair.map(|(key, value)| blob(&key, &value)).transpose()).collect()
+    state.pairs().filter_map(|pair| pair.map(|pair| blob_in(shard, &pair)).transpose()).collect()
+}
+
+/// The blob that a record of a shard's state names, if any.
+pub(super) fn blob_in(shard: u16, (key, value): &Pair) -> Option<Blob> {
+    blob_on_disk(shard, &file_in(key, value)?.1)
 }
 
 /// Writes one file. If no node can give it, the backup goes on without it; its reader counts such files.
@@ -43,4 +50,76 @@ pub(super) async fn write<W: Write + Send + 'static>(
         }
     }
     Ok(writer)
+}
+
+/// Writes one file from the data directories of stopped nodes. Returns whether any has a copy with the right hash.
+pub(super) fn salvage(writer: &mut Writer<impl Write>, dirs: &[PathBuf], blob: Blob) -> io::Result<bool> {
+    for dir in dirs {
+        if write_if_intact(writer, &dir.join(DIR).join(blob.to_string()), blob)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Holds back the last piece of a damaged copy, so that a reader does not count it. Only a failed write is an error.
+fn write_if_intact(writer: &mut Writer<impl Write>, path: &Path, blob: Blob) -> io::Result<bool> {
+    let Ok(mut file) = File::open(path) else { return Ok(false) };
+    let mut hash = Sha256::new();
+
+    for offset in (0..blob.size).step_by(PIECE_BYTES) {
+        let end = blob.size.min(offset + PIECE_BYTES as u64);
+        let mut bytes = vec![0; (end - offset) as usize];
+        if file.read_exact(&mut bytes).is_err() {
+            return Ok(false);
+        }
+
+        hash.update(&bytes);
+        if end == blob.size && hash.clone().finalize()[..] != blob.hash {
+            return Ok(false);
+        }
+        writer.file(FilePiece { blob, offset, bytes: bytes.into() })?;
+    }
+    Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use conclave_files::restore_piece;
+
+    use super::super::tests::head;
+    use super::super::{BackupReader, BackupSection, Contents};
+    use super::*;
+
+    #[test]
+    fn a_salvage_takes_the_copy_with_the_right_hash() {
+        let intact = vec![7; 2 * PIECE_BYTES + 5];
+        let blob = Blob { size: intact.len() as u64, hash: Sha256::digest(&intact).into(), ..Blob::default() };
+        let flipped = [&[6], &intact[1..]].concat();
+
+        let root = tempfile::tempdir().unwrap();
+        for (name, bytes) in [("intact", &intact[..]), ("flipped", &flipped), ("cut", &intact[1..])] {
+            restore_piece(&root.path().join(name).join(DIR), blob, 0, bytes).unwrap();
+        }
+
+        for names in ["intact flipped", "absent flipped cut intact", "cut flipped absent"] {
+            let dirs: Vec<PathBuf> = names.split(' ').map(|name| root.path().join(name)).collect();
+            let mut writer = Writer::begin(Vec::new(), &head()).unwrap();
+            let is_salvaged = salvage(&mut writer, &dirs, blob).unwrap();
+            assert_eq!(is_salvaged, names.contains("intact"));
+
+            let backup = writer.end().unwrap();
+            let (_, mut reader) = BackupReader::open(&backup[..]).unwrap();
+            let restored = root.path().join(names).join(DIR);
+            let mut contents = Contents::default();
+            while let Some(BackupSection::File(piece)) = reader.next_section().unwrap() {
+                contents.count_piece(&piece);
+                restore_piece(&restored, blob, piece.offset, &piece.bytes).unwrap();
+            }
+            assert_eq!(contents.files, u64::from(is_salvaged), "{names}");
+            assert_eq!(fs::read(restored.join(blob.to_string())).unwrap() == intact, is_salvaged, "{names}");
+        }
+    }
 }

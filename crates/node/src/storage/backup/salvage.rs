@@ -12,7 +12,7 @@ use conclave_raft::{GroupId, OpenError, Stopped};
 use conclave_xmpp::Feature;
 
 use super::replay::{self, Replayed, ReplayedShard};
-use super::{BackupHeader, META, Writer, group_of, name_of};
+use super::{BackupHeader, META, Writer, files, group_of, name_of};
 use crate::membership::raft_dir;
 use crate::storage::archives::{Wipe, archive_dir, records_of};
 
@@ -67,6 +67,8 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
     let time = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let mut writer = Writer::begin(to, &BackupHeader::of(&meta, time, true))?;
     writer.group(META, index, replay::pairs(meta.records().into_iter()))?;
+
+    let mut blobs = BTreeSet::new();
     for shard in shards {
         let group = group_of(shard);
         match best(&found, group, say, replay::shard) {
@@ -80,9 +82,16 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
                         say(format!("{} is damaged; another directory may have the lost records", file.display()))
                     });
                 }
+                let records = records.inspect(|pair| blobs.extend(pair.iter().filter_map(|pair| files::blob_in(shard, pair))));
                 writer.group(group, index, records)?;
             }
             None => check_missing(&meta, without, [shard].into_iter())?,
+        }
+    }
+
+    for blob in blobs {
+        if !files::salvage(&mut writer, dirs, blob)? {
+            say(format!("the uploaded file {blob} is left out: none of these directories has an intact, readable copy"));
         }
     }
     writer.end()?;

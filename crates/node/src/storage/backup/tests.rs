@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::*;
 
-fn head() -> BackupHeader {
+pub(super) fn head() -> BackupHeader {
     BackupHeader {
         version: "9.8.7".to_owned(),
         feature_level: Feature::SeparateBackupHashes.level(),

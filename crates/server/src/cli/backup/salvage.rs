@@ -4,7 +4,6 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use conclave_node::storage::backup::{self, SalvageError};
-use conclave_node::storage::files;
 
 use super::output::Output;
 use super::{is_standard, refused};
@@ -29,12 +28,6 @@ pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut 
         }
         Err(error) => return Err(refused(format!("nothing was salvaged: {error}"))),
         Ok(()) => output.keep()?,
-    }
-    for uploads in dirs.iter().map(|dir| dir.join(files::DIR)).filter(|uploads| uploads.exists()) {
-        complain(&format!(
-            "the backup lacks the uploaded files: copy {} into the restored data directory before its node starts",
-            uploads.display()
-        ));
     }
     if is_standard(file) {
         return Ok(());

@@ -76,6 +76,5 @@ pub fn salvage(site: &mut Site, section: &Section) {
 
     site.run(FIRST, &section.script("backup salvage").with("/mnt/", "mnt/"));
     restore_first(site, &Section::find(&PAGES, "Restore a backup"), "salvaged.backup");
-    site.run(FIRST, &section.script("/files").with("/mnt/", "mnt/"));
     site.start(site.all());
 }
