@@ -35,6 +35,7 @@ mod proxies;
 mod push;
 mod released;
 mod removals;
+mod restores;
 mod returning;
 mod rolling;
 mod scrub;
