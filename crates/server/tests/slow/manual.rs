@@ -81,6 +81,8 @@ const BACKUPS: &[Procedure] = &[
     Procedure("Destroy a room", rooms::destroy),
     Procedure("Backups", backups::create),
     Procedure("Restore a backup", backups::restore),
+    Procedure("Hourly backups off the site", backups::send_to_restic),
+    Procedure("Restore from restic", backups::restore_from_restic),
     Procedure("Several disks are lost", backups::salvage),
 ];
 

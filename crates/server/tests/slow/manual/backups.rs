@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::page::{self, Section};
+use super::page::{self, Script, Section};
 use super::site::{META, Site};
 use super::{PAGES, outages};
 
@@ -39,8 +39,37 @@ fn timer_job() -> String {
     script.replace("%%", "%").replace("$$", "$")
 }
 
+/// A shell does not look for a file without a slash in the working directory.
+fn with_local_environment(script: Script) -> Script {
+    script.with("/etc/conclave/restic.env", "./restic.env")
+}
+
+pub fn send_to_restic(site: &mut Site, section: &Section) {
+    let init = with_local_environment(section.script("restic init"));
+    site.run(FIRST, &init.with("sftp:backup@backup.example.org:conclave", "offsite RESTIC_CACHE_DIR=cache"));
+
+    let job = with_local_environment(section.script("cron.hourly")).with("/etc/cron.hourly/", "./");
+    assert_eq!(site.run(FIRST, &job), "", "cron mails any output");
+}
+
+/// The newest snapshot is half a backup.
+pub fn restore_from_restic(site: &mut Site, section: &Section) {
+    site.run(FIRST, "./conclave-backup");
+    site.run(FIRST, "sed 's,conclave backup create -,(head -c 999 conclave.backup; false),' conclave-backup > failing-job");
+    assert!(!site.attempt(FIRST, "bash failing-job").status.success());
+    assert!(site.run(FIRST, "rm conclave.backup; . ./restic.env; restic snapshots").contains("partial"));
+
+    site.run(FIRST, &with_local_environment(section.script("restic dump")).with("chown conclave", "chown $(id -u)"));
+    replace_cluster(site, &Section::find(&PAGES, "Restore a backup"));
+}
+
 pub fn restore(site: &mut Site, section: &Section) {
     site.run(FIRST, &Section::find(&PAGES, "Backups").script("backup check"));
+    replace_cluster(site, section);
+}
+
+/// Loses all disks, and restores `conclave.backup`.
+fn replace_cluster(site: &mut Site, section: &Section) {
     let old = site.status().cluster;
     for machine in &mut site.machines {
         machine.lose_disk();
