@@ -17,6 +17,8 @@ switch::bugs! {
         CapacityIgnored = "capacity-ignored",
         /// Planted bug: a checkpoint does not wait until the archive is on disk.
         CheckpointAhead = "checkpoint-ahead",
+        /// Planted bug: a node has no ceiling, so restores, fetches and new replicas evict.
+        CopiesEvict = "copies-evict",
         /// Planted bug: a repair takes nothing from a peer's damaged segment, and replicas never compare their archives.
         DamagedCopiesIgnored = "damaged-copies-ignored",
         /// Planted bug: an uploaded file stays only on the node that took it.
@@ -25,6 +27,8 @@ switch::bugs! {
         GoesUnscrubbed = "goes-unscrubbed",
         /// Planted bug: a client's archive queries do not wait for space in its outbound queue.
         PageTorn = "page-torn",
+        /// Planted bug: after a restore, new messages get the log indexes of undone ones.
+        RestoreReusesIndexes = "restore-reuses-indexes",
         /// Planted bug: a node with a low score keeps its homes, and stays ready.
         ScoresIgnored = "scores-ignored",
         /// Planted bug: a replica counts as whole although it lacks archived messages or files.

@@ -9,6 +9,7 @@ use conclave_raft::{GroupId, Stopped};
 use super::archives::{archive_dir, records_of, repeat_wipes};
 use super::backup::name_of;
 use super::backup::replay::{self, Replayed, ReplayedShard};
+use crate::planted::{self, Bug};
 use crate::ticks;
 
 /// How many entries the log skips if the clock is of no use. A shard with 100 entries a second writes fewer in a year.
@@ -16,6 +17,9 @@ const JUMP_ENTRIES: u64 = 1 << 32;
 
 /// The index after which a shard's log continues, if `last` is the last entry that stays.
 pub(super) fn continuation(last: u64) -> u64 {
+    if planted::is(Bug::RestoreReusesIndexes) {
+        return last;
+    }
     continuation_at(last, ticks::wall_clock().0.saturating_mul(1000))
 }
 

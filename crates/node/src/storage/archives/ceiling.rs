@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tracing::warn;
 
+use crate::planted::{self, Bug};
+
 /// The file has the ceiling and the setting, in decimal bytes. Any other content keeps all that the archives hold at the start.
 const FILE: &str = "ceiling";
 
@@ -94,7 +96,7 @@ impl Ceiling {
     }
 
     fn set(&mut self, bytes: Option<u64>) {
-        self.bytes = bytes.filter(|bytes| *bytes > self.setting);
+        self.bytes = bytes.filter(|bytes| *bytes > self.setting && !planted::is(Bug::CopiesEvict));
         self.published.store(self.bytes.unwrap_or(0), Ordering::Relaxed);
 
         let wanted = self.bytes.map(|bytes| Stored { bytes, setting: self.setting });
