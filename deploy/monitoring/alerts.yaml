@@ -282,6 +282,15 @@ groups:
           description: >-
             Look at the timer or the job that runs `conclave backup create`. A cluster that never had a backup raises no alert.
 
+      - alert: ConclaveDataUnverified
+        expr: time() - (conclave_verified_timestamp_seconds > 0) > 21 * 86400
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has data that has not been verified for three weeks"
+          description: >-
+            Run `conclave cluster verify`. It names what the node cannot read, compare or repair.
+
       - alert: ConclaveBackupIncomplete
         expr: max by (namespace, job) (conclave_alarm{alarm="backup_incomplete"}) == 1
         for: 5m

@@ -193,6 +193,12 @@ impl Metrics {
         self.samples.add_gauge("backup_timestamp", help, Some(Unit::Seconds), Box::new(last));
     }
 
+    /// Sets the function that returns since when all data of this node has been verified, in Unix seconds.
+    pub fn register_scrub(&self, since: impl Fn() -> Option<u64> + Send + Sync + 'static) {
+        let help = "Start of the oldest among the last scrubs of this node's replicas, in seconds since the Unix epoch; 0 if one has had none";
+        self.samples.add_gauge("verified_timestamp", help, Some(Unit::Seconds), Box::new(move || since().or(Some(0))));
+    }
+
     /// Sets the functions that return the cluster's feature level, and the highest level that all its nodes support.
     pub fn register_feature_levels(
         &self,

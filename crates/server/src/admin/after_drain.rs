@@ -21,7 +21,7 @@ impl ClusterStatus {
     /// Two drained nodes must not wait for each other forever. So a waiting node treats drained nodes with higher numbers as
     /// serving, and the node with the lowest number stops first.
     pub fn after_drain(&self, node: u32, when_safe: bool) -> AfterDrain {
-        if !self.nodes.iter().any(|line| line.node != node && line.stands == NodeStands::Serving) {
+        if !self.nodes.iter().any(|line| line.node != node && line.serves()) {
             return AfterDrain::NobodyServes;
         }
         let is_drained = |stands| matches!(stands, NodeStands::Draining | NodeStands::Drained);
@@ -40,7 +40,7 @@ impl ClusterStatus {
     /// Names the groups that serve clients now, but would lose their quorum while `node` restarts; `None` if there are none.
     /// Other drained nodes still count towards a quorum.
     pub(super) fn paused_by_restart(&self, node: u32) -> Option<String> {
-        self.nodes.iter().find(|line| line.stands == NodeStands::Serving)?;
+        self.nodes.iter().find(|line| line.serves())?;
         let stays = |voter: &&u32| **voter != node && self.nodes.iter().any(|line| line.node == **voter && !line.is_away());
         let pauses = |group: &&GroupLine| group.is_led() && group.voters.iter().filter(stays).count() * 2 <= group.voters.len();
         let groups: Vec<Option<u16>> = self.groups.iter().filter(pauses).map(|group| group.shard).collect();

@@ -2,6 +2,7 @@
 
 mod gray;
 mod health;
+mod moves;
 mod replicas;
 mod survival;
 #[cfg(test)]
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::http::api::schema::Health;
 pub use gray::ScoreFigures;
+pub use moves::{AwaitedMoves, MoveLine};
 pub use replicas::NodeProgress;
 pub use survival::Survival;
 pub use warnings::{day, utc};
@@ -67,6 +69,9 @@ pub struct ClusterStatus {
     /// The number of shards whose replicas are moving, or wait for a move.
     #[serde(default)]
     pub moves_pending: u32,
+    /// Those moves, by shard. A shard can have several, which are then in order.
+    #[serde(default)]
+    pub moves: Vec<MoveLine>,
     /// All nodes, by number.
     pub nodes: Vec<NodeLine>,
     /// Meta first, then the shards by number.
@@ -83,6 +88,10 @@ pub struct ClusterStatus {
     /// When the last backup was made, in Unix seconds. Null: meta has no record of a backup.
     #[serde(default)]
     pub last_backup: Option<u64>,
+    /// Since when all archives and uploaded files of the running nodes have been verified, in Unix seconds. Null: some replica
+    /// has not been yet.
+    #[serde(default)]
+    pub last_verified: Option<u64>,
     /// The node that has the streams to the host, to components and to other servers. Null if the cluster has no gateway.
     #[serde(default)]
     #[schemars(with = "Option<u64>")]
@@ -147,6 +156,9 @@ pub struct NodeLine {
     /// Whether it is down, and its outage has been long enough for a repair.
     #[serde(default)]
     pub absent: bool,
+    /// Whether it is being removed, but works like a member until its shards have moved.
+    #[serde(default)]
+    pub leaves_gradually: bool,
     /// Where it listens for clients.
     #[serde(default)]
     #[schemars(skip)]
@@ -193,6 +205,10 @@ pub struct NodeFigures {
     /// The node raises the alarm `disk_full` when fewer bytes than this are free. 0 if the node's version has no disk reserve.
     #[serde(default)]
     pub disk_reserve: u64,
+    /// The size in bytes above which the node evicts archived messages. Null unless copies have taken it beyond
+    /// `archive_bytes_max`.
+    #[serde(default)]
+    pub archive_ceiling: Option<u64>,
     /// How many uploaded files the node has yet to fetch from the others.
     #[serde(default)]
     pub files_missing: u64,
@@ -222,6 +238,16 @@ impl NodeLine {
         self.figures.as_ref()?.gateway.as_ref()
     }
 
+    /// Whether the node takes clients and homes.
+    pub fn serves(&self) -> bool {
+        self.stands == NodeStands::Serving || self.stands == NodeStands::Leaving && self.leaves_gradually
+    }
+
+    /// Whether the node has joined the cluster, and will stay in it.
+    pub fn is_member(&self) -> bool {
+        !matches!(self.stands, NodeStands::Invited | NodeStands::Leaving) && !self.leaves_gradually
+    }
+
     /// Whether the node is down or not responding.
     pub fn is_away(&self) -> bool {
         matches!(self.stands, NodeStands::Down | NodeStands::Silent)
@@ -241,6 +267,7 @@ impl NodeLine {
             zone: None,
             machine: None,
             absent: false,
+            leaves_gradually: false,
             figures: None,
             inventory: None,
         }
@@ -287,6 +314,9 @@ pub struct GroupLine {
     /// How far other replicas lag behind the leader, as the leader knows it. Replicas that have everything are left out.
     pub behind: Vec<Behind>,
 }
+
+/// A restore skips at least this many log indexes. A replica that lags further has no entry yet, and the figure says nothing.
+pub const LAG_OF_EMPTY_MIN: u64 = 1 << 32;
 
 /// A replica that lags behind its leader.
 #[derive(Clone, Copy, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]

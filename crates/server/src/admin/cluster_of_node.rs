@@ -3,16 +3,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use conclave_cluster::meta::{MetaRequest, NodeEntry, NodeState};
-use conclave_node::shards::inventory::NodeInventory;
+use conclave_cluster::meta::{Meta, MetaRequest, NodeCapacity, NodeEntry, NodeState};
+use conclave_node::membership::Cluster;
+use conclave_node::shards::inventory::{Inventories, NodeInventory};
+use conclave_node::shards::moves::{self, Capacities};
 use conclave_node::telemetry::about::EVENTS_MAX;
 use conclave_node::{Node, ticks};
 use conclave_raft::{Group, NodeId};
 use futures_util::future::join_all;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::PAUSE_MAX;
-use super::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, Upgraded};
+use super::cluster::{ClusterStatus, GroupLine, Membership, MoveLine, NodeFigures, NodeLine, NodeStands, Upgraded};
 use super::events::{self, NodeEvent};
 use super::node_states::{self, Gathered, handovers, witness};
 
@@ -99,19 +101,24 @@ pub(super) async fn cluster_status_now(node: &Node) -> ClusterStatus {
 }
 
 pub(super) async fn own_view(node: &Node) -> ClusterStatus {
-    let (gathered, mut inventories) = tokio::join!(gather_past_handovers(node), inventories(node));
+    let capacities = PromptCapacities(&node.inventories);
+    let (gathered, mut inventories, mut plan) =
+        tokio::join!(gather_past_handovers(node), inventories(node), moves::plan(&node.cluster, &capacities));
     let Gathered { groups: mut by_leaders, nodes: mut answered } = gathered;
     let me = node.cluster.me().borrow().node;
     answered.insert(me, Some(NodeFigures::of(node).await));
 
     let meta = node.cluster.meta().borrow().clone();
     let nodes = meta.nodes().iter().map(|(number, entry)| {
-        let line = node_line(*number, entry, answered.remove(number));
+        let line = node_line(*number, entry, &meta, answered.remove(number));
         // A node that has joined since the question has reported nothing, which is not the same as an older version.
         let inventory = inventories.remove(number).unwrap_or_else(|| Some(NodeInventory::default()));
         NodeLine { inventory: inventory.filter(|_| entry.runs()), ..line }
     });
-    let nodes = nodes.collect();
+    let nodes: Vec<NodeLine> = nodes.collect();
+
+    plan.moves.sort_by_key(|planned| planned.shard);
+    let moves = plan.moves.iter().map(|planned| MoveLine::of(planned, &nodes)).collect();
 
     let mut line = |shard: Option<u16>, group: Option<Group>, voters: Vec<u32>, home: Option<u32>| {
         let number = shard.map_or(0, |shard| u32::from(shard) + 1);
@@ -126,7 +133,17 @@ pub(super) async fn own_view(node: &Node) -> ClusterStatus {
     });
 
     let groups = std::iter::once(of_meta).chain(shards).collect();
-    ClusterStatus::new(meta.cluster().to_owned(), me, meta.feature_level(), nodes, groups)
+    ClusterStatus { moves, ..ClusterStatus::new(meta.cluster().to_owned(), me, meta.feature_level(), nodes, groups) }
+}
+
+/// Waits for a node's capacity no longer than for the rest of its state.
+struct PromptCapacities<'a>(&'a Inventories);
+
+#[tonic::async_trait]
+impl Capacities for PromptCapacities<'_> {
+    async fn capacity_of(&self, cluster: &Cluster, node: u32) -> Option<NodeCapacity> {
+        timeout(node_states::ANSWER_MAX, self.0.capacity_of(cluster, node)).await.ok()?
+    }
 }
 
 async fn gather_past_handovers(node: &Node) -> Gathered {
@@ -152,17 +169,19 @@ fn with_incoming(line: GroupLine, mut wanted_voters: Vec<u32>) -> GroupLine {
 
 /// Builds a node's row in the cluster status. `answer` is `None` if the node did not respond, and `Some(None)` if it responded
 /// without statistics.
-fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) -> NodeLine {
+fn node_line(node: u32, entry: &NodeEntry, meta: &Meta, answer: Option<Option<NodeFigures>>) -> NodeLine {
+    let leaves_gradually = meta.is_leaving(node) && meta.may_serve_again(node);
     let stands = match entry.state {
         NodeState::Invited => NodeStands::Invited,
         _ if !entry.runs() => NodeStands::Down,
-        NodeState::Leaving => NodeStands::Leaving,
+        NodeState::Leaving if !leaves_gradually => NodeStands::Leaving,
         // Check `Silent` before `Drained`, because `entry.drained` can be stale. It stays true if the node crashes while meta has
         // no quorum.
         _ if answer.is_none() => NodeStands::Silent,
         _ if entry.drained => NodeStands::Drained,
         _ if entry.draining => NodeStands::Draining,
-        _ => NodeStands::Serving,
+        NodeState::Leaving => NodeStands::Leaving,
+        NodeState::Member => NodeStands::Serving,
     };
     let NodeEntry { version, incarnation, peer, clients: clients_at, http, location, .. } = entry.clone();
     let figures = answer.flatten();
@@ -176,6 +195,7 @@ fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) 
         zone: location.zone,
         machine: location.machine,
         absent: entry.absence.is_some() && !entry.runs(),
+        leaves_gradually,
         clients_at,
         http,
         figures,

@@ -38,7 +38,7 @@ use wire::standing_client::StandingClient;
 pub use wire::standing_server::StandingServer;
 
 /// How long to wait for another node to report its state. Without a timeout, a frozen node would block the caller.
-const ANSWER_MAX: Duration = Duration::from_secs(1);
+pub(super) const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// The timeout for asking a node to end its drain. The node reads its settings file before it responds.
 const UNDRAIN_MAX: Duration = Duration::from_secs(5);
@@ -193,6 +193,7 @@ impl NodeFigures {
             disk_free: disk.as_ref().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize)),
             disk_size,
             disk_reserve: space::reserve_bytes(node.settings.limits.disk_reserve_bytes, disk_size.unwrap_or(0)),
+            archive_ceiling: node.archives.ceiling(),
             files_missing,
             files_lost,
             certificate_end: end.map(|end| end.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())),
@@ -217,6 +218,7 @@ impl From<NodeFigures> for wire::Figures {
             disk_free: figures.disk_free,
             disk_size: figures.disk_size,
             disk_reserve: figures.disk_reserve,
+            archive_ceiling: figures.archive_ceiling,
             files_missing: figures.files_missing,
             files_lost: figures.files_lost,
             certificate_end: figures.certificate_end,
@@ -246,6 +248,7 @@ impl From<wire::Figures> for NodeFigures {
             disk_free: figures.disk_free,
             disk_size: figures.disk_size,
             disk_reserve: figures.disk_reserve,
+            archive_ceiling: figures.archive_ceiling,
             files_missing: figures.files_missing,
             files_lost: figures.files_lost,
             certificate_end: figures.certificate_end,

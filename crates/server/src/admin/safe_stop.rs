@@ -32,7 +32,7 @@ impl CanStop {
 
 /// Tests the disks that the stop of the node `stopping` relies on, and returns a reason for each that hangs.
 async fn try_other_disks(node: &Node, status: &ClusterStatus, stopping: u32) -> Vec<String> {
-    let serving = status.nodes.iter().filter(|line| line.stands == NodeStands::Serving).map(|line| line.node);
+    let serving = status.nodes.iter().filter(|line| line.serves()).map(|line| line.node);
     let relied_on: Vec<u32> = serving.filter(|other| *other != stopping && !status.is_disk_stalled(*other)).collect();
 
     let hung = match status.witness {
@@ -175,6 +175,7 @@ impl ClusterStatus {
                 NodeStands::Silent => "is not responding",
                 NodeStands::Draining => "is being drained",
                 NodeStands::Drained => "is drained",
+                NodeStands::Leaving if line.serves() => return None,
                 NodeStands::Leaving => "is being removed",
                 NodeStands::Down if self.is_replaced(line) => return None,
                 NodeStands::Down => "is down",
@@ -192,7 +193,7 @@ impl ClusterStatus {
             }
         };
         find(&|group| !group.is_led(), "without a reachable leader");
-        find(&GroupLine::is_moving, "with replicas still being added");
+        find(&|group| group.is_moving() || self.is_about_to_grow(group), "with replicas still being added");
         let lacks = |group: &GroupLine| group.is_led() && !is_enough(self.left_without(node, group).len(), group.voters.len());
         find(&lacks, "would have no quorum of up-to-date replicas");
         let would_stall = |group: &GroupLine| {
@@ -219,15 +220,15 @@ impl ClusterStatus {
     /// Whether the cluster is available and has no faults. One fault is ignored, because waiting cannot fix it: that the cluster
     /// has only two nodes.
     pub fn is_settled(&self) -> bool {
-        let members = || self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Leaving));
-        let two_serve = members().count() == 2 && members().all(|line| line.stands == NodeStands::Serving);
+        let members = || self.nodes.iter().filter(|line| line.is_member());
+        let two_serve = members().count() == 2 && members().all(|line| line.serves());
         self.health != ClusterHealth::Unavailable && self.faults().len() <= usize::from(two_serve)
     }
 
     /// The voters of `group`, other than `node`, that are serving and whole.
     fn left_without(&self, node: u32, group: &GroupLine) -> Vec<u32> {
         let is_whole = |voter: u32| self.wholeness(group, voter) == Wholeness::Whole;
-        let serves = |voter: u32| self.nodes.iter().any(|line| line.node == voter && line.stands == NodeStands::Serving);
+        let serves = |voter: u32| self.nodes.iter().any(|line| line.node == voter && line.serves());
         group.voters.iter().filter(|voter| **voter != node && serves(**voter) && is_whole(**voter)).copied().collect()
     }
 
@@ -244,7 +245,7 @@ impl ClusterStatus {
 
     /// Whether a node is serving and its replicas are whole.
     pub fn has_caught_up(&self, node: u32) -> bool {
-        let serves = self.nodes.iter().any(|line| line.node == node && line.stands == NodeStands::Serving);
+        let serves = self.nodes.iter().any(|line| line.node == node && line.serves());
         serves && self.are_leaders_heard() && self.groups_where(node, |replica| replica != Wholeness::Whole).is_empty()
     }
 }

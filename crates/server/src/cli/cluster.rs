@@ -64,14 +64,9 @@ pub enum ClusterCommand {
         /// The node number [default: the local node]
         node: Option<u32>,
     },
-    /// Wait until the cluster is healthy and the given node has caught up. Alarms do not count
-    Wait {
-        /// The node number
-        node: Option<u32>,
-        /// The timeout, in seconds [default: 600 without progress]
-        #[arg(long, value_name = "SECONDS")]
-        timeout: Option<u64>,
-    },
+    /// Wait until the cluster is healthy, the needed moves of replicas have ended, and the given node has caught up. Alarms do not
+    /// count. Exits with 1 if a move is blocked
+    Wait(wait::ClusterWait),
     /// Do a rolling restart or upgrade: drain each node in turn, run a command, and wait until the node is back
     #[command(after_help = roll::HELP)]
     Roll(roll::ClusterRoll),
@@ -130,7 +125,7 @@ pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), CliError> 
         ClusterCommand::Drain(drain) => drain::drain(drain, node, out),
         ClusterCommand::Undrain { request, timeout } => drain::undrain(request, *timeout, node, out),
         ClusterCommand::CanStop { node: number } => drain::can_stop(*number, node, out),
-        ClusterCommand::Wait { node: number, timeout } => wait::wait(*number, polling::Timeout::of(*timeout), node, out),
+        ClusterCommand::Wait(asked) => wait::wait(asked, node, out),
         ClusterCommand::Roll(roll) => roll::roll(roll, node, out),
         ClusterCommand::Verify(asked) => verify::verify(asked, node, out),
         ClusterCommand::Events(form) => events::show(form, node, out),

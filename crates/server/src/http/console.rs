@@ -32,6 +32,7 @@ const FILES: &[File] = embed![
     "api.js",
     "cluster/charts.js",
     "cluster/monitor.js",
+    "cluster/moves.js",
     "cluster/nodes.js",
     "cluster/page.js",
     "cluster/series.js",

@@ -169,6 +169,8 @@ pub(super) async fn start(
     vital::spawn("the delivery from rooms to accounts", letters::deliver(Arc::downgrade(&hub), letters_sent));
     vital::spawn("the delivery between accounts", envelopes::carry(Arc::downgrade(&hub), replicas.clone(), dispatched));
     health::count(&metrics, &cluster, &replicas);
+    let scrubber = inventories.scrubber.clone();
+    metrics.register_scrub(move || Some(scrubber.verified_at_ms()? / 1000));
     let transfers = Transfers::start(files, hub.clone());
     Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, inventories, transfers, probes, forwarding, metrics })
 }

@@ -38,11 +38,16 @@ impl ClusterStatus {
         self.by_text(|_, figures| figures.alarms.values().cloned().collect())
     }
 
-    /// The entries of `reasons` that are not alarms. An alarm may last until its node restarts, so the CLI ignores alarms when it
-    /// waits for a healthy cluster.
+    /// The entries of `reasons` for the nodes that serve while they are being removed.
+    pub(super) fn gradual_removals(&self) -> Vec<String> {
+        self.nodes.iter().filter(|line| line.leaves_gradually && line.serves()).filter_map(|line| self.against(line)).collect()
+    }
+
+    /// The entries of `reasons` that hold up a restart. Alarms and gradual removals do not, because either may last until a node
+    /// restarts.
     pub fn faults(&self) -> Vec<String> {
-        let alarms = self.alarms();
-        self.reasons.iter().filter(|reason| !alarms.contains(reason)).cloned().collect()
+        let ignored = [self.alarms(), self.gradual_removals()].concat();
+        self.reasons.iter().filter(|reason| !ignored.contains(reason)).cloned().collect()
     }
 
     /// Reports the groups whose leader did not respond.
@@ -87,6 +92,9 @@ impl ClusterStatus {
             NodeStands::Silent if self.is_missed(line) => {
                 format!("node {node} is not responding: restart it if it is not running")
             }
+            NodeStands::Down if line.leaves_gradually => {
+                format!("node {node} is down, and is being removed: it stays in this list until other nodes have its shards")
+            }
             NodeStands::Down => format!("node {node} is down: restart it, or remove it with `conclave cluster remove {node}`"),
             NodeStands::Silent => format!("node {node} is not responding; the other nodes have not declared it down yet"),
             NodeStands::Drained => {
@@ -115,8 +123,7 @@ impl ClusterStatus {
 
     /// How many nodes belong to the cluster, and will stay in it.
     pub(super) fn members(&self) -> usize {
-        let is_member = |node: &&NodeLine| !matches!(node.stands, NodeStands::Invited | NodeStands::Leaving);
-        self.nodes.iter().filter(is_member).count()
+        self.nodes.iter().filter(|line| line.is_member()).count()
     }
 
     fn judge_replicas(&mut self) {
@@ -126,7 +133,7 @@ impl ClusterStatus {
         if !few.is_empty() {
             self.degrade(ClusterHealth::Degraded, format!("{} fewer than {replicas} replicas; more are being added", have(&few)));
         }
-        let is_up = |node: u32| self.nodes.iter().any(|line| line.node == node && line.stands == NodeStands::Serving);
+        let is_up = |node: u32| self.nodes.iter().any(|line| line.node == node && line.serves());
         let late = |group: &&GroupLine| group.behind.iter().any(|behind| behind.entries > BEHIND_MAX && is_up(behind.node));
         let late: Vec<Option<u16>> = self.groups.iter().filter(late).map(|group| group.shard).collect();
         if !late.is_empty() {

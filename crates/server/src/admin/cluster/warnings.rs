@@ -3,7 +3,7 @@
 use conclave_node::storage::space;
 use conclave_xmpp::Timestamp;
 
-use super::units::{DAY, HOUR};
+use super::units::{DAY, HOUR, bytes};
 use super::{ClusterStatus, NodeFigures, NodeLine, NodeStands};
 
 /// The status warns when the last backup is this many seconds old: a daily backup is then two hours overdue.
@@ -13,10 +13,14 @@ const BACKUP_AGE_MAX: u64 = 26 * HOUR;
 /// has time to act.
 const CERTIFICATE_LEFT_MIN: u64 = 14 * DAY;
 
+/// The status warns when a replica's last scrub is this many seconds old: it has then missed two weekly ones.
+const SCRUB_AGE_MAX: u64 = 21 * DAY;
+
 impl ClusterStatus {
     /// Fills in the warnings, and the list of nodes that are safe to stop. `time` is the current time in Unix seconds.
     pub fn look_ahead(&mut self, time: u64, last_backup: Option<u64>) {
         (self.time, self.last_backup) = (time, last_backup);
+        self.last_verified = self.oldest_scrub();
         let runs =
             self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Silent | NodeStands::Down));
         self.may_stop = runs.map(|line| line.node).filter(|node| self.against_stopping(*node).is_empty()).collect();
@@ -28,12 +32,25 @@ impl ClusterStatus {
             let text = format!("the last backup is {} hours old; check that the backup job still runs", age / HOUR);
             self.warnings.push(text);
         }
+        if let Some(age) = self.last_verified.map(|last| time.saturating_sub(last)).filter(|age| *age >= SCRUB_AGE_MAX) {
+            self.warnings.push(format!("some data has not been verified for {} days; run `conclave cluster verify`", age / DAY));
+        }
         if let Some(next) = self.next_feature_level() {
             let text = format!(
                 "all nodes support feature level {next}; enable it with `conclave cluster upgrade` (this cannot be undone)"
             );
             self.warnings.push(text);
         }
+    }
+
+    /// When the oldest of the running nodes' last scrubs began, in Unix seconds; `None` if a replica has had none.
+    fn oldest_scrub(&self) -> Option<u64> {
+        let has_shards =
+            |line: &&NodeLine| self.groups.iter().any(|group| group.shard.is_some() && group.voters.contains(&line.node));
+        let holders = self.nodes.iter().filter(|line| !line.is_away()).filter(has_shards);
+
+        // `None` is less than any time.
+        holders.map(|line| Some(line.inventory.as_ref()?.verified_at_ms? / 1000)).min()?
     }
 
     /// Collects the `texts` of all nodes. Each distinct text is listed once, with the nodes that reported it.
@@ -69,10 +86,18 @@ impl NodeFigures {
         let disk = disk.map(|free| format!("only {free} % of the disk is free"));
         let files = (self.files_lost > 0)
             .then(|| format!("no replica has {} of the uploaded files; their URLs give 404", self.files_lost));
+        let ceiling = self.archive_ceiling.map(|ceiling| {
+            format!(
+                "copies have taken the archives beyond `archive_bytes_max`, and the oldest messages go above {}; add a node, or \
+                 raise the setting",
+                bytes(ceiling)
+            )
+        });
         installed
             .into_iter()
             .chain(certificate)
             .chain(disk)
+            .chain(ceiling)
             .chain(files)
             .chain(self.gateway.iter().flat_map(|gateway| gateway.warnings.clone()))
             .collect()

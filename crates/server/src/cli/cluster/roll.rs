@@ -42,7 +42,7 @@ pub struct ClusterRoll {
 pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let before = status(which)?;
     let mut left = in_turn(&before);
-    let runs_it = |node: &NodeLine| asked.to.as_ref() == Some(&node.version) && node.stands == NodeStands::Serving;
+    let runs_it = |node: &NodeLine| asked.to.as_ref() == Some(&node.version) && node.serves();
     for node in left.extract_if(.., |node| runs_it(node)) {
         say(out, &format!("node {} already runs {}", node.node, node.version))?;
     }
@@ -72,9 +72,9 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
 /// drains. Meta's leader comes last, so that meta changes its leader only once.
 fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
     let leader = status.groups.iter().find(|group| group.shard.is_none()).and_then(|group| group.leader);
-    let belongs = |node: &&NodeLine| !matches!(node.stands, NodeStands::Invited | NodeStands::Leaving);
+    let belongs = |node: &&NodeLine| node.is_member() || node.leaves_gradually;
     let mut nodes: Vec<NodeLine> = status.nodes.iter().filter(belongs).cloned().collect();
-    nodes.sort_by_key(|node| (node.stands == NodeStands::Serving, Some(node.node) == leader, node.node));
+    nodes.sort_by_key(|node| (node.serves(), Some(node.node) == leader, node.node));
     nodes
 }
 
@@ -88,8 +88,11 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
             status.nodes.iter().find(|line| line.node != number && line.stands == NodeStands::Down && !status.is_replaced(line));
         down.map_or(Ok(()), |line| Err(format!("node {} is down", line.node)))
     };
-    if node.stands == NodeStands::Serving {
-        until(timeout, which, out, others_serve)?;
+    if node.serves() {
+        let status = until(timeout, which, out, others_serve)?;
+        if status.nodes.iter().all(|line| line.node != number) {
+            return say(out, &format!("skipping node {number}: it has been removed"));
+        }
         drain_when_safe(number, timeout, which, out)?;
     }
     if !node.is_away() {

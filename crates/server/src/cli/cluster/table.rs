@@ -1,11 +1,15 @@
 //! The state of a cluster as a table, for the terminal.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use conclave_cluster::wholeness::Wholeness;
 
 use super::figures;
-use crate::admin::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, ranges, utc};
+use crate::admin::cluster::units::bytes;
+use crate::admin::cluster::{
+    AwaitedMoves, ClusterHealth, ClusterStatus, GroupLine, LAG_OF_EMPTY_MIN, MoveLine, NodeLine, NodeStands, ranges, utc,
+};
 use crate::terminal::{self, escaped};
 
 /// The assumed width of the terminal, in columns.
@@ -22,6 +26,7 @@ pub fn of(status: &ClusterStatus) -> String {
     let shards = status.groups.iter().filter(|group| group.shard.is_some()).count();
     line(&format!("cluster {}, {shards} shards, feature level {}", escaped(&status.cluster), status.feature_level));
     line(&format!("reported by node {} at {}; last backup: {}", status.told_by, utc(status.time * 1000), backup(status)));
+    line(&format!("data last verified: {}", status.last_verified.map_or_else(|| "not yet".to_owned(), |time| utc(time * 1000))));
     status.gateway.inspect(|node| line(&format!("gateway: node {node}")));
     // An older node does not report it.
     if !status.survives.summary.is_empty() {
@@ -53,11 +58,43 @@ pub fn of(status: &ClusterStatus) -> String {
         text.push('\n');
     }
     text += &aligned(["SHARDS", "LEADER", "REPLICAS", "BEHIND"], group_rows(status));
+    text += &moves(status);
     if !status.failovers.is_empty() {
         text += "\nrecent failovers (`conclave cluster events` shows more):\n";
         text.extend(status.failovers.iter().map(|event| terminal::line(&format!("  {}  {}", utc(event.time_ms), event.text))));
     }
     text
+}
+
+/// The table of moves, and below it their obstacles. Moves that differ only in shard and size share a row.
+fn moves(status: &ClusterStatus) -> String {
+    if status.moves.is_empty() {
+        return String::new();
+    }
+
+    let mut rows = BTreeMap::<_, Vec<&MoveLine>>::new();
+    for line in &status.moves {
+        let key =
+            [line.stage.clone(), difference(&line.from, &line.to), difference(&line.to, &line.from), line.reason_text.clone()];
+        rows.entry(key).or_default().push(line);
+    }
+
+    let rows = rows.into_iter().map(|([stage, from, to, reason], lines)| {
+        let shards: Vec<u16> = lines.iter().map(|line| line.shard).collect();
+        let size: u64 = lines.iter().map(|line| line.bytes).sum();
+        let left: u64 = lines.iter().map(|line| line.bytes_left).sum();
+        [ranges(&shards), from, to, stage, format!("{} of {}", bytes(size.saturating_sub(left)), bytes(size)), reason]
+    });
+
+    let mut text = format!("\n{}", aligned(["MOVING SHARDS", "FROM", "TO", "STAGE", "COPIED", "REASON"], rows));
+    text.extend(status.move_obstacles(AwaitedMoves::All).iter().map(|obstacle| wrapped(obstacle) + "\n"));
+    text
+}
+
+/// Lists the `nodes` that are not among the `others`.
+fn difference(nodes: &[u32], others: &[u32]) -> String {
+    let nodes: Vec<String> = nodes.iter().filter(|node| !others.contains(node)).map(u32::to_string).collect();
+    if nodes.is_empty() { "-".to_owned() } else { nodes.join(" ") }
 }
 
 /// Indents a sentence, and wraps it to the terminal's width.
@@ -166,7 +203,9 @@ fn behind(group: &GroupLine, status: &ClusterStatus) -> String {
     let away = group.voters.iter().filter(|node| is_away(**node)).map(|node| format!("node {node} is unreachable"));
     let present = group.voters.iter().chain(&group.learners).copied().filter(|node| !is_away(*node));
     let late = present.filter_map(|node| match status.wholeness(group, node) {
-        Wholeness::Loading => Some(format!("node {node} is loading")),
+        Wholeness::Loading | Wholeness::Unapplied(LAG_OF_EMPTY_MIN..) | Wholeness::Unstored(LAG_OF_EMPTY_MIN..) => {
+            Some(format!("node {node} is loading"))
+        }
         Wholeness::Fetching => Some(format!("node {node} is fetching")),
         Wholeness::Unapplied(entries) | Wholeness::Unstored(entries) => Some(format!("node {node} by {entries}")),
         Wholeness::Whole => {

@@ -104,6 +104,7 @@ fn a_cluster_is_seen_at_a_glance() {
             recover the data of the other nodes with `conclave backup salvage`
         cluster c0ffee, 8 shards, feature level 1
         reported by node 1 at 2026-10-29 02:00:00 UTC; last backup: 2026-10-27 23:00:00 UTC
+        data last verified: not yet
         survives no failure, because node 3 is down
         no node can be stopped safely now; `conclave cluster can-stop NODE` shows why
 
@@ -141,6 +142,7 @@ fn a_cluster_is_seen_at_a_glance() {
         healthy
         cluster c0ffee, 16 shards, feature level 1
         reported by node 1 at 2026-10-29 02:00:00 UTC; last backup: none
+        data last verified: not yet
         survives no failure, because the cluster has only one node
 
         warnings:
@@ -224,4 +226,37 @@ async fn what_the_messages_about_damage_name_exists() {
     let path = dir.path().to_owned();
     let said = tokio::task::spawn_blocking(move || typed("accept-loss --dir DIR", &path)).await.unwrap();
     assert_eq!(said, "No corruption found; nothing was changed.\n");
+}
+
+#[test]
+fn the_status_shows_each_move_with_its_progress_and_its_obstacle() {
+    use conclave_cluster::meta::{MoveReason, MoveStage, Obstacle};
+
+    let status = three().with_move(MoveReason::Leaving, MoveStage::Begun);
+    let text = table::of(&status.with_move(MoveReason::Evening, MoveStage::Blocked(Obstacle::NoSpace)));
+    expect![[r#"
+        MOVING SHARDS  FROM  TO  STAGE    COPIED          REASON
+        0              3     4   begun    60 MB of 80 MB  a node is being removed
+        0              3     4   blocked  60 MB of 80 MB  uneven shares
+          shard 0: the nodes that could take them lack the disk space; enlarge their volumes, or add a node"#]]
+    .assert_eq(text.split("\n\n").find(|part| part.starts_with("MOVING")).unwrap());
+}
+
+#[test]
+fn the_data_is_as_verified_as_its_oldest_running_replica() {
+    use conclave_node::shards::inventory::NodeInventory;
+
+    let ago = |days: u64| NOW - days * 24 * 3600;
+    for (days, oldest, warns) in
+        [([Some(1), Some(6)], Some(6), false), ([Some(1), None], None, false), ([Some(30); 2], Some(30), true)]
+    {
+        let mut status = three();
+        for (line, days) in status.nodes.iter_mut().zip(days) {
+            line.inventory = Some(NodeInventory { verified_at_ms: days.map(|days| ago(days) * 1000), ..Default::default() });
+        }
+
+        status.look_ahead(NOW, None);
+        assert_eq!(status.last_verified, oldest.map(ago), "{days:?}");
+        assert_eq!(status.warnings.iter().any(|warning| warning.contains("cluster verify")), warns, "{days:?}");
+    }
 }

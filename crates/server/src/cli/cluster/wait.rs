@@ -1,26 +1,70 @@
 //! `conclave cluster wait`, and the same wait within other commands.
 
+use std::cell::Cell;
 use std::io::Write;
+use std::time::{Duration, Instant};
+
+use clap::Args;
 
 use super::drain::status;
 use super::polling::{Pending, Timeout, poll};
 use super::say;
 use crate::admin::call::CliError;
 use crate::admin::client::ClientError;
-use crate::admin::cluster::ClusterStatus;
+use crate::admin::cluster::{AwaitedMoves, ClusterStatus, LAG_OF_EMPTY_MIN};
 use crate::args::WhichNode;
 
-/// Waits until the cluster is healthy. If `number` names a node, also waits until that node has caught up.
-pub(super) fn wait(number: Option<u32>, timeout: Timeout, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+/// A wait fails once the moves have been blocked for this long. A node frees the space of a moved shard within seconds.
+const BLOCKED_MAX: Duration = Duration::from_secs(15);
+
+#[derive(Args, Debug)]
+pub struct ClusterWait {
+    /// The node number
+    node: Option<u32>,
+    /// The timeout, in seconds [default: 600 without progress]
+    #[arg(long, value_name = "SECONDS")]
+    timeout: Option<u64>,
+    /// Also wait until the nodes have even shares, and each home is on its preferred node
+    #[arg(long)]
+    balanced: bool,
+}
+
+pub(super) fn wait(asked: &ClusterWait, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    let number = asked.node;
     let is_unknown = |number: &u32| status(which).is_ok_and(|status| status.nodes.iter().all(|line| line.node != *number));
     if let Some(number) = number.filter(is_unknown) {
         return Err(CliError::NotNow(format!("there is no node {number}")));
     }
-    let status = until(timeout, which, out, |status| number.map_or(Ok(()), |number| caught_up(status, number)))?;
+
+    let status = await_rest(asked, which, out)?;
     let alarms = status.alarms();
     let state = if alarms.is_empty() { "healthy" } else { "healthy but for alarms" };
     say(out, &number.map_or(state.to_owned(), |number| format!("{state}; node {number} has caught up")))?;
     alarms.iter().try_for_each(|alarm| say(out, &format!("  {alarm}")))
+}
+
+fn await_rest(asked: &ClusterWait, which: &WhichNode, out: &mut impl Write) -> Result<ClusterStatus, CliError> {
+    let awaited = if asked.balanced { AwaitedMoves::All } else { AwaitedMoves::Needed };
+    let blocked_since: Cell<Option<Instant>> = Cell::new(None);
+
+    poll(Timeout::of(asked.timeout), out, || {
+        let since = blocked_since.take().unwrap_or_else(Instant::now);
+        let status = look(which)?;
+        if let Some(number) = asked.node {
+            caught_up(&status, number).map_err(|why| Pending::new(why, &status))?;
+        }
+
+        if status.are_moves_blocked(awaited) {
+            blocked_since.set(Some(since));
+            if since.elapsed() >= BLOCKED_MAX {
+                return Ok(Err(CliError::NotNow(format!("replicas cannot move: {}", status.move_obstacles(awaited).join("; ")))));
+            }
+        }
+
+        let mut reasons = if status.is_settled() { Vec::new() } else { status.faults() };
+        reasons.extend(status.moves_left(awaited));
+        if reasons.is_empty() { Ok(Ok(status)) } else { Err(Pending::new(reasons.join("; "), &status)) }
+    })?
 }
 
 pub(super) fn caught_up(status: &ClusterStatus, number: u32) -> Result<(), String> {
@@ -31,6 +75,7 @@ pub(super) fn caught_up(status: &ClusterStatus, number: u32) -> Result<(), Strin
         _ if !shortfalls.is_empty() => shortfalls.join("; "),
         0 => format!("node {number} is not serving yet"),
         1 => format!("node {number} is 1 entry behind"),
+        LAG_OF_EMPTY_MIN.. => format!("node {number} has none of the log yet"),
         lag => format!("node {number} is {lag} entries behind"),
     })
 }

@@ -30,6 +30,18 @@ import { badge } from "../ui/widgets.js";
  * @property {{ node: number, entries: number }[]} behind
  */
 /**
+ * @typedef {object} Move
+ * @property {number} shard
+ * @property {number[]} from
+ * @property {number[]} to
+ * @property {string} reason_text
+ * @property {boolean} needed
+ * @property {string} stage
+ * @property {number} bytes
+ * @property {number} bytes_left
+ * @property {{ text: string } | null} obstacle
+ */
+/**
  * @typedef {object} Status
  * @property {"healthy" | "degraded" | "unavailable"} health
  * @property {{ nodes: number, summary: string }} survives
@@ -38,6 +50,8 @@ import { badge } from "../ui/widgets.js";
  * @property {NodeLine[]} nodes
  * @property {RaftGroup[]} groups
  * @property {number | null} last_backup
+ * @property {number | null} [last_verified] An older node reports neither this nor the moves.
+ * @property {Move[]} [moves]
  * @property {number} moves_pending
  * @property {number} told_by
  * @property {number} time

@@ -6,6 +6,7 @@ import { duration, number, prose, sentence } from "../ui/format.js";
 import { empty, heading, small } from "../ui/widgets.js";
 import { charts } from "./charts.js";
 import { isLed, liveView, monitor } from "./monitor.js";
+import { moveList } from "./moves.js";
 import { nodesByZone } from "./nodes.js";
 import { shardMap } from "./shards.js";
 
@@ -21,7 +22,7 @@ function draw() {
   const { status, isStale, error } = monitor;
   if (!status) return error ? verdict("bad", "No contact with the cluster", [error]) : empty("Loading…");
 
-  const details = [nodesByZone(status), totals(status), charts(status), shardMap(status)];
+  const details = [nodesByZone(status), totals(status), moveList(status), charts(status), shardMap(status)];
   return [isStale ? staleVerdict() : currentVerdict(status), el("div", { class: isStale ? "stack stale" : "stack" }, details)];
 }
 
@@ -47,7 +48,7 @@ function verdict(tone, title, notes) {
 }
 
 /** @param {Status} status */
-function totals({ nodes, groups, last_backup, time, told_by, moves_pending }) {
+function totals({ nodes, groups, last_backup, last_verified, time, told_by, moves_pending }) {
   const figures = nodes.flatMap((line) => line.figures ?? []);
   const sum = (/** @type {(figures: Figures) => number} */ count) => figures.reduce((sum, each) => sum + count(each), 0);
   const serving = nodes.filter((line) => line.stands === "serving");
@@ -69,6 +70,9 @@ function totals({ nodes, groups, last_backup, time, told_by, moves_pending }) {
     last_backup === null
       ? total("Last backup", "Never", prose("see `conclave backup`"), true)
       : total("Last backup", duration(time - last_backup), "ago"),
+    last_verified
+      ? total("Data verified", duration(Math.max(time - last_verified, 0)), "ago")
+      : total("Data verified", "Not yet", "checked weekly"),
   ]);
 }
 
