@@ -9,7 +9,7 @@ use openraft::raft::VoteRequest;
 use super::codec;
 use super::trial::{MANY_GROUPS, Trial, TrialGroup};
 use super::types::Vote;
-use crate::{GroupId, Leader, NodeId};
+use crate::{Group, GroupId, Leader, NodeId};
 
 /// For each node from 1 on, the higher nodes to which it keeps its links. Every graph of up to five nodes is an induced subgraph
 /// of this one, so a single cut tries them all.
@@ -110,6 +110,11 @@ async fn cut_and_mend(shapes: &[Vec<u64>]) {
         let group = trial.create(GroupId(id), &voters, &[]).await;
         cases.push(Case { voters, group });
     }
+
+    let knows_voters = |replica: &Group| !replica.status().voters.is_empty();
+    trial
+        .within("all groups have formed", || cases.iter().all(|case| case.group.0.values().all(knows_voters)).then_some(()))
+        .await;
 
     for is_writing in [false, true] {
         for case in &cases {
