@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use openraft::RaftMetrics;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::pulse;
 use super::replica::Replica;
@@ -19,6 +19,9 @@ use crate::{GroupRefusal, NodeId, planted};
 
 /// How long the future voters have to store an entry. A slower majority would come close to the timeout of proposals.
 const STORE_MAX: Duration = Duration::from_secs(3);
+
+/// The delay of a refusal for low scores. Callers retry at once, and scores change only about this often.
+const LOW_SCORE_PAUSE: Duration = Duration::from_secs(1);
 
 /// What a change needs of the nodes that store the entry.
 struct Needs<'a> {
@@ -36,7 +39,7 @@ impl Needs<'_> {
 
 /// Tests the `future` voters. If this leader must hand over before the change, returns the voters that may succeed it.
 pub(super) async fn pass(replica: &Replica, future: &BTreeSet<NodeId>) -> Result<Option<BTreeSet<NodeId>>, GroupRefusal> {
-    let needs = Needs { future, successors: successors(replica, future)? };
+    let needs = Needs { future, successors: successors(replica, future).await? };
     if planted::are_voters_unproven() {
         return Ok(needs.successors);
     }
@@ -56,7 +59,7 @@ pub(super) async fn pass(replica: &Replica, future: &BTreeSet<NodeId>) -> Result
 }
 
 /// The voters that stay and have no low score; `None` if this node stays, or is the only voter.
-fn successors(replica: &Replica, future: &BTreeSet<NodeId>) -> Result<Option<BTreeSet<NodeId>>, GroupRefusal> {
+async fn successors(replica: &Replica, future: &BTreeSet<NodeId>) -> Result<Option<BTreeSet<NodeId>>, GroupRefusal> {
     let staying: BTreeSet<NodeId> = replica.voters().into_iter().filter(|voter| future.contains(voter)).collect();
     if staying.is_empty() || staying.contains(&replica.node) {
         return Ok(None);
@@ -64,6 +67,7 @@ fn successors(replica: &Replica, future: &BTreeSet<NodeId>) -> Result<Option<BTr
 
     let sound = &staying - &held(&replica.low_scored);
     if sound.is_empty() {
+        sleep(LOW_SCORE_PAUSE).await;
         return Err(GroupRefusal::VotersNotReady { lagging: staying.into_iter().collect() });
     }
     Ok(Some(sound))
