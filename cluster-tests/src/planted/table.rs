@@ -63,6 +63,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I29", command: "--test quick bookmarks_stay_private" }],
     },
     Planted {
+        name: "capacity-ignored",
+        what: "The planner takes the space of every node for unlimited.",
+        proofs: &[Proof::Operator { seed: 79 }],
+    },
+    Planted {
         name: "carbons-forgotten",
         what: "A session that moves to another node or incarnation loses its carbons.",
         proofs: &[
@@ -84,6 +89,11 @@ pub const PLANTED: &[Planted] = &[
         name: "contacts-inherited",
         what: "The contacts of a deleted account keep their subscriptions with its name.",
         proofs: &[Proof::Test { promise: "I29", command: "--test quick inherits_nothing" }],
+    },
+    Planted {
+        name: "copies-evict",
+        what: "A node has no ceiling, so restores, fetches and new replicas evict.",
+        proofs: &[Proof::Operator { seed: 46 }],
     },
     Planted {
         name: "damaged-copies-ignored",
@@ -193,6 +203,11 @@ pub const PLANTED: &[Planted] = &[
         name: "ghost-sweep-off",
         what: "Sessions of nodes that died are not detached.",
         proofs: &[simulated("an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen", 0, "I13"), judged(Rooms, 13, "I14")],
+    },
+    Planted {
+        name: "goes-unscrubbed",
+        what: "A replica goes although those that stay have not read their copies.",
+        proofs: &[Proof::Operator { seed: 2561 }],
     },
     Planted {
         name: "heard-ignored",
@@ -337,6 +352,11 @@ pub const PLANTED: &[Planted] = &[
         name: "repeats-forgotten",
         what: "A busy shard forgets a request before its client may retry it at another node.",
         proofs: &[Proof::Test { promise: "I17", command: "--test slow repeats_forgotten" }],
+    },
+    Planted {
+        name: "restore-reuses-indexes",
+        what: "After a restore, new messages get the log indexes of undone ones.",
+        proofs: &[Proof::Operator { seed: 68 }],
     },
     Planted {
         name: "result-stale",
