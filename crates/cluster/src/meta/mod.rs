@@ -69,7 +69,7 @@ pub use introductions::Acquaintance;
 pub use invitations::OpenInvitations;
 pub use issuers::Issuer;
 pub use liveness::{DeathCause, Liveness, LivenessLimits};
-pub use moves::{DiskBytes, Move, MovePlan, MoveReason, MoveStage, NodeCapacity, Obstacle, PlannedMove};
+pub use moves::{DiskBytes, Move, MovePlan, MoveReason, MoveRetries, MoveStage, NodeCapacity, Obstacle, PlannedMove};
 pub use placement::{REPLICAS, REPLICAS_MAX, SHARD_REPLICAS};
 pub use register::{NodeEntry, NodeState};
 pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};

@@ -5,6 +5,7 @@
 
 mod needed;
 mod plan;
+mod retries;
 mod space;
 
 use std::cmp::Reverse;
@@ -13,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::targets::Targets;
 use super::{Meta, MetaChange, NodeEntry, Placement};
 pub use plan::{Move, MovePlan, MoveReason, MoveStage, Obstacle, PlannedMove};
+pub use retries::MoveRetries;
 use space::Disks;
 pub use space::{DiskBytes, NodeCapacity};
 

@@ -141,9 +141,9 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut 
                 }
 
                 // After any other error, the voters may be about to change.
-                if matches!(error, NotCommitted::Refused(GroupRefusal::VotersNotReady { .. })) {
+                if let NotCommitted::Refused(GroupRefusal::VotersNotReady { lagging }) = &error {
                     record_voters(inner, shard, &view.voters, timers).await;
-                    if failing_for >= SETBACKS_MAX {
+                    if failing_for >= SETBACKS_MAX && !has_sound_learner(step, lagging) {
                         withdraw_move(inner, shard, &view, &error.to_string(), timers).await;
                     }
                 }
@@ -151,6 +151,11 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut 
             }
         }
     }
+}
+
+/// If only voters lag, a withdrawal would discard a finished copy, and cure nothing.
+fn has_sound_learner(step: MembershipStep, lagging: &[conclave_raft::NodeId]) -> bool {
+    matches!(step, MembershipStep::Promote(new) | MembershipStep::Replace { new, .. } if !lagging.contains(&raft_id(new)))
 }
 
 /// Makes the present voters the target of a shard. The planner then looks for another receiver, or names the obstacle.
@@ -266,11 +271,19 @@ async fn finish_removals(inner: &Inner, meta: &Meta, voters: &BTreeSet<u32>, dra
     for &node in &nodes {
         let since = *drains.entry(node).or_insert(inner.now());
         let has_clients = meta.nodes().get(&node).is_some_and(|entry| entry.lives);
-        if !has_clients || inner.now() - since >= DRAIN_MAX {
+        let has_drained = !has_clients || inner.now() - since >= DRAIN_MAX;
+        if has_drained && !has_leftovers(inner, meta, node).await {
             tell_meta(inner, MetaRequest::Remove { node }).await;
         }
     }
     nodes.is_empty()
+}
+
+/// A node that restarts during its removal loses replicas without a handover, and so may return with the last copy.
+async fn has_leftovers(inner: &Inner, meta: &Meta, node: u32) -> bool {
+    let runs = meta.nodes().get(&node).is_some_and(|entry| entry.runs());
+    let Some(guard) = inner.replica_guard.get().filter(|_| runs) else { return false };
+    guard.has_leftovers(&inner.raft, node).await
 }
 
 /// Returns whether meta accepted the request, and this node has applied it.

@@ -100,6 +100,9 @@ pub(crate) trait ReplicaGuard: Send + Sync {
 
     /// Whether `node` could answer the archive queries of the shard as its home.
     async fn has_archive(&self, raft: &RaftNode, shard: u16, node: u32) -> bool;
+
+    /// Whether `node` keeps an archive or files of a former replica, which the voters may lack.
+    async fn has_leftovers(&self, raft: &RaftNode, node: u32) -> bool;
 }
 
 /// This node as a member of its cluster. Cheap to clone.

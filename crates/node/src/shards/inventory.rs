@@ -139,6 +139,10 @@ impl ReplicaGuard for Inventories {
         let Some(inventory) = self.of(raft, node, Some(shard)).await else { return true };
         inventory.replica(shard).is_some_and(|replica| !replica.gaps.is_some_and(|gaps| gaps.archive_missing))
     }
+
+    async fn has_leftovers(&self, raft: &RaftNode, node: u32) -> bool {
+        self.of(raft, node, None).await.is_some_and(|inventory| !inventory.leftovers.is_empty())
+    }
 }
 
 fn gaps(archive: ArchiveState, files: &MissingFiles) -> Option<Gaps> {

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::{AbsenceTimers, Meta, MetaRequest, MovePlan, MoveReason, NodeCapacity, Obstacle, PlannedMove};
+use conclave_cluster::meta::{
+    AbsenceTimers, Meta, MetaRequest, MovePlan, MoveReason, MoveRetries, NodeCapacity, Obstacle, PlannedMove,
+};
 use conclave_raft::Leader;
 use futures_util::future::join_all;
 use tokio::sync::watch;
@@ -44,11 +46,15 @@ pub async fn plan(cluster: &Cluster, capacities: &impl Capacities) -> MovePlan {
 
 /// Like [`plan`], for a state of meta that need not be the present one.
 pub async fn plan_for(meta: &Meta, cluster: &Cluster, capacities: &impl Capacities) -> MovePlan {
+    plan_without(&BTreeSet::new(), meta, cluster, capacities).await
+}
+
+async fn plan_without(paused: &BTreeSet<u32>, meta: &Meta, cluster: &Cluster, capacities: &impl Capacities) -> MovePlan {
     if meta.plan_moves_unchecked().moves.is_empty() {
         return MovePlan::default();
     }
 
-    let gray = cluster.gray_nodes();
+    let gray = &cluster.gray_nodes() | paused;
     let sound = meta.nodes().iter().filter(|(node, entry)| entry.runs() && !gray.contains(node));
     let sound: Vec<u32> = sound.map(|(node, _)| *node).collect();
 
@@ -64,6 +70,7 @@ pub async fn supervise(cluster: Cluster, capacities: impl Capacities, metrics: A
     let began = Instant::now();
     let mut places = cluster.places();
     let mut timers = AbsenceTimers::default();
+    let mut retries = MoveRetries::default();
     let mut unblocked_at = began;
     let mut changed_at = began;
 
@@ -74,14 +81,19 @@ pub async fn supervise(cluster: Cluster, capacities: impl Capacities, metrics: A
             let due = timers.tick(&cluster.meta().borrow(), leadership.term(), began.elapsed());
             mark_absences(&cluster, due.requests).await;
 
-            let plan = plan(&cluster, &capacities).await;
-            begin_moves(&cluster, &plan).await;
+            let meta = cluster.meta().borrow().clone();
+            let plan = plan_without(&retries.paused(began.elapsed()), &meta, &cluster, &capacities).await;
+            if retries.pause_repeated(&plan, began.elapsed()) {
+                continue;
+            }
+            begin_moves(&cluster, &plan, &mut retries).await;
 
             obstacles = plan.obstacles();
             obstacles.extend(several_down(&due.several_down));
             pause = pause_after(&plan, changed_at.elapsed());
             last_plan.send_replace(plan);
         } else {
+            retries = MoveRetries::default();
             last_plan.send_replace(MovePlan::default());
         }
 
@@ -130,11 +142,12 @@ async fn mark_absences(cluster: &Cluster, requests: Vec<MetaRequest>) {
     }
 }
 
-async fn begin_moves(cluster: &Cluster, plan: &MovePlan) {
+async fn begin_moves(cluster: &Cluster, plan: &MovePlan, retries: &mut MoveRetries) {
     for planned in plan.due() {
         if !is_confirmed(cluster, MetaRequest::Move(planned.request())).await {
             return;
         }
+        retries.note_begun(planned.request());
 
         let PlannedMove { shard, from, to, reason, bytes, .. } = planned;
         if *reason == MoveReason::Withdrawn {

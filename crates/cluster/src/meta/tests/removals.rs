@@ -1,5 +1,7 @@
 //! Joins and removals on disks that have an end.
 
+use std::time::Duration;
+
 use conclave_xmpp::Feature;
 
 use super::sized_site::{GB, SizedSite};
@@ -200,6 +202,22 @@ fn a_move_is_withdrawn_when_its_learner_runs_short_but_not_for_its_own_download(
 
     site.settle();
     assert!(!site.meta.has_shards(4));
+}
+
+#[test]
+fn the_receiver_of_a_move_that_the_shard_has_withdrawn_gets_a_pause() {
+    let mut site = SizedSite::of("---");
+    let mut retries = MoveRetries::default();
+    site.join(None, '-', 100 * GB);
+    let first = site.plan().due().next().unwrap().request();
+    site.begin_moves();
+    retries.note_begun(first.clone());
+    assert!(!retries.pause_repeated(&site.plan(), Duration::ZERO));
+
+    site.ask(MetaRequest::Move(Move { shard: first.shard, from: first.to, to: first.from })).unwrap();
+    assert!(retries.pause_repeated(&site.plan(), Duration::ZERO));
+    assert_eq!([29, 30].map(|seconds| retries.paused(Duration::from_secs(seconds)).contains(&4)), [true, false]);
+    assert!(!retries.pause_repeated(&site.plan(), Duration::from_secs(30)), "it gets another attempt");
 }
 
 #[test]

@@ -23,6 +23,40 @@ impl ReplicaGuard for HeldRemovals {
     async fn has_archive(&self, _: &RaftNode, _: u16, _: u32) -> bool {
         true
     }
+
+    async fn has_leftovers(&self, _: &RaftNode, _: u32) -> bool {
+        false
+    }
+}
+
+/// Reports leftovers until it has been asked this many times.
+struct Leftovers(watch::Sender<u32>);
+
+#[tonic::async_trait]
+impl ReplicaGuard for Leftovers {
+    async fn may_remove(&self, _: &RaftNode, _: u16, _: NodeId, _: &[NodeId]) -> bool {
+        true
+    }
+
+    async fn has_archive(&self, _: &RaftNode, _: u16, _: u32) -> bool {
+        true
+    }
+
+    async fn has_leftovers(&self, _: &RaftNode, _: u32) -> bool {
+        self.0.send_modify(|left| *left = left.saturating_sub(1));
+        *self.0.borrow() > 0
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_node_is_forgotten_only_without_leftovers() {
+    let mut cluster = LoopbackCluster::running(2).await;
+    let questions_left = watch::Sender::new(5);
+    cluster.node(1).guard_replicas(Box::new(Leftovers(questions_left.clone())));
+
+    cluster.remove(2).await;
+    assert_eq!(*questions_left.borrow(), 0);
+    cluster.end_all().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -55,8 +55,14 @@ type FutureVoters = BTreeMap<Option<u16>, Vec<u32>>;
 
 impl RemoveNode {
     pub(crate) async fn run(self, local: &Node) -> AdminResult {
-        if let Some(refusal) = self.plan(local).await?.refusal(self.node) {
+        let plan = self.plan(local).await?;
+        if let Some(refusal) = plan.refusal(self.node) {
             return Err(conflict(refusal));
+        }
+
+        // A repeated request would cut the node's drain short. Only an older leader may need it to go on.
+        if plan.has_begun && local.cluster.meta().borrow().all_speak(Feature::GradualRemovals.level()) {
+            return Ok(AdminResponse::Decided);
         }
         ask_meta(local, MetaRequest::Remove { node: self.node }).await.map(|_| AdminResponse::Decided)
     }
@@ -70,12 +76,16 @@ impl RemoveNode {
         }
 
         let planning = moves::plan_for(&after, &local.cluster, &local.inventories);
-        if meta.is_leaving(node) {
-            return Ok(RemovalPlan { has_begun: true, ..RemovalPlan::of(&planning.await, node) });
-        }
         let (moves, status) = tokio::join!(planning, cluster_status_now(local));
 
         let mut plan = RemovalPlan::of(&moves, node);
+        if meta.is_leaving(node) {
+            // No move shows what holds up the change of meta's voters.
+            plan.has_begun = true;
+            plan.check_voters(&[(None, after.meta_voters_after_removals())].into(), &status, &[]);
+            return Ok(plan);
+        }
+
         plan.last_copies = LastCopies::at(node, &status);
         plan.warnings = warnings(&after, node);
         if plan.obstacles.is_empty() {
