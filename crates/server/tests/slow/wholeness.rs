@@ -184,6 +184,27 @@ fn a_replaced_voter_returns_with_the_last_copy_and_deletes_it_only_when_the_othe
 }
 
 #[test]
+fn a_replaced_voter_brings_back_what_the_others_have_given_up() {
+    let mut site = Site::new(4);
+    site.replace_third_node();
+    synced_segment(&site.nodes[3]);
+    let whole = files(&site.nodes[2].dir);
+
+    for machine in [0, 1, 3] {
+        let segment = synced_segment(&site.nodes[machine]);
+        site.nodes[machine].end(Signal::KILL);
+        fs::remove_file(segment).unwrap();
+        site.run(machine, "accept-loss --archives").success();
+    }
+    site.nodes = (0..4).map(|machine| site.start(machine)).collect();
+
+    site.nodes[2].await_said("deleted the archive of a replica that has moved");
+    for machine in [0, 1, 3] {
+        within(LIMIT, "the messages of the replaced voter", || (files(&site.nodes[machine].dir) == whole).then_some(()));
+    }
+}
+
+#[test]
 fn a_replaced_voter_supplies_its_outdated_copy_while_a_voter_is_down() {
     let mut site = Site::new(4);
     let mut owner = log_in(&site.nodes[0]);

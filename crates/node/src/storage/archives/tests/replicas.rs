@@ -236,6 +236,18 @@ async fn a_conflict_stops_all_merges_of_the_shard() {
 }
 
 #[tokio::test]
+async fn a_merge_above_the_limit_evicts_nothing() {
+    let (node, whole) = (Node::with(1, 20..=25).await, Node::with(2, 1..=25).await);
+    node.accept_loss().await;
+    node.archives.ask(|files| files.measure(SHARD)).await.unwrap();
+    node.archives.limit(node.archives.disk_bytes());
+
+    node.verify(&[&whole]).await;
+    node.archives.ask(|files| while files.free_some() {}).await.unwrap();
+    assert_eq!(node.on_disk(), all_but(&[]));
+}
+
+#[tokio::test]
 async fn a_merge_leaves_the_disk_reserve_alone() {
     let (node, whole) = (Node::damaged(1, &[3]).await, Node::with(2, 1..=25).await);
     node.accept_loss().await;
