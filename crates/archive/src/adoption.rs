@@ -25,6 +25,10 @@ use crate::shared::writing;
 use crate::sync_mark::Synced;
 use crate::{Position, names};
 
+/// The most segments that an adoption rewrites to get a peer's boundaries. The writer waits meanwhile, and the disk holds them
+/// twice. Other boundaries only make comparisons slower.
+const REWRITTEN_MAX: usize = 64;
+
 impl Archive {
     /// Verifies `file`, a segment from another replica, and moves it into the archive. `file` must be on the archive's file
     /// system. Local records in its range are merged with it. Adopt several segments newest first.
@@ -51,10 +55,12 @@ impl Archive {
 
     /// Whether the segments from the log index `from` on can be appended again. That would hide damage.
     pub(crate) fn can_rewrite_from(&self, from: u64) -> io::Result<bool> {
-        for segment in self.overlapping(&(from..=u64::MAX)) {
-            if !self.reader().damaged_segments().is_empty() {
-                break;
-            }
+        let later = self.overlapping(&(from..=u64::MAX));
+        if later.len() > REWRITTEN_MAX {
+            return Ok(false);
+        }
+
+        for segment in later {
             self.read_own(&segment)?;
         }
         Ok(self.reader().damaged_segments().is_empty())

@@ -65,20 +65,29 @@ impl Archive {
                 _ => {}
             }
         }
-        if count > 0 {
-            self.forget_oldest(count)?;
+
+        match (count, self.missing()) {
+            (0, _) => {}
+            (_, None) => self.forget_oldest(count)?,
+            // The gap may lack younger records before these, for example before an import. A higher floor would give them up.
+            (_, Some(_)) => self.remove_oldest(count)?,
         }
         Ok(count as u64)
     }
 
-    /// Removes the `count` oldest segments.
+    /// Removes the `count` oldest segments, and raises the floor to their end.
     pub(crate) fn forget_oldest(&mut self, count: usize) -> io::Result<()> {
+        let end = self.shared.view().segments[..count].last().map_or(0, |segment| self.end(segment));
+        self.raise_floor(end)?;
+        self.remove_oldest(count)
+    }
+
+    fn remove_oldest(&mut self, count: usize) -> io::Result<()> {
         self.sync()?;
         let shared = Arc::clone(&self.shared);
         let _files = writing(&shared.files);
         let view = shared.view();
         let (old, kept) = view.segments.split_at(count);
-        self.raise_floor(old.last().map_or(0, |segment| self.end(segment)))?;
         if kept.is_empty() {
             self.tail = None;
         }

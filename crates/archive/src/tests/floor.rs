@@ -83,3 +83,11 @@ fn a_merge_neither_spreads_an_eviction_nor_undoes_it() {
     crate::disk::File::open_to_write(&segment_path(dir.path(), &segment)).unwrap().cut(20).unwrap();
     assert!(matches!(merge_in(&mut whole, &union([&evicted]), &segment), Err(MergeError::Incomplete { lacking: 20, .. })));
 }
+
+#[test]
+fn expiry_gives_up_nothing_that_a_gap_still_lacks() {
+    let (_dir, mut archive) = example(0);
+    archive.set_missing(Some(20)).unwrap();
+    feed(&mut archive, &log()[20..22]);
+    assert_eq!((archive.forget_before(u64::MAX).unwrap(), archive.floor()), (2, 0));
+}
