@@ -90,6 +90,7 @@ impl Inventories {
             leftovers: self.archives.leftovers().union(&self.files.leftovers()).copied().map(u32::from).collect(),
             snapshots: self.snapshots(),
             verified_at_ms: self.scrubber.verified_at_ms(),
+            handover_steps: self.archives.refill.handover_steps(),
             awaited: self.scrubber.awaited(),
         }
     }
@@ -118,20 +119,20 @@ impl ReplicaGuard for Inventories {
         // The scrubs begin only when the new replica is whole, so that they cover all that it has fetched.
         let staying: Vec<u32> = staying.iter().copied().filter_map(number_of).collect();
         let connected: Vec<u32> = staying.iter().copied().filter(|node| is_connected(cluster, *node)).collect();
-        let replicas = self.reports(raft, shard, &[&connected[..], &[old]].concat()).await;
+        let asked = [&connected[..], &[old]].concat();
+        let replicas = self.reports(raft, shard, &asked).await;
+
+        // While `old` starts, it would tell the others that it has no archive.
+        if let Some(silent) = asked.into_iter().find(|node| replicas.wholeness(*node) == Wholeness::Loading) {
+            self.scrubber.note_silence(handover, silent);
+            return false;
+        }
         if !replicas.can_spare(old, &connected) {
+            self.scrubber.note_catching_up(handover);
             return false;
         }
 
-        let holders = match replicas.wholeness(old) {
-            // A starting node would tell the others that it has no archive.
-            Wholeness::Loading => {
-                self.scrubber.note_silence(handover);
-                return false;
-            }
-            Wholeness::Fetching => Holders::One,
-            _ => Holders::All,
-        };
+        let holders = if replicas.wholeness(old) == Wholeness::Fetching { Holders::One } else { Holders::All };
         self.scrubber.allows(cluster, handover, &staying, holders).await
     }
 

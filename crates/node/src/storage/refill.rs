@@ -27,6 +27,7 @@ struct State {
     pace: CopyPace,
     kept_bytes: u64,
     scrubbed_bytes: u64,
+    handover_steps: u64,
     burst: Option<Burst>,
 }
 
@@ -77,6 +78,15 @@ impl Refill {
 
     pub(super) fn scrubbed_bytes(&self) -> u64 {
         self.0.locked().scrubbed_bytes
+    }
+
+    /// Counts any progress towards the deletion of a replica or a leftover.
+    pub(super) fn count_handover_step(&self) {
+        self.0.locked().handover_steps += 1;
+    }
+
+    pub(crate) fn handover_steps(&self) -> u64 {
+        self.0.locked().handover_steps
     }
 
     /// 0 if no bytes arrive.

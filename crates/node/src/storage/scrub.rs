@@ -31,6 +31,9 @@ pub use requests::Unscrubbed;
 /// The maximum number of passes at full speed. With two, a large shard does not hold up all others.
 const FAST_PASSES_MAX: usize = 2;
 
+/// The maximum number of concurrent comparisons. Each holds the lists of all segments, and may wait long for a silent peer.
+const COMPARISONS_MAX: usize = 16;
+
 pub struct Scrubber {
     archives: Archives,
     files: FilesService,
@@ -38,6 +41,7 @@ pub struct Scrubber {
     fast_turns: Semaphore,
     /// A slow pass can take hours, so no fast one waits for it.
     slow_turns: Semaphore,
+    comparisons: Semaphore,
     times: weekly::PassTimes,
     requested: watch::Sender<requests::RequestedPasses>,
     handovers: Mutex<handover::Handovers>,
@@ -59,6 +63,13 @@ struct Problems {
     old_peers: Vec<u32>,
 }
 
+/// The first half of a pass.
+#[derive(Clone)]
+struct Reading {
+    began: Timestamp,
+    problems: Problems,
+}
+
 impl Scrubber {
     /// `dir` is the node's data directory.
     pub fn new(dir: &Path, archives: Archives, files: FilesService) -> Arc<Scrubber> {
@@ -68,6 +79,7 @@ impl Scrubber {
             began: ticks::wall_clock(),
             fast_turns: Semaphore::new(FAST_PASSES_MAX),
             slow_turns: Semaphore::new(1),
+            comparisons: Semaphore::new(COMPARISONS_MAX),
             times: weekly::PassTimes::in_directory(dir),
             requested: watch::Sender::default(),
             handovers: Mutex::default(),
@@ -75,6 +87,11 @@ impl Scrubber {
     }
 
     async fn run(&self, files: &Files, pass: Pass, pace: &ScrubPace) -> Problems {
+        let reading = self.read(files, pass, pace).await;
+        self.compare(files, pass, reading).await
+    }
+
+    async fn read(&self, files: &Files, pass: Pass, pace: &ScrubPace) -> Reading {
         let turns = if pass.is_slow { &self.slow_turns } else { &self.fast_turns };
         let _turn = turns.acquire().await;
         let began = ticks::wall_clock();
@@ -87,6 +104,12 @@ impl Scrubber {
             Ok(damaged) => pace.count_damaged(damaged.len() as u64),
             Err(why) => problems.failures.push(format!("cannot read the archive: {why}")),
         }
+        Reading { began, problems }
+    }
+
+    async fn compare(&self, files: &Files, pass: Pass, reading: Reading) -> Problems {
+        let Reading { began, mut problems } = reading;
+        let _turn = self.comparisons.acquire().await;
 
         let peers = pass.leaving.map_or_else(|| other_voters(&files.cluster, pass.shard), |node| vec![node]);
         let peers: Vec<NodeId> = peers.into_iter().map(raft_id).collect();

@@ -1,7 +1,7 @@
 //! Deletes the archives of replicas that have moved away.
 //!
 //! A voter that was replaced while it was down may have the last copy of some messages. So an archive stays, and the voters can
-//! fetch from it, until they have all that it has.
+//! fetch from it, until most of them have all that it has.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +53,7 @@ impl Archives {
         self.run(move |files| files.open(shard));
 
         let handover = Handover { shard, from: cluster.me().borrow().node };
-        if cluster.keeps(shard) || !scrubber.allows(cluster, handover, &other_voters(cluster, shard), Holders::All).await {
+        if cluster.keeps(shard) || !scrubber.allows(cluster, handover, &other_voters(cluster, shard), Holders::Most).await {
             return;
         }
 

@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_cluster::meta::NodeState;
 use conclave_files::Blob;
 use tokio::time::{sleep, sleep_until};
 
@@ -68,10 +69,18 @@ impl Files {
             }
             if is_idle(&blob) {
                 self.remove(blob).await;
+                // A member hands over each upload that it takes for another node, which says nothing about a removal.
+                if self.is_leaving() {
+                    self.refill.count_handover_step();
+                }
             }
             sleep(HAND_OVER_PAUSE).await;
         }
         Ok(())
+    }
+
+    fn is_leaving(&self) -> bool {
+        self.cluster.meta().borrow().nodes().get(&self.me).is_some_and(|entry| entry.state == NodeState::Leaving)
     }
 
     async fn repair_batch(self: &Arc<Self>, shard: u16, blobs: &[Blob]) {

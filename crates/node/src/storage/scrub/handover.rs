@@ -36,6 +36,8 @@ pub(crate) struct Handover {
 pub(crate) enum Holders {
     /// All, and they have nothing left to fetch.
     All,
+    /// A majority, for a leftover. Otherwise two nodes could each wait for the space that the other's leftovers take.
+    Most,
     /// For a voter that lacks data itself. Otherwise two nodes with full disks could never be replaced.
     One,
 }
@@ -53,6 +55,8 @@ pub(super) struct Round {
     asked_at: Instant,
     /// By node.
     tickets: BTreeMap<u32, u64>,
+    /// What the scrubs had read together at the last question.
+    read_bytes: u64,
     obstacle: Option<String>,
 }
 
@@ -73,7 +77,15 @@ enum Standing {
 impl Round {
     fn new() -> Round {
         let now = Instant::now();
-        Round { first_began: now, began: now, expires: None, asked_at: now, tickets: BTreeMap::new(), obstacle: None }
+        Round {
+            first_began: now,
+            began: now,
+            expires: None,
+            asked_at: now,
+            tickets: BTreeMap::new(),
+            read_bytes: 0,
+            obstacle: None,
+        }
     }
 
     fn is_awaited(&self) -> bool {
@@ -108,6 +120,10 @@ impl Standing {
         }
     }
 
+    fn is_holder(&self) -> bool {
+        matches!(self, Standing::Holds | Standing::Repairing | Standing::Uncompared)
+    }
+
     fn is_pending(&self) -> bool {
         matches!(self, Standing::Silent | Standing::Scrubbing)
     }
@@ -115,7 +131,7 @@ impl Standing {
     fn obstacle(&self, node: u32) -> Option<String> {
         match self {
             Standing::Down | Standing::Holds | Standing::Uncompared => None,
-            Standing::Silent => Some(format!("node {node} does not answer; stop it if it hangs")),
+            Standing::Silent => Some(format!("node {node} has not reported its replica; stop it if it hangs")),
             Standing::Scrubbing => Some(format!("node {node} is verifying its copy")),
             Standing::Failed(why) => Some(format!("node {node}: {why}")),
             Standing::Repairing => Some(format!("node {node} has yet to fetch a part of its copy")),
@@ -125,12 +141,16 @@ impl Standing {
 
 /// Why the copy must stay; `None` if it may go.
 fn obstacle(staying: &BTreeMap<u32, Standing>, holders: Holders) -> Option<String> {
-    let has_holder = staying.values().any(|it| matches!(it, Standing::Holds | Standing::Repairing | Standing::Uncompared));
-    let needs_all = holders == Holders::All || !has_holder;
+    let count = staying.values().filter(|standing| standing.is_holder()).count();
+    let needs_all = match holders {
+        Holders::All => true,
+        Holders::Most => count <= staying.len() / 2,
+        Holders::One => count == 0,
+    };
 
     let mut awaited = staying.iter().filter(|(_, standing)| needs_all || standing.is_pending());
     let obstacle = awaited.find_map(|(node, standing)| standing.obstacle(*node));
-    obstacle.or_else(|| (!has_holder).then(|| "all other replicas are down; start their nodes".to_owned()))
+    obstacle.or_else(|| (count == 0).then(|| "all other replicas are down; start their nodes".to_owned()))
 }
 
 impl Scrubber {
@@ -154,9 +174,14 @@ impl Scrubber {
         is_allowed
     }
 
-    /// Call when a handover cannot go on, because the node with the copy has not reported it.
-    pub(crate) fn note_silence(&self, handover: Handover) {
-        self.remember(handover, Round { obstacle: Standing::Silent.obstacle(handover.from), ..self.round(handover) });
+    /// Call when a handover cannot go on, because `node` has not reported its replica.
+    pub(crate) fn note_silence(&self, handover: Handover, node: u32) {
+        self.remember(handover, Round { obstacle: Standing::Silent.obstacle(node), ..self.round(handover) });
+    }
+
+    /// Call while a replica that stays is not whole. The status says why.
+    pub(crate) fn note_catching_up(&self, handover: Handover) {
+        self.handovers.locked().entry(handover).and_modify(|round| round.obstacle = None);
     }
 
     fn round(&self, handover: Handover) -> Round {
@@ -202,6 +227,13 @@ impl Scrubber {
         let ask = |node: &u32| self.ask(cluster, *node, ScrubRequest { ticket: round.tickets.get(node).copied(), ..request });
         let replies = join_all(staying.iter().map(ask)).await;
 
+        // A repetition is no progress, or a command would wait for ever for a blocked handover.
+        let read_bytes = replies.iter().flatten().flat_map(|reply| &reply.replicas).map(|replica| replica.read_bytes).sum();
+        if round.began == round.first_began && read_bytes != round.read_bytes {
+            self.archives.refill.count_handover_step();
+        }
+        round.read_bytes = read_bytes;
+
         let mut standings = BTreeMap::new();
         for (node, reply) in staying.iter().zip(replies) {
             if let Ok(reply) = &reply {
@@ -244,20 +276,19 @@ mod tests {
     #[test]
     fn a_copy_goes_only_when_the_running_replicas_hold_its_data() {
         let failed = || Failed("has a full disk".to_owned());
-        for (staying, goes_if_whole, goes_if_lacking) in [
-            ([Holds, Holds], true, true),
-            ([Holds, Down], true, true),
-            ([Holds, Uncompared], true, true),
-            ([Holds, Silent], false, false),
-            ([Holds, Scrubbing], false, false),
-            ([Holds, failed()], false, true),
-            ([Repairing, Repairing], false, true),
-            ([failed(), Down], false, false),
-            ([Down, Down], false, false),
+        for (staying, expected) in [
+            ([Holds, Holds, Uncompared], [true, true, true]),
+            ([Holds, Down, Down], [true, true, true]),
+            ([Holds, Holds, Silent], [false, false, false]),
+            ([Holds, Holds, Scrubbing], [false, false, false]),
+            ([Holds, Repairing, failed()], [false, true, true]),
+            ([Holds, failed(), failed()], [false, false, true]),
+            ([failed(), Down, Down], [false, false, false]),
+            ([Down, Down, Down], [false, false, false]),
         ] {
             let staying = (1..).zip(staying).collect();
-            let goes = [Holders::All, Holders::One].map(|holders| obstacle(&staying, holders).is_none());
-            assert_eq!(goes, [goes_if_whole, goes_if_lacking], "{staying:?}");
+            let goes = [Holders::All, Holders::Most, Holders::One].map(|holders| obstacle(&staying, holders).is_none());
+            assert_eq!(goes, expected, "{staying:?}");
         }
     }
 

@@ -11,7 +11,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use super::{Pass, Scrubber, local_shards};
+use super::{Pass, Reading, Scrubber, local_shards};
 use crate::locks::Locked;
 use crate::membership::raft_dir;
 use crate::storage::files::Files;
@@ -24,7 +24,7 @@ const INTERVAL_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 /// How often the node looks for a pass that is due. After a start, its clients have returned by then.
 const LOOK: Duration = Duration::from_secs(10 * 60);
 
-/// The pause before an incomplete pass is repeated. It reads everything again, and a peer may be down for days.
+/// The pause before an incomplete pass is repeated. Each attempt logs a warning, and may have to read everything again.
 const RETRY_PAUSE: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// When the last complete pass over each replica began.
@@ -77,9 +77,9 @@ impl PassTimes {
         self.times.locked().get(&shard).copied()
     }
 
-    /// Those of `shards` whose pass is due, the most overdue first. A time from a clock that was far ahead counts as old.
+    /// Those of `shards` whose pass is due, the most overdue first.
     fn due(&self, mut shards: Vec<u16>, now: Timestamp) -> Vec<u16> {
-        shards.retain(|shard| self.of(*shard).is_none_or(|last| last.0.abs_diff(now.0) >= INTERVAL_MS));
+        shards.retain(|shard| self.of(*shard).is_none_or(|last| is_old(last, now)));
         shards.sort_by_cached_key(|shard| self.of(*shard));
         shards
     }
@@ -95,27 +95,43 @@ impl Scrubber {
     /// Runs for as long as the node does.
     pub async fn scrub_weekly(self: Arc<Self>, files: Arc<Files>) {
         let mut tried_at = BTreeMap::<u16, Instant>::new();
+        let mut readings = BTreeMap::new();
         loop {
             sleep(LOOK).await;
             tried_at.retain(|_, time| time.elapsed() < RETRY_PAUSE);
-            self.times.forget_all_but(&local_shards(&files.cluster)).await;
+
+            let shards = local_shards(&files.cluster);
+            readings.retain(|shard, _| shards.contains(shard));
+            self.times.forget_all_but(&shards).await;
 
             let is_ready = |shard: &u16| self.archives.state(*shard).is_some();
             let due = || self.times.due(local_shards(&files.cluster), ticks::wall_clock());
             while let Some(shard) = due().into_iter().find(|shard| !tried_at.contains_key(shard) && is_ready(shard)) {
-                self.scrub_slowly(&files, shard).await;
+                let reading = self.scrub_slowly(&files, shard, readings.remove(&shard)).await;
+                readings.insert(shard, reading);
                 tried_at.insert(shard, Instant::now());
             }
         }
     }
 
-    async fn scrub_slowly(&self, files: &Files, shard: u16) {
+    /// A peer may be down for days. So a retry uses the `earlier` reading, if that was complete and is still recent.
+    async fn scrub_slowly(&self, files: &Files, shard: u16, earlier: Option<Reading>) -> Reading {
         let pass = Pass { shard, leaving: None, is_slow: true };
-        let problems = self.run(files, pass, &ScrubPace::new(&self.archives.refill, pass.is_slow)).await;
-        for failure in problems.failures {
+        let reading = match earlier {
+            Some(reading) if reading.problems.failures.is_empty() && !is_old(reading.began, ticks::wall_clock()) => reading,
+            _ => self.read(files, pass, &ScrubPace::new(&self.archives.refill, pass.is_slow)).await,
+        };
+
+        for failure in self.compare(files, pass, reading.clone()).await.failures {
             warn!(name: "scrub_incomplete", shard, "the scrub is incomplete: {failure}");
         }
+        reading
     }
+}
+
+/// A time from a clock that was far ahead counts as old too.
+fn is_old(time: Timestamp, now: Timestamp) -> bool {
+    time.0.abs_diff(now.0) >= INTERVAL_MS
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ pub struct NodeProgress {
     pub node: u32,
     /// The group whose snapshot `steps` counts; `None` for the count of the whole node.
     pub snapshot_of: Option<u32>,
-    /// The count of a node rises with each installed snapshot, and with each fetched segment or file.
+    /// The count of a node rises with each installed snapshot, each fetched segment or file, and the scrubs before a move.
     pub steps: u64,
     /// When the process began that has fetched those. Each counts from zero; one that has fetched nothing is no progress.
     pub fetching_since_ms: Option<u64>,
@@ -65,7 +65,8 @@ impl ClusterStatus {
     pub fn progress(&self) -> Vec<NodeProgress> {
         let of_node = |line: &NodeLine| {
             let with_state = self.groups_where(line.node, |replica| matches!(replica, Wholeness::Whole | Wholeness::Fetching));
-            let steps = line.inventory.as_ref()?.fetched_bytes + with_state.len() as u64;
+            let inventory = line.inventory.as_ref()?;
+            let steps = inventory.fetched_bytes + inventory.handover_steps + with_state.len() as u64;
             Some(NodeProgress { node: line.node, snapshot_of: None, steps, fetching_since_ms: line.fetching_since_ms() })
         };
         self.nodes.iter().filter_map(of_node).chain(self.nodes.iter().flat_map(NodeLine::snapshot_progress)).collect()
