@@ -1,6 +1,7 @@
 //! One node: its directory, its log, its connections, and the groups that run on it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -45,6 +46,7 @@ pub(crate) struct Inner {
     pub began: Instant,
     /// The leaders that were replaced for their silence, until [`RaftNode::take_silent_leaders`] returns them.
     pub silent_leaders: Mutex<BTreeSet<NodeId>>,
+    pub has_forked: Arc<AtomicBool>,
     pub low_scored: Arc<Mutex<BTreeSet<NodeId>>>,
     pub stop: CancellationToken,
 }
@@ -92,6 +94,7 @@ impl RaftNode {
                 failure,
                 began,
                 silent_leaders: Mutex::default(),
+                has_forked: Arc::default(),
                 low_scored: Arc::default(),
                 stop,
             };

@@ -4,6 +4,7 @@
 //! The checks run before openraft sees a request. openraft takes every entry up to its commit index for a match, without comparing
 //! it. So it would continue one history with the entries of the other, or overwrite it with the other's snapshot.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::history::{Fork, History};
@@ -19,6 +20,8 @@ const EXIT_DELAY: Duration = Duration::from_millis(250);
 
 /// Checks entries of the log of `leader`. On an error, which is the answer to the leader, the node exits.
 pub(super) fn check_entries(replica: &Replica, leader: Vote, ids: impl IntoIterator<Item = LogId>) -> Result<(), String> {
+    check_not_exiting(replica)?;
+
     let fork = {
         let history = replica.progress.history();
         ids.into_iter().find_map(|theirs| Some(Fork { ours: history.contradiction(theirs)?, theirs }))
@@ -35,8 +38,15 @@ pub(super) fn check_entries(replica: &Replica, leader: Vote, ids: impl IntoItera
 
 /// Checks a snapshot likewise. It has only committed entries, even if its sender is deposed.
 pub(super) fn check_snapshot(replica: &Replica, leader: Vote, theirs: &History) -> Result<(), String> {
+    check_not_exiting(replica)?;
+
     let fork = replica.progress.history().fork_from(theirs);
     fork.map_or(Ok(()), |fork| Err(exit(replica, leader, fork)))
+}
+
+/// The node's other groups may have forked too, after their checkpoints. Their leaders would overwrite those entries.
+fn check_not_exiting(replica: &Replica) -> Result<(), String> {
+    if replica.node_has_forked.load(Ordering::Relaxed) { Err(REFUSAL.to_owned()) } else { Ok(()) }
 }
 
 fn exit(replica: &Replica, leader: Vote, Fork { ours, theirs }: Fork) -> String {
@@ -47,6 +57,7 @@ fn exit(replica: &Replica, leader: Vote, Fork { ours, theirs }: Fork) -> String 
         replica.group, ours.index, ours.leader_id.term, leader.leader_id.node_id, theirs.index, theirs.leader_id.term
     );
 
+    replica.node_has_forked.store(true, Ordering::Relaxed);
     let failure = replica.node_failure.clone();
     tasks::spawn(async move {
         tokio::time::sleep(EXIT_DELAY).await;

@@ -211,6 +211,7 @@ pub(crate) async fn follow_changes(replica: Arc<Replica>) {
 async fn finish(replica: &Arc<Replica>) -> Result<bool, NotCommitted> {
     let Some(voters) = voters_in_the_end(replica) else { return Ok(false) };
     if !voters.contains(&replica.node.0) {
+        // Even a low score will do: until joint consensus ends, the group cannot replace any voter.
         return hand_over(replica, Vec::new()).await;
     }
     change(replica, Change::AddVoterIds(BTreeSet::new()), false).await?;

@@ -1,7 +1,7 @@
 //! A group's replica on this node: the openraft instance, and the state that this crate keeps beside it.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
 
@@ -70,6 +70,8 @@ pub(crate) struct Replica {
     pub membership: Mutex<()>,
     /// Takes the reason why the node must exit.
     pub node_failure: watch::Sender<Option<String>>,
+    /// Whether any replica of this node has met another history.
+    pub node_has_forked: Arc<AtomicBool>,
     /// Ends the tasks of the group.
     pub stop: CancellationToken,
 }

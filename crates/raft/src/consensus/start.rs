@@ -121,6 +121,7 @@ pub(crate) async fn start(
         voted_before,
         forgotten_last,
         installed: Default::default(),
+        node_has_forked: node.has_forked.clone(),
         node_failure: node.failure.clone(),
         membership: Mutex::new(()),
         stop,

@@ -108,7 +108,7 @@ impl ClusterStatus {
     }
 
     /// Replacing a node could then destroy the only copy of one history.
-    fn has_two_histories(&self) -> bool {
+    pub(crate) fn has_two_histories(&self) -> bool {
         let mut figures = self.nodes.iter().filter_map(|line| line.figures.as_ref());
         figures.any(|figures| figures.alarms.contains_key(Alarm::TwoHistories.name()))
     }

@@ -47,3 +47,14 @@ fn ranges_are_compact() {
         assert_eq!(ranges(numbers), expected);
     }
 }
+
+#[test]
+fn the_status_advises_no_removal_while_there_are_two_histories() {
+    let mut nodes = [1, 2, 3].map(|node| NodeLine::for_tests(node, NodeStands::Serving));
+    let alarms = [("two_histories".to_owned(), "two histories".to_owned())].into();
+    nodes[0].figures = Some(NodeFigures { alarms, ..NodeFigures::default() });
+    nodes[2].stands = NodeStands::Down;
+
+    let reasons = ["node 3 is not responding: keep its data directory", "node 1: two histories"];
+    check(&nodes, &[GroupLine::for_tests(None, Some(1), &[1, 2, 3], &[])], ClusterHealth::Degraded, &reasons);
+}
