@@ -25,8 +25,8 @@ use crate::shared::writing;
 use crate::sync_mark::Synced;
 use crate::{Position, names};
 
-/// The most segments that an adoption rewrites to get a peer's boundaries. The writer waits meanwhile, and the disk holds them
-/// twice. Other boundaries only make comparisons slower.
+/// The most segments that an adoption rewrites to get a peer's boundaries. The writer waits meanwhile. Other boundaries
+/// only make comparisons slower.
 const REWRITTEN_MAX: usize = 64;
 
 impl Archive {
@@ -207,15 +207,10 @@ impl Archive {
     /// Appends the records from the `.old` files, up to the position `before` if given.
     fn append_old(&mut self, before: Option<Position>) -> io::Result<()> {
         let old = names::list(&self.dir, names::OLD)?;
-        if old.is_empty() {
-            return Ok(());
-        }
-
-        let mut is_damaged = false;
         for first in old.iter().copied().filter(|first| before.is_none_or(|before| *first < before.0)) {
             let path = names::path(&self.dir, first, names::OLD);
             let copy = SegmentCopy::read(&path, first)?;
-            is_damaged |= !copy.is_intact(disk::length(&path));
+            let is_damaged = !copy.is_intact(disk::length(&path));
 
             for StoredRecord { head, mut body } in copy.records {
                 if before.is_none_or(|before| head.position() < before) {
@@ -223,15 +218,17 @@ impl Archive {
                     self.write(&head, &body)?;
                 }
             }
-        }
 
-        self.sync()?;
-        if is_damaged {
-            self.set_missing(self.missing().max(self.last.map(|last| last.0)))?;
-        }
-        if before.is_none() {
-            old.iter().try_for_each(|first| disk::remove(&names::path(&self.dir, *first, names::OLD)))?;
-            disk::sync_dir(&self.dir)?;
+            self.sync()?;
+            if is_damaged {
+                let before_next = old.range(first + 1..).next().map(|next| next - 1);
+                self.set_missing(self.missing().max(before_next).max(self.last.map(|last| last.0)))?;
+            }
+            // Each file goes at once, so that the disk needs room for only one more segment.
+            if before.is_none() {
+                disk::remove(&path)?;
+                disk::sync_dir(&self.dir)?;
+            }
         }
         Ok(())
     }

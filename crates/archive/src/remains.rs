@@ -21,7 +21,7 @@ pub struct Remains {
     pub conflict: Option<Conflict>,
     /// Files with damaged records. Another node's archive directory may have intact copies of those records.
     pub damaged: Vec<PathBuf>,
-    /// The log index up to which records may be missing in every archive directory; `None` if some directory has no gap. A gap
+    /// The log index up to which records may be missing in every archive directory; `None` if some directory has them all. A gap
     /// arises when a replica starts from a snapshot.
     pub missing: Option<u64>,
     /// The log index of the newest record that was ever synced to any of the archive directories. That record may have expired.
@@ -31,17 +31,27 @@ pub struct Remains {
 impl Remains {
     /// Lists the files in these archive directories of one shard. A missing directory counts as empty.
     pub fn of(dirs: impl IntoIterator<Item = PathBuf>) -> io::Result<Self> {
-        let (mut files, mut missing, mut newest) = (BTreeSet::new(), Vec::new(), 0);
+        let mut files = BTreeSet::new();
+        let mut gaps = Vec::new();
+        let mut newest = 0;
+        let mut complete_upto = 0;
         for dir in dirs.into_iter().filter(|dir| dir.exists()) {
             // If the file `synced` is damaged, ignore it.
-            newest = newest.max(Synced::read(&dir).ok().and_then(|synced| synced.last).map_or(0, |(index, _)| index));
-            missing.push(crate::gap::in_directory(&dir)?);
+            let last = Synced::read(&dir).ok().and_then(|synced| synced.last).map_or(0, |(index, _)| index);
+            newest = newest.max(last);
+            match crate::gap::in_directory(&dir)? {
+                Some(upto) => gaps.push(upto),
+                None => complete_upto = complete_upto.max(last),
+            }
+
             for extension in [names::SEGMENT, names::OLD, names::GOT] {
                 let firsts = names::list(&dir, extension)?.into_iter();
                 files.extend(firsts.map(|first| (first, names::path(&dir, first, extension))));
             }
         }
-        let missing = missing.into_iter().min().flatten();
+
+        // The archive of a former voter has no gap, but may end early.
+        let missing = gaps.into_iter().min().filter(|upto| *upto > complete_upto);
         Ok(Self { files, missing, newest, ..Self::default() })
     }
 

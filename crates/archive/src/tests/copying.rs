@@ -32,6 +32,8 @@ fn what_one_node_lost_another_one_has() {
     flip(&path, 100);
     late_archive.set_missing(Some(12)).unwrap();
     assert_eq!(Remains::of([late.path().to_owned()]).unwrap().missing, Some(12));
+    let outdated = example(2).0;
+    assert_eq!(Remains::of([&late, &outdated].map(|dir| dir.path().to_owned())).unwrap().missing, Some(12));
     let mut remains = Remains::of([&one, &other, &late].map(|dir| dir.path().to_owned())).unwrap();
     assert_eq!(remains.by_ref().collect::<io::Result<Vec<_>>>().unwrap(), records(COUNT));
     assert_eq!((remains.damaged, remains.missing), (vec![path], None));

@@ -5,7 +5,8 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use conclave_archive::{Merge, Record, SegmentInfo};
-use conclave_raft::{NodeId, RaftNode};
+use conclave_raft::{NodeId, PeerState, RaftNode};
+use futures_util::future::join_all;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
@@ -87,9 +88,21 @@ impl Archives {
             } else if replicas.is_empty() {
                 return Err(said.join("; "));
             } else {
+                if !replicas.iter().any(|replica| has_all(replica) && replica.has.damaged().next().is_none()) {
+                    replicas.extend(self.other_copies(raft, shard, nodes).await);
+                }
                 return Ok(Copying::of(self, shard, upto, archived, replicas));
             }
         }
+    }
+
+    /// The archives that connected nodes other than the `voters` have of a shard.
+    async fn other_copies(&self, raft: &RaftNode, shard: u16, voters: &[NodeId]) -> Vec<Replica> {
+        let connected = raft.peers().into_iter().filter(|peer| peer.state == PeerState::Connected).map(|peer| peer.node);
+        let others: Vec<NodeId> = connected.chain([raft.id()]).filter(|node| !voters.contains(node)).collect();
+
+        let lists = join_all(others.into_iter().map(|node| self.replica(raft, shard, node))).await;
+        lists.into_iter().flatten().collect()
     }
 }
 
@@ -106,9 +119,14 @@ impl<'a> Copying<'a> {
         Copying { archives, shard, upto, archived, sources, pending, merge: Merge::default() }
     }
 
-    /// Describes the messages that are missing from every replica's archive; `None` if some replica has no gap.
+    /// Describes the messages that are missing from every replica's archive; `None` if some replica has them all.
     pub fn lacks(&self) -> Option<String> {
-        let missing = self.sources.iter().map(|source| source.replica.has.missing).min().flatten()?;
+        let lists = || self.sources.iter().map(|source| &source.replica.has);
+        // A replica without a gap may end early.
+        let complete_upto = lists().filter(|has| has.missing.is_none()).map(|has| has.last).max().unwrap_or(0);
+        let gap = lists().filter(|has| has.reach() >= self.archived).filter_map(|has| has.missing).min();
+
+        let missing = Some(gap.unwrap_or(u64::MAX).min(self.archived)).filter(|upto| *upto > complete_upto)?;
         Some(format!("shard {}: messages up to entry {missing}, which all replicas are still looking for", self.shard))
     }
 

@@ -192,7 +192,9 @@ impl Files {
         check_room(&self.dir, job.keep_free.saturating_add(bytes))?;
         let is_readable = self.existing(shard)?.missing() < Some(*plan.indexes().end());
         self.expect_unwiped(shard, *plan.indexes().start(), is_readable)?;
-        self.freeing.admit_copy(shard, plan.growth());
+        if plan.growth() > 0 {
+            self.freeing.admit_copy(shard, plan.growth());
+        }
         self.existing(shard)?.install(plan)?;
 
         if is_readable {

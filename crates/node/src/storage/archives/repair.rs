@@ -1,9 +1,11 @@
 //! The tasks that keep archives whole. One per shard repairs damage and fills the gap. Another then compares the archive with
 //! those of all voters.
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::time::Duration;
 
+use conclave_archive::SegmentInfo;
 use conclave_cluster::meta::Meta;
 use conclave_raft::NodeId;
 use conclave_raft::fatal::{Cause, explained};
@@ -38,6 +40,27 @@ struct Sources {
     peers: Vec<Replica>,
     /// Why a voter may have more than these.
     failure: Option<String>,
+}
+
+/// What one node lists in the range of a damaged segment. While no node's list changes, another merge would gain nothing.
+#[derive(PartialEq, Eq)]
+struct Copies {
+    node: NodeId,
+    segments: Vec<SegmentInfo>,
+    missing: Option<u64>,
+    floor: u64,
+}
+
+impl Copies {
+    fn of(here: &Replica, damaged: &SegmentInfo, peers: &[Replica]) -> Vec<Copies> {
+        let copies = |Replica { node, has, .. }: &Replica| Copies {
+            node: *node,
+            segments: has.overlapping(&(damaged.first..=damaged.last)).to_vec(),
+            missing: has.missing,
+            floor: has.floor,
+        };
+        peers.iter().chain([here]).map(copies).collect()
+    }
 }
 
 impl Archives {
@@ -89,9 +112,10 @@ impl Archives {
     async fn repair(self, cluster: Cluster, shard: u16) {
         let mut pause = LOOK;
         let mut attempts = 0;
+        let mut fruitless = BTreeMap::new();
 
         while self.gaps.lack(shard).is_some() {
-            let outcome = self.attempt(&cluster, shard).await;
+            let outcome = self.attempt(&cluster, shard, &mut fruitless).await;
             let Some(left) = self.gaps.lack(shard) else { break };
 
             attempts += 1;
@@ -121,16 +145,29 @@ impl Archives {
     }
 
     /// Takes from the other nodes what the archive lacks, and returns what they lack too. Fails if a voter may have more.
-    async fn attempt(&self, cluster: &Cluster, shard: u16) -> Result<Lack, String> {
+    /// `fruitless` has, by segment, the copies that an earlier attempt has merged in vain.
+    async fn attempt(
+        &self,
+        cluster: &Cluster,
+        shard: u16,
+        fruitless: &mut BTreeMap<String, Vec<Copies>>,
+    ) -> Result<Lack, String> {
         let mut here = self.own_replica(shard, cluster.raft().id()).await.map_err(why)?;
         let Sources { mut peers, mut failure } = self.sources(cluster, &here).await;
         self.review_conflict(cluster.raft(), &here, &peers).await;
 
         let mut lost = Lack::default();
         for damaged in Vec::from_iter(here.has.damaged()) {
-            match self.repair_segment(&here, damaged, &mut peers).await {
+            let copies = Copies::of(&here, damaged, &peers);
+            let is_known = fruitless.get(&damaged.name) == Some(&copies);
+            let has_ended = if is_known { Ok(false) } else { self.repair_segment(&here, damaged, &mut peers).await };
+
+            match has_ended {
                 Ok(true) => self.gaps.update(shard, Repair::note_progress),
-                Ok(false) => lost.damaged.push(damaged.name.clone()),
+                Ok(false) => {
+                    lost.damaged.push(damaged.name.clone());
+                    fruitless.insert(damaged.name.clone(), copies);
+                }
                 Err(why) => failure = Some(logged(shard, why)),
             }
         }

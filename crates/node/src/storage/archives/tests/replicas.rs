@@ -103,7 +103,8 @@ async fn replicas(nodes: &[&Node]) -> Vec<Replica> {
 async fn backup(replicas: Vec<Replica>) -> (Vec<u64>, Vec<String>) {
     let (_dir, archives) = start();
     let mut copying = Copying::of(&archives, SHARD, 24, 24, replicas);
-    let (mut indexes, mut lacks) = (Vec::new(), Vec::new());
+    let mut indexes = Vec::new();
+    let mut lacks = Vec::from_iter(copying.lacks());
     while let Some(copied) = copying.next().await.unwrap() {
         indexes.extend(copied.records.iter().map(|record| record.index));
         lacks.extend(copied.lacks);
@@ -314,4 +315,13 @@ async fn a_backup_reads_a_segment_again_that_has_changed_since_its_list() {
 
     node.verify(&[&whole]).await;
     assert_eq!(backup(listed).await, (all_but(&[25]), vec![]));
+}
+
+#[tokio::test]
+async fn an_outdated_copy_hides_no_gap_from_a_backup() {
+    for (last, lost) in [(14, &[15, 25][..]), (15, &[25])] {
+        let nodes = [Node::with(1, 16..=25).await, Node::with(2, 1..=last).await];
+        let (indexes, lacks) = backup(replicas(&nodes.each_ref()).await).await;
+        assert_eq!((indexes, lacks.len()), (all_but(lost), lost.len() - 1), "{lacks:?}");
+    }
 }
