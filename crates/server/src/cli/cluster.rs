@@ -85,8 +85,8 @@ pub enum ClusterCommand {
     /// Discard data that disk corruption has made unreadable; only for a stopped node that has always run alone. The damaged
     /// files are kept
     AcceptLoss {
-        /// Discard and delete only the unreadable messages in room archives. Works on any stopped node. Use it only if no other
-        /// node has these messages
+        /// Discard and delete only the unreadable messages in room archives. Works on any stopped node. After its next start,
+        /// the node gets back what other nodes have
         #[arg(long)]
         archives: bool,
     },

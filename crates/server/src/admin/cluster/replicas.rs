@@ -108,7 +108,7 @@ impl ClusterStatus {
         if !replaced.is_empty() {
             return Some(format!(
                 "no replica has a part of the archive of {lost}; first start {}, which may have it, or remove it if its disk \
-                 is lost. Accepting the loss would delete that copy too",
+                 is lost",
                 replaced.join(" and ")
             ));
         }
