@@ -81,7 +81,11 @@ impl Arena {
 
     /// Runs `conclave cluster invite` at the node `by`.
     pub fn invite(&self, by: u32) -> Result<Invitation, String> {
-        let found_at = free_address();
+        self.invite_to(by, free_address())
+    }
+
+    /// As [`Arena::invite`], for a node with this peer address.
+    pub(super) fn invite_to(&self, by: u32, found_at: SocketAddr) -> Result<Invitation, String> {
         let token = self.tell(by, &["cluster", "invite", &found_at.to_string()])?;
         let node = JoinToken::parse(&token).map_err(|error| error.to_string())?.node();
         Ok(Invitation { node, found_at, token })

@@ -60,6 +60,9 @@ impl Site {
     pub fn recover(&mut self) -> Result<(), Finding> {
         self.check_service()?;
         self.end_faults()?;
+        while self.predecessor().is_some() {
+            self.add(false)?;
+        }
         self.follow_advice(|_| Ok(Vec::new()))
     }
 

@@ -21,6 +21,7 @@ impl Plan {
             purges_logs: generator.chance(50),
             repairs: generator.chance(30),
             has_zones: generator.chance(20),
+            reuses_addresses: seed.is_multiple_of(3),
         };
 
         for episode in 1..=EPISODES {

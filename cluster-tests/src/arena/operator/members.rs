@@ -1,35 +1,62 @@
 //! The operator adds and removes nodes.
 
+use std::net::SocketAddr;
+
 use conclave_preload::LimitedVolume;
 use conclave_server::admin::cluster::NodeStands;
 
 use super::console::{Outcome, poll};
-use super::plan::Target;
+use super::plan::{Impairment, Target};
 use super::site::Site;
 use super::space::{ROOMY, TINY};
 use super::{Finding, Violation};
+use crate::arena::place::free_address;
 use crate::arena::wait::START_LIMIT;
 
 impl Site {
     pub fn add(&mut self, small_disk: bool) -> Result<(), Finding> {
-        let node = self.invite(if small_disk { TINY } else { ROOMY })?;
+        let address = match self.predecessor() {
+            Some(lost) => self.inherit_address(lost)?,
+            None => free_address(),
+        };
+
+        let node = self.invite(address, if small_disk { TINY } else { ROOMY })?;
         if self.arena.other.is_some() {
             self.arena.exchange_program(node)?;
         }
         self.start(&[node])
     }
 
+    /// The lost node that the next new one succeeds.
+    pub fn predecessor(&self) -> Option<u32> {
+        let is_vacant =
+            |node: &u32| self.impairment(*node) == Some(Impairment::LostDisk) && !self.troubles.succeeded.contains(node);
+        self.staying().into_iter().find(is_vacant).filter(|_| self.setup.reuses_addresses)
+    }
+
+    /// The cluster removes a node that is down as soon as a new one has its address.
+    fn inherit_address(&mut self, lost: u32) -> Result<SocketAddr, String> {
+        poll(START_LIMIT, &format!("node {lost} is down"), || {
+            let is_listed_as_up = self.status()?.nodes.iter().any(|line| line.node == lost && line.stands != NodeStands::Down);
+            if is_listed_as_up { Err("the status does not say so".to_owned()) } else { Ok(()) }
+        })?;
+
+        self.note(&format!("the next node succeeds node {lost}"));
+        self.troubles.succeeded.insert(lost);
+        self.arena.with(lost, |life| Ok(life.place.peers.found_at))
+    }
+
     /// Adds nodes to a new cluster, all at once.
     pub fn grow_to(&mut self, count: usize) -> Result<(), Finding> {
-        let new = (1..count).map(|_| self.invite(ROOMY)).collect::<Result<Vec<_>, _>>()?;
+        let new = (1..count).map(|_| self.invite(free_address(), ROOMY)).collect::<Result<Vec<_>, _>>()?;
         self.start(&new)?;
         Ok(self.arena.await_serving(1, START_LIMIT)?)
     }
 
-    fn invite(&mut self, volume: LimitedVolume) -> Result<u32, Finding> {
+    fn invite(&mut self, address: SocketAddr, volume: LimitedVolume) -> Result<u32, Finding> {
         let invitation = poll(START_LIMIT, "an invitation", || {
             let by = self.next_node()?;
-            self.arena.invite(by)
+            self.arena.invite_to(by, address)
         });
         let invitation = invitation.map_err(|why| Violation::Outage.found(why))?;
         self.note(&format!("node {} joins, with a volume of {} bytes", invitation.node, volume.size));
@@ -44,7 +71,7 @@ impl Site {
         let node = self.choose(target)?;
         if self.can_verify() {
             self.run("cluster remove", &[&node.to_string(), "--dry-run"])?;
-            if !self.troubles.named_for_removal.contains(&node) && self.is_being_removed(node)? {
+            if !self.troubles.may_leave(node) && self.is_being_removed(node)? {
                 return Err(Violation::WrongAnswer.found(format!("a dry run has removed node {node}")));
             }
         }
@@ -91,7 +118,7 @@ impl Site {
     /// Destroys the machines that the status no longer lists, as `remove` advises.
     pub fn retire_removed(&mut self) -> Result<(), String> {
         let mut named = self.arena.nodes();
-        named.retain(|node| self.troubles.named_for_removal.contains(node));
+        named.retain(|node| self.troubles.may_leave(*node));
         if named.is_empty() {
             return Ok(());
         }

@@ -19,6 +19,8 @@ pub(super) struct Setup {
     /// Whether the cluster replaces the replicas of a dead node within seconds, or never.
     pub repairs: bool,
     pub has_zones: bool,
+    /// Whether a new node takes the address of a lost one, and so succeeds it.
+    pub reuses_addresses: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]

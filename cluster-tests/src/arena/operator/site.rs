@@ -30,6 +30,7 @@ pub(super) const NODE_MAX: u32 = 50;
 
 pub(super) struct Site {
     pub arena: Arena,
+    pub setup: Setup,
     /// The ground of a restored cluster.
     pub ground: Ground,
     /// The directory of the run.
@@ -53,7 +54,15 @@ pub(super) struct Troubles {
     pub named_for_removal: BTreeSet<u32>,
     /// Those of them whose removal was neither refused nor cancelled.
     pub leaving: BTreeSet<u32>,
+    /// The lost nodes whose address a new node has taken.
+    pub succeeded: BTreeSet<u32>,
     pub delayed: Option<Download>,
+}
+
+impl Troubles {
+    pub fn may_leave(&self, node: u32) -> bool {
+        self.named_for_removal.contains(&node) || self.succeeded.contains(&node)
+    }
 }
 
 impl Site {
@@ -67,6 +76,7 @@ impl Site {
 
         let mut site = Site {
             arena: Arena::without_nodes(first)?,
+            setup,
             ground,
             dir: dir.to_owned(),
             began: Instant::now(),
