@@ -31,7 +31,8 @@ pub(crate) fn is_pulse_trusted() -> bool {
     switch::is(Bug::PulseTrusted)
 }
 
-pub(crate) fn are_voters_unproven() -> bool {
+/// Whether a connected node counts as working, without a test of its disk.
+pub fn are_voters_unproven() -> bool {
     #[cfg(test)]
     if std::env::var_os(VOTERS_UNPROVEN).is_some() {
         return true;
