@@ -1,8 +1,10 @@
 //! The operator makes backups, and builds new clusters from them.
 
 use std::collections::BTreeSet;
+use std::fs;
 
 use conclave_cluster::meta::REPLICAS;
+use conclave_server::admin::identity::IdentitySummary;
 use tempfile::TempDir;
 
 use super::console::poll;
@@ -90,12 +92,8 @@ impl Site {
         self.ledger = backup.ledger.clone();
         self.ledger.items.values_mut().for_each(|item| item.is_damaged = false);
 
-        let peer = free_address();
-        let dir = self.arena.node_dir(1);
-        let arguments: [&str; 5] = [&backup.path(), "--peer", &peer.to_string(), "--dir", &dir.to_string_lossy()];
-        self.run_without_node("backup restore", &arguments)?.demand()?;
-        self.place(1, peer)?;
-        self.start(&[1])?;
+        let first = self.restore_first_node(&backup)?;
+        self.start(&[first])?;
         self.check_service()?;
         self.check_last_copies()?;
 
@@ -109,6 +107,19 @@ impl Site {
 
         self.backup = Some(backup);
         self.grow_to(nodes)
+    }
+
+    /// Returns the number of the node, which follows those of the old cluster.
+    fn restore_first_node(&mut self, backup: &Backup) -> Result<u32, Finding> {
+        let peer = free_address();
+        let dir = self.arena.dir().join("restored");
+        let arguments: [&str; 5] = [&backup.path(), "--peer", &peer.to_string(), "--dir", &dir.to_string_lossy()];
+        self.run_without_node("backup restore", &arguments)?.demand()?;
+
+        let node = IdentitySummary::read(&dir).ok_or_else(|| format!("{} has no identity", dir.display()))?.node;
+        fs::rename(&dir, self.arena.node_dir(node)).map_err(|error| format!("{}: {error}", dir.display()))?;
+        self.place(node, peer)?;
+        Ok(node)
     }
 
     /// A client that has last seen a message of the old cluster must get all `news`, or an error that makes it ask by time.

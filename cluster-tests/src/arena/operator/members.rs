@@ -49,8 +49,7 @@ impl Site {
     /// Adds nodes to a new cluster, all at once.
     pub fn grow_to(&mut self, count: usize) -> Result<(), Finding> {
         let new = (1..count).map(|_| self.invite(free_address(), ROOMY)).collect::<Result<Vec<_>, _>>()?;
-        self.start(&new)?;
-        Ok(self.arena.await_serving(1, START_LIMIT)?)
+        self.start(&new)
     }
 
     fn invite(&mut self, address: SocketAddr, volume: LimitedVolume) -> Result<u32, Finding> {

@@ -124,7 +124,8 @@ impl Site {
     }
 
     fn await_moves(&mut self) -> Result<Vec<String>, Finding> {
-        let balanced = self.can_verify().then_some("--balanced");
+        // After a fault, a node may get no homes for minutes. The status warns of that.
+        let balanced = (self.can_verify() && self.status()?.warnings.is_empty()).then_some("--balanced");
         Ok(self.run("cluster wait", balanced.as_slice())?.complaints())
     }
 

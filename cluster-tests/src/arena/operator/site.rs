@@ -91,6 +91,7 @@ impl Site {
         site.place(1, free_address())?;
         site.arena.begin(1)?;
         site.grow_to(setup.nodes as usize)?;
+        site.arena.await_serving(1, START_LIMIT)?;
         site.await_placed()?;
 
         site.fill()?;
