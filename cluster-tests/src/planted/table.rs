@@ -431,8 +431,8 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "voters-unproven",
-        what: "A leader changes the voters without testing the disks of the future ones.",
-        proofs: &[Proof::Test { promise: "I33", command: "--lib a_change_to_unproven_voters" }],
+        what: "Neither a leader nor a command tests the disks of the voters that remain.",
+        proofs: &[Proof::Test { promise: "I33", command: "--lib a_change_to_unproven_voters" }, Proof::Operator { seed: 1308 }],
     },
     Planted {
         name: "whisper-astray",

@@ -18,7 +18,8 @@ const SAFETY: Duration = Duration::from_secs(8);
 /// How many runs play at the same time.
 const ABREAST: usize = 2;
 
-const OPERATOR_SEEDS: [u64; 1] = [20];
+/// Two short plans. They have full disks, a tight limit, damage in all copies, replacements and removals.
+const OPERATOR_SEEDS: [u64; 2] = [1, 6];
 
 /// Plays the runs marked `always`. With `CONCLAVE_EVERY_RUN=1` it also plays those marked `asked`.
 #[test]

@@ -41,6 +41,7 @@ pub(super) fn remedies(text: &str) -> BTreeSet<Remedy> {
         ("cluster undrain", number_after(&text, "cluster undrain").map(Remedy::Undrain)),
         ("enlarge", Some(Remedy::EnlargeVolumes)),
         ("disk space", Some(Remedy::EnlargeVolumes)),
+        ("free some space", Some(Remedy::EnlargeVolumes)),
         ("archive_bytes_max", Some(Remedy::RaiseArchiveLimit)),
         ("shard_replicas", Some(Remedy::FewerReplicas)),
         ("add a node", Some(Remedy::AddNode)),
@@ -91,8 +92,10 @@ impl Site {
                 self.note(&format!("waiting: {}", complaints.join("; ")));
             }
 
-            // One remedy at a time, so that each must work without those that come later.
-            let named: BTreeSet<Remedy> = complaints.iter().flat_map(|text| remedies(text)).collect();
+            let is_due = |text: &&String| !text.contains("if that lasts") || start.elapsed() > PATIENCE;
+            let named: BTreeSet<Remedy> = complaints.iter().filter(is_due).flat_map(|text| remedies(text)).collect();
+
+            // One remedy at a time, so that a later one does not hide the harm of an earlier one.
             let is_working = named.iter().filter_map(|remedy| applied.get(remedy)).any(|at| at.elapsed() < REMEDY_PAUSE);
             if let Some(remedy) = named.into_iter().min_by_key(|remedy| applied.get(remedy).copied()).filter(|_| !is_working) {
                 self.apply(remedy)?;
@@ -103,7 +106,7 @@ impl Site {
         }
     }
 
-    /// What keeps the operator from going home.
+    /// What the operator has yet to act on, or to wait for.
     pub fn complaints(&self, status: &ClusterStatus) -> Vec<String> {
         let mut complaints = status.reasons.clone();
         complaints.extend(status.warnings.iter().filter(|warning| warning.contains("accept-loss")).cloned());
