@@ -76,13 +76,13 @@ impl History {
 
     /// Proof that neither history continues the other.
     pub fn fork_from(&self, other: &History) -> Option<Fork> {
-        let ours = self.last?;
-        let theirs = other.last?;
-        if ours.index <= theirs.index {
-            Some(Fork { ours, theirs: other.contradiction(ours)? })
-        } else {
-            Some(Fork { ours: self.contradiction(theirs)?, theirs })
-        }
+        // The last entries alone may agree: a leader that was rolled back can win the same term again.
+        let by_ours = self.known().find_map(|ours| Some(Fork { ours, theirs: other.contradiction(ours)? }));
+        by_ours.or_else(|| other.known().find_map(|theirs| Some(Fork { ours: self.contradiction(theirs)?, theirs })))
+    }
+
+    fn known(&self) -> impl Iterator<Item = LogId> {
+        self.firsts.iter().copied().chain(self.last)
     }
 }
 
@@ -158,6 +158,13 @@ mod tests {
             let last = id(3, 1, 4);
             prop_assert_eq!(History::from_deltas(&deltas, Some(last)).contradiction(last), None);
         }
+    }
+
+    #[test]
+    fn a_fork_shows_if_one_leader_began_its_term_at_two_indexes() {
+        let [one, other] = [[1, 1, 0], [1, 0, 1]].map(|steps| continued(History::default(), 2, &steps));
+        assert_eq!(one.last, other.last);
+        assert!(one.fork_from(&other).is_some() && other.fork_from(&one).is_some());
     }
 
     #[test]

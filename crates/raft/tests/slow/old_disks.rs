@@ -29,6 +29,11 @@ fn forked(arguments: &[&str]) -> MapCluster {
     copy_tree(&dir, &snapshot);
 
     cluster.start_node(2);
+    // Node 2 could win the same term on both sides, and their entries would have the same ids.
+    until(LIMIT, "node 1 leads", || {
+        cluster.ask(2, "transfer 1 1");
+        cluster.leader_now(1) == Some(1)
+    });
     commit(&cluster, 20, "old");
     cluster.ask(1, "checkpoint 1");
     let old_term = term(&cluster, 1);
