@@ -18,6 +18,7 @@ use super::copies::Purpose;
 use super::{Files, MissingFiles};
 use crate::locks::Locked;
 use crate::membership::{number_of, raft_id};
+use crate::planted::{self, Bug};
 use wire::files_client::FilesClient;
 use wire::files_server::{self, FilesServer};
 
@@ -92,7 +93,8 @@ impl files_server::Files for FilesService {
             return Err(Status::unavailable("the node has no replica of the shard"));
         }
         // The caller may delete its copy after the reply, so an earlier copy counts only if it is still intact.
-        if files.store.has(&blob) && !files.verify_here(blob).await && files.store.has(&blob) {
+        let needs_check = files.store.has(&blob) && !planted::is(Bug::GoesUnscrubbed);
+        if needs_check && !files.verify_here(blob).await && files.store.has(&blob) {
             return Err(Status::unavailable("the node cannot read its copy"));
         }
 
