@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use conclave_config::Need;
+use conclave_node::storage::backup::Omissions;
 
 use crate::admin::call::CliError;
 use crate::args::WhichNode;
@@ -76,6 +77,9 @@ pub enum BackupCommand {
         /// Continue although none of the directories contains these shards, such as 3,7
         #[arg(long, value_name = "SHARDS", value_delimiter = ',')]
         without_shards: Vec<u16>,
+        /// Leave the uploaded files out
+        #[arg(long)]
+        no_files: bool,
         /// The output file; - for standard output
         file: PathBuf,
         /// The data directories of the nodes
@@ -106,8 +110,8 @@ pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {
         BackupCommand::Extract { file, folder, rooms } => extract::extract(file, folder, rooms, out),
         BackupCommand::Check { file } => check::check(file, out),
         BackupCommand::Restore { file, peer, node } => restore::restore(file, peer.clone(), &node.directory()?, out),
-        BackupCommand::Salvage { accept_loss: _, without_shards, file, dirs } => {
-            salvage::salvage(file, dirs, without_shards, out)
+        BackupCommand::Salvage { accept_loss: _, without_shards, no_files, file, dirs } => {
+            salvage::salvage(file, dirs, Omissions { shards: without_shards, files: *no_files }, out)
         }
     }
 }

@@ -2,13 +2,14 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use conclave_node::storage::backup::{BackupReader, BackupSection, Writer};
 use conclave_node::storage::space::bytes_below;
 use conclave_testkit::{Execute, Serving, WITHOUT_TLS, within};
 use rustix::process::Signal;
 
-use crate::account_data::{add_node, restore};
+use crate::account_data::{add_node, has_text, restore};
 use crate::common::{CONCLAVE, LIMIT, RawClient, Reach, between};
 
 const ROOM: &str = "annals";
@@ -190,4 +191,38 @@ fn the_log_that_a_new_replica_replays_evicts_nothing() {
     fill(&node);
     set_limit(&node);
     assert_copy_stays(&node);
+}
+
+/// Sends a message, and stops the node once a checkpoint has it.
+fn stop_after(mut node: Serving, word: &str) {
+    talk(&node, word, word);
+    within(LIMIT, "a checkpoint", || has_text(&node.dir.join("raft/state"), word).then_some(()));
+    node.end(Signal::TERM);
+}
+
+#[test]
+fn a_salvage_refuses_two_histories_and_takes_either() {
+    let machines = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let dirs = machines.each_ref().map(|machine| machine.path().join("data"));
+    let start = |machine: usize| CONCLAVE.serve(machines[machine].path(), WITHOUT_TLS);
+    site(machines[0].path()).end(Signal::TERM);
+    Command::new("cp").arg("-a").args(&dirs).execute().success();
+
+    // The further start gives the second history a term of its own.
+    let first = start(0);
+    talk_in_vain(&mut talk(&first, "Ada", ""));
+    start(1).end(Signal::TERM);
+    let second = start(1);
+    std::thread::scope(|scope| {
+        scope.spawn(|| stop_after(first, "Montague"));
+        stop_after(second, "Capulet");
+    });
+
+    let backup = machines[0].path().join("backup");
+    let salvage = |dirs: &[PathBuf]| CONCLAVE.command(&["backup", "salvage", "--accept-loss"]).arg(&backup).args(dirs).execute();
+    let said = salvage(&dirs).failure();
+    assert!(said.contains("data have two histories of ") && !backup.exists(), "{said}");
+    for dir in dirs {
+        salvage(&[dir]).success();
+    }
 }

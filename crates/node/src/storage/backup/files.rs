@@ -1,5 +1,6 @@
 //! Adds the uploaded files on the nodes' disks to a backup.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
@@ -52,8 +53,29 @@ pub(super) async fn write<W: Write + Send + 'static>(
     Ok(writer)
 }
 
-/// Writes one file from the data directories of stopped nodes. Returns whether any has a copy with the right hash.
-pub(super) fn salvage(writer: &mut Writer<impl Write>, dirs: &[PathBuf], blob: Blob) -> io::Result<bool> {
+/// Writes files from the data directories of stopped nodes. Reports those without an intact copy through `say`.
+pub(super) fn salvage_all(
+    writer: &mut Writer<impl Write>,
+    dirs: &[PathBuf],
+    blobs: BTreeSet<Blob>,
+    say: &mut dyn FnMut(String),
+) -> io::Result<()> {
+    let mut lost = Vec::new();
+    for blob in &blobs {
+        if !salvage(writer, dirs, *blob)? {
+            lost.push(blob);
+        }
+    }
+
+    if let Some(first) = lost.first() {
+        let share = format!("{} of {}", lost.len(), blobs.len());
+        say(format!("the backup lacks {share} files, such as {DIR}/{first}: no directory has an intact, readable copy"));
+    }
+    Ok(())
+}
+
+/// Writes one file. Returns whether any directory has a copy with the right hash.
+fn salvage(writer: &mut Writer<impl Write>, dirs: &[PathBuf], blob: Blob) -> io::Result<bool> {
     for dir in dirs {
         if write_if_intact(writer, &dir.join(DIR).join(blob.to_string()), blob)? {
             return Ok(true);

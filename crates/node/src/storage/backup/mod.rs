@@ -36,7 +36,7 @@ pub use contents::{BackupHeader, Contents};
 pub use destination::Destination;
 pub use reader::{ArchiveChunk, BackupReader, BackupSection, FilePiece, GroupHeader};
 pub use rooms::{BackedUpRoom, read_rooms};
-pub use salvage::{SalvageError, salvage};
+pub use salvage::{Omissions, SalvageError, salvage};
 pub use writer::Writer;
 
 #[allow(missing_docs, clippy::all)]

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use conclave_archive::Remains;
+use conclave_archive::{Conflict, Remains};
 use conclave_cluster::meta::Meta;
 use conclave_muc::archive::Archived;
 use conclave_raft::{GroupId, OpenError, Stopped};
@@ -29,6 +29,17 @@ pub enum SalvageError {
         .0.display(), .1, .2.display(), .3
     )]
     Mixed(PathBuf, String, PathBuf, String),
+    #[error(
+        "{} and {} have two histories of {}, which differ by entry {index}. Choose one, and leave out the directories of the other",
+        .dirs[0].display(), .dirs[1].display(), name_of(*.group)
+    )]
+    Forked { dirs: [PathBuf; 2], group: GroupId, index: u64 },
+    /// The histories part after the last checkpoints, or a version without histories has written those.
+    #[error(
+        "the directories have two histories of shard {shard}: {conflict}. Leave out the directories of one history, or move \
+         `archive/{shard}` out of them"
+    )]
+    Conflict { shard: u16, conflict: Conflict },
     #[error("none of these directories has the accounts and settings")]
     NoMeta,
     /// Some shards are missing from all the data directories, so their rooms would be lost. The map lists each shard's former
@@ -44,6 +55,15 @@ pub enum SalvageError {
     Output(#[from] io::Error),
 }
 
+/// What a salvage may leave out.
+#[derive(Clone, Copy, Default)]
+pub struct Omissions<'a> {
+    /// The shards that the directories need not have.
+    pub shards: &'a [u16],
+    /// All uploaded files.
+    pub files: bool,
+}
+
 /// How many archive records are buffered before they are written.
 const RECORDS_AT_ONCE: usize = 1024;
 
@@ -57,13 +77,20 @@ struct Found {
 ///
 /// # Errors
 /// [`SalvageError`]. The backup is then incomplete.
-pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn FnMut(String)) -> Result<(), SalvageError> {
+pub fn salvage(
+    dirs: &[PathBuf],
+    without: Omissions<'_>,
+    to: impl Write,
+    say: &mut dyn FnMut(String),
+) -> Result<(), SalvageError> {
     let found = open(dirs, say)?;
+    check_one_history(&found)?;
+
     let Replayed { state: meta, index } = best(&found, META, say, replay::meta).ok_or(SalvageError::NoMeta)?;
     say(format!("{}: recovered up to entry {index}", name_of(META)));
     let shards = shards(&meta, &found);
     let is_lost = |shard: &u16| !found.iter().any(|found| found.stopped.replicas().contains_key(&group_of(*shard)));
-    check_missing(&meta, without, shards.iter().copied().filter(is_lost))?;
+    check_missing(&meta, without.shards, shards.iter().copied().filter(is_lost))?;
     let time = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let mut writer = Writer::begin(to, &BackupHeader::of(&meta, time, true))?;
     writer.group(META, index, replay::pairs(meta.records().into_iter()))?;
@@ -77,7 +104,7 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
                 if meta.has(Feature::Archives) {
                     let dirs = found.iter().map(|found| archive_dir(&found.dir, shard));
                     let archive = (index, state.archived());
-                    let damaged = write_archive(&mut writer, group, Remains::of(dirs)?, archive, &archived)?;
+                    let damaged = write_archive(&mut writer, shard, Remains::of(dirs)?, archive, &archived)?;
                     damaged.iter().for_each(|file| {
                         say(format!("{} is damaged; another directory may have the lost records", file.display()))
                     });
@@ -85,14 +112,12 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
                 let records = records.inspect(|pair| blobs.extend(pair.iter().filter_map(|pair| files::blob_in(shard, pair))));
                 writer.group(group, index, records)?;
             }
-            None => check_missing(&meta, without, [shard].into_iter())?,
+            None => check_missing(&meta, without.shards, [shard].into_iter())?,
         }
     }
 
-    for blob in blobs {
-        if !files::salvage(&mut writer, dirs, blob)? {
-            say(format!("the uploaded file {blob} is left out: none of these directories has an intact, readable copy"));
-        }
+    if !without.files {
+        files::salvage_all(&mut writer, dirs, blobs, say)?;
     }
     writer.end()?;
     Ok(())
@@ -104,11 +129,12 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
 /// message. `archived` is the log index of the newest message.
 fn write_archive(
     writer: &mut Writer<impl Write>,
-    group: GroupId,
+    shard: u16,
     mut remains: Remains,
     (upto, archived): (u64, u64),
     logged: &[Archived],
-) -> io::Result<Vec<PathBuf>> {
+) -> Result<Vec<PathBuf>, SalvageError> {
+    let group = group_of(shard);
     let logged = records_of(logged);
     let wipes: Vec<Wipe> = logged.iter().filter_map(Wipe::of).collect();
     logged.into_iter().for_each(|record| remains.add(record));
@@ -131,6 +157,10 @@ fn write_archive(
             writer.archive(group, std::mem::take(&mut records), None)?;
         }
     }
+    if let Some(conflict) = remains.conflict {
+        return Err(SalvageError::Conflict { shard, conflict });
+    }
+
     let lost = (last < archived).then(|| format!("{}: messages from entry {last} to {archived}", name_of(group)));
     writer.archive(group, records, lost)?;
     Ok(remains.damaged)
@@ -152,6 +182,19 @@ fn open(dirs: &[PathBuf], say: &mut dyn FnMut(String)) -> Result<Vec<Found>, Sal
         all.push(Found { dir: dir.clone(), stopped });
     }
     Ok(all)
+}
+
+/// The most advanced replica of each group could otherwise come from either side of a fork.
+fn check_one_history(found: &[Found]) -> Result<(), SalvageError> {
+    for (at, one) in found.iter().enumerate() {
+        for other in &found[at + 1..] {
+            let fork = |group| Some((group, one.stopped.contradicts(&other.stopped, group)?));
+            if let Some((group, index)) = one.stopped.replicas().into_keys().find_map(fork) {
+                return Err(SalvageError::Forked { dirs: [one.dir.clone(), other.dir.clone()], group, index });
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Calls `apply` on the most up-to-date replica of `group`. If that fails, tries the other replicas, newest first.

@@ -1,9 +1,9 @@
 //! `conclave backup salvage`: builds a backup from the data directories of stopped nodes.
 
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-use conclave_node::storage::backup::{self, SalvageError};
+use conclave_node::storage::backup::{self, Omissions, SalvageError};
 
 use super::output::Output;
 use super::{is_standard, refused};
@@ -11,13 +11,16 @@ use crate::admin::call::CliError;
 use crate::complaint::complain;
 use crate::run::data_directory;
 
-pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut impl Write) -> Result<(), CliError> {
+pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: Omissions<'_>, out: &mut impl Write) -> Result<(), CliError> {
     let mut output = Output::open(file)?;
     // Remove duplicates: opening a directory locks it, so opening it again would fail.
     let mut dirs: Vec<PathBuf> = dirs.iter().map(|dir| dir.canonicalize().unwrap_or_else(|_| dir.clone())).collect();
     dirs.sort();
     dirs.dedup();
     match backup::salvage(&dirs, without, &mut output, &mut |line| complain(&line)) {
+        Err(SalvageError::Output(cause)) if cause.kind() == ErrorKind::StorageFull && !without.files => {
+            return Err(refused(format!("{}. Use a larger disk, or add --no-files", output.failed(&cause))));
+        }
         Err(SalvageError::Output(cause)) => return Err(output.failed(&cause)),
         Err(SalvageError::Unreadable(dir, why)) => {
             let error = data_directory::check(&dir).err().filter(|_| dir.exists());

@@ -44,7 +44,8 @@ fn node(root: &Path, cluster: &str) -> PathBuf {
 
 fn salvaged(dirs: &[PathBuf], without: &[u16]) -> Result<(Contents, Vec<String>), String> {
     let (mut backup, mut said) = (Vec::new(), Vec::new());
-    salvage(dirs, without, &mut backup, &mut |line| said.push(line)).map_err(|error| error.to_string())?;
+    salvage(dirs, Omissions { shards: without, files: false }, &mut backup, &mut |line| said.push(line))
+        .map_err(|error| error.to_string())?;
     let (_, mut reader) = BackupReader::open(&backup[..]).unwrap();
     Ok((Contents::read(&mut reader).unwrap(), said))
 }
@@ -84,7 +85,7 @@ fn an_archive_has_what_the_log_has_and_not_what_it_retracts() {
     records_of(&early).iter().for_each(|record| archive.append(record).unwrap());
     let mut writer = Writer::begin(Vec::new(), &BackupHeader::of(&meta(), 0, true)).unwrap();
     let remains = Remains::of([root.path().to_owned()]).unwrap();
-    write_archive(&mut writer, group_of(0), remains, (9, 9), &late).unwrap();
+    write_archive(&mut writer, 0, remains, (9, 9), &late).unwrap();
     let backup = writer.end().unwrap();
     let (_, mut reader) = BackupReader::open(&backup[..]).unwrap();
     let mut found = Vec::new();
@@ -99,4 +100,17 @@ fn directories_of_two_clusters_are_not_mixed() {
     let root = tempfile::tempdir().unwrap();
     let refused = salvaged(&[node(root.path(), "one"), node(root.path(), "two")], &[1]).unwrap_err();
     assert!(refused.contains("belongs to the cluster one, and ") && refused.contains(" to two: "), "{refused}");
+}
+
+#[test]
+fn archives_with_different_messages_at_one_index_are_not_mixed() {
+    let roots = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let dirs = roots.each_ref().map(|root| root.path().to_owned());
+    for (dir, text) in dirs.iter().zip(["yes", "no"]) {
+        Archive::open(dir).unwrap().append_all(&records_of(&[kept(4, "a"), kept(5, text)])).unwrap();
+    }
+
+    let mut writer = Writer::begin(Vec::new(), &BackupHeader::of(&meta(), 0, true)).unwrap();
+    let refused = write_archive(&mut writer, 0, Remains::of(dirs).unwrap(), (9, 5), &[]).unwrap_err().to_string();
+    assert!(refused.contains("two histories of shard 0") && refused.contains("entry 5."), "{refused}");
 }
