@@ -51,7 +51,7 @@ impl ShardTask {
         match self.replay {
             _ if archived.is_empty() => {}
             Replay::Over => self.shared.archives.keep(self.shard, &archived),
-            Replay::Joining | Replay::UpTo(_) => self.shared.archives.keep_copied(self.shard, &archived),
+            Replay::Joining(_) | Replay::UpTo(_) => self.shared.archives.keep_copied(self.shard, &archived),
         }
         self.advance_replay();
     }
