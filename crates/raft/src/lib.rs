@@ -67,6 +67,7 @@ pub use ids::{GroupId, NodeId};
 pub use inspection::{Inspected, InspectedEntry, inspect};
 pub use leadership::{Leader, Leadership, NotALeadership};
 pub use log::LogStats;
+pub use log_jump::has_lost_entries;
 pub use node::RaftNode;
 pub use offline_reader::{Position, Stopped};
 pub use open_error::{GroupStartError, OpenError};

@@ -17,12 +17,12 @@ pub(crate) fn mark_entries_lost(dir: &Path) -> Result<(), OpenError> {
     File::create(&mark).and_then(|_| File::open(dir)?.sync_all()).map_err(OpenError::io("write", &mark))
 }
 
-impl Stopped {
-    /// Whether [`crate::accept_loss`] has discarded entries, and [`Stopped::finish_jumps`] has not followed.
-    pub fn has_lost_entries(&self) -> bool {
-        self.dir().join(ENTRIES_LOST).exists()
-    }
+/// Whether [`crate::accept_loss`] has discarded entries in `dir`, and [`Stopped::finish_jumps`] has not followed.
+pub fn has_lost_entries(dir: &Path) -> bool {
+    dir.join(ENTRIES_LOST).exists()
+}
 
+impl Stopped {
     /// Lets the group's log continue after `index`, with this node as the only voter. `changes` are what all of
     /// [`Stopped::entries`] make of the checkpoint. Do not read the group afterwards.
     ///

@@ -9,6 +9,7 @@ use conclave_raft::{GroupId, Stopped};
 use super::archives::{archive_dir, records_of, repeat_wipes};
 use super::backup::name_of;
 use super::backup::replay::{self, Replayed, ReplayedShard};
+use crate::membership::raft_dir;
 use crate::planted::{self, Bug};
 use crate::ticks;
 
@@ -29,15 +30,16 @@ fn continuation_at(last: u64, now_microseconds: u64) -> u64 {
     if now_microseconds > last.max(JUMP_ENTRIES) { now_microseconds } else { last.saturating_add(JUMP_ENTRIES) }
 }
 
-/// Lets the shards of the lone node in `dir` jump, if its log has lost entries. Its archives must have accepted the loss.
+/// Whether the lone node in `dir` has lost entries, and must not start before [`begin_after_loss`].
+pub fn is_due(dir: &Path) -> bool {
+    conclave_raft::has_lost_entries(&raft_dir(dir))
+}
+
+/// Lets the shards of the lone node in `dir` jump. Its archives must have accepted the loss.
 ///
 /// # Errors
 /// A shard cannot be read or written. A second call completes the work.
 pub fn begin_after_loss(dir: &Path, stopped: Stopped) -> Result<(), String> {
-    if !stopped.has_lost_entries() {
-        return Ok(());
-    }
-
     for group in stopped.replicas().into_keys() {
         jump(dir, &stopped, group).map_err(|why| {
             format!("could not continue the log of {}: {why}. Repeat the command, or restore a backup", name_of(group))

@@ -179,16 +179,21 @@ fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> R
     // `stopped` locks the data directory, so that the node cannot start while its archives are changed.
     let stopped = conclave_raft::Stopped::open(&membership::raft_dir(&dir)).map_err(|error| failed(&error))?;
     let lost = archives::accept_loss(&dir, loss.as_ref().map(|_| &stopped)).map_err(|error| failed(&error))?;
-    if loss.is_some() {
-        new_history::begin_after_loss(&dir, stopped).map_err(CliError::Refused)?;
-    }
+    let must_jump = !only_archives && new_history::is_due(&dir);
 
     match loss {
+        Some(loss) if must_jump && loss.lost.is_empty() => say(out, "Completing an interrupted repair.")?,
         Some(loss) if lost.is_empty() || !loss.lost.is_empty() => loss.to_string().lines().try_for_each(|line| say(out, line))?,
         None if lost.is_empty() => say(out, "The archives are intact; nothing was discarded.")?,
         _ => {}
     }
-    lost.iter().try_for_each(|damage| say(out, &format!("Discarded from a room archive: {damage}")))
+    lost.iter().try_for_each(|damage| say(out, &format!("Discarded from a room archive: {damage}")))?;
+
+    // The report comes first, because a repeated command could not give it.
+    if must_jump {
+        new_history::begin_after_loss(&dir, stopped).map_err(CliError::Refused)?;
+    }
+    Ok(())
 }
 
 /// Prints nothing but the token, because the output is meant for a file or a pipe.

@@ -31,7 +31,7 @@ use conclave_node::shards::{home_terms, shard_task};
 use conclave_node::storage::archives::{self, Archives, ArchivesServer};
 use conclave_node::storage::files::{self, Files, FilesService};
 use conclave_node::storage::scrub::Scrubber;
-use conclave_node::storage::{checkpoints, space};
+use conclave_node::storage::{checkpoints, new_history, space};
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::vital;
 use conclave_streams::clients;
@@ -75,6 +75,12 @@ pub(super) async fn start(
     let on_replica = move |shard, group, applied| drop(started.send((shard, group, applied)));
     let standing = health.standing.clone();
     space::make_room_to_start(&settings.dir);
+
+    if new_history::is_due(&settings.dir) {
+        let command = format!("conclave cluster accept-loss --dir {}", settings.dir.display());
+        return Err(ClusterError::Failed(format!("`{command}` has not finished; repeat it before you start the node")));
+    }
+
     let dir = settings.dir.join(archives::DIR);
     let archives = Archives::start(dir.clone()).map_err(|cause| {
         let why = Need::Own(&settings.dir).explain(&dir, &cause);

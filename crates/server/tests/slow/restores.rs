@@ -92,7 +92,9 @@ fn a_client_catches_up_from_a_lost_message_after_an_interrupted_accept_loss() {
 
         // This is the command's first step.
         conclave_raft::accept_loss(&node.dir.join("raft")).unwrap();
-        run(&node, &["cluster", "accept-loss"]);
+        let mut early = CONCLAVE.spawn_serve(machine.path(), WITHOUT_TLS, &[]);
+        assert!(!early.wait().success() && early.said().contains("has not finished; repeat it"), "{}", early.said());
+        assert!(run(&node, &["cluster", "accept-loss"]).starts_with("Completing an interrupted repair."));
 
         let node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
         let mut client = talk(&node, "Bruno", "dawn noon");
@@ -211,7 +213,7 @@ fn a_salvage_refuses_two_histories_and_takes_either() {
     // The further start gives the second history a term of its own.
     let first = start(0);
     talk_in_vain(&mut talk(&first, "Ada", ""));
-    start(1).end(Signal::TERM);
+    talk(&start(1), "Ada", "");
     let second = start(1);
     std::thread::scope(|scope| {
         scope.spawn(|| stop_after(first, "Montague"));
