@@ -37,3 +37,16 @@ tests:
         expr: ALERTS{alertstate="firing"}
         exp_samples:
           - {labels: 'ALERTS{alertname="ConclaveUpgradeUnfinished",alertstate="firing",severity="ticket",job="conclave"}', value: 1}
+
+  - name: a node whose scrubs do not end, beside a sound one and a new one
+    interval: 10m
+    input_series:
+      - {series: 'conclave_verified_timestamp_seconds{job="conclave",instance="a"}', values: '1x3100'}
+      - {series: 'conclave_verified_timestamp_seconds{job="conclave",instance="b"}', values: '1+600x3100'}
+      - {series: 'conclave_verified_timestamp_seconds{job="conclave",instance="c"}', values: '0x3100'}
+    promql_expr_test:
+      - {eval_time: 503h, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 507h
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="ConclaveDataUnverified",alertstate="firing",severity="ticket",job="conclave",instance="a"}', value: 1}
