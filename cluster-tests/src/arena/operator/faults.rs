@@ -47,7 +47,9 @@ impl Site {
         let impaired = &self.troubles.impaired;
         let keeps_majority = |group: &GroupLine| {
             let working = group.voters.iter().filter(|voter| **voter != node && !impaired.contains_key(voter));
-            group.is_led() && 2 * working.count() > group.voters.len()
+
+            // A group that grows from one voter has two for a while, and then needs both.
+            group.is_led() && group.voters.len() >= REPLICAS && 2 * working.count() > group.voters.len()
         };
 
         // Any three voters survive one fault. For more faults, the voters must be known.
