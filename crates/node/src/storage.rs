@@ -9,3 +9,9 @@ pub mod refill;
 pub mod restore;
 pub mod scrub;
 pub mod space;
+
+/// The messages of `proto/inventory.proto`, which the scrub shares with `shards::inventory`.
+#[allow(missing_docs, clippy::all)]
+pub(crate) mod inventory_wire {
+    tonic::include_proto!("conclave.inventory.v1");
+}

@@ -16,14 +16,10 @@ use crate::planted::{self, Bug};
 use crate::shards::shard_task::Replicas;
 use crate::storage::archives::{ArchiveState, Archives};
 use crate::storage::files::{FilesService, MissingFiles};
+use crate::storage::inventory_wire as wire;
 use crate::storage::scrub::{Handover, Holders, Scrubber, is_connected, is_down};
 
-#[allow(missing_docs, clippy::all)]
-mod wire {
-    tonic::include_proto!("conclave.inventory.v1");
-}
-
-pub(crate) use wire::inventory_client::InventoryClient;
+use wire::inventory_client::InventoryClient;
 pub use wire::inventory_server::InventoryServer;
 pub use wire::{AwaitedReplica, Gaps, NodeInventory, ReplicaInventory, ReplicaScrub, ScrubReply, ScrubRequest, SnapshotProgress};
 

@@ -12,7 +12,7 @@ use super::{Scrubber, Unscrubbed};
 use crate::locks::Locked;
 use crate::membership::{Cluster, raft_id};
 use crate::planted::{self, Bug};
-use crate::shards::inventory::{AwaitedReplica, ScrubReply, ScrubRequest};
+use crate::storage::inventory_wire::{AwaitedReplica, ScrubReply, ScrubRequest};
 
 /// A handover without a question for this long has ended, or has moved to another leader. Callers ask about once a second.
 const IDLE_MAX: Duration = Duration::from_secs(15);

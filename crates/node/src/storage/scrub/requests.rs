@@ -11,9 +11,10 @@ use tonic::{Code, Status};
 
 use super::{Pass, Problems, Scrubber, is_down, local_shards};
 use crate::membership::{Cluster, raft_id};
-use crate::shards::inventory::{InventoryClient, ReplicaScrub, ScrubReply, ScrubRequest};
 use crate::storage::archives::ArchiveState;
 use crate::storage::files::{Files, MissingFiles};
+use crate::storage::inventory_wire::inventory_client::InventoryClient;
+use crate::storage::inventory_wire::{ReplicaScrub, ScrubReply, ScrubRequest};
 use crate::storage::refill::ScrubPace;
 use crate::vital;
 
