@@ -5,6 +5,5 @@ pub mod delivery;
 pub mod home_terms;
 pub mod inventory;
 pub mod letters;
-pub mod moves;
 pub mod probes;
 pub mod shard_task;

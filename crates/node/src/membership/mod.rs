@@ -10,6 +10,7 @@
 //! registration, liveness            this node's incarnation; failure detection
 //! invitations, introductions        when an invitation expires; how a node that was away learns of new nodes
 //! replicas, leader_duties, balance  which groups run here; what the leader of a group does
+//! moves                             plans the moves of replicas, and begins them at the leader of meta
 //! scoreboard, step_down             how a node with a bad link or disk gives up its groups
 //! accounts, account_invitations     the accounts in meta, and the tokens that create them
 //! outside_logins                    logins that a directory or an issuer of tokens verifies
@@ -33,6 +34,7 @@ mod leader_duties;
 pub mod links;
 mod liveness;
 mod meta_task;
+pub mod moves;
 pub mod outside_logins;
 mod own_accounts;
 mod peers;

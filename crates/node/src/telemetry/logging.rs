@@ -131,6 +131,7 @@ const MOVED: &[(&str, &str)] = &[
     ("conclave_node::probes", "conclave_node::shards::probes"),
     ("conclave_node::shard_task", "conclave_node::shards::shard_task"),
     ("conclave_node::shard_task::following", "conclave_node::shards::shard_task::commits"),
+    ("conclave_node::shards::moves", "conclave_node::membership::moves"),
     ("conclave_node::space", "conclave_node::storage::space"),
     ("conclave_raft::state::pending", "conclave_raft::state::leftovers"),
     ("conclave_raft::transport::greeting", "conclave_raft::transport::handshake"),

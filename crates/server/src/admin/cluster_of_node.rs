@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use conclave_cluster::meta::{Meta, MetaRequest, NodeCapacity, NodeEntry, NodeState};
 use conclave_node::membership::Cluster;
+use conclave_node::membership::moves::{self, Capacities};
 use conclave_node::shards::inventory::{Inventories, NodeInventory};
-use conclave_node::shards::moves::{self, Capacities};
 use conclave_node::telemetry::about::EVENTS_MAX;
 use conclave_node::{Node, ticks};
 use conclave_raft::{Group, NodeId};

@@ -15,8 +15,8 @@ use tonic::service::Routes;
 
 use crate::loopback::{free_port, own_host};
 use crate::membership::leader_duties::reached;
+use crate::membership::moves::{self, Capacities};
 use crate::membership::{Cluster, ClusterError, ClusterSettings, ClusterTiming, OnWait, join, number_of, prepare, raft_dir};
-use crate::shards::moves::{self, Capacities};
 
 pub const SHARDS: u16 = 4;
 

@@ -10,9 +10,9 @@ use tokio::time::timeout;
 use tonic::Code;
 
 use super::{Inventories, InventoryClient, wire};
+use crate::membership::moves::Capacities;
 use crate::membership::{Cluster, raft_id};
 use crate::planted::{self, Bug};
-use crate::shards::moves::Capacities;
 use crate::storage::archives::archive_dir;
 use crate::storage::files::Files;
 use crate::storage::space::{bytes_below, state_bytes};

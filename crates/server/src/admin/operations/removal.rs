@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use conclave_cluster::meta::{Meta, MetaRequest, MovePlan, MoveReason, MoveStage, PlannedMove};
 use conclave_node::Node;
-use conclave_node::shards::moves;
+use conclave_node::membership::moves;
 use conclave_node::shards::probes::Probes;
 use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
