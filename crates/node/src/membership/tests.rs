@@ -168,6 +168,8 @@ async fn a_node_that_was_away_lets_in_one_that_came_meanwhile_also_where_nobody_
 async fn a_node_that_was_away_and_moved_finds_the_leader_that_came_meanwhile() {
     let mut cluster = LoopbackCluster::running(3).await;
     cluster.kill(3).await;
+    // Otherwise a shard could move off node 3, and only that node could then take it from node 1.
+    cluster.everywhere(|meta| !meta.nodes()[&3].runs()).await;
     cluster.join(4).await;
     cluster.node(2).ask(MetaRequest::Remove { node: 1 }).await.unwrap();
     cluster.until("the new node votes in meta", || cluster.vote_in_meta(2) == BTreeSet::from([2, 3, 4])).await;
