@@ -23,7 +23,7 @@ jobs:
               CONCLAVE_EVERY_RUN=1 cargo test --workspace --locked --test slow --
               --test-threads 1 planted::runs_find processes::scenarios::
           - name: elections
-            command: CONCLAVE_EVERY_RUN=1 cargo test --workspace --locked --lib elections::
+            command: CONCLAVE_EVERY_RUN=1 cargo test --workspace --locked --lib consensus::elections
           - name: outages
             command: >-
               cargo build --locked --release --bin conclave &&
