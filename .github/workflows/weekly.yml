@@ -28,6 +28,10 @@ jobs:
             command: >-
               cargo build --locked --release --bin conclave &&
               target/debug/chaos soak --outage --runs 33 --for 1h --abreast 3 --program target/release/conclave
+          - name: operator
+            command: >-
+              cargo build --locked --release --bin conclave &&
+              target/debug/chaos operate --runs 100 --abreast 3 --program target/release/conclave
           - name: upgrade
             command: target/debug/chaos upgrade
           - name: upgrade-from-0.12.0
