@@ -38,7 +38,7 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="ConclaveUpgradeUnfinished",alertstate="firing",severity="ticket",job="conclave"}', value: 1}
 
-  - name: a node whose scrubs do not end, beside a sound one and a new one
+  - name: a node whose scrubs do not end, beside a sound one and one without shards
     interval: 10m
     input_series:
       - {series: 'conclave_verified_timestamp_seconds{job="conclave",instance="a"}', values: '1x3100'}
@@ -50,3 +50,15 @@ tests:
         expr: ALERTS{alertstate="firing"}
         exp_samples:
           - {labels: 'ALERTS{alertname="ConclaveDataUnverified",alertstate="firing",severity="ticket",job="conclave",instance="a"}', value: 1}
+
+  - name: a first scrub that does not end
+    interval: 10m
+    input_series:
+      - {series: 'conclave_verified_timestamp_seconds{job="conclave",instance="a"}', values: '0x2100'}
+      - {series: 'conclave_shard_applied_index{job="conclave",instance="a",shard="0"}', values: '9x2100'}
+    promql_expr_test:
+      - {eval_time: 335h, expr: 'ALERTS{alertstate="firing",alertname="ConclaveDataNeverVerified"}', exp_samples: []}
+      - eval_time: 337h
+        expr: ALERTS{alertstate="firing",alertname="ConclaveDataNeverVerified"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="ConclaveDataNeverVerified",alertstate="firing",severity="ticket",job="conclave",instance="a"}', value: 1}

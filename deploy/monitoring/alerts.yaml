@@ -291,6 +291,15 @@ groups:
           description: >-
             Run `conclave cluster verify`. It names what the node cannot read, compare or repair.
 
+      - alert: ConclaveDataNeverVerified
+        expr: conclave_verified_timestamp_seconds == 0 and on (namespace, job, instance) conclave_shard_applied_index{shard!="meta"}
+        for: 14d
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has a replica whose first scrub has not ended in two weeks"
+          description: >-
+            Run `conclave cluster verify`. It names what the node cannot read, compare or repair.
+
       - alert: ConclaveBackupIncomplete
         expr: max by (namespace, job) (conclave_alarm{alarm="backup_incomplete"}) == 1
         for: 5m

@@ -20,7 +20,8 @@ impl ClusterStatus {
     /// Fills in the warnings, and the list of nodes that are safe to stop. `time` is the current time in Unix seconds.
     pub fn look_ahead(&mut self, time: u64, last_backup: Option<u64>) {
         (self.time, self.last_backup) = (time, last_backup);
-        self.last_verified = self.oldest_scrub();
+        // `None` is less than any time.
+        self.last_verified = self.last_scrubs().min().flatten();
         let runs =
             self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Silent | NodeStands::Down));
         self.may_stop = runs.map(|line| line.node).filter(|node| self.against_stopping(*node).is_empty()).collect();
@@ -32,7 +33,8 @@ impl ClusterStatus {
             let text = format!("the last backup is {} hours old; check that the backup job still runs", age / HOUR);
             self.warnings.push(text);
         }
-        if let Some(age) = self.last_verified.map(|last| time.saturating_sub(last)).filter(|age| *age >= SCRUB_AGE_MAX) {
+        let oldest_scrub = self.last_scrubs().flatten().min();
+        if let Some(age) = oldest_scrub.map(|last| time.saturating_sub(last)).filter(|age| *age >= SCRUB_AGE_MAX) {
             self.warnings.push(format!("some data has not been verified for {} days; run `conclave cluster verify`", age / DAY));
         }
         if let Some(next) = self.next_feature_level() {
@@ -43,14 +45,13 @@ impl ClusterStatus {
         }
     }
 
-    /// When the oldest of the running nodes' last scrubs began, in Unix seconds; `None` if a replica has had none.
-    fn oldest_scrub(&self) -> Option<u64> {
+    /// When each running node's last scrub began, in Unix seconds; `None` if one of its replicas has had none.
+    fn last_scrubs(&self) -> impl Iterator<Item = Option<u64>> {
         let has_shards =
             |line: &&NodeLine| self.groups.iter().any(|group| group.shard.is_some() && group.voters.contains(&line.node));
         let holders = self.nodes.iter().filter(|line| !line.is_away()).filter(has_shards);
 
-        // `None` is less than any time.
-        holders.map(|line| Some(line.inventory.as_ref()?.verified_at_ms? / 1000)).min()?
+        holders.map(|line| Some(line.inventory.as_ref()?.verified_at_ms? / 1000))
     }
 
     /// Collects the `texts` of all nodes. Each distinct text is listed once, with the nodes that reported it.

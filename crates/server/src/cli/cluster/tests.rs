@@ -248,7 +248,7 @@ fn the_data_is_as_verified_as_its_oldest_running_replica() {
 
     let ago = |days: u64| NOW - days * 24 * 3600;
     for (days, oldest, warns) in
-        [([Some(1), Some(6)], Some(6), false), ([Some(1), None], None, false), ([Some(30); 2], Some(30), true)]
+        [([Some(1), Some(6)], Some(6), false), ([Some(1), None], None, false), ([Some(30), None], None, true)]
     {
         let mut status = three();
         for (line, days) in status.nodes.iter_mut().zip(days) {
