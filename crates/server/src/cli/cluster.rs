@@ -65,7 +65,7 @@ pub enum ClusterCommand {
         node: Option<u32>,
     },
     /// Wait until the cluster is healthy, the needed moves of replicas have ended, and the given node has caught up. Alarms do not
-    /// count. Exits with 1 if a move is blocked
+    /// count. Without a node, exits with 1 if a move is blocked
     Wait(wait::ClusterWait),
     /// Do a rolling restart or upgrade: drain each node in turn, run a command, and wait until the node is back
     #[command(after_help = roll::HELP)]

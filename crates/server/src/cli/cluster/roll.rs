@@ -52,9 +52,15 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
     // Validate all addresses first, so that a bad one fails the command before any node is drained.
     left.iter().try_for_each(|node| filled_in(&asked.run, node).map(drop))?;
     while let Some(node) = left.first() {
-        if let Err(error) = restart(node, asked, which, out) {
-            let left: Vec<String> = left.iter().map(|node| node.node.to_string()).collect();
-            return Err(CliError::NotNow(format!("{error}. Nodes not done: {}", left.join(", "))));
+        match restart(node, asked, which, out) {
+            Ok(()) => {}
+            Err(_) if status(which).is_ok_and(|now| has_left(node, &now)) => {
+                say(out, &format!("skipping node {}: it has been removed", node.node))?;
+            }
+            Err(error) => {
+                let left: Vec<String> = left.iter().map(|node| node.node.to_string()).collect();
+                return Err(CliError::NotNow(format!("{error}. Nodes not done: {}", left.join(", "))));
+            }
         }
         left.remove(0);
     }
@@ -72,10 +78,15 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
 /// drains. Meta's leader comes last, so that meta changes its leader only once.
 fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
     let leader = status.groups.iter().find(|group| group.shard.is_none()).and_then(|group| group.leader);
-    let belongs = |node: &&NodeLine| node.is_member() || node.leaves_gradually;
+    let belongs = |node: &&NodeLine| node.is_member() || node.leaves_gradually && !node.is_away();
     let mut nodes: Vec<NodeLine> = status.nodes.iter().filter(belongs).cloned().collect();
     nodes.sort_by_key(|node| (node.serves(), Some(node.node) == leader, node.node));
     nodes
+}
+
+/// Whether the removal of `node` has ended since the roll began.
+fn has_left(node: &NodeLine, status: &ClusterStatus) -> bool {
+    node.leaves_gradually && status.nodes.iter().all(|line| line.node != node.node)
 }
 
 fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
@@ -88,11 +99,13 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
             status.nodes.iter().find(|line| line.node != number && line.stands == NodeStands::Down && !status.is_replaced(line));
         down.map_or(Ok(()), |line| Err(format!("node {} is down", line.node)))
     };
+    let until_or_left = |is_so: &dyn Fn(&ClusterStatus) -> Result<(), String>, out: &mut _| {
+        let status = until(timeout, which, out, |status| if has_left(node, status) { Ok(()) } else { is_so(status) })?;
+        if has_left(node, &status) { Err(CliError::NotNow(format!("there is no node {number}"))) } else { Ok(status) }
+    };
+
     if node.serves() {
-        let status = until(timeout, which, out, others_serve)?;
-        if status.nodes.iter().all(|line| line.node != number) {
-            return say(out, &format!("skipping node {number}: it has been removed"));
-        }
+        until_or_left(&others_serve, out)?;
         drain_when_safe(number, timeout, which, out)?;
     }
     if !node.is_away() {
@@ -120,7 +133,7 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
             _ => caught_up(status, number),
         }
     };
-    let status = until(timeout, which, out, is_back)?;
+    let status = until_or_left(&is_back, out)?;
     let version = status.nodes.iter().find(|line| line.node == number).map_or("", |line| &line.version);
     say(out, &format!("node {number} runs {version} and has caught up"))
 }

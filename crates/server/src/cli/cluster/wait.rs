@@ -45,6 +45,8 @@ pub(super) fn wait(asked: &ClusterWait, which: &WhichNode, out: &mut impl Write)
 
 fn await_rest(asked: &ClusterWait, which: &WhichNode, out: &mut impl Write) -> Result<ClusterStatus, CliError> {
     let awaited = if asked.balanced { AwaitedMoves::All } else { AwaitedMoves::Needed };
+    // A script that restarts one node after the other must go on, because larger volumes may be the remedy.
+    let follows_restart = asked.node.is_some() && !asked.balanced;
     let blocked_since: Cell<Option<Instant>> = Cell::new(None);
 
     poll(Timeout::of(asked.timeout), out, || {
@@ -54,15 +56,16 @@ fn await_rest(asked: &ClusterWait, which: &WhichNode, out: &mut impl Write) -> R
             caught_up(&status, number).map_err(|why| Pending::new(why, &status))?;
         }
 
-        if status.are_moves_blocked(awaited) {
-            blocked_since.set(Some(since));
-            if since.elapsed() >= BLOCKED_MAX {
-                return Ok(Err(CliError::NotNow(format!("replicas cannot move: {}", status.move_obstacles(awaited).join("; ")))));
-            }
+        blocked_since.set(status.are_moves_blocked(awaited).then_some(since));
+        let stay_blocked = blocked_since.get().is_some_and(|since| since.elapsed() >= BLOCKED_MAX);
+        if stay_blocked && !follows_restart {
+            return Ok(Err(CliError::NotNow(format!("replicas cannot move: {}", status.move_obstacles(awaited).join("; ")))));
         }
 
         let mut reasons = if status.is_settled() { Vec::new() } else { status.faults() };
-        reasons.extend(status.moves_left(awaited));
+        if !stay_blocked {
+            reasons.extend(status.moves_left(awaited));
+        }
         if reasons.is_empty() { Ok(Ok(status)) } else { Err(Pending::new(reasons.join("; "), &status)) }
     })?
 }

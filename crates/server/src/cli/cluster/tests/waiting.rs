@@ -89,6 +89,23 @@ fn a_roll_passes_alarms_and_advises_no_removal() {
 }
 
 #[test]
+fn a_roll_goes_on_if_a_removal_ends_during_the_restart() {
+    let dir = scripted_cluster(|drained, look| {
+        let stands: &[NodeStands] = match (drained, look) {
+            (false, _) => &[Serving, Serving, Serving, NodeStands::Leaving],
+            (true, 0) => &[Serving, Serving, Serving, Drained],
+            (true, _) => &[Serving; 3],
+        };
+        with(ClusterStatus::for_tests(stands), |line| match line.node {
+            4 => line.leaves_gradually = true,
+            _ => line.version = "0.2.0".to_owned(),
+        })
+    });
+    let said = typed("roll --to 0.2.0 --run true --timeout 20 --dir DIR", dir.path());
+    assert!(said.ends_with("running: true\nskipping node 4: it has been removed\nall nodes are done\n"), "{said}");
+}
+
+#[test]
 fn a_repeated_roll_restarts_its_drained_node_only_when_that_is_safe() {
     let dir = scripted_cluster(|_, _| ClusterStatus::for_tests(&[Serving, Drained, Serving]).with_gaps(&[None, None, GAP]));
     let said = typed("roll --run true --timeout 0 --dir DIR", dir.path());
