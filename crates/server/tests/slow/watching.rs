@@ -78,12 +78,14 @@ fn the_status_page_names_the_domain_the_totals_the_last_backup_and_alarms() {
     let _client = RawClient::after(dev.address(0, "c2s"), 4, "user", "phone");
     page.open(&format!("http://{}/", dev.nodes()[0]["http"].as_str().unwrap()), WITH_ALARM);
     page.until("text('h1') === 'localhost' && document.title === 'healthy: localhost'");
-    page.until(&format!("text('.totals') === '1 clients {rooms} rooms at conference.localhost 4 accounts none last backup'"));
+    let totals = format!("1 clients {rooms} rooms at conference.localhost 4 accounts none last backup not yet data verified");
+    page.until(&format!("text('.totals') === '{totals}'"));
     page.until("text('#totals p') === 'The cluster survives no failure, because the cluster has only one node.'");
 
     dev.on(1, &["backup", "create", dev.dir.path().join("backup").to_str().unwrap()]);
+    dev.on(1, &["cluster", "verify"]);
     page.eval("window.alarmed = true");
-    page.until("/seconds? ago last backup, .* UTC$/.test(text('.totals'))");
+    page.until("/seconds? ago last backup, .* UTC .* seconds? ago data verified$/.test(text('.totals'))");
     page.until("text('#head').includes('an alarm needs attention') && text('.facts').includes('alarms disk_full')");
     assert_eq!(page.eval("text('#notes')").as_str().map(|notes| notes.contains("node 1: the disk is full")), Some(true));
     assert_eq!(page.exceptions, [] as [Value; 0]);
