@@ -233,7 +233,8 @@ fn bursts_at_five_nodes_exceed_no_limit_on_rooms() {
     // A new cluster moves most homes, and the creations of a home that is being replaced may exceed a limit.
     within(3 * LIMIT, "homes on their preferred nodes", || {
         let is_settled = |group: &Value| group["preferred"].is_null() || group["preferred"] == group["leader"];
-        dev.status(1)?["groups"].as_array()?.iter().all(is_settled).then_some(())
+        let status = dev.status(1).filter(|status| status["moves_pending"] == 0)?;
+        status["groups"].as_array()?.iter().all(is_settled).then_some(())
     });
     let mut stayers = Vec::new();
     for (user, setting, value) in [("user", "rooms_per_account_max", ROOMS_MAX), ("user2", "rooms_max", ROOMS_MAX + 10)] {
