@@ -77,8 +77,9 @@ fn each_permission_opens_only_its_own_calls() {
                 scope.spawn(move || try_calls(address, caller, calls));
             }
         }
-        try_calls(address, &admin, CALLS);
     });
+    // Not beside the tokens, because a node sends only one announcement at a time.
+    try_calls(address, &admin, CALLS);
 
     for caller in &tokens {
         for (request, body) in OF_ADMINS {
