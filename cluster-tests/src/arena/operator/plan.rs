@@ -58,7 +58,7 @@ pub(super) enum Step {
     Upgrade,
     Verify,
     BackUp,
-    /// Restores the last backup onto as many empty nodes as the cluster has. Makes a backup first if there is none.
+    /// Restores the last backup onto as many empty nodes as the cluster has. Without a backup, it first makes one.
     Restore,
     Salvage,
     /// Copies of the running machines run for a while, at other addresses.
