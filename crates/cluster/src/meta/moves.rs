@@ -11,7 +11,7 @@ mod space;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::targets::Targets;
+use super::targets::{EveningSearch, Targets};
 use super::{Meta, MetaChange, NodeEntry, Placement};
 pub use plan::{Move, MovePlan, MoveReason, MoveStage, Obstacle, PlannedMove};
 pub use retries::MoveRetries;
@@ -137,7 +137,9 @@ impl Planner<'_> {
 
         let mut taken: BTreeSet<u16> = self.moves.iter().map(|planned| planned.shard).collect();
         for must_fit in [true, false] {
-            while let Some(planned) = self.targets.next_evening(|node, shard| {
+            // A shard moves only once, and the spare space only shrinks.
+            let mut search = EveningSearch::default();
+            while let Some(planned) = self.targets.next_evening(&mut search, |node, shard| {
                 let may_move = !taken.contains(&shard) && self.meta.absence(node).is_none();
                 may_move && (!must_fit || self.against_copy(node, shard).is_none())
             }) {

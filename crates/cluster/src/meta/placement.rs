@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use conclave_xmpp::Feature;
 use sha2::{Digest, Sha256};
 
-use super::targets::Targets;
+use super::targets::{EveningSearch, Targets};
 use super::{Meta, MetaChange, NodeEntry, Placement};
 
 /// The usual number of voters of a Raft group, if the cluster has enough nodes. The group survives the loss of one.
@@ -57,7 +57,7 @@ impl Meta {
         for shard in &new {
             targets.set(*shard, self.first_target(&targets, *shard));
         }
-        while let Some(planned) = targets.next_evening(|_, shard| new.contains(&shard)) {
+        while let Some(planned) = targets.next_evening(&mut EveningSearch::default(), |_, shard| new.contains(&shard)) {
             targets.set(planned.shard, planned.to.into_iter().collect());
         }
 

@@ -17,6 +17,13 @@ pub(super) struct Targets {
     by_weight: BTreeMap<u32, OnceCell<Vec<u16>>>,
 }
 
+/// How far [`Targets::next_evening`] has searched. Without this, each move would try the same shards in vain again.
+#[derive(Default)]
+pub(super) struct EveningSearch {
+    /// By giver and receiver: how many shards, in the receiver's order, cannot move between them.
+    ruled_out: BTreeMap<(u32, u32), usize>,
+}
+
 impl Targets {
     /// The present targets.
     pub fn of(meta: &Meta) -> Targets {
@@ -57,18 +64,20 @@ impl Targets {
     }
 
     /// A move of one replica to a node that has at least two fewer, within the rule of zones.
-    /// `may_take(node, shard)` limits the receivers.
-    pub fn next_evening(&self, may_take: impl Fn(u32, u16) -> bool) -> Option<Move> {
+    /// `may_take(node, shard)` limits the receivers. Reuse a `search` only while an impossible move stays impossible.
+    pub fn next_evening(&self, search: &mut EveningSearch, may_take: impl Fn(u32, u16) -> bool) -> Option<Move> {
         let mut nodes: Vec<(usize, u32)> = self.load.iter().map(|(node, load)| (*load, *node)).collect();
         nodes.sort_unstable();
 
         // The rule of zones can forbid every move between the fullest node and the emptiest.
         for &(most, full) in nodes.iter().rev() {
             for &(_, empty) in nodes.iter().take_while(|(least, _)| least + 2 <= most) {
-                let shards = self.shards_by_weight(empty).iter().copied().filter(|shard| may_take(empty, *shard));
-                let mut moves = shards.filter_map(|shard| Some((shard, self.with_replacement(shard, full, empty)?)));
-                if let Some((shard, target)) = moves.next() {
-                    return Some(Move { shard, from: self.listed(shard), to: target.into_iter().collect() });
+                let ruled_out = search.ruled_out.entry((full, empty)).or_default();
+                for &shard in self.shards_by_weight(empty).iter().skip(*ruled_out) {
+                    if let Some(target) = self.with_replacement(shard, full, empty).filter(|_| may_take(empty, shard)) {
+                        return Some(Move { shard, from: self.listed(shard), to: target.into_iter().collect() });
+                    }
+                    *ruled_out += 1;
                 }
             }
         }
@@ -93,5 +102,50 @@ impl Targets {
 
         let target: BTreeSet<u32> = present.iter().map(|node| if *node == old { new } else { *node }).collect();
         self.zones.allows(new, &target, target.len()).then_some(target)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    /// Plans the moves from three nodes to two new ones, of which one has no space. Counts the questions for space.
+    fn even_out(shards: u16, reuses_search: bool, questions: &Cell<usize>) -> Vec<Move> {
+        let mut targets = Targets {
+            zones: Zones::default(),
+            of: vec![BTreeSet::new(); shards.into()],
+            load: (1..=5).map(|node| (node, 0)).collect(),
+            by_weight: (1..=5).map(|node| (node, OnceCell::new())).collect(),
+        };
+        (0..shards).for_each(|shard| targets.set(shard, [1, 2, 3].into()));
+
+        let has_space = |node, _| {
+            questions.set(questions.get() + 1);
+            node == 4
+        };
+        let mut search = EveningSearch::default();
+        let mut moves = Vec::new();
+        while let Some(planned) = targets.next_evening(&mut search, has_space) {
+            targets.set(planned.shard, planned.to.iter().copied().collect());
+            moves.push(planned);
+            if !reuses_search {
+                search = EveningSearch::default();
+            }
+        }
+        moves
+    }
+
+    #[test]
+    fn a_reused_search_finds_the_same_moves() {
+        assert_eq!(even_out(64, true, &Cell::default()), even_out(64, false, &Cell::default()));
+    }
+
+    #[test]
+    fn evening_out_tries_a_shard_once_for_each_pair_of_nodes() {
+        let questions = Cell::default();
+        assert_eq!(even_out(1024, true, &questions).len(), 768);
+        assert!(questions.get() <= 768 + 4 * 1024, "{questions:?}");
     }
 }
