@@ -234,3 +234,22 @@ fn a_digest_depends_on_the_unwiped_records_and_not_on_their_segments() {
         "released versions compute this value"
     );
 }
+
+#[test]
+fn damage_changes_only_the_digests_that_cover_it() {
+    let dir = temp_dir();
+    let mut archive = large(dir.path());
+    feed(&mut archive, &Vec::from_iter((1..=3).map(|index| sized(index, 1, 4000))));
+    archive.sync().unwrap();
+
+    let digests = || [1, 2, 3].map(|index| archive.reader().digest(&(index..=index)).unwrap().0);
+    let intact = digests();
+    assert!(!intact.contains(&0));
+
+    let path = dir.path().join(&archive.segments()[0].name);
+    let mut bytes = fs::read(&path).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 1;
+    fs::write(path, bytes).unwrap();
+    assert_eq!(digests(), [intact[0], 0, intact[2]]);
+}

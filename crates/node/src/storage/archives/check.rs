@@ -9,8 +9,8 @@ use super::files::Files;
 use super::replica::why;
 use super::{Archives, STOPPED};
 
-/// A check can pause after this many bytes, which take a few milliseconds.
-const PIECE_BYTES: u64 = 1024 * 1024;
+/// A check can pause after this many bytes. A message may wait for the core meanwhile, so they must take less than a commit.
+const PIECE_BYTES: u64 = 256 * 1024;
 
 impl Archives {
     /// Checks all segments of a shard, and returns the names of the damaged ones. Their repair starts by itself. Awaits
