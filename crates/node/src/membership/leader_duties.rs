@@ -21,9 +21,6 @@ const LINGER: Duration = Duration::from_secs(2);
 /// How often the leader rechecks a group that needs no change. A change of nodes or placements wakes it at once.
 const SETTLED_LOOK: Duration = Duration::from_secs(10);
 
-/// A shard's leader withdraws a move that has had setbacks for this long. A failover or one slow sync ends sooner.
-const SETBACKS_MAX: Duration = Duration::from_secs(30);
-
 /// How long a node without shards may drain before meta forgets it. A node with a hung disk never hears that it should.
 const DRAIN_MAX: Duration = Duration::from_secs(20);
 
@@ -44,9 +41,9 @@ struct Setbacks {
 }
 
 impl Timers {
-    /// Notes a setback, and returns for how long the series has lasted.
-    fn note_setback(&mut self, now: Duration) -> Duration {
-        let series = self.setbacks.filter(|series| now - series.last < SETBACKS_MAX);
+    /// Notes a setback, and returns for how long the series has lasted. A pause of `pause_max` ends a series.
+    fn note_setback(&mut self, now: Duration, pause_max: Duration) -> Duration {
+        let series = self.setbacks.filter(|series| now - series.last < pause_max);
         let first = series.map_or(now, |series| series.first);
         self.setbacks = Some(Setbacks { first, last: now });
         now - first
@@ -92,6 +89,7 @@ enum Members {
 
 /// Makes all membership changes that are possible now. Returns what still has to change.
 async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut Timers) -> Members {
+    let setbacks_max = inner.settings.timing.setbacks_max;
     loop {
         let (meta, status) = (inner.meta(), group.status());
         let Some(mut view) = view(inner, &meta, shard, &status) else { return Members::Settled };
@@ -102,7 +100,7 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut 
 
         let gray = inner.scoreboard.gray_nodes(inner.node);
         let has_gray_learner = view.wanted_voters.difference(&view.voters).any(|node| gray.contains(node));
-        if has_gray_learner && timers.note_setback(inner.now()) >= SETBACKS_MAX {
+        if has_gray_learner && timers.note_setback(inner.now(), setbacks_max) >= setbacks_max {
             withdraw_move(inner, shard, &view, "the new replica has a bad link or disk", timers).await;
         }
 
@@ -135,7 +133,7 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut 
             // This node no longer leads the group. The new leader continues the membership change.
             Err(NotCommitted::Refused(GroupRefusal::NotLeader { .. })) => return Members::Voters,
             Err(error) => {
-                let failing_for = timers.note_setback(inner.now());
+                let failing_for = timers.note_setback(inner.now(), setbacks_max);
                 if failing_for.is_zero() {
                     warn!(group = %group.id(), ?step, %error, "could not change the group's membership; retrying");
                 }
@@ -143,7 +141,7 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut 
                 // After any other error, the voters may be about to change.
                 if let NotCommitted::Refused(GroupRefusal::VotersNotReady { lagging }) = &error {
                     record_voters(inner, shard, &view.voters, timers).await;
-                    if failing_for >= SETBACKS_MAX && !has_sound_learner(step, lagging) {
+                    if failing_for >= setbacks_max && !has_sound_learner(step, lagging) {
                         withdraw_move(inner, shard, &view, &error.to_string(), timers).await;
                     }
                 }

@@ -61,6 +61,8 @@ pub struct ClusterTiming {
     pub invitation_max: Duration,
     /// How long a node must be down before a new node with the same address may replace it. The delay allows for a restart.
     pub succeed_after: Duration,
+    /// A shard's leader withdraws a move that has had setbacks for this long. A failover or one slow sync ends sooner.
+    pub setbacks_max: Duration,
     pub raft: conclave_raft::Timing,
 }
 
@@ -73,6 +75,7 @@ impl Default for ClusterTiming {
             look_again: Duration::from_millis(200),
             invitation_max: Duration::from_secs(60 * 60),
             succeed_after: Duration::from_secs(60),
+            setbacks_max: Duration::from_secs(30),
             raft: conclave_raft::Timing::default(),
         }
     }

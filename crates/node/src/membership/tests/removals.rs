@@ -1,10 +1,13 @@
 //! A removed node exits. So meta must not forget a node that votes in a group, or is about to.
 
+use std::time::{Duration, Instant};
+
 use conclave_cluster::meta::MetaRequest;
+use conclave_cluster::scores::ScoreVerdict;
 use conclave_raft::{NodeId, RaftNode};
 use tokio::sync::watch;
 
-use super::loopback_cluster::{LoopbackCluster, SHARDS};
+use super::loopback_cluster::{LoopbackCluster, SHARDS, start_bare};
 use crate::membership::ReplicaGuard;
 
 /// Counts the removals of voters, and holds them until they are released.
@@ -18,6 +21,24 @@ impl ReplicaGuard for HeldRemovals {
     async fn may_remove(&self, _: &RaftNode, _: u16, _: NodeId, _: &[NodeId]) -> bool {
         self.count.send_modify(|count| *count += 1);
         self.released.clone().wait_for(|released| *released).await.is_ok()
+    }
+
+    async fn has_archive(&self, _: &RaftNode, _: u16, _: u32) -> bool {
+        true
+    }
+
+    async fn has_leftovers(&self, _: &RaftNode, _: u32) -> bool {
+        false
+    }
+}
+
+/// Lets no voter go.
+struct RefusedRemovals;
+
+#[tonic::async_trait]
+impl ReplicaGuard for RefusedRemovals {
+    async fn may_remove(&self, _: &RaftNode, _: u16, _: NodeId, _: &[NodeId]) -> bool {
+        false
     }
 
     async fn has_archive(&self, _: &RaftNode, _: u16, _: u32) -> bool {
@@ -109,5 +130,33 @@ async fn meta_keeps_its_majority_when_a_voter_without_shards_is_removed_beside_a
     cluster.within("the node hears that it was removed", cluster.node(removed).failed()).await;
     cluster.kill(removed).await;
     cluster.node(stays).invite(cluster.free_address().to_string()).await.unwrap();
+    cluster.end_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_withdraws_a_move_whose_receiver_keeps_a_bad_link() {
+    let setbacks_max = Duration::from_secs(1);
+    let mut cluster = LoopbackCluster::prepared(3);
+    let starting = [1, 2, 3].map(|node| {
+        let mut settings = cluster.settings(node);
+        settings.timing.setbacks_max = setbacks_max;
+        tokio::spawn(start_bare(settings, &|_| {}))
+    });
+    for (node, starting) in (1..).zip(starting) {
+        cluster.started(node, starting).await;
+        cluster.node(node).guard_replicas(Box::new(RefusedRemovals));
+    }
+    cluster.settled(&[1, 2, 3]).await;
+
+    cluster.join(4).await;
+    let moving = || (0..SHARDS).filter(|shard| cluster.node(1).0.meta().placement(*shard).unwrap().has(4)).count();
+    cluster.until("three replicas move to node 4", || moving() == 3).await;
+
+    let cut_at = Instant::now();
+    for node in 1..=3 {
+        cluster.node(node).scoreboard().publish(ScoreVerdict { cut: [4].into(), ..ScoreVerdict::default() });
+    }
+    cluster.until("the leaders withdraw the moves", || moving() == 0).await;
+    assert!(cut_at.elapsed() >= setbacks_max);
     cluster.end_all().await;
 }
