@@ -85,47 +85,111 @@ impl PassTimes {
     }
 }
 
+/// The last attempt at each replica's pass, by shard.
+#[derive(Default)]
+struct Attempts(BTreeMap<u16, Attempt>);
+
+struct Attempt {
+    ended: Instant,
+    reading: Reading,
+}
+
+impl Attempts {
+    fn note(&mut self, shard: u16, reading: Reading) {
+        self.0.insert(shard, Attempt { ended: Instant::now(), reading });
+    }
+
+    fn is_paused(&self, shard: u16, now: Instant) -> bool {
+        self.0.get(&shard).is_some_and(|attempt| now < attempt.ended + RETRY_PAUSE)
+    }
+
+    /// A peer may be down for days. So a retry uses the earlier reading, if that was complete and is still recent.
+    fn reading(&self, shard: u16, now: Timestamp) -> Option<Reading> {
+        let reading = &self.0.get(&shard)?.reading;
+        (reading.problems.failures.is_empty() && !is_old(reading.began, now)).then(|| reading.clone())
+    }
+}
+
+/// What the schedule needs of a node.
+trait WeeklyPasses {
+    fn now(&self) -> Timestamp;
+
+    /// The shards that meta has placed on the node.
+    fn shards(&self) -> Vec<u16>;
+
+    fn is_loaded(&self, shard: u16) -> bool;
+
+    /// Runs a pass, and records its time if it is complete. With an `earlier` reading, it only compares.
+    async fn run(&self, shard: u16, earlier: Option<Reading>) -> Reading;
+}
+
+async fn follow_schedule(passes: &impl WeeklyPasses, times: &PassTimes) {
+    let mut attempts = Attempts::default();
+    loop {
+        sleep(LOOK).await;
+
+        let shards = passes.shards();
+        attempts.0.retain(|shard, _| shards.contains(shard));
+        times.forget_all_but(&shards).await;
+
+        // No pause ends within a round. Otherwise long passes that fail would keep the others from their turn.
+        let began = Instant::now();
+        let due = || times.due(passes.shards(), passes.now());
+        while let Some(shard) = due().into_iter().find(|shard| passes.is_loaded(*shard) && !attempts.is_paused(*shard, began)) {
+            let reading = passes.run(shard, attempts.reading(shard, passes.now())).await;
+            attempts.note(shard, reading);
+        }
+    }
+}
+
+struct LocalPasses {
+    scrubber: Arc<Scrubber>,
+    files: Arc<Files>,
+}
+
+impl WeeklyPasses for LocalPasses {
+    fn now(&self) -> Timestamp {
+        ticks::wall_clock()
+    }
+
+    fn shards(&self) -> Vec<u16> {
+        local_shards(&self.files.cluster)
+    }
+
+    fn is_loaded(&self, shard: u16) -> bool {
+        self.scrubber.archives.state(shard).is_some()
+    }
+
+    async fn run(&self, shard: u16, earlier: Option<Reading>) -> Reading {
+        let LocalPasses { scrubber, files } = self;
+        let pass = Pass { shard, leaving: None, is_slow: true };
+        let reading = match earlier {
+            Some(reading) => reading,
+            None => scrubber.read(files, pass, &ScrubPace::new(&scrubber.archives.refill, pass.is_slow)).await,
+        };
+
+        for failure in scrubber.compare(files, pass, reading.clone()).await.failures {
+            warn!(name: "scrub_incomplete", shard, "the scrub is incomplete: {failure}");
+        }
+        reading
+    }
+}
+
 impl Scrubber {
+    /// When the last complete pass over a replica began.
+    pub(crate) fn replica_verified_at_ms(&self, shard: u16) -> Option<u64> {
+        self.times.of(shard).map(|time| time.0)
+    }
+
     /// When the oldest of the replicas' last complete passes began; `None` if a replica has had none, or if there is no replica.
     pub fn verified_at_ms(&self) -> Option<u64> {
         let shards = local_shards(&self.files.files().ok()?.cluster);
-        shards.into_iter().map(|shard| self.times.of(shard)).min()?.map(|time| time.0)
+        shards.into_iter().map(|shard| self.replica_verified_at_ms(shard)).min()?
     }
 
     /// Runs for as long as the node does.
     pub async fn scrub_weekly(self: Arc<Self>, files: Arc<Files>) {
-        let mut tried_at = BTreeMap::<u16, Instant>::new();
-        let mut readings = BTreeMap::new();
-        loop {
-            sleep(LOOK).await;
-            tried_at.retain(|_, time| time.elapsed() < RETRY_PAUSE);
-
-            let shards = local_shards(&files.cluster);
-            readings.retain(|shard, _| shards.contains(shard));
-            self.times.forget_all_but(&shards).await;
-
-            let is_ready = |shard: &u16| self.archives.state(*shard).is_some();
-            let due = || self.times.due(local_shards(&files.cluster), ticks::wall_clock());
-            while let Some(shard) = due().into_iter().find(|shard| !tried_at.contains_key(shard) && is_ready(shard)) {
-                let reading = self.scrub_slowly(&files, shard, readings.remove(&shard)).await;
-                readings.insert(shard, reading);
-                tried_at.insert(shard, Instant::now());
-            }
-        }
-    }
-
-    /// A peer may be down for days. So a retry uses the `earlier` reading, if that was complete and is still recent.
-    async fn scrub_slowly(&self, files: &Files, shard: u16, earlier: Option<Reading>) -> Reading {
-        let pass = Pass { shard, leaving: None, is_slow: true };
-        let reading = match earlier {
-            Some(reading) if reading.problems.failures.is_empty() && !is_old(reading.began, ticks::wall_clock()) => reading,
-            _ => self.read(files, pass, &ScrubPace::new(&self.archives.refill, pass.is_slow)).await,
-        };
-
-        for failure in self.compare(files, pass, reading.clone()).await.failures {
-            warn!(name: "scrub_incomplete", shard, "the scrub is incomplete: {failure}");
-        }
-        reading
+        follow_schedule(&LocalPasses { scrubber: self.clone(), files }, &self.times).await;
     }
 }
 
@@ -176,5 +240,70 @@ mod tests {
             let times = PassTimes::in_directory(dir.path());
             assert_eq!([times.of(0), times.of(1)], [(length >= whole.len() / 2).then_some(NOW), None]);
         }
+    }
+
+    const HOUR: Duration = Duration::from_secs(60 * 60);
+
+    /// Shard 0 is sound. For ten hours, shard 1 lacks a peer, shard 2 is unreadable, and shard 3 is loading.
+    struct TroubledNode {
+        began: Instant,
+        times: PassTimes,
+        passes: Mutex<Vec<String>>,
+    }
+
+    impl TroubledNode {
+        fn has_trouble(&self) -> bool {
+            self.began.elapsed() < 10 * HOUR
+        }
+    }
+
+    impl WeeklyPasses for TroubledNode {
+        fn now(&self) -> Timestamp {
+            NOW.plus(self.began.elapsed().as_millis() as u64)
+        }
+
+        fn shards(&self) -> Vec<u16> {
+            vec![0, 1, 2, 3]
+        }
+
+        fn is_loaded(&self, shard: u16) -> bool {
+            shard != 3 || !self.has_trouble()
+        }
+
+        async fn run(&self, shard: u16, earlier: Option<Reading>) -> Reading {
+            let hour = self.began.elapsed().as_secs() / HOUR.as_secs();
+            let work = if earlier.is_some() { "compare" } else { "read" };
+            self.passes.locked().push(format!("{hour} h: {work} {shard}"));
+
+            let mut reading = earlier.unwrap_or(Reading { began: self.now(), problems: Default::default() });
+            if shard == 0 || !self.has_trouble() {
+                self.times.record(shard, reading.began).await;
+            } else if shard == 2 {
+                reading.problems.failures.push("cannot read".to_owned());
+            }
+            reading
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_replica_is_read_weekly_and_an_incomplete_pass_is_repeated_after_six_hours() {
+        let dir = recorded(&[]).await;
+        let node = TroubledNode { began: Instant::now(), times: PassTimes::in_directory(dir.path()), passes: Mutex::default() };
+        tokio::time::timeout(200 * HOUR, follow_schedule(&node, &node.times)).await.unwrap_err();
+
+        expect_test::expect![[r#"
+            0 h: read 0
+            0 h: read 1
+            0 h: read 2
+            6 h: compare 1
+            6 h: read 2
+            10 h: read 3
+            12 h: compare 1
+            12 h: read 2
+            168 h: read 0
+            168 h: read 1
+            178 h: read 3
+            180 h: read 2"#]]
+        .assert_eq(&node.passes.locked().join("\n"));
     }
 }
