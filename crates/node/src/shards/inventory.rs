@@ -76,6 +76,7 @@ impl Inventories {
                 applied: figures.applied,
                 applied_earlier: self.replicas.applied_earlier(shard).min(figures.applied),
                 gaps: gaps(self.archives.state(shard)?, files.get(&shard)?),
+                verified_at_ms: self.scrubber.replica_verified_at_ms(shard),
             })
         });
         NodeInventory {

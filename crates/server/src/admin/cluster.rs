@@ -88,8 +88,8 @@ pub struct ClusterStatus {
     /// When the last backup was made, in Unix seconds. Null: meta has no record of a backup.
     #[serde(default)]
     pub last_backup: Option<u64>,
-    /// Since when all archives and uploaded files of the running nodes have been verified, in Unix seconds. Null: some replica
-    /// has not been yet.
+    /// Since when all archives and uploaded files of the running nodes have been verified, in Unix seconds. A new replica
+    /// counts from its first scrub on. Null: some shard has no verified replica.
     #[serde(default)]
     pub last_verified: Option<u64>,
     /// The node that has the streams to the host, to components and to other servers. Null if the cluster has no gateway.

@@ -186,8 +186,13 @@ impl ClusterStatus {
     /// The same cluster, whose nodes report these gaps in shard 0, and fetch 40 MB a second.
     pub(crate) fn with_gaps(mut self, gaps: &[Option<Gaps>]) -> ClusterStatus {
         for (line, gaps) in self.nodes.iter_mut().zip(gaps) {
-            let replica =
-                conclave_node::shards::inventory::ReplicaInventory { shard: 0, applied: 9, applied_earlier: 9, gaps: *gaps };
+            let replica = conclave_node::shards::inventory::ReplicaInventory {
+                shard: 0,
+                applied: 9,
+                applied_earlier: 9,
+                gaps: *gaps,
+                verified_at_ms: None,
+            };
             line.inventory = Some(NodeInventory { replicas: vec![replica], bytes_per_second: 40_000_000, ..Default::default() });
         }
         ClusterStatus::new(self.cluster, self.told_by, self.feature_level, self.nodes, self.groups)

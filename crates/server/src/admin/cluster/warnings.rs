@@ -45,13 +45,13 @@ impl ClusterStatus {
         }
     }
 
-    /// When each running node's last scrub began, in Unix seconds; `None` if one of its replicas has had none.
+    /// For each shard: when the oldest of its running replicas' last scrubs began, in Unix seconds. A new replica counts only
+    /// from its first scrub on, because its node has checked the data on arrival.
     fn last_scrubs(&self) -> impl Iterator<Item = Option<u64>> {
-        let has_shards =
-            |line: &&NodeLine| self.groups.iter().any(|group| group.shard.is_some() && group.voters.contains(&line.node));
-        let holders = self.nodes.iter().filter(|line| !line.is_away()).filter(has_shards);
-
-        holders.map(|line| Some(line.inventory.as_ref()?.verified_at_ms? / 1000))
+        self.groups.iter().filter_map(|group| group.shard).map(|shard| {
+            let running = self.nodes.iter().filter(|line| !line.is_away());
+            running.filter_map(|line| Some(line.inventory.as_ref()?.replica(shard)?.verified_at_ms? / 1000)).min()
+        })
     }
 
     /// Collects the `texts` of all nodes. Each distinct text is listed once, with the nodes that reported it.

@@ -244,19 +244,29 @@ fn the_status_shows_each_move_with_its_progress_and_its_obstacle() {
 
 #[test]
 fn the_data_is_as_verified_as_its_oldest_running_replica() {
-    use conclave_node::shards::inventory::NodeInventory;
+    use conclave_node::shards::inventory::{NodeInventory, ReplicaInventory};
 
     let ago = |days: u64| NOW - days * 24 * 3600;
-    for (days, oldest, warns) in
-        [([Some(1), Some(6)], Some(6), false), ([Some(1), None], None, false), ([Some(30), None], None, true)]
-    {
+    for (days, oldest, warns) in [
+        ([Some(1), Some(6)], Some(6), false),
+        ([Some(1), None], Some(1), false),
+        ([Some(30), None], Some(30), true),
+        ([None, None], None, false),
+    ] {
         let mut status = three();
         for (line, days) in status.nodes.iter_mut().zip(days) {
-            line.inventory = Some(NodeInventory { verified_at_ms: days.map(|days| ago(days) * 1000), ..Default::default() });
+            let verified_at_ms = days.map(|days| ago(days) * 1000);
+            let shards = status.groups.iter().filter_map(|group| group.shard);
+            let replicas = shards.map(|shard| ReplicaInventory { shard: shard.into(), verified_at_ms, ..Default::default() });
+            line.inventory = Some(NodeInventory { replicas: replicas.collect(), ..Default::default() });
         }
 
         status.look_ahead(NOW, None);
         assert_eq!(status.last_verified, oldest.map(ago), "{days:?}");
         assert_eq!(status.warnings.iter().any(|warning| warning.contains("cluster verify")), warns, "{days:?}");
+
+        status.nodes.iter_mut().flat_map(|line| &mut line.inventory).for_each(|inventory| inventory.replicas.truncate(1));
+        status.look_ahead(NOW, None);
+        assert_eq!(status.last_verified, None, "only one shard is verified");
     }
 }
