@@ -70,6 +70,8 @@ pub enum AdminRequest {
     /// Reloads the TLS certificate that the node shows to clients.
     Reload,
     Remove(cluster::RemoveNode),
+    /// Also removes a node that is down, and may have the only copy of some data.
+    RemoveAcceptingLoss(cluster::RemoveNode),
     PlanRemoval(cluster::RemoveNode),
     CancelRemoval(cluster::RemoveNode),
     /// Raises the feature level to the highest that all nodes support.
@@ -338,7 +340,8 @@ impl AdminRequest {
             }
             Self::Log(request) => request.run(&target.node().settings, &target.node().ended),
             Self::Reload => upkeep::reload(target.node()).await,
-            Self::Remove(request) => request.run(target.node()).await,
+            Self::Remove(request) => request.run(target.node(), false).await,
+            Self::RemoveAcceptingLoss(request) => request.run(target.node(), true).await,
             Self::PlanRemoval(request) => request.plan(target.node()).await.map(AdminResponse::Removal),
             Self::CancelRemoval(request) => request.cancel(target.node()).await,
             Self::Upgrade => in_time(target.membership().upgrade()).await.map(AdminResponse::Upgraded),
@@ -401,6 +404,7 @@ impl AdminRequest {
             Self::DrainIfSafe(cluster::DrainNode { node }) => format!("drain node {node} if that is safe"),
             Self::Undrain(undrain) => format!("undrain node {}", undrain.node),
             Self::Remove(cluster::RemoveNode { node }) => format!("remove node {node}"),
+            Self::RemoveAcceptingLoss(cluster::RemoveNode { node }) => format!("remove node {node}, accepting a loss"),
             Self::CancelRemoval(cluster::RemoveNode { node }) => format!("cancel the removal of node {node}"),
             // The URL is a secret, and can carry the key of an encrypted file.
             Self::FileDelete(_) => "delete a file".to_owned(),

@@ -1,6 +1,7 @@
 //! Checks, begins and cancels the removal of a node.
 //!
-//! The checks only spare the operator a removal that would stall. The planner and the groups' leaders repeat them at each step.
+//! Most checks only spare the operator a removal that would stall: the planner and the groups' leaders repeat them at each step.
+//! But nothing else protects the last copies on a node that is down.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -54,9 +55,9 @@ pub struct LastCopies {
 type FutureVoters = BTreeMap<Option<u16>, Vec<u32>>;
 
 impl RemoveNode {
-    pub(crate) async fn run(self, local: &Node) -> AdminResult {
+    pub(crate) async fn run(self, local: &Node, accepts_loss: bool) -> AdminResult {
         let plan = self.plan(local).await?;
-        if let Some(refusal) = plan.refusal(self.node) {
+        if let Some(refusal) = plan.refusal(self.node, accepts_loss) {
             return Err(conflict(refusal));
         }
 
@@ -118,9 +119,16 @@ impl RemoveNode {
 
 impl RemovalPlan {
     /// Why the removal must not begin; `None` if it may, or has begun.
-    pub fn refusal(&self, node: u32) -> Option<String> {
-        let is_refused = !self.has_begun && !self.obstacles.is_empty();
-        is_refused.then(|| format!("node {node} cannot be removed now: {}", self.obstacles.join(". ")))
+    pub fn refusal(&self, node: u32, accepts_loss: bool) -> Option<String> {
+        if self.has_begun {
+            return None;
+        }
+        if !self.obstacles.is_empty() {
+            return Some(format!("node {node} cannot be removed now: {}", self.obstacles.join(". ")));
+        }
+
+        let lost = self.last_copies.as_ref().filter(|last| !last.can_be_fetched && !accepts_loss)?;
+        Some(format!("{}. Start it, and repeat this command. If its disk is lost, add --accept-loss", lost.explained(node)))
     }
 
     fn of(moves: &MovePlan, node: u32) -> RemovalPlan {
@@ -184,6 +192,10 @@ impl LastCopies {
             return Some(LastCopies { shards: "one of two histories (see docs/recovery.md)".to_owned(), can_be_fetched });
         }
         Some(LastCopies { shards: status.only_whole_at(node)?, can_be_fetched })
+    }
+
+    pub fn explained(&self, node: u32) -> String {
+        format!("node {node} may have the only copy of archived messages or files of {}", self.shards)
     }
 }
 
@@ -277,12 +289,21 @@ mod tests {
             let mut plan = RemovalPlan::default();
             plan.check_voters(&future, &ClusterStatus::for_tests(stands), hung);
 
-            let found = match plan.refusal(9) {
+            let found = match plan.refusal(9, true) {
                 Some(_) => "refuse",
                 None if plan.delays.is_empty() => "go",
                 None => "wait",
             };
             assert_eq!(found, verdict, "{stands:?}, {hung:?}");
+        }
+    }
+
+    #[test]
+    fn a_down_node_with_last_copies_goes_only_if_the_loss_is_accepted() {
+        for (can_be_fetched, accepts_loss, is_refused) in [(false, false, true), (false, true, false), (true, false, false)] {
+            let last_copies = Some(LastCopies { shards: "shard 0".to_owned(), can_be_fetched });
+            let refusal = RemovalPlan { last_copies, ..RemovalPlan::default() }.refusal(9, accepts_loss);
+            assert_eq!(refusal.is_some(), is_refused, "{can_be_fetched}, {accepts_loss}");
         }
     }
 }

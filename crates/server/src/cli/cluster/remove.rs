@@ -49,13 +49,14 @@ pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Wr
     if asked.dry_run {
         return dry_run(asked, which, out);
     }
-    warn(&await_clearance(asked, which, out)?, out)?;
+    let Clearance { plan, request } = await_clearance(asked, which, out)?;
+    warn(&plan, out)?;
 
     let wait = asked.wait.then(|| Timeout::of(asked.timeout));
     let dir = which.directory()?;
     let has_left = || identity::removed(&dir) == Some(number);
     let said = format!("node {number} is being removed; delete its directory when `conclave cluster status` no longer lists it");
-    match (decide(which, &AdminRequest::Remove(RemoveNode { node: number }), &said, out), wait) {
+    match (decide(which, &request, &said, out), wait) {
         // The removal succeeded, but the node exited before it answered. That can happen if it had no replicas to hand over.
         (Err(_), _) if has_left() => {}
         (Err(error), _) => return Err(error),
@@ -83,17 +84,25 @@ fn dry_run(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Re
     }
 }
 
+/// A removal that may begin, and the request that begins it.
+struct Clearance {
+    plan: RemovalPlan,
+    request: AdminRequest,
+}
+
 /// Waits until the removal may begin. Fails at once if waiting cannot help.
-fn await_clearance(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<RemovalPlan, CliError> {
-    let look = || -> Result<Result<RemovalPlan, Pending>, CliError> {
-        let plan = match ask_plan(asked.node, which)? {
-            Some(plan) => plan,
-            None => plan_for_older_node(asked.node, &status(which)?),
+fn await_clearance(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<Clearance, CliError> {
+    let look = || -> Result<Result<Clearance, Pending>, CliError> {
+        let node = RemoveNode { node: asked.node };
+        let clearance = match ask_plan(asked.node, which)? {
+            Some(plan) if asked.accept_loss => Clearance { plan, request: AdminRequest::RemoveAcceptingLoss(node) },
+            Some(plan) => Clearance { plan, request: AdminRequest::Remove(node) },
+            None => Clearance { plan: plan_for_older_node(asked.node, &status(which)?), request: AdminRequest::Remove(node) },
         };
 
-        let delays = delays(asked, &plan)?;
+        let delays = delays(asked, &clearance.plan)?;
         if delays.is_empty() {
-            return Ok(Ok(plan));
+            return Ok(Ok(clearance));
         }
         let status = status(which)?;
         Ok(Err(Pending::new([delays, status.faults(), status.stuck_moves()].concat().join("; "), &status)))
@@ -111,18 +120,12 @@ fn delays(asked: &ClusterRemove, plan: &RemovalPlan) -> Result<Vec<String>, CliE
     if plan.has_begun {
         return Ok(Vec::new());
     }
-    if let Some(refusal) = plan.refusal(number) {
+    if let Some(refusal) = plan.refusal(number, asked.accept_loss) {
         return Err(CliError::NotNow(refusal));
     }
 
     let Some(last) = plan.last_copies.as_ref().filter(|_| !asked.accept_loss) else { return Ok(plan.delays.clone()) };
-    let why = format!("node {number} may have the only copy of archived messages or files of {}", last.shards);
-    if !last.can_be_fetched {
-        return Err(CliError::NotNow(format!(
-            "{why}. Start it, and repeat this command. If its disk is lost, add --accept-loss"
-        )));
-    }
-    Ok([vec![why], plan.delays.clone()].concat())
+    Ok([vec![last.explained(number)], plan.delays.clone()].concat())
 }
 
 /// `None` if the node's version cannot plan a removal.
