@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { call, isTransient, path, query } from "./console/api.js";
-import { STALE_MS, monitor } from "./console/cluster/monitor.js";
+import { STALE_MS, monitor, serves } from "./console/cluster/monitor.js";
 import { linesOf } from "./console/cluster/series.js";
 import { isLowered } from "./console/ui/format.js";
 
@@ -80,4 +80,11 @@ test("a status is stale once it is old, or a poll has failed", (context) => {
   monitor.record({ nodes: [] });
   monitor.error = "The server does not respond.";
   assert.ok(monitor.isStale);
+});
+
+test("a node that is being removed serves until it drains", () => {
+  assert.ok(serves({ stands: "serving" }));
+  assert.ok(serves({ stands: "leaving", leaves_gradually: true }));
+  assert.ok(!serves({ stands: "leaving" }));
+  assert.ok(!serves({ stands: "down", leaves_gradually: true }));
 });

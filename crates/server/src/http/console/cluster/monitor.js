@@ -19,7 +19,16 @@ import { badge } from "../ui/widgets.js";
  * @property {number} commits
  * @property {number} commit_micros
  */
-/** @typedef {{ node: number, stands: string, version: string, peer: string, zone?: string, figures?: Figures }} NodeLine */
+/**
+ * @typedef {object} NodeLine
+ * @property {number} node
+ * @property {string} stands
+ * @property {boolean} [leaves_gradually]
+ * @property {string} version
+ * @property {string} peer
+ * @property {string} [zone]
+ * @property {Figures} [figures]
+ */
 /**
  * @typedef {object} RaftGroup
  * @property {number | null} shard Null for meta.
@@ -138,6 +147,14 @@ export function healthBadge() {
   if (!monitor.status && !monitor.error) return badge("connecting");
   if (!monitor.status || monitor.isStale) return badge("no contact", "bad");
   return badge(monitor.status.health, HEALTH_TONES[monitor.status.health]);
+}
+
+/**
+ * A node that is being removed serves until its shards have moved.
+ * @param {NodeLine} line
+ */
+export function serves(line) {
+  return line.stands === "serving" || (line.stands === "leaving" && line.leaves_gradually === true);
 }
 
 /** @param {NodeLine} line */

@@ -6,7 +6,7 @@ import { ask } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
 import { bytes, duration, plural } from "../ui/format.js";
 import { badge, button, row, small } from "../ui/widgets.js";
-import { isAway, monitor } from "./monitor.js";
+import { isAway, monitor, serves } from "./monitor.js";
 
 /** @import { Tone } from "../ui/widgets.js" */
 /** @import { Figures, NodeLine, Status } from "./monitor.js" */
@@ -56,11 +56,12 @@ function load({ sessions, rooms, disk_free, began_ms }, now) {
 }
 
 /** @param {NodeLine} line */
-function drainButton({ node, stands }) {
+function drainButton(line) {
   if (!may("operate") || monitor.isStale) return null;
 
+  const { node, stands } = line;
   const subject = `node ${node}`;
-  if (stands === "serving") return button("Drain", () => drain(node), { subject });
+  if (serves(line)) return button("Drain", () => drain(node), { subject });
   return ["draining", "drained"].includes(stands) && button("Undrain", () => undrain(node), { subject });
 }
 

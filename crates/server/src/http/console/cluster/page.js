@@ -5,7 +5,7 @@ import { el } from "../ui/dom.js";
 import { duration, number, prose, sentence } from "../ui/format.js";
 import { empty, heading, small } from "../ui/widgets.js";
 import { charts } from "./charts.js";
-import { isLed, liveView, monitor } from "./monitor.js";
+import { isLed, liveView, monitor, serves } from "./monitor.js";
 import { moveList } from "./moves.js";
 import { nodesByZone } from "./nodes.js";
 import { shardMap } from "./shards.js";
@@ -51,7 +51,7 @@ function verdict(tone, title, notes) {
 function totals({ nodes, groups, last_backup, last_verified, time, told_by, moves_pending }) {
   const figures = nodes.flatMap((line) => line.figures ?? []);
   const sum = (/** @type {(figures: Figures) => number} */ count) => figures.reduce((sum, each) => sum + count(each), 0);
-  const serving = nodes.filter((line) => line.stands === "serving");
+  const serving = nodes.filter(serves);
   const shards = groups.filter((group) => group.shard !== null);
   const served = shards.filter(isLed);
   const alarms = sum(({ alarms }) => Object.keys(alarms).length);
