@@ -1,7 +1,7 @@
 //! Restores a backup into an empty directory, which becomes the first node of a new cluster.
 //!
-//! The files are built in `DIR/restoring`, and moved into place at the end. The identity is moved last, because no node starts
-//! without it.
+//! The files are built in `DIR/restoring`, and moved into place at the end. The identity is moved last, and no node starts
+//! before that.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -195,6 +195,11 @@ fn failed(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> RestoreE
     move |cause| RestoreError::Directory(what, path.to_owned(), cause)
 }
 
+/// Whether a restore into `dir` is under way, or was interrupted. A node would take that directory for an empty one.
+pub fn is_unfinished(dir: &Path) -> bool {
+    dir.join(UNFINISHED).exists() && !identity::directory(dir).exists()
+}
+
 /// Refuses a directory that contains data. Removes the leftovers of an interrupted restore.
 fn check_empty(dir: &Path) -> Result<(), RestoreError> {
     let entries = match fs::read_dir(dir) {
@@ -204,9 +209,7 @@ fn check_empty(dir: &Path) -> Result<(), RestoreError> {
     let names = entries.map(|entry| entry.map(|entry| entry.file_name())).collect::<io::Result<Vec<_>>>();
     let names = names.map_err(failed("list", dir))?;
     let has = |name: &str| names.iter().any(|found| found == name);
-    // A restore moves the `identity` file into place last. If that file is missing and the `UNFINISHED` directory exists, a
-    // restore was interrupted. The `raft`, `archive` and `files` directories are then leftovers of that restore.
-    let left: &[&str] = if has(UNFINISHED) && !has("identity") { &[UNFINISHED, RAFT, archives::DIR, files::DIR] } else { &[] };
+    let left: &[&str] = if is_unfinished(dir) { &[UNFINISHED, RAFT, archives::DIR, files::DIR] } else { &[] };
     let is_data = |name: &&std::ffi::OsString| {
         *name != OF_THE_SYSTEM && !left.iter().any(|left| *name == left) && !is_of_a_waiting_node(&dir.join(name))
     };

@@ -31,7 +31,7 @@ use conclave_node::shards::{home_terms, shard_task};
 use conclave_node::storage::archives::{self, Archives, ArchivesServer};
 use conclave_node::storage::files::{self, Files, FilesService};
 use conclave_node::storage::scrub::Scrubber;
-use conclave_node::storage::{checkpoints, new_history, space};
+use conclave_node::storage::{checkpoints, new_history, restore, space};
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::vital;
 use conclave_streams::clients;
@@ -76,6 +76,12 @@ pub(super) async fn start(
     let standing = health.standing.clone();
     space::make_room_to_start(&settings.dir);
 
+    if restore::is_unfinished(&settings.dir) {
+        return Err(ClusterError::Failed(format!(
+            "`conclave backup restore` has not finished in {}; repeat it, or empty the directory to start without the backup",
+            settings.dir.display()
+        )));
+    }
     if new_history::is_due(&settings.dir) {
         let command = format!("conclave cluster accept-loss --dir {}", settings.dir.display());
         return Err(ClusterError::Failed(format!("`{command}` has not finished; repeat it before you start the node")));

@@ -77,6 +77,22 @@ async fn what_keeps_a_node_from_starting_is_said() {
 }
 
 #[tokio::test]
+async fn no_node_starts_on_an_interrupted_restore_which_can_then_be_repeated() {
+    use conclave_node::storage::restore::{RestoreError, restore};
+
+    let dir = tempfile::tempdir().unwrap();
+    let settings = settings(dir.path(), &[]);
+    let data = settings.dir.clone();
+    std::fs::create_dir_all(data.join("restoring")).unwrap();
+
+    let said = refusal(settings, dir.path()).await;
+    assert!(said.contains("`conclave backup restore` has not finished"), "{said}");
+
+    let repeated = restore(&data, None, std::io::empty()).err();
+    assert!(matches!(repeated, Some(RestoreError::Backup(_))), "the directory is refused: {repeated:?}");
+}
+
+#[tokio::test]
 async fn only_its_user_can_administer_a_node() {
     let dir = tempfile::tempdir().unwrap();
     let running = Running::start(settings(&dir.path().join("data"), &[])).await.unwrap();
