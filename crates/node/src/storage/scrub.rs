@@ -87,6 +87,11 @@ impl Scrubber {
     }
 
     async fn run(&self, files: &Files, pass: Pass, pace: &ScrubPace) -> Problems {
+        // `cluster verify` takes the first outcome, whereas a handover repeats its passes.
+        if pass.leaving.is_none() {
+            self.archives.retry_gap(pass.shard).await;
+        }
+
         let reading = self.read(files, pass, pace).await;
         self.compare(files, pass, reading).await
     }

@@ -222,7 +222,13 @@ impl Files {
 
     /// Opening a deleted archive again would make one of a fetched segment alone, without a record of its gap.
     fn existing(&mut self, shard: u16) -> io::Result<&mut Archive> {
-        self.shards.get_mut(&shard).ok_or_else(|| io::Error::other("the replica has moved to another node"))
+        let archive = self.shards.get_mut(&shard).ok_or_else(|| io::Error::other("the replica has moved to another node"))?;
+
+        let dir = self.dir.join(shard.to_string());
+        if !dir.try_exists()? {
+            return Err(io::Error::other(format!("{}, which is gone; restart the node to fetch it again", dir.display())));
+        }
+        Ok(archive)
     }
 
     /// Lets the archive's gap end at the log index `rest`, or closes it, if it still ends at `upto`. The fetched segments may contain

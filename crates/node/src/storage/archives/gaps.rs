@@ -47,6 +47,8 @@ pub(super) struct Repair {
     pub failure: Option<String>,
     /// Whether enough attempts have failed for an alarm.
     pub is_stuck: bool,
+    /// Whether the repair waits between two attempts. Clearing this ends the wait.
+    pub is_paused: bool,
 }
 
 impl Repair {
@@ -109,6 +111,10 @@ impl Gaps {
     pub fn uncompared_shards(&self) -> Vec<u16> {
         let shards: Vec<u16> = self.readers.locked().keys().copied().collect();
         shards.into_iter().filter(|shard| self.uncompared(*shard) > 0).collect()
+    }
+
+    pub fn is_paused(&self, shard: u16) -> bool {
+        self.repairs.locked().get(&shard).is_some_and(|repair| repair.is_paused)
     }
 
     pub fn update(&self, shard: u16, change: impl FnOnce(&mut Repair)) {

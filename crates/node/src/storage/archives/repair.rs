@@ -87,6 +87,19 @@ impl Archives {
         }
     }
 
+    /// If the archive has a gap, waits for one attempt to fill it. What the last attempt has found may be a minute old.
+    pub(crate) async fn retry_gap(&self, shard: u16) {
+        let has_gap = || self.gaps.lack(shard).is_some_and(|lack| lack.upto.is_some());
+        if has_gap() {
+            self.gaps.update(shard, |repair| repair.is_paused = false);
+        }
+
+        // A pause lasts at least `LOOK`, so this misses none.
+        while has_gap() && !self.gaps.is_paused(shard) {
+            sleep(LOOK / 4).await;
+        }
+    }
+
     /// The text of the alarm `archive_damaged`, if repeated attempts to repair an archive have failed.
     fn alarm(&self, meta: &Meta) -> Option<String> {
         let replaced = meta.nodes().keys().find(|node| meta.is_replaced(**node));
@@ -128,13 +141,15 @@ impl Archives {
             }
             self.gaps.update(shard, |repair| {
                 repair.is_stuck = attempts >= if left.damaged.is_empty() { GAP_ATTEMPTS } else { DAMAGE_ATTEMPTS };
+                repair.is_paused = true;
                 match outcome {
                     Ok(lost) => repair.lost = Some(lost),
                     Err(why) => repair.failure = Some(why),
                 }
             });
 
-            pause_while(pause, || self.gaps.lack(shard).as_ref() == Some(&left)).await;
+            pause_while(pause, || self.gaps.is_paused(shard) && self.gaps.lack(shard).as_ref() == Some(&left)).await;
+            self.gaps.update(shard, |repair| repair.is_paused = false);
             pause = PAUSE_MAX.min(2 * pause);
         }
 

@@ -10,7 +10,9 @@ use conclave_raft::NodeId;
 use tempfile::TempDir;
 
 use super::*;
+use crate::locks::Locked as _;
 use crate::storage::archives::comparison::can_replace;
+use crate::storage::archives::gaps::Repair;
 use crate::storage::archives::replica::Replica;
 
 const SHARD: u16 = 7;
@@ -324,4 +326,33 @@ async fn an_outdated_copy_hides_no_gap_from_a_backup() {
         let (indexes, lacks) = backup(replicas(&nodes.each_ref()).await).await;
         assert_eq!((indexes, lacks.len()), (all_but(lost), lost.len() - 1), "{lacks:?}");
     }
+}
+
+#[tokio::test]
+async fn a_scrub_wakes_the_repair_of_a_gap_and_waits_for_its_outcome() {
+    for succeeds in [false, true] {
+        let node = Node::with(1, 20..=25).await;
+        let gaps = &node.archives.gaps;
+        gaps.repairs.locked().insert(SHARD, Repair { is_paused: true, lost: Some(node.lack()), ..Repair::default() });
+
+        let mut retry = std::pin::pin!(node.archives.retry_gap(SHARD));
+        assert!(futures_util::FutureExt::now_or_never(&mut retry).is_none());
+        assert!(!gaps.is_paused(SHARD));
+
+        if succeeds {
+            node.fill_from(&Node::with(2, 1..=25).await).await.unwrap();
+        } else {
+            gaps.update(SHARD, |repair| repair.is_paused = true);
+        }
+        tokio::time::timeout(std::time::Duration::from_secs(20), retry).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_deleted_directory_is_reported_with_its_remedy() {
+    let node = Node::with(1, 1..=25).await;
+    fs::remove_dir_all(node.dir.path().join(SHARD.to_string())).unwrap();
+
+    let outcome = node.verify(&[&Node::with(2, 1..=25).await]).await;
+    assert!(outcome.unrepaired[0].contains("is gone; restart the node"), "{outcome:?}");
 }
