@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use conclave_cluster::meta::{Meta, MetaRequest, MovePlan, MoveReason, MoveStage, PlannedMove};
+use conclave_cluster::meta::{Meta, MetaRequest, MovePlan, MoveReason, MoveStage, PlannedMove, ZONES_MIN};
 use conclave_node::Node;
 use conclave_node::membership::moves;
 use conclave_node::shards::probes::Probes;
@@ -88,7 +88,8 @@ impl RemoveNode {
         }
 
         plan.last_copies = LastCopies::at(node, &status);
-        plan.warnings = warnings(&after, node);
+        plan.warnings = warnings(&meta, &after, node);
+        plan.warnings.extend(zone_warning(&status, node));
         if plan.obstacles.is_empty() {
             let hung = hung_disks(local, &status, node).await?;
             plan.check_voters(&future_voters(&meta, &after, &moves, node), &status, &hung);
@@ -234,12 +235,24 @@ fn future_voters(before: &Meta, after: &Meta, plan: &MovePlan, node: u32) -> Fut
     future
 }
 
-fn warnings(after: &Meta, node: u32) -> Vec<String> {
+fn zone_warning(status: &ClusterStatus, node: u32) -> Option<String> {
+    let zone = status.nodes.iter().find(|line| line.node == node)?.zone.as_ref()?;
+    let staying = status.nodes.iter().filter(|line| line.is_member() && line.node != node);
+    let zones_left: BTreeSet<&String> = staying.filter_map(|line| line.zone.as_ref()).collect();
+
+    let is_needed = !zones_left.contains(zone) && zones_left.len() + 1 == ZONES_MIN;
+    is_needed.then(|| format!("no node remains in zone {zone}, so the loss of a zone can stop the cluster; add a node there"))
+}
+
+fn warnings(before: &Meta, after: &Meta, node: u32) -> Vec<String> {
     let mut warnings = Vec::new();
     match after.meta_voters_after_removals().len() {
         1 => warnings.push("one node remains, and has the only copy of all data".to_owned()),
         2 => warnings.push("two nodes remain, and the cluster stops if either fails; add a third node".to_owned()),
         _ => {}
+    }
+    if after.shard_replicas() < before.shard_replicas() {
+        warnings.push("too few nodes remain for five replicas, so the cluster no longer survives two failures".to_owned());
     }
 
     let level = Feature::GradualRemovals.level();
@@ -304,6 +317,17 @@ mod tests {
             let last_copies = Some(LastCopies { shards: "shard 0".to_owned(), can_be_fetched });
             let refusal = RemovalPlan { last_copies, ..RemovalPlan::default() }.refusal(9, accepts_loss);
             assert_eq!(refusal.is_some(), is_refused, "{can_be_fetched}, {accepts_loss}");
+        }
+    }
+
+    #[test]
+    fn a_removal_warns_if_it_leaves_only_two_zones() {
+        for (zones, warns) in [("aabc", true), ("abcc", false), ("abcd", false), ("aaab", false)] {
+            let mut status = ClusterStatus::for_tests(&[Serving; 4]);
+            for (line, zone) in status.nodes.iter_mut().zip(zones.chars()) {
+                line.zone = Some(zone.to_string());
+            }
+            assert_eq!(zone_warning(&status, 4).is_some(), warns, "{zones}");
         }
     }
 }
