@@ -20,6 +20,7 @@ use clap::{Args, Subcommand};
 use conclave_config::Need;
 use conclave_node::membership;
 use conclave_node::storage::{archives, new_history};
+use conclave_raft::OpenError;
 
 use crate::admin::call::{CliError, obey, obtain};
 use crate::admin::cluster::{ClusterHealth, Upgraded};
@@ -175,9 +176,12 @@ fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(
 fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> Result<(), CliError> {
     let (dir, failed) = (usable_directory(node)?, |error: &dyn std::fmt::Display| CliError::Refused(error.to_string()));
     let loss = (!only_archives).then(|| conclave_raft::accept_loss(&membership::raft_dir(&dir)));
-    let loss = loss.transpose().map_err(|error| failed(&error))?;
+    let loss = loss.transpose().map_err(|error| match error {
+        OpenError::Damaged { .. } => failed(&format!("{error}. If only an archive is damaged, add --archives instead")),
+        other => refused_loss(other),
+    })?;
     // `stopped` locks the data directory, so that the node cannot start while its archives are changed.
-    let stopped = conclave_raft::Stopped::open(&membership::raft_dir(&dir)).map_err(|error| failed(&error))?;
+    let stopped = conclave_raft::Stopped::open(&membership::raft_dir(&dir)).map_err(refused_loss)?;
     let lost = archives::accept_loss(&dir, loss.as_ref().map(|_| &stopped)).map_err(|error| failed(&error))?;
     let must_jump = !only_archives && new_history::is_due(&dir);
 
@@ -194,6 +198,13 @@ fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> R
         new_history::begin_after_loss(&dir, stopped).map_err(CliError::Refused)?;
     }
     Ok(())
+}
+
+fn refused_loss(error: OpenError) -> CliError {
+    CliError::Refused(match error {
+        OpenError::InUse { dir } => format!("{}: another process uses this directory; stop the node first", dir.display()),
+        other => other.to_string(),
+    })
 }
 
 /// Prints nothing but the token, because the output is meant for a file or a pipe.

@@ -131,7 +131,7 @@ impl Standing {
     fn obstacle(&self, node: u32) -> Option<String> {
         match self {
             Standing::Down | Standing::Holds | Standing::Uncompared => None,
-            Standing::Silent => Some(format!("node {node} has not reported its replica; stop it if it hangs")),
+            Standing::Silent => Some(format!("node {node} has not reported its replica yet; if that lasts, stop it")),
             Standing::Scrubbing => Some(format!("node {node} is verifying its copy")),
             Standing::Failed(why) => Some(format!("node {node}: {why}")),
             Standing::Repairing => Some(format!("node {node} has yet to fetch a part of its copy")),

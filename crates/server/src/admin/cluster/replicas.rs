@@ -114,8 +114,8 @@ impl ClusterStatus {
         }
 
         Some(format!(
-            "no replica has a part of the archive of {lost}; restore a backup, or give that part up with `conclave cluster \
-             accept-loss --archives` at any of these nodes"
+            "no replica has a part of the archive of {lost}; restore a backup, or give that part up: stop any of these nodes, \
+             and run `conclave cluster accept-loss --archives` there"
         ))
     }
 }

@@ -221,7 +221,7 @@ async fn what_the_messages_about_damage_name_exists() {
     let (dir, running) = lone_node().await;
     let path = dir.path().to_owned();
     let refused = tokio::task::spawn_blocking(move || typed("accept-loss --dir DIR", &path)).await.unwrap();
-    assert!(refused.contains("another process"), "{refused}");
+    assert!(refused.contains("another process uses this directory; stop the node"), "{refused}");
     running.stop().await;
     let path = dir.path().to_owned();
     let said = tokio::task::spawn_blocking(move || typed("accept-loss --dir DIR", &path)).await.unwrap();

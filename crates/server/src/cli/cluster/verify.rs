@@ -85,7 +85,7 @@ impl Findings {
                 Ok(reply) => reply.replicas.iter().for_each(|replica| findings.add_replica(*node, replica)),
                 Err(Unscrubbed::Silent) => findings.silent.push(*node),
                 Err(Unscrubbed::Down) => {
-                    findings.add_problem(format!("node {node}: unchecked, because it is down; start it"), None)
+                    findings.add_problem(format!("node {node}: unchecked, because it is down; start or replace it"), None)
                 }
                 Err(Unscrubbed::OldVersion) => findings.add_old_node(*node),
             }
