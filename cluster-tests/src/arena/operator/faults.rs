@@ -28,8 +28,10 @@ impl Site {
         match impairment {
             Impairment::Down => self.power_off(node)?,
             Impairment::LostDisk => {
+                // The power loss cuts off the archive's unsynced end. A restart would replay that from the log, which is lost too.
+                let stored = self.stored(node);
                 self.power_off(node)?;
-                self.excuse_last_copies(node, &self.stored(node))?;
+                self.excuse_last_copies(node, &stored)?;
             }
             Impairment::HungDisk => self.arena.slow_syncs(node, u64::MAX)?,
             Impairment::Frozen => self.arena.freeze(node)?,
