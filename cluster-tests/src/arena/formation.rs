@@ -14,7 +14,7 @@ use super::net::Net;
 use super::place::{NodeSite, free_address};
 use super::program::Program;
 use super::side_ports::SidePorts;
-use super::wait::{START_LIMIT, within};
+use super::wait::{START_LIMIT, mark_set_up_timeout, within};
 use super::{Arena, Ground, Node};
 use crate::traffic::ACCOUNTS;
 
@@ -29,10 +29,13 @@ impl Arena {
         let places: Vec<NodeSite> = numbers.iter().map(|node| NodeSite::new(arena.node_dir(*node), free_address())).collect();
         introduce(&places)?;
         numbers.iter().zip(places).try_for_each(|(node, place)| arena.place(*node, place))?;
-        arena.restart_all(&numbers, START_LIMIT)?;
-        (founders..ground.nodes).try_for_each(|_| arena.take_in())?;
+
+        // A node that has exited, or an account that a node lacks, may be a bug. So these errors get no mark.
+        let marked = |error| if arena.deaths().is_empty() { mark_set_up_timeout(error) } else { error };
+        arena.restart_all(&numbers, START_LIMIT).map_err(marked)?;
+        (founders..ground.nodes).try_for_each(|_| arena.take_in()).map_err(marked)?;
         arena.add_accounts(&ACCOUNTS)?;
-        arena.await_whole(START_LIMIT)?;
+        arena.await_whole(START_LIMIT).map_err(marked)?;
         Ok(arena)
     }
 
