@@ -51,11 +51,11 @@ pub enum Proof {
         /// Words of a node that finds the damage itself, before an invariant is broken.
         complaint: Option<&'static str>,
     },
-    /// The generated operator finds I38 broken with this seed. The slow tier plays it with `CONCLAVE_EVERY_RUN`.
+    /// The generated operator finds I38 broken with this seed.
     Operator { seed: u64 },
-    /// An outage run of this class, which breaks I33. `.ci/judge-proofs` plays it.
+    /// An outage run of this class, which breaks I33. A test of `planted::checkers` plays it.
     Outage { class: Class },
-    /// A run with a backend, the traffic `churn` and this class. `.ci/judge-proofs` plays it.
+    /// A run with a backend, the traffic `churn` and this class. A test of `planted::checkers` plays it.
     Backend { class: Class, promise: &'static str },
     /// A test that plants the bug by itself.
     Test {

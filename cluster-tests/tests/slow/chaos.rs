@@ -10,7 +10,7 @@ use cluster_tests::arena::operator::{Operator, Plan};
 use cluster_tests::arena::runner::{Order, Programs, Regression, regressions, run_and_judge, upgrade_and_judge};
 use cluster_tests::released::build_tested;
 
-use crate::{MACHINE, PROGRAM};
+use crate::PROGRAM;
 
 /// How long faults come and go in each run.
 const SAFETY: Duration = Duration::from_secs(8);
@@ -24,8 +24,7 @@ const OPERATOR_SEEDS: [u64; 2] = [1, 6];
 /// Plays the runs marked `always`. With `CONCLAVE_EVERY_RUN=1` it also plays those marked `asked`.
 #[test]
 fn what_runs_found_once_stays_mended() {
-    let _turn = MACHINE.write();
-    let every = crate::plays_every_run();
+    let every = std::env::var_os("CONCLAVE_EVERY_RUN").is_some();
     let all = regressions().unwrap_or_else(|error| panic!("{error}"));
     let played: Vec<_> = all.into_iter().filter(|regression| regression.always || every).collect();
     let next = AtomicUsize::new(0);
@@ -41,7 +40,6 @@ fn what_runs_found_once_stays_mended() {
 /// program, and change to an optimised build. Without it, they have the same one before and after.
 #[test]
 fn nobody_notices_a_rolling_upgrade() {
-    let _turn = MACHINE.write();
     let (released, tested) = match std::env::var_os("CONCLAVE_OLD") {
         Some(old) => (old.into(), build_tested().unwrap()),
         None => (PROGRAM.into(), PROGRAM.into()),
@@ -54,7 +52,6 @@ fn nobody_notices_a_rolling_upgrade() {
 /// With this seed, one of three nodes loses its disk, and all lose power.
 #[test]
 fn an_aged_cluster_loses_nothing_with_a_disk() {
-    let _turn = MACHINE.read();
     let programs = Programs::only(Path::new(PROGRAM));
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
     assert!(run_and_judge(&Order::aged(26), &programs, &dir), "all that is known of it is in {}", dir.display());
@@ -63,7 +60,6 @@ fn an_aged_cluster_loses_nothing_with_a_disk() {
 /// `chaos operate --runs 100` plays many more seeds.
 #[test]
 fn no_command_of_the_generated_operator_loses_data_or_stops_a_room() {
-    let _turn = MACHINE.write();
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
     let operator = Operator { programs: Programs::only(Path::new(PROGRAM)), planted: None, dir };
 
@@ -76,7 +72,6 @@ fn no_command_of_the_generated_operator_loses_data_or_stops_a_room() {
 /// One of the shortest outages. `chaos soak --outage` plays them all.
 #[test]
 fn ready_nodes_serve_while_a_drained_nodes_clients_log_in_anew() {
-    let _turn = MACHINE.write();
     let order = Order { faults: vec![Class::DrainAndLogin], nodes: 3, ..Order::with_outage(1) };
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
     let passed = run_and_judge(&order, &Programs::only(Path::new(PROGRAM)), &dir);

@@ -1,13 +1,12 @@
 //! Every bug that can be planted is found. With the bug, a trial fails because the right invariant is broken, or the judge finds
 //! that invariant broken. Without the bug, the same seed finds nothing.
 
+mod checkers;
+mod operator;
+
 use std::collections::BTreeSet;
-use std::io::Write;
-use std::path::Path;
 use std::process::Command;
 
-use cluster_tests::arena::operator::{Operator, Plan};
-use cluster_tests::arena::runner::Programs;
 use cluster_tests::judge::{InvariantVerdict, Judgement, RunJudgement, judge};
 use cluster_tests::planted::{PLANTED, Planted, Proof};
 use cluster_tests::simulation::Trial;
@@ -19,8 +18,6 @@ use conclave_node::planted;
 use conclave_testkit::{Execute, in_own_process};
 use conclave_xmpp::{FullJid, Session, Timestamp};
 
-use crate::{MACHINE, PROGRAM};
-
 macro_rules! bugs {
     ($($test:ident: $name:literal)*) => {
         $(
@@ -29,7 +26,6 @@ macro_rules! bugs {
 
                 #[test]
                 fn in_simulation() {
-                    let _turn = MACHINE.read();
                     in_own_process(|| found($name));
                 }
             }
@@ -96,38 +92,16 @@ bugs! {
 #[test]
 fn runs_find_their_bugs() {
     found_by_runs("sync-skipped", Pair::SideBySide);
-
-    // The simulation or a quick test finds these too.
-    if crate::plays_every_run() {
-        found_by_runs("detach-endless", Pair::SideBySide);
-        // This bug needs full queues, which the clients do not reach on a busy machine.
-        found_by_runs("page-torn", Pair::InTurn);
-        // After two isolations, one node can have all homes for a while, and needs a core of its own.
-        found_by_runs("pulse-trusted", Pair::InTurn);
-        PLANTED.iter().for_each(found_by_the_operator);
-    }
-}
-
-fn found_by_the_operator(known: &Planted) {
-    let _turn = MACHINE.write();
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
-    let without_bug = Operator { programs: Programs::only(Path::new(PROGRAM)), planted: None, dir };
-    let with_bug = Operator { planted: Some(known.name.to_owned()), ..without_bug.clone() };
-
-    for proof in known.proofs {
-        let Proof::Operator { seed } = proof else { continue };
-        let plan = Plan::generate(*seed, false);
-        let finds = |_| with_bug.play(known.name, &plan).is_err_and(|finding| finding.violation.is_some());
-
-        assert!((0..RUNS).any(finds), "inconclusive: the operator does not find {}", known.name);
-        without_bug.play(known.name, &plan).unwrap_or_else(|finding| panic!("without {}: {finding}", known.name));
-    }
+    found_by_runs("detach-endless", Pair::SideBySide);
+    // This bug needs full queues, which the clients do not reach on a busy machine.
+    found_by_runs("page-torn", Pair::InTurn);
+    // After two isolations, one node can have all homes for a while, and needs a core of its own.
+    found_by_runs("pulse-trusted", Pair::InTurn);
 }
 
 /// The traffic is light and one kill is enough, so the runs with and without the bug are short, and play side by side.
 #[test]
 fn phones_die_with_their_node() {
-    let _turn = MACHINE.write();
     let run = |seed: u64, more: &[&str]| {
         chaos(&[&["--seed", &seed.to_string(), "--traffic", "phones", "--faults", "kill_home", "--seconds", "1"], more].concat())
     };
@@ -165,7 +139,6 @@ enum Pair {
 }
 
 fn found_by_runs(name: &str, pair: Pair) {
-    let _turn = MACHINE.write();
     let known = Planted::named(name).expect("it is in the table");
     for proof in known.proofs {
         if let Proof::Run { traffic, faults, seed: first, promises, complaint } = proof {
@@ -206,7 +179,7 @@ struct Found {
     broken: BTreeSet<String>,
     /// Everything else that is wrong.
     findings: String,
-    /// The judgement as text, from which `.ci/repeat` tells a timeout from a loss.
+    /// The judgement as text.
     printed: String,
 }
 
@@ -214,8 +187,7 @@ fn chaos(arguments: &[&str]) -> Found {
     let dir = tempfile::tempdir().expect("a directory for the run");
     let run = Command::new(env!("CARGO_BIN_EXE_chaos")).arg("run").args(arguments).arg("--dir").arg(dir.path()).execute();
     let (passes, printed) = run.outcome();
-    // This bypasses the capture of the test's output, where the verdict on a planted bug would read like a real loss.
-    std::io::stdout().write_all(printed.as_bytes()).unwrap();
+    print!("{printed}");
 
     let made =
         std::fs::read_dir(dir.path()).expect("it is there").next().expect("the run has a directory").expect("it can be read");

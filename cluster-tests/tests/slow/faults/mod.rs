@@ -19,7 +19,7 @@ const HEALED_MAX: Duration = Duration::from_secs(90);
 /// The first fault of each lane begins after this time. Each fault also lasts this much longer than its class needs.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// These classes move all replicas of a node, which takes long. They are tested only with `CONCLAVE_EVERY_FAULT`.
+/// These classes move all replicas of a node, which takes long. They have a test of their own.
 const LONG: [Class; 5] = [Class::OldBackup, Class::Grow, Class::Shrink, Class::GrowWhileCut, Class::DiskRolledBack];
 
 /// `CONCLAVE_FAULTS` narrows the test to the classes that it names, separated by commas. Outages have runs of their own.
@@ -29,17 +29,23 @@ fn every_class_is_felt_and_taken_back() {
         let class = |name: &str| Class::named(name).unwrap_or_else(|| panic!("there is no class {name}"));
         return run(&names.split(',').map(class).collect::<Vec<_>>());
     }
-    let every = std::env::var_os("CONCLAVE_EVERY_FAULT").is_some();
-    let two = released().is_some();
-    let is_possible =
-        |class: &Class| class.nodes_min() <= 3 && !(if two { class.needs_one_version() } else { class.needs_two_versions() });
-    let is_meant = |class: &Class| is_possible(class) && !class.is_outage() && (every || !LONG.contains(class));
-    run(&Class::ALL.into_iter().filter(is_meant).collect::<Vec<_>>());
+
+    let is_meant = |class: &Class| class.nodes_min() <= 3 && !class.is_outage() && !LONG.contains(class);
+    run(&Class::ALL.into_iter().filter(is_meant).filter(suits_the_versions).collect::<Vec<_>>());
+}
+
+#[test]
+fn the_classes_that_move_replicas_are_felt_and_taken_back() {
+    run(&LONG.into_iter().filter(suits_the_versions).collect::<Vec<_>>());
 }
 
 #[test]
 fn a_ring_needs_more_nodes_than_three() {
     run(&[Class::Ring]);
+}
+
+fn suits_the_versions(class: &Class) -> bool {
+    if released().is_some() { !class.needs_one_version() } else { !class.needs_two_versions() }
 }
 
 /// The program of a released version. Only with it can nodes change their version.
@@ -48,7 +54,6 @@ fn released() -> Option<String> {
 }
 
 fn run(classes: &[Class]) {
-    let _turn = crate::MACHINE.read();
     let ground = match released() {
         Some(released) => Ground::new(&released, nodes_for(classes)).and(PROGRAM),
         None => Ground::new(PROGRAM, nodes_for(classes)),

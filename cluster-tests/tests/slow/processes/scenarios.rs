@@ -10,12 +10,20 @@ use super::{PROGRAM, spec};
 use cluster_tests::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL, given_scenarios};
 
 /// A rotation is one way to spread the clients over the nodes: client i is on node (i + rotation) mod nodes.
-async fn all_scenarios_on(nodes: u32) {
+#[derive(Clone, Copy)]
+enum Rotations {
+    /// Each scenario of `spec/` plays in one rotation, and the given scenarios play in all.
+    Own,
+    /// Each scenario of `spec/` plays in the remaining rotations.
+    Others,
+}
+
+async fn all_scenarios_on(nodes: u32, rotations: Rotations) {
     let cluster = ProcessCluster::start(PROGRAM, nodes, &[CONTACTS, FILES_URL]);
     let mut failed = Vec::new();
     for rotation in 0..nodes {
         let options = options(&cluster, rotation);
-        for script in &scripts(rotation, nodes) {
+        for script in &scripts(rotation, nodes, rotations) {
             let outcome = play_file(script, &options).await.unwrap_or_else(|error| panic!("{error}"));
             if !outcome.passed() {
                 failed.push(format!("rotation {rotation}: {outcome}"));
@@ -25,15 +33,17 @@ async fn all_scenarios_on(nodes: u32) {
     assert!(failed.is_empty(), "{} failed:\n{}", failed.len(), failed.join("\n"));
 }
 
-/// The given scenarios play in every rotation. Those of `spec/` play in one each, or in all with `CONCLAVE_EVERY_RUN=1`.
-fn scripts(rotation: u32, nodes: u32) -> Vec<PathBuf> {
+fn scripts(rotation: u32, nodes: u32, rotations: Rotations) -> Vec<PathBuf> {
     let mut scripts = files::scripts(&spec()).unwrap();
     assert!(scripts.len() > 100, "only {} scripts were found", scripts.len());
 
-    if !crate::plays_every_run() {
-        scripts.retain(|script| rotation_of(script, nodes) == rotation);
+    match rotations {
+        Rotations::Own => {
+            scripts.retain(|script| rotation_of(script, nodes) == rotation);
+            scripts.extend(given_scenarios().unwrap());
+        }
+        Rotations::Others => scripts.retain(|script| rotation_of(script, nodes) != rotation),
     }
-    scripts.extend(given_scenarios().unwrap());
     scripts
 }
 
@@ -51,10 +61,15 @@ fn options(cluster: &ProcessCluster, rotation: u32) -> Options {
 
 #[tokio::test]
 async fn hold_on_one_node() {
-    all_scenarios_on(1).await;
+    all_scenarios_on(1, Rotations::Own).await;
 }
 
 #[tokio::test]
 async fn hold_on_three_nodes() {
-    all_scenarios_on(3).await;
+    all_scenarios_on(3, Rotations::Own).await;
+}
+
+#[tokio::test]
+async fn hold_in_the_other_rotations() {
+    all_scenarios_on(3, Rotations::Others).await;
 }

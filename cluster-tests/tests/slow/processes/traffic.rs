@@ -38,14 +38,8 @@ const RULES: [&str; 8] = [
     "cancel gone",
 ];
 
-#[test]
-fn of_every_profile_works_while_nothing_is_broken() {
-    // Beside the uploads or the simulation, a small machine is too slow for this traffic.
-    let _turn = crate::MACHINE.write();
-    tokio::runtime::Runtime::new().unwrap().block_on(play_every_profile());
-}
-
-async fn play_every_profile() {
+#[tokio::test(flavor = "multi_thread")]
+async fn of_every_profile_works_while_nothing_is_broken() {
     // The admin of the service is one of the talkers, and must be judged by the same rules as the others.
     let cluster = three(&[HISTORY_MAX, ("CONCLAVE_ADMINS_IN_ROOMS", "anyone")]);
     let seed = number("CONCLAVE_SEED").unwrap_or(SEED);

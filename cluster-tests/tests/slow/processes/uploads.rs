@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
-use crate::{MACHINE, PROGRAM};
+use crate::PROGRAM;
 
 /// Several times the silence after which a follower starts an election.
 const LOAD: Duration = Duration::from_secs(4);
@@ -27,7 +27,6 @@ const REFLECTED_WITHIN: Duration = Duration::from_secs(3);
 
 #[test]
 fn uploads_at_full_speed_cause_no_election() {
-    let _turn = MACHINE.write();
     let cluster = ProcessCluster::on(ground());
     Runtime::new().unwrap().block_on(async {
         let mut talker = cluster.client(1, "user7", "talk").await;
