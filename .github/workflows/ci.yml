@@ -6,6 +6,11 @@ on:
   pull_request:
   # A release waits for these checks of its own commit.
   workflow_call:
+    inputs:
+      full:
+        description: Also run .ci/run --full
+        type: boolean
+        default: false
 
 permissions:
   contents: read
@@ -17,7 +22,7 @@ concurrency:
 jobs:
   checks:
     runs-on: ubuntu-24.04
-    timeout-minutes: 75
+    timeout-minutes: ${{ inputs.full && 180 || 45 }}
     container:
       # A fixed version, because a newer clippy has new warnings.
       image: rust:1.95-bookworm
@@ -27,6 +32,8 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          # The upgrades build their releases from the history.
+          fetch-depth: 0
       - uses: actions/setup-node@v7
         with:
           node-version: 20
@@ -40,3 +47,13 @@ jobs:
           rustup target add wasm32-unknown-unknown
           .ci/packages python3-venv
       - run: .ci/run
+      - run: .ci/run --full
+        if: inputs.full && !cancelled()
+      - uses: actions/upload-artifact@v7
+        if: failure()
+        with:
+          name: checks
+          path: |
+            target/ci
+            target/chaos
+            target/tmp/chaos

@@ -15,6 +15,8 @@ jobs:
   tests:
     if: github.event_name == 'push'
     uses: ./.github/workflows/ci.yml
+    with:
+      full: true
 
   # The manual's first command, which compiles the program inside the image.
   trial:

@@ -42,6 +42,6 @@ CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
     **{f"size/{server}": partial(size.run, server) for server in SERVERS},
 }
 
-# What `.ci/run` has time for.
+# What `.ci/run --full` has time for.
 SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "moving/ejabberd", "moving/prosody", "dev", "components"]
 SELECTION += ["haproxy", "judge"]

@@ -1,0 +1,205 @@
+"""The parts of `.ci/run`, and the command of each step. Within a queue, earlier steps go first."""
+
+import argparse
+import os
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+from shutil import which
+
+from schedule import EXIT_LEFT_OUT, Queue, Schedule, Step
+
+# Version 0.12.0. Every release from this one on must be able to upgrade.
+OLDEST_RELEASE = "0381c844"
+OLDEST_RUST = tomllib.loads(Path("Cargo.toml").read_text())["workspace"]["package"]["rust-version"]
+OPTIMISED_PROGRAM = "target/release/conclave"
+
+LACKS_CONDA = None if which("micromamba") else "micromamba"
+LACKS_APT = None if os.getuid() == 0 and which("apt-get") else "root and apt-get"
+
+
+def cargo_tool(name: str, version: str, queue: Queue) -> Step:
+    install = f".ci/conda {name} {name}={version}"
+    if LACKS_CONDA:
+        install = f"cargo install --debug --locked --root target/{name} {name}@{version}"
+    return Step(f"install-{name}", queue, f"command -v {name} || {install}")
+
+
+# In the queue of the build, so that no other work gets ahead of the build meanwhile.
+NEXTEST = cargo_tool("cargo-nextest", "0.9.132", Queue.COMPUTE)
+DENY = cargo_tool("cargo-deny", "0.19.0", Queue.TOOLS)
+PROGRAMS = Step(
+    "install-programs",
+    Queue.TOOLS,
+    ".ci/packages chromium coturn haproxy iproute2 libnginx-mod-stream nginx restic slapd; .ci/converse; .ci/axe",
+    lacks=LACKS_APT,
+)
+
+BUILD = Step("build", Queue.COMPUTE, ".ci/slow build", [NEXTEST])
+OPTIMISED = Step("build-optimised", Queue.COMPUTE, "cargo build --locked --release --package conclave-server")
+
+
+def quick() -> list[Step]:
+    shares_the_build = """
+        cargo build --locked --bin conclave --color never 2>&1 | tee target/first.log
+        if grep --quiet Compiling target/first.log; then
+          echo "cargo run and cargo test use different features of these crates: see crates/testkit/Cargo.toml"
+          exit 1
+        fi
+    """
+    return [
+        Step("quick", Queue.TESTS, "cargo test --workspace --locked --no-fail-fast", [BUILD]),
+        Step("first-command", Queue.COMPUTE, shares_the_build, [BUILD]),
+    ]
+
+
+def slow(part: str, *needs: Step, queue: Queue = Queue.TESTS) -> list[Step]:
+    """The tests of a profile of `.config/nextest.toml`."""
+    return [
+        Step(part, queue, f".ci/slow run {part}", [BUILD, *needs]),
+        Step(f"{part}-timed", Queue.ALONE, f".ci/slow run {part} --timed", [BUILD, *needs]),
+    ]
+
+
+def lints() -> list[Step]:
+    # `--all-targets` skips the test programs with `test = false`.
+    clippy = """
+        cargo clippy --workspace --all-targets --locked -- -D warnings
+        cargo clippy --workspace --test slow --locked -- -D warnings
+    """
+
+    # With the variables that `cargo clippy` sets, `cargo doc` reuses its work, and does not check our crates again.
+    docs = """
+        RUSTC_WORKSPACE_WRAPPER=$(rustc --print sysroot)/bin/clippy-driver \
+          CLIPPY_ARGS=-D__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__ \
+          RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked
+        cargo test --workspace --doc --locked
+    """
+
+    # While rustfmt runs, the quick tier gets past the lock of the build directory, which clippy then holds for minutes.
+    return [
+        Step("format", Queue.COMPUTE, "cargo fmt --all --check"),
+        Step("clippy", Queue.COMPUTE, clippy),
+        Step("docs", Queue.COMPUTE, docs),
+        Step("linters", Queue.TOOLS, ".ci/lint", lacks=LACKS_CONDA),
+        Step("ci-scripts", Queue.TOOLS, ".ci/repeat-check; python3 -B .ci/schedule_test.py"),
+        Step("licences", Queue.TOOLS, "cargo deny check licenses bans sources", [DENY]),
+    ]
+
+
+def upgrade(name: str, commit: str = "") -> list[Step]:
+    """Without a commit, `chaos` takes the newest release."""
+    released = Step(f"build-{name}", Queue.COMPUTE, f"target/debug/chaos build {commit}", [BUILD])
+    command = f"target/debug/chaos upgrade --program {OPTIMISED_PROGRAM} --dir target/chaos/{name}"
+    if commit:
+        command += f" --from {commit}"
+
+    return [
+        Step(f"{name}-scenarios", Queue.LIGHT_TESTS, f"{command} --only-scenarios", [OPTIMISED, released]),
+        Step(f"{name}-timed", Queue.ALONE, f"{command} --no-scenarios", [OPTIMISED, released]),
+    ]
+
+
+def peers() -> list[Step]:
+    install = Step("install-peers", Queue.TOOLS, ".ci/peers --install")
+    return [Step("peers", Queue.TESTS, f".ci/peers --conclave {OPTIMISED_PROGRAM}", [install, BUILD, OPTIMISED], LACKS_APT)]
+
+
+def deploy() -> list[Step]:
+    install = Step("install-deploy", Queue.TOOLS, ".ci/deploy --install")
+    return [Step("deploy", Queue.TESTS, ".ci/deploy", [install, BUILD, OPTIMISED], LACKS_APT or LACKS_CONDA)]
+
+
+def oldest() -> list[Step]:
+    """One build has the oldest Rust and the libraries' own assertions. Its tests get a fresh seed, and play every election."""
+    install = Step("install-oldest", Queue.TOOLS, f".ci/conda oldest/rust rust={OLDEST_RUST}")
+    builds = f"""
+        grep -F "Rust {OLDEST_RUST} or newer" README.md
+        .ci/oldest-cargo build --workspace --all-targets --locked
+        .ci/slow --oldest build
+    """
+    build = Step("build-oldest", Queue.COMPUTE, builds, [install, NEXTEST])
+
+    quick_tier = "PROPTEST_RNG_SEED=$FRESH_SEED .ci/oldest-cargo test --workspace --locked --no-fail-fast"
+    raft = "PROPTEST_RNG_SEED=$FRESH_SEED CONCLAVE_EVERY_RUN=1 .ci/slow --oldest run raft"
+    return [
+        Step("oldest-quick", Queue.TESTS, quick_tier, [build], LACKS_CONDA),
+        Step("oldest-raft", Queue.TESTS, raft, [build], LACKS_CONDA),
+        Step("oldest-raft-timed", Queue.ALONE, f"{raft} --timed", [build], LACKS_CONDA),
+    ]
+
+
+def wasm() -> list[Step]:
+    """The pure crates need no operating system. `--release` compiles them as packages do, without the planted bugs."""
+    target = "wasm32-unknown-unknown"
+    crates = "-p conclave-xmpp -p conclave-muc -p conclave-accounts -p conclave-cluster"
+    check = f"check --release --locked --target {target} --target-dir target/wasm/build {crates}"
+
+    library = subprocess.check_output(["rustc", "--print", "target-libdir", "--target", target], text=True)
+    if Path(library.strip()).is_dir():
+        return [Step("wasm", Queue.COMPUTE, f"cargo {check}")]
+
+    install = Step("install-wasm", Queue.TOOLS, f".ci/conda wasm/rust rust=1.96.0 rust-std-{target}=1.96.0")
+    cargo = "RUSTC=$PWD/target/wasm/rust/bin/rustc target/wasm/rust/bin/cargo"
+    return [Step("wasm", Queue.COMPUTE, f"{cargo} {check}", [install], LACKS_CONDA)]
+
+
+def advisories() -> list[Step]:
+    check = f"""
+        if ! GIT_TERMINAL_PROMPT=0 timeout 20 git ls-remote https://github.com/RustSec/advisory-db HEAD; then
+          echo "LEFT OUT: advisories, because their database cannot be reached"
+          exit {EXIT_LEFT_OUT}
+        fi
+        cargo deny --locked check advisories
+    """
+    return [Step("advisories", Queue.TOOLS, check, [DENY])]
+
+
+DEFAULT = {
+    "quick": quick(),
+    "faults": slow("faults"),
+    "raft": slow("raft"),
+    "features": slow("features"),
+    "lints": lints(),
+}
+
+# The builds that tests wait for come first. The simulation comes last, and fills the cores beside the remaining tests.
+FULL = {
+    "planted": slow("planted"),
+    "cluster": slow("cluster", PROGRAMS),
+    "rest": slow("rest", PROGRAMS),
+    "upgrades": upgrade("upgrade") + upgrade("upgrade-0.12.0", OLDEST_RELEASE),
+    "peers": peers(),
+    "deploy": deploy(),
+    "oldest": oldest(),
+    "simulation": slow("simulation", queue=Queue.COMPUTE),
+    "wasm": wasm(),
+    "advisories": advisories(),
+}
+
+
+def main() -> None:
+    parts = DEFAULT | FULL
+    profiles = tomllib.loads(Path(".config/nextest.toml").read_text())["profile"]
+    if forgotten := profiles.keys() - {"default", *parts}:
+        sys.exit(f"no part of .ci/parts.py runs the tests of these profiles: {', '.join(forgotten)}")
+
+    parser = argparse.ArgumentParser(prog=".ci/run", description=f"Runs the parts {', '.join(DEFAULT)}.")
+    parser.add_argument("--full", action="store_true", help=f"run the other parts instead: {', '.join(FULL)}")
+    parser.add_argument("parts", nargs="*", metavar="PART", help="run only these parts")
+    arguments = parser.parse_args()
+    if unknown := set(arguments.parts) - parts.keys():
+        parser.error(f"there is no part {', '.join(unknown)}; the parts are {', '.join(parts)}")
+
+    chosen = arguments.parts or (FULL if arguments.full else DEFAULT)
+    schedule = Schedule([step for part in chosen for step in parts[part]])
+    schedule.run()
+
+    if failed := [part for part in chosen if schedule.has_failed(parts[part])]:
+        sys.exit(f"FAILED. To run only the failed parts: .ci/run {' '.join(failed)}")
+    print("passed")
+
+
+if __name__ == "__main__":
+    main()
