@@ -137,11 +137,9 @@ impl Clusters {
     }
 }
 
-/// `target/release/conclave` for `target/release/load`, and for an example.
+/// `target/release/conclave` for `target/release/load`.
 fn beside_us() -> Result<PathBuf> {
-    let us = std::env::current_exe()?;
-    let directory = us.ancestors().skip(1).find(|directory| !directory.ends_with("examples"));
-    Ok(directory.ok_or("cannot find the directory of this program; use --program")?.join("conclave"))
+    Ok(std::env::current_exe()?.with_file_name("conclave"))
 }
 
 async fn await_nodes(dev: &mut Child, path: &Path) -> Result<Vec<MeasuredNode>> {

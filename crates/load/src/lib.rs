@@ -48,7 +48,6 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use cluster::Clusters;
 use gap::Ending;
-pub use import::write_rooms;
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 

@@ -1,5 +1,8 @@
 //! An import under faults. `load import` does the same with a million messages.
 
+#[path = "../../../load/src/import/rooms.rs"]
+mod rooms;
+
 use std::fs;
 use std::process::Stdio;
 
@@ -16,7 +19,7 @@ fn each_message_arrives_once_although_the_command_and_the_home_are_killed() {
     let server =
         DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[("CONCLAVE_ARCHIVE_DAYS", "0"), ("CONCLAVE_SHARDS", "1")]);
     let [site, exported] = ["site", "exported"].map(|name| server.dir().join(name));
-    conclave_load::write_rooms(&site, 1, MESSAGES).unwrap();
+    rooms::write_rooms(&site, 1, MESSAGES).unwrap();
     let json = |node, words: &[&str]| serde_json::from_str::<Value>(&server.dev.on(node, words)).unwrap();
     let home = json(1, &["room", "show", "--json", "room0"])["home"].as_u64().unwrap() as usize;
     let other = home % 3 + 1;
