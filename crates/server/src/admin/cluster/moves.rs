@@ -138,6 +138,18 @@ impl ClusterStatus {
         is_at_rest && obstacles.any(|obstacle| all_serve || lacks_space(obstacle))
     }
 
+    /// Whether no replica moves or waits to move.
+    pub fn are_replicas_placed(&self) -> bool {
+        // The list of moves has neither meta nor a shard that is being created, and an older node sends no list.
+        self.moves_pending == 0 && !self.groups.iter().any(GroupLine::is_moving)
+    }
+
+    /// The shards whose home is not on their preferred node.
+    pub fn misplaced_homes(&self) -> Vec<Option<u16>> {
+        let misplaced = self.groups.iter().filter(|group| group.preferred.is_some_and(|node| group.leader != Some(node)));
+        misplaced.map(|group| group.shard).collect()
+    }
+
     /// Whether `group` waits for its turn to get the replica with which it would survive a stop.
     pub(crate) fn is_about_to_grow(&self, group: &GroupLine) -> bool {
         let grows = |line: &MoveLine| {
@@ -151,13 +163,11 @@ impl ClusterStatus {
     }
 
     fn imbalance(&self) -> Option<String> {
-        // The list of moves has neither meta nor a shard that is being created, and an older node sends no list.
-        if self.moves_pending > 0 || self.groups.iter().any(GroupLine::is_moving) {
+        if !self.are_replicas_placed() {
             return Some("replicas have yet to move".to_owned());
         }
 
-        let misplaced = self.groups.iter().filter(|group| group.preferred.is_some_and(|node| group.leader != Some(node)));
-        let shards: Vec<Option<u16>> = misplaced.map(|group| group.shard).collect();
+        let shards = self.misplaced_homes();
         if !shards.is_empty() {
             return Some(format!("the homes of {} have yet to move", named(&shards)));
         }
