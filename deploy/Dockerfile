@@ -5,7 +5,7 @@
 #   deploy/image/tree target/image                                           compiles it outside, and
 #   docker build -f deploy/Dockerfile --build-arg TREE=given -t conclave .   needs no other image and no network
 #
-# TREE is either unset or `given`.
+# TREE is either unset or `given`. PROFILE=release compiles sooner than the default, and makes a slower program.
 ARG TREE
 
 # The classic builder runs every stage, also an unused one. So both sources of the tree put their work off with ONBUILD, until the
@@ -14,6 +14,9 @@ FROM scratch AS given
 ONBUILD COPY target/image/ /tree/
 
 FROM ${TREE:-rust:1-slim-bookworm} AS compiled
+ARG PROFILE=dist
+# ONBUILD runs in the next stage, which inherits the environment with every builder.
+ENV CARGO_PROFILE=$PROFILE
 ONBUILD COPY . /source/
 ONBUILD RUN /source/deploy/image/tree /tree
 

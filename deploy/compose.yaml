@@ -60,7 +60,8 @@ services:
   # Makes the cluster secret and a self-signed certificate, once. It links to ./cluster-secret and ./tls instead, if they exist.
   prepare:
     <<: *container
-    build: {context: .., dockerfile: deploy/Dockerfile}
+    # A trial should not wait for the link-time optimisation of the profile `dist`.
+    build: {context: .., dockerfile: deploy/Dockerfile, args: {PROFILE: release}}
     command: [prepare, /var/lib/conclave, --adopt, /deploy]
     environment: {CONCLAVE_DOMAIN: *domain}
     healthcheck: {disable: true}
