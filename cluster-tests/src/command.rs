@@ -9,6 +9,7 @@ use clap::{Args, Parser, Subcommand};
 
 use crate::arena::faults::Class;
 use crate::arena::operator::{Operator, Plan};
+use crate::arena::runner::failover::kill_halfway;
 use crate::arena::runner::upgrade::scenarios::hold_through_upgrade;
 use crate::arena::runner::{self, Order, Programs, Row, Series, nodes_for, upgrade_and_judge};
 use crate::traffic::Profile;
@@ -27,6 +28,14 @@ struct Chaos {
 
 #[derive(Subcommand, Debug)]
 enum Command {
+    /// Plays scenarios on three nodes, and kills the room's home halfway through each. The clients must not notice.
+    Failover {
+        /// Scenario files, or directories of them. Defaults to four scenarios of `spec/`.
+        scenarios: Vec<PathBuf>,
+        /// The program under test. Defaults to the one built with this program.
+        #[arg(long)]
+        program: Option<PathBuf>,
+    },
     /// Runs one test with a cluster, clients and faults, and checks the invariants.
     Run(RunArguments),
     /// Runs tests with consecutive seeds for a given time.
@@ -35,6 +44,12 @@ enum Command {
     Operate(OperateArguments),
     /// Does a rolling upgrade from a released version under client traffic, rolls back, and upgrades again.
     Upgrade(UpgradeArguments),
+    /// Builds a released version's program, unless it is built already, and prints its path.
+    Build {
+        /// The commit of the released version.
+        #[arg(default_value = released::NEWEST)]
+        commit: String,
+    },
     /// Records a released version's logs and data as fixtures for compatibility tests.
     Record {
         /// The commit of the released version.
@@ -163,6 +178,9 @@ struct UpgradeArguments {
     /// Skips the scenarios, which otherwise run on a mixed-version cluster and on the upgraded one.
     #[arg(long)]
     no_scenarios: bool,
+    /// Runs only the scenarios. They judge no pauses, so they can share the machine.
+    #[arg(long, conflicts_with = "no_scenarios")]
+    only_scenarios: bool,
     #[command(flatten)]
     common: Common,
 }
@@ -186,6 +204,7 @@ struct SimulateArguments {
 /// The program `chaos`. Fails unless everything that was judged passed.
 pub fn chaos() -> ExitCode {
     let all_passed = match Chaos::parse().command {
+        Command::Failover { scenarios, program } => said(kill_halfway(&program.unwrap_or_else(built_program), &scenarios)),
         Command::Run(arguments) => run(&arguments),
         Command::Soak(SoakArguments { long, seed, runs, traffic, series, abreast, common }) => {
             let seeds = seed..seed.saturating_add(runs.unwrap_or(u64::MAX));
@@ -193,6 +212,7 @@ pub fn chaos() -> ExitCode {
         }
         Command::Operate(arguments) => said(operate(arguments)),
         Command::Upgrade(arguments) => said(upgrade(&arguments)),
+        Command::Build { commit } => said(build(&commit)),
         Command::Record { commit } => said(released::record(&commit).map(|()| true)),
         Command::Simulate(arguments) => said(simulate(&arguments)),
         Command::List => {
@@ -237,7 +257,7 @@ fn operate(arguments: OperateArguments) -> Result<bool, String> {
 }
 
 fn upgrade(arguments: &UpgradeArguments) -> Result<bool, String> {
-    let UpgradeArguments { seed, nodes, rounds, from, no_scenarios, common } = arguments;
+    let UpgradeArguments { seed, nodes, rounds, from, no_scenarios, only_scenarios, common } = arguments;
     let mut programs = common.programs();
     if programs.released.is_none() {
         programs.released = Some(released::program(from)?);
@@ -245,9 +265,14 @@ fn upgrade(arguments: &UpgradeArguments) -> Result<bool, String> {
     if common.program.is_none() {
         programs.tested = released::build_tested()?;
     }
-    let kept = upgrade_and_judge(*seed, *nodes, *rounds, &programs, &common.dir);
+    let kept = *only_scenarios || upgrade_and_judge(*seed, *nodes, *rounds, &programs, &common.dir);
     let held = *no_scenarios || hold_through_upgrade(&programs, *nodes, &released::source(from)?)?;
     Ok(kept && held)
+}
+
+fn build(commit: &str) -> Result<bool, String> {
+    println!("{}", released::program(commit)?.display());
+    Ok(true)
 }
 
 fn simulate(arguments: &SimulateArguments) -> Result<bool, String> {
@@ -289,10 +314,13 @@ impl SeriesArguments {
 
 impl Common {
     fn programs(&self) -> Programs {
-        let beside = || std::env::current_exe().ok().map(|path| path.with_file_name("conclave-under-test"));
-        let tested = self.program.clone().or_else(beside).unwrap_or_else(|| "conclave-under-test".into());
-        Programs { tested, released: self.old.clone() }
+        Programs { tested: self.program.clone().unwrap_or_else(built_program), released: self.old.clone() }
     }
+}
+
+/// The program under test that cargo has built beside this one.
+fn built_program() -> PathBuf {
+    std::env::current_exe().unwrap_or_default().with_file_name("conclave-under-test")
 }
 
 fn class(name: &str) -> Result<Class, String> {

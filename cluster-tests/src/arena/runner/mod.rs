@@ -4,6 +4,7 @@
 mod accounts;
 mod aged;
 mod backend;
+pub mod failover;
 mod order;
 mod outage;
 mod phones;

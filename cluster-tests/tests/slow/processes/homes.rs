@@ -1,25 +1,21 @@
 //! The home of a scenario's room is killed or frozen right after a step. The scenario still passes, in exact mode.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::Duration;
+use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc;
+use std::thread;
 
-use cluster_tests::ProcessCluster;
+use cluster_tests::arena::Ground;
+use cluster_tests::arena::runner::failover::{Case, Fault};
 use cluster_tests::arena::runner::upgrade::scenarios::given_scenarios;
-use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::dice::Dice;
-use cluster_tests::traffic::client::SERVICE;
-use conclave_scansion::{FailureReason, Hook, Options, Script, StepAction, Targets, play};
-use conclave_xmpp::Jid;
-use tokio::sync::watch;
+use conclave_scansion::Script;
+use conclave_testkit::SET_UP_TIMED_OUT;
 
-use super::{spec, three};
+use super::{PROGRAM, spec};
 
-/// How long a frozen home sleeps: long enough to be replaced, short enough to wake up while the scenario still runs.
-const FROZEN: Duration = Duration::from_secs(3);
-
-/// Sometimes the shard changes its home by itself in the middle of a play. Such a play tests nothing, and is tried again.
-const TRIES_MAX: usize = 3;
+const CHAOS: &str = env!("CARGO_BIN_EXE_chaos");
 
 /// Scenarios of `spec/`, one of each kind, for the short selection. They have several clients, and no step that depends on time.
 const OURS: [&str; 15] = [
@@ -43,38 +39,76 @@ const OURS: [&str; 15] = [
 /// The seed of the short selection, unless `CONCLAVE_SEED` gives another.
 const SEED: u64 = 45;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Fault {
-    Kill,
-    Freeze,
+#[test]
+fn killed_after_a_step_is_not_noticed() {
+    play_all(&cases(Fault::Kill, 3), &Ground::new(PROGRAM, 3), 1);
 }
 
-/// One play: the script, the step (from 1) after which the home fails, and how it fails.
-#[derive(Clone, Debug)]
-struct Case {
-    script: PathBuf,
-    step: usize,
-    fault: Fault,
+#[test]
+fn frozen_after_a_step_is_not_noticed() {
+    play_all(&cases(Fault::Freeze, 1), &Ground::new(PROGRAM, 3), 1);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn killed_after_a_step_is_not_noticed() {
-    play_all(cases(Fault::Kill, 3)).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn frozen_after_a_step_is_not_noticed() {
-    play_all(cases(Fault::Freeze, 1)).await;
-}
-
-async fn play_all(cases: Vec<Case>) {
-    let mut failed = Vec::new();
-    for case in &cases {
-        if let Err(report) = play_case(case).await {
-            failed.push(format!("{case:?}: {report}"));
-        }
+#[test]
+fn killed_after_any_step_of_the_given_scenarios_is_not_noticed() {
+    let mut scripts = given_scenarios().unwrap();
+    if scripts.is_empty() {
+        scripts.push(spec().join(OURS[0]));
     }
-    assert!(failed.is_empty(), "{} of {} failed:\n{}", failed.len(), cases.len(), failed.join("\n"));
+    let cases: Vec<Case> = scripts.into_iter().flat_map(|script| every_step(script, Fault::Kill)).collect();
+
+    // Each case forms a cluster, and one shard forms soonest.
+    play_all(&cases, &Ground::new(PROGRAM, 3).with("CONCLAVE_SHARDS", "1"), 4);
+}
+
+#[test]
+fn chaos_failover_prints_what_the_readme_shows() {
+    let output = Command::new(CHAOS).arg("failover").output().unwrap();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{printed}{}", String::from_utf8_lossy(&output.stderr));
+
+    // Any node can be the home.
+    let normalised = |text: &str| text.replace("node 2", "node 1").replace("node 3", "node 1");
+    let readme = std::fs::read_to_string(spec().join("../README.md")).unwrap();
+    assert!(normalised(&readme).contains(&normalised(&format!("```text\n{printed}```"))), "{printed}");
+}
+
+#[test]
+fn chaos_failover_fails_if_an_expected_stanza_differs() {
+    let scenario = std::fs::read_to_string(spec().join("xep-0045/8.2-kicking-an-occupant.scs")).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    // Expects the status code of a ban.
+    std::fs::write(dir.path().join("wrong.scs"), scenario.replace("307", "301")).unwrap();
+
+    let output = Command::new(CHAOS).arg("failover").arg(dir.path()).output().unwrap();
+
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(!output.status.success(), "{printed}");
+    assert!(printed.contains("code='301'"), "{printed}");
+    assert!(printed.ends_with("0 passed, 1 failed\n"), "{printed}");
+}
+
+/// Plays the cases on `abreast` clusters at a time.
+fn play_all(cases: &[Case], ground: &Ground, abreast: usize) {
+    let next = AtomicUsize::new(0);
+    let (failures, collected) = mpsc::channel();
+    let play_remaining = || {
+        while let Some(case) = cases.get(next.fetch_add(1, Ordering::Relaxed)) {
+            if let Err(report) = case.play(ground) {
+                failures.send(format!("{case:?}: {report}")).unwrap();
+            }
+        }
+    };
+    thread::scope(|scope| {
+        for _ in 0..abreast {
+            scope.spawn(play_remaining);
+        }
+    });
+
+    // CI decides by the first line whether to repeat the test, so a real failure must come first.
+    let mut failed: Vec<String> = collected.try_iter().collect();
+    failed.sort_by_key(|report| report.contains(SET_UP_TIMED_OUT));
+    assert!(failed.is_empty(), "{} of {} failed: {}", failed.len(), cases.len(), failed.join("\n"));
 }
 
 /// With `CONCLAVE_EVERY_STEP=1`, all steps of the scenarios in `CONCLAVE_SCENARIOS`; with `CONCLAVE_EVERY_STEP=ours`, all of
@@ -111,90 +145,4 @@ fn every_step(script: PathBuf, fault: Fault) -> Vec<Case> {
 
 fn steps(script: &Path) -> usize {
     Script::read(script).unwrap_or_else(|error| panic!("{error}")).steps.len()
-}
-
-/// Plays on a new cluster each time, until the home did not move by itself.
-async fn play_case(case: &Case) -> Result<(), String> {
-    let script = Script::read(&case.script).map_err(|error| error.to_string())?;
-    let mut moved = String::new();
-    for _ in 0..TRIES_MAX {
-        let cluster = tokio::task::spawn_blocking(|| three(&[])).await.expect("a cluster");
-        match play_on(Arc::new(cluster), &script, case).await {
-            Err(FailureReason::Hook(why)) => moved = why,
-            Err(reason) => return Err(reason.to_string()),
-            Ok(report) => return report,
-        }
-    }
-    Err(format!("inconclusive, {TRIES_MAX} times: {moved}"))
-}
-
-/// `Err` if the hook failed. If the server did something wrong, the inner result has the report.
-async fn play_on(cluster: Arc<ProcessCluster>, script: &Script, case: &Case) -> Result<Result<(), String>, FailureReason> {
-    let room = room_of(script);
-    let home = cluster.home(&room);
-    let others = cluster.nodes().into_iter().filter(|node| *node != home);
-    let doors: Vec<String> = others.map(|node| cluster.door(node)).collect();
-    let (frozen, mut is_frozen) = watch::channel(false);
-    let hook = hook(cluster.clone(), room, home, case.fault, frozen);
-    let options = Options {
-        targets: Targets::parse(&doors.join(",")).unwrap(),
-        timeout: LIMIT,
-        exact: true,
-        extra_dir: Some(spec().join("extra")),
-        after_step: Some((case.step, hook)),
-        ..Options::default()
-    };
-    let thaw = async {
-        // If the home is killed, or the play ends first, there is nothing to thaw.
-        if is_frozen.wait_for(|frozen| *frozen).await.is_ok() {
-            tokio::time::sleep(FROZEN).await;
-            cluster.thaw(home);
-        }
-        std::future::pending().await
-    };
-    let outcome = tokio::select! {
-        outcome = play(script, &options) => outcome.unwrap_or_else(|error| panic!("{error}")),
-        () = thaw => unreachable!("it never ends"),
-    };
-    match &outcome.failure {
-        None => Ok(Ok(())),
-        Some(failure) if matches!(failure.reason, FailureReason::Hook(_)) => Err(FailureReason::Hook(failure.reason.to_string())),
-        Some(_) => Ok(Err(format!("{outcome}\nnode {home} was the home; the nodes said:\n{}", cluster.said()))),
-    }
-}
-
-fn hook(cluster: Arc<ProcessCluster>, room: String, home: u32, fault: Fault, frozen: watch::Sender<bool>) -> Hook {
-    Hook::new(&format!("{fault:?} of node {home}"), move || {
-        let (cluster, room, frozen) = (cluster.clone(), room.clone(), frozen.clone());
-        async move {
-            let fallen = tokio::task::spawn_blocking(move || fall(&cluster, &room, home, fault, &frozen));
-            fallen.await.map_err(|error| error.to_string())?
-        }
-    })
-}
-
-fn fall(cluster: &ProcessCluster, room: &str, home: u32, fault: Fault, frozen: &watch::Sender<bool>) -> Result<(), String> {
-    let now = cluster.home(room);
-    if now != home {
-        return Err(format!("the home of {room} has moved from node {home} to node {now}"));
-    }
-    match fault {
-        Fault::Kill => cluster.kill(home),
-        Fault::Freeze => {
-            cluster.freeze(home);
-            frozen.send_replace(true);
-        }
-    }
-    Ok(())
-}
-
-/// The first room that the script speaks to.
-pub fn room_of(script: &Script) -> String {
-    let sent = script.steps.iter().filter_map(|step| match &step.act {
-        StepAction::Send(stanzas) => Some(stanzas),
-        _ => None,
-    });
-    let addresses = sent.flatten().filter_map(|stanza| Jid::parse(stanza.attribute("to")?).ok());
-    let room = addresses.map(|jid| jid.to_bare()).find(|jid| jid.domain() == SERVICE && jid.local().is_some());
-    room.unwrap_or_else(|| panic!("{} speaks to no room", script.path.display())).as_str().to_owned()
 }

@@ -10,13 +10,13 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use cluster_tests::Recorder;
 use cluster_tests::arena::faults::{Class, Injector, Schedule};
+use cluster_tests::arena::runner::failover::room_of;
 use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::arena::{Arena, Ground};
 use cluster_tests::dice::Dice;
 use cluster_tests::judge::{Event, FaultStage};
 use conclave_scansion::{Options, Script, Targets, play};
 
-use super::homes::room_of;
 use super::{PROGRAM, more_scenarios, number, spec};
 
 /// The clients are on two of these nodes. The faults hit the third, and the nodes that take its place.
@@ -99,7 +99,7 @@ impl Weather {
             Options { targets, timeout: LIMIT, exact: true, extra_dir: Some(spec().join("extra")), ..Options::default() };
         let recorder = Recorder::to(&self.said.join("history.jsonl")).map_err(|error| error.to_string())?;
         let (arena, recorded) = (self.arena.clone(), recorder.clone());
-        let rooms: Vec<String> = self.scripts.iter().map(room_of).collect();
+        let rooms: Vec<String> = self.scripts.iter().map(|script| room_of(script).unwrap()).collect();
         let lives: Vec<_> = spared.iter().map(|node| (*node, self.arena.pid(*node))).collect();
         let injected = tokio::task::spawn_blocking(move || {
             Injector { arena: &arena, recorder: &recorded, rooms: &rooms, spared: &spared }.run(&schedule)
@@ -129,7 +129,7 @@ impl Weather {
     /// The node that the faults hit, which is mostly the home of a scenario's room, and the nodes that the clients are on.
     fn victim(&self, dice: &mut Dice) -> (u32, Vec<u32>) {
         let nodes = self.arena.nodes();
-        let home = self.arena.home(&room_of(dice.pick(&self.scripts)));
+        let home = self.arena.home(&room_of(dice.pick(&self.scripts)).unwrap());
         let any = *dice.pick(&nodes);
         let victim = home.filter(|_| dice.below(4) > 0).unwrap_or(any);
         (victim, nodes.into_iter().filter(|node| *node != victim).collect())

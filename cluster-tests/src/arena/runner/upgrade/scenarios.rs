@@ -92,7 +92,7 @@ fn promised_by_both(released: &Path) -> Result<Vec<PathBuf>, String> {
     if scripts.is_empty() { Err(format!("{} has no scenario of today", released.display())) } else { Ok(scripts) }
 }
 
-fn spec() -> PathBuf {
+pub(crate) fn spec() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../spec")
 }
 
