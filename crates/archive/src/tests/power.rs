@@ -118,12 +118,10 @@ impl Disk {
         &mut self.contents[self.names[path]]
     }
 
-    fn after_power_loss(&self, unsynced: Unsynced, are_names_kept: bool) -> TempDir {
-        let dir = temp_dir();
-        for (path, content) in if are_names_kept { &self.names } else { &self.synced_names } {
-            fs::write(dir.path().join(path.file_name().unwrap()), self.contents[*content].after(unsynced)).unwrap();
-        }
-        dir
+    /// The files that a power loss leaves.
+    fn after_power_loss(&self, unsynced: Unsynced, are_names_kept: bool) -> BTreeMap<&PathBuf, Vec<u8>> {
+        let names = if are_names_kept { &self.names } else { &self.synced_names };
+        names.iter().map(|(path, content)| (path, self.contents[*content].after(unsynced))).collect()
     }
 }
 
@@ -131,15 +129,22 @@ impl Disk {
 fn each_loss(mut disk: Disk, steps: &[FileStep], mut check: impl FnMut(&Path, usize, &str)) {
     for (count, step) in steps.iter().enumerate() {
         disk.make(step);
+
+        // Most ways leave the same files, which need only one check.
+        let mut outcomes = BTreeMap::new();
         for unsynced in [Unsynced::Lost, Unsynced::Kept, Unsynced::OnlyLast] {
             for are_names_kept in [true, false] {
-                let left = disk.after_power_loss(unsynced, are_names_kept);
-                check(
-                    left.path(),
-                    count + 1,
-                    &format!("step {count}: {step:?}, bytes {unsynced:?}, names kept: {are_names_kept}"),
-                );
+                let way = format!("bytes {unsynced:?}, names kept: {are_names_kept}");
+                outcomes.insert(disk.after_power_loss(unsynced, are_names_kept), way);
             }
+        }
+
+        for (files, way) in outcomes {
+            let left = temp_dir();
+            for (path, bytes) in files {
+                fs::write(left.path().join(path.file_name().unwrap()), bytes).unwrap();
+            }
+            check(left.path(), count + 1, &format!("step {count}: {step:?}, {way}"));
         }
     }
 }
