@@ -2,9 +2,10 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
+use conclave_testkit::STEP_LIMIT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::time::timeout;
+use tokio::time::{advance, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::listener::{CONNECTION_MAX, CONNECTIONS_PER_ADDRESS_MAX, HEAD_BYTES_MAX, HEADERS_MAX, serve};
@@ -127,10 +128,14 @@ async fn anything_else_is_refused() {
     assert!(watched.said(b"\x16\x03\x01 no http \r\n\r\n").await.starts_with("HTTP/1.1 400 "));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn one_that_says_nothing_does_not_keep_its_place() {
+    // While a blocking task runs, a wait for a socket does not advance the paused clock.
+    let (_running, ended) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || ended.recv_timeout(STEP_LIMIT));
+
     let watched = watched().await;
-    let start = Instant::now();
+    let start = tokio::time::Instant::now();
     let mut silent = Vec::new();
     for _ in 0..CONNECTIONS_PER_ADDRESS_MAX {
         silent.push(TcpStream::connect(watched.address).await.unwrap());
@@ -143,7 +148,14 @@ async fn one_that_says_nothing_does_not_keep_its_place() {
     let mut answer = String::new();
     elsewhere.read_to_string(&mut answer).await.unwrap();
     assert!(answer.ends_with("ok\n") && start.elapsed() < CONNECTION_MAX, "another address is answered at once: {answer}");
-    let answered = async { while !watched.said(request).await.ends_with("\nok\n") {} };
-    timeout(2 * CONNECTION_MAX, answered).await.expect("an answer when the silent connections are closed");
-    assert!(start.elapsed() >= CONNECTION_MAX, "{:?}", start.elapsed());
+
+    let moment = Duration::from_millis(10);
+    advance(CONNECTION_MAX - moment).await;
+    assert!(!watched.said(request).await.ends_with("\nok\n"));
+
+    advance(2 * moment).await;
+    for mut stream in silent {
+        timeout(moment, stream.read_to_end(&mut Vec::new())).await.expect("the server closes a silent connection").unwrap();
+    }
+    assert!(watched.said(request).await.ends_with("\nok\n"));
 }

@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 
 use super::*;
 
-/// Settings of a node for a test: loopback, any port, no certificate, quick passwords.
+/// Settings of a node for a test: loopback, any port, no certificate, quick passwords, few shards.
 pub(crate) fn settings(dir: &Path, more: &[(&str, &str)]) -> Settings {
     let usual = [
         ("CONCLAVE_DOMAIN", "localhost"),
@@ -23,6 +23,7 @@ pub(crate) fn settings(dir: &Path, more: &[(&str, &str)]) -> Settings {
         ("CONCLAVE_C2S", "127.0.0.1:0"),
         ("CONCLAVE_PLAIN_WITHOUT_TLS", "loopback"),
         ("CONCLAVE_PASSWORD_ITERATIONS", "4096"),
+        ("CONCLAVE_SHARDS", "2"),
     ];
     let environment = usual.iter().chain(more).map(|(name, value)| (OsString::from(name), OsString::from(value)));
     Settings::load(None, environment, &SettingFlags::default()).unwrap()
