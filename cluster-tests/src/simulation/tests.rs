@@ -1,7 +1,7 @@
 //! Invariants of a cluster under faults, each tested with many seeds. A failure names its seed, and `CONCLAVE_SEED` plays that
 //! seed alone.
 
-use super::{TRIALS, Trial, regressions};
+use super::{TRIALS, Trial};
 
 /// Makes a test for each trial, with the same name.
 macro_rules! trials {
@@ -84,13 +84,4 @@ fn play(name: &str) {
         Err(_) => trial.run_seeds(0..trial.quick_seeds()).map(|_| ()),
     };
     played.unwrap_or_else(|failure| panic!("{failure}"));
-}
-
-#[test]
-fn regression_seeds_end_as_recorded() {
-    std::thread::scope(|scope| {
-        for regression in regressions::all().unwrap_or_else(|error| panic!("{error}")) {
-            scope.spawn(move || regression.check().unwrap_or_else(|error| panic!("{error}")));
-        }
-    });
 }

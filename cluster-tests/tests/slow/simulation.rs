@@ -1,6 +1,6 @@
-//! The seeds of the simulation that the quick tier leaves out. They are two tests, so that two cores share them.
+//! The seeds of the simulation that the quick tier leaves out. They are several tests, so that the cores share them.
 
-use cluster_tests::simulation::TRIALS;
+use cluster_tests::simulation::{TRIALS, regressions};
 
 fn play(parity: u64) {
     for trial in TRIALS {
@@ -18,4 +18,11 @@ fn every_trial_passes_with_its_even_seeds() {
 #[test]
 fn every_trial_passes_with_its_odd_seeds() {
     play(1);
+}
+
+#[test]
+fn regression_seeds_end_as_recorded() {
+    for regression in regressions::all().unwrap_or_else(|error| panic!("{error}")) {
+        regression.check().unwrap_or_else(|error| panic!("{error}"));
+    }
 }

@@ -1,7 +1,12 @@
-//! The slow tier: the logs of every release.
+//! The slow tier: the logs of every release, and rooms with thousands of occupants.
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
+#[allow(dead_code)] // the quick tier uses the rest
+#[path = "../quick/bench/mod.rs"]
+mod bench;
+mod crowded_ring;
+mod growth;
 #[path = "../quick/released_log/mod.rs"]
 mod released_log;
 
