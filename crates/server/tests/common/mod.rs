@@ -3,11 +3,20 @@
 #![allow(dead_code)] // each test binary uses a part
 
 pub mod account;
+pub mod api;
+pub mod commands;
+pub mod components;
 pub mod files;
+pub mod hall;
+pub mod invitations;
 pub mod monitor;
 pub mod outside;
 pub mod peer;
+pub mod resumption;
+pub mod sasl2;
 pub mod sites;
+pub mod small;
+pub mod tls;
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -24,12 +33,13 @@ use rcgen::{CertificateParams, KeyPair};
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore};
 
-use crate::TIER_SETTINGS;
-
 pub const CONCLAVE: Program = Program(env!("CARGO_BIN_EXE_conclave"));
 
-/// The timeout for what a client waits for.
+/// The timeout for what a client waits for. It is well below the grace period of 30 s, whose end would deliver a missing departure.
 pub const LIMIT: Duration = Duration::from_secs(20);
+
+/// Starting 16 shards takes longer than most tests. With four, the three accounts of `conclave dev` still lie in three shards.
+pub const FEW_SHARDS: &[(&str, &str)] = &[("CONCLAVE_SHARDS", "4")];
 
 /// A `conclave dev`, with the addresses of its first node. Dropping this stops the nodes in order.
 pub struct DevServer {
@@ -54,7 +64,10 @@ impl DevServer {
     /// Starts a server in a directory that may already have a cluster of this many nodes. The other functions speak to its first
     /// node.
     pub fn start_in(dir: tempfile::TempDir, nodes: u16, settings: &[(&str, &str)]) -> DevServer {
-        let dev = CONCLAVE.dev_in(dir, &["--nodes", &nodes.to_string()], &[TIER_SETTINGS, settings].concat());
+        DevServer::of(CONCLAVE.dev_in(dir, &["--nodes", &nodes.to_string()], &[FEW_SHARDS, settings].concat()))
+    }
+
+    pub fn of(dev: Dev) -> DevServer {
         let websocket = dev.nodes()[0]["websocket"].as_str().unwrap().to_owned();
         DevServer { c2s: dev.address(0, "c2s"), c2s_tls: dev.address(0, "c2s_tls"), websocket, pid: dev.node(), dev }
     }

@@ -5,14 +5,12 @@ use std::sync::Arc;
 use conclave_accounts::RemoteStanza;
 use conclave_cluster::routing::addresses::check_remote;
 use conclave_muc::Service;
-use conclave_testkit::authority::Issued;
 use conclave_xmpp::Feature;
 
 use crate::common::RawClient;
 use crate::common::account::request;
+use crate::common::components::start_for;
 use crate::common::peer::{SECRET, join};
-use crate::common::sites::{ALLOWS_LOOPBACK, World};
-use crate::components::start_for;
 
 const DESK: &str = "user@localhost/desk";
 
@@ -51,27 +49,4 @@ fn no_older_node_gets_a_sender_with_an_emoji() {
 
     let level = Feature::WiderAddresses.level();
     assert_eq!([level - 1, level].map(passes), [false, true]);
-}
-
-#[test]
-fn a_cluster_is_reached_in_its_other_spelling_and_rosters_follow_its_own() {
-    let world = World::new();
-    let near = world.site("a.example", Issued::Valid, ALLOWS_LOOPBACK);
-    let far = world.site(
-        "xn--bcher-kva.example",
-        Issued::Valid,
-        &format!("{ALLOWS_LOOPBACK}\nroom_creation = 'admins'\nadmins = ['user@bücher.example']"),
-    );
-    world.publish(&near, "xmpp-server");
-    world.publish(&far, "xmpp-server");
-    let (mut ann, mut bob) = (near.user(), far.user());
-
-    ann.send("<presence type='subscribe' to='user@bücher.example'/>");
-    bob.until("type='subscribe'");
-    bob.send("<presence type='subscribed' to='user@a.example'/>");
-    ann.until("jid='user@bücher.example' subscription='remove'");
-    ann.until("jid='user@xn--bcher-kva.example' subscription='to'");
-
-    let creation = "<presence to='hall@conference.bücher.example/Bob'><x xmlns='http://jabber.org/protocol/muc'/></presence>";
-    assert!(bob.ask(creation, "code='201'").contains("from='hall@conference.xn--bcher-kva.example/Bob'"));
 }

@@ -8,91 +8,17 @@ mod operating;
 mod posts;
 mod rights;
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::BufReader;
 use std::net::TcpStream;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
-use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
 use serde_json::{Value, json};
-use tokio_rustls::rustls::StreamOwned;
 
-use crate::common::{CONCLAVE, SelfSigned, tls_client};
-
-const JSON: &str = "Content-Type: application/json";
+use crate::common::CONCLAVE;
+use crate::common::api::{Api, JSON, Said, ask, conclave};
 
 /// A request with its headers and its body, the status of the answer, and words of its detail.
 type Refused<'a> = (&'a str, &'a [&'a str], &'a [u8], u16, &'a str);
-
-struct Api {
-    node: Serving,
-    /// Where it listens.
-    address: String,
-    _dir: tempfile::TempDir,
-}
-
-/// A response.
-#[derive(Debug)]
-struct Said {
-    status: u16,
-    head: String,
-    body: String,
-}
-
-/// The host and the port at the beginning of a line's rest.
-fn address(said: &str) -> String {
-    said.split_once("/v1").unwrap().0.to_owned()
-}
-
-impl Api {
-    fn start() -> Api {
-        Api::with_settings("")
-    }
-
-    fn with_settings(settings: &str) -> Api {
-        let dir = tempfile::tempdir().unwrap();
-        let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}api = [\"127.0.0.1:0\"]\n{settings}"));
-        let address = address(&node.await_said("HTTP API on http://"));
-        Api { node, address, _dir: dir }
-    }
-
-    /// Makes a token, and returns its header.
-    fn token(&self, name: &str, may: &str) -> String {
-        let said = conclave(&self.node.dir, &["add", name, "--may", may]).unwrap();
-        assert!(said.starts_with("conclave_") && said.len() == 9 + 43 + 1, "{said:?}");
-        format!("Authorization: Bearer {}", said.trim_end())
-    }
-
-    fn ask(&self, request: &str, headers: &[&str], body: &[u8]) -> Said {
-        ask(&mut BufReader::new(TcpStream::connect(&self.address).unwrap()), request, headers, body)
-    }
-}
-
-/// Runs `conclave token`. An error is what it complains of.
-fn conclave(dir: &Path, arguments: &[&str]) -> Result<String, String> {
-    let output = CONCLAVE.at(dir, &[&["token"], arguments].concat()).execute();
-    if output.status.success() { Ok(output.stdout) } else { Err(output.stderr) }
-}
-
-fn ask(stream: &mut BufReader<impl Read + Write>, request: &str, headers: &[&str], body: &[u8]) -> Said {
-    let headers: String = headers.iter().map(|header| format!("{header}\r\n")).collect();
-    let head = format!("{request} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n{headers}\r\n", body.len());
-    stream.get_mut().write_all(&[head.as_bytes(), body].concat()).unwrap();
-    let mut head = String::new();
-    while !head.ends_with("\r\n\r\n") {
-        assert!(stream.read_line(&mut head).unwrap() > 0, "{request} has no answer: {head:?}");
-    }
-    let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).map_or(0, |length| length.parse().unwrap());
-    let mut body = vec![0; if request.starts_with("HEAD ") { 0 } else { length }];
-    stream.read_exact(&mut body).unwrap();
-    Said { status: head[9..12].parse().unwrap(), head, body: String::from_utf8(body).unwrap() }
-}
-
-impl Said {
-    fn json(&self) -> Value {
-        serde_json::from_str(&self.body).unwrap()
-    }
-}
 
 #[test]
 fn a_program_sets_sources_and_invites_users() {
@@ -342,22 +268,6 @@ fn a_token_is_listed_and_refused_once_it_is_deleted() {
     let asked = Instant::now();
     assert_eq!(api.ask("GET /v1/cluster", &[&token], b"").status, 401);
     assert!(asked.elapsed() >= Duration::from_millis(250), "whoever guesses does not wait");
-}
-
-/// This address leads to this machine, but does not count as one that only this machine reaches.
-#[test]
-fn other_machines_have_to_speak_tls() {
-    let dir = tempfile::tempdir().unwrap();
-    let own = SelfSigned::of("localhost");
-    own.store(dir.path());
-    let settings = "domain = \"localhost\"\nc2s = [\"127.0.0.1:0\"]\nc2s_tls = [\"127.0.0.1:0\"]\ncertificate = \"cert.pem\"\n\
-                    key = \"key.pem\"\napi = [\"[::ffff:127.0.0.1]:0\"]\n";
-    let node = CONCLAVE.serve(dir.path(), settings);
-    let address = address(&node.await_said("HTTP API on https://"));
-    let tls = tls_client(own.certificate.der().clone());
-    let mut stream = BufReader::new(StreamOwned::new(tls, TcpStream::connect(address).unwrap()));
-    let said = ask(&mut stream, "GET /v1/openapi.json", &[], b"");
-    assert_eq!((said.status, said.json()["openapi"].as_str()), (200, Some("3.1.0")));
 }
 
 #[test]

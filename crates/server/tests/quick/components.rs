@@ -1,53 +1,10 @@
 //! Local accounts and a component that plays a bot, a contact and a remote room.
 
-mod answers;
-mod services;
-
-use std::net::SocketAddr;
-
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::{AdminRequest, AdminResponse};
-use conclave_testkit::{STEP_LIMIT, within};
-
-use crate::common::peer::{MUC, SECRET, last, talk};
-use crate::common::{DevServer, RawClient};
+use crate::common::RawClient;
+use crate::common::components::{bridge_at, chat, connect, start};
+use crate::common::peer::{MUC, last, talk};
 
 const DESK: &str = "user@localhost/desk";
-
-pub fn start(settings: &[(&str, &str)]) -> (DevServer, SocketAddr) {
-    start_for("bridge.localhost", settings)
-}
-
-pub fn start_for(domain: &str, settings: &[(&str, &str)]) -> (DevServer, SocketAddr) {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("components");
-    std::fs::write(&file, format!("{domain} {SECRET}\n")).unwrap();
-    let own = [("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0"), ("CONCLAVE_COMPONENTS_FILE", file.to_str().unwrap())];
-    let server = DevServer::start_in(dir, 1, &[&own, settings].concat());
-    within(STEP_LIMIT, "a gateway", || {
-        (server.dev.status(1)?["nodes"][0]["figures"]["gateway"]["is_taking_over"] == false).then_some(())
-    });
-    let status = AdminClient::connect(&server.dev.node_dir(1)).unwrap().ask(&AdminRequest::Status).unwrap();
-    let AdminResponse::Status(status) = status else { panic!("{status:?}") };
-    (server, status.addresses.component[0])
-}
-
-fn connect(address: SocketAddr) -> RawClient {
-    let mut bridge = RawClient::component(address, "bridge.localhost", SECRET);
-    bridge.until("<handshake/>");
-    bridge
-}
-
-/// A bridge that the gateway writes to, and that answers no ping.
-pub fn bridge_at(address: SocketAddr) -> RawClient {
-    let mut bridge = connect(address);
-    bridge.until("urn:xmpp:ping");
-    bridge
-}
-
-fn chat(to: &str, text: &str) -> String {
-    format!("<message type='chat' id='c' to='{to}'><body>{text}</body></message>")
-}
 
 #[test]
 fn a_component_needs_its_secret_and_speaks_only_for_its_domain() {
@@ -77,19 +34,6 @@ fn a_component_needs_its_secret_and_speaks_only_for_its_domain() {
         "<stanza-id xmlns='urn:xmpp:sid:0' by='user@localhost' id='forged'/><sent xmlns='urn:xmpp:carbons:2'>forged</sent>";
     bridge.send(&format!("<message type='chat' from='bot@bridge.localhost' to='{DESK}'>{forged}<body>honest</body></message>"));
     assert!(!desk.until("honest</body>").contains("forged"));
-}
-
-#[test]
-fn a_write_confirms_until_the_component_has_answered_a_ping() {
-    let (server, address) = start(&[("CONCLAVE_REMOTE_PATIENCE_SECONDS", "5")]);
-    let (mut desk, mut silent) = (server.bind("user", "desk"), bridge_at(address));
-    desk.send(&chat("bot@bridge.localhost", "once"));
-    silent.until("once</body>");
-    let mut answering = connect(address);
-    answering.confirm();
-    desk.send(&chat("bot@bridge.localhost", "unconfirmed"));
-    assert!(!answering.until("unconfirmed</body>").contains("once"));
-    assert_eq!(last(&desk.until("<remote-server-timeout"), "from"), "bot@bridge.localhost");
 }
 
 #[test]

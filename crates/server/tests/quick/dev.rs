@@ -4,9 +4,8 @@ use std::net::TcpListener;
 
 use conclave_testkit::{STEP_LIMIT, is_gone, send_signal, within};
 use rustix::process::Signal;
-use serde_json::Value;
 
-use crate::common::CONCLAVE;
+use crate::common::{CONCLAVE, small};
 
 #[test]
 fn accounts_are_managed_beside_it_and_it_ends_with_its_node() {
@@ -39,14 +38,14 @@ fn accounts_are_managed_beside_it_and_it_ends_with_its_node() {
 
 #[test]
 fn its_node_does_not_outlive_it() {
-    let ended = CONCLAVE.dev(&[]).end(Signal::KILL);
+    let ended = small::dev(&[]).end(Signal::KILL);
     assert!(!ended.status.success());
     within(STEP_LIMIT, "the end of the node", || is_gone(ended.node).then_some(()));
 }
 
 #[test]
 fn the_end_of_its_node_is_its_own() {
-    let dev = CONCLAVE.dev(&[]);
+    let dev = small::dev(&[]);
     send_signal(dev.node(), Signal::KILL);
     let (status, said) = dev.wait();
     assert_eq!(status.code(), Some(1));
@@ -54,57 +53,8 @@ fn the_end_of_its_node_is_its_own() {
 }
 
 #[test]
-fn three_nodes_are_one_cluster_and_one_of_them_may_die() {
-    let dev = CONCLAVE.dev(&["--nodes", "3"]);
-    let nodes = dev.nodes();
-    assert_eq!(nodes.as_array().unwrap().iter().map(|node| node["node"].as_u64().unwrap()).collect::<Vec<_>>(), [1, 2, 3]);
-    for node in 0..3 {
-        assert!(dev.watched(node, "/readyz").starts_with("HTTP/1.1 200 OK\r\n"));
-    }
-    assert_eq!(dev.on(2, &["user", "add", "juliet"]), "juliet@localhost added\n");
-    within(STEP_LIMIT, "the account on another node", || {
-        dev.on(3, &["user", "list"]).contains("juliet@localhost\n").then_some(())
-    });
-    // The cluster is still spreading the leaders over the nodes, one after the other.
-    let status = within(STEP_LIMIT, "health", || dev.status(3).filter(|status| status["health"] == "healthy"));
-    assert_eq!(status["groups"].as_array().unwrap().len(), 17, "{status}");
-    for group in status["groups"].as_array().unwrap() {
-        assert_eq!(group["voters"], serde_json::json!([1, 2, 3]), "{status}");
-    }
-    // Every node names the same home for a room that does not exist yet.
-    let home =
-        |node| serde_json::from_str::<Value>(&dev.on(node, &["room", "show", "garden", "--json"])).unwrap()["home"].clone();
-    within(STEP_LIMIT, "one home for all", || {
-        let [one, two, three] = [home(1), home(2), home(3)];
-        (one.is_u64() && one == two && two == three).then_some(())
-    });
-
-    send_signal(dev.process_of(1), Signal::KILL);
-    within(STEP_LIMIT, "another word of the dead node", || {
-        let status = dev.status(3)?;
-        let leaders = status["groups"].as_array().unwrap().iter().map(|group| group["leader"].as_u64());
-        (status["health"] == "degraded" && leaders.into_iter().all(|leader| leader.is_some_and(|leader| leader != 2)))
-            .then_some(())
-    });
-    let word = "conclave: node 2 was killed (signal: 9 (SIGKILL)); the other nodes keep serving\n";
-    within(STEP_LIMIT, "the word of its end", || dev.said().contains(word).then_some(()));
-    let others = [dev.process_of(0), dev.process_of(2)];
-    assert!(dev.end(Signal::TERM).status.success());
-    assert!(others.into_iter().all(is_gone));
-}
-
-#[test]
-fn when_all_nodes_have_died_it_ends() {
-    let dev = CONCLAVE.dev(&["--nodes", "2"]);
-    let nodes = [dev.process_of(0), dev.process_of(1)];
-    nodes.iter().for_each(|node| send_signal(*node, Signal::KILL));
-    let (status, said) = dev.wait();
-    assert_eq!(status.code(), Some(1), "{said}");
-}
-
-#[test]
 fn two_do_not_share_a_directory() {
-    let dev = CONCLAVE.dev(&[]);
+    let dev = small::dev(&[]);
     assert!(CONCLAVE.run(dev.dir.path(), &["dev", "--port", "0"]).failure().contains("in use by another `conclave dev`"));
     assert_eq!(dev.nodes()[0]["node"], 1);
     assert!(dev.end(Signal::TERM).status.success());
@@ -131,17 +81,17 @@ fn ports_that_are_taken_are_named_together() {
 
 #[test]
 fn a_newcomer_is_told_where_to_log_in_and_no_more() {
-    let dev = CONCLAVE.dev(&[]);
+    let dev = small::dev(&[]);
     let lines = dev.said();
     assert!(!lines.contains("INFO"), "{lines}");
     assert!(dev.end(Signal::TERM).status.success());
-    let dev = CONCLAVE.dev(&["--log", "info"]);
+    let dev = small::dev(&["--log", "info"]);
     assert!(dev.said().contains("listening for clients on "), "{}", dev.said());
 }
 
 #[test]
 fn a_cluster_with_accounts_cannot_move_behind_a_host() {
-    let ended = CONCLAVE.dev(&[]).end(Signal::TERM);
+    let ended = small::dev(&[]).end(Signal::TERM);
     let said = CONCLAVE.run(ended.dir.path(), &["dev", "--port", "0", "--behind", "prosody"]).failure();
     assert!(said.contains("holds a cluster that runs without --behind; choose another directory"), "{said}");
 }

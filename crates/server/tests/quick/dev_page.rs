@@ -8,11 +8,11 @@ use conclave_testkit::{Dev, STEP_LIMIT, is_gone, net, send_signal, within};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::common::CONCLAVE;
+use crate::common::{CONCLAVE, small};
 
 #[test]
 fn the_buttons_need_the_secret_and_the_printed_host() {
-    let dev = CONCLAVE.dev(&[]);
+    let dev = small::dev(&[]);
     let page = Page::of(&dev);
     let (host, secret) = (page.address.as_str(), page.secret.as_str());
     let port = host.strip_prefix("127.0.0.1:").unwrap();
@@ -55,7 +55,7 @@ fn the_buttons_need_the_secret_and_the_printed_host() {
 
 #[test]
 fn the_page_kills_and_restarts_even_the_last_node() {
-    let dev = CONCLAVE.dev(&[]);
+    let dev = small::dev(&[]);
     let page = Page::of(&dev);
     within(STEP_LIMIT, "the room's home", || (page.cluster()["home"] == 1).then_some(()));
     let first = dev.node();
@@ -80,7 +80,7 @@ fn the_page_kills_and_restarts_even_the_last_node() {
 
 #[test]
 fn a_failed_restart_is_shown_and_can_be_retried() {
-    let dev = CONCLAVE.dev(&[]);
+    let dev = small::dev(&[]);
     let page = Page::of(&dev);
     let path = dev.dir.path().join("node1/conclave.toml");
     let settings = std::fs::read(&path).unwrap();
@@ -99,7 +99,7 @@ fn a_failed_restart_is_shown_and_can_be_retried() {
 
 #[test]
 fn a_node_that_is_restarted_from_a_terminal_is_tracked() {
-    let dev = CONCLAVE.dev(&[]);
+    let dev = small::dev(&[]);
     let page = Page::of(&dev);
     let restart = || {
         let mut command = CONCLAVE.command(&["serve", "--end-with-stdin", "--config"]);

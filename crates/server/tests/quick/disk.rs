@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use conclave_testkit::{Execute, STEP_LIMIT, WITHOUT_TLS, within};
+use conclave_testkit::{Execute, STEP_LIMIT, within};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::common::{CONCLAVE, DevServer};
+use crate::common::{CONCLAVE, DevServer, small};
 
 fn done(words: &[&str], dir: &Path) -> String {
     CONCLAVE.run(dir, words).success()
@@ -66,7 +66,7 @@ fn the_files_alone_are_enough_and_cannot_write_to_the_terminal() {
 #[test]
 fn only_a_stopped_node_is_compacted_and_its_start_deletes_a_leftover_copy() {
     let root = tempfile::tempdir().unwrap();
-    let mut node = CONCLAVE.serve(root.path(), WITHOUT_TLS);
+    let mut node = small::serve(root.path(), "");
     let dir = node.dir.clone();
     CONCLAVE.at(&dir, &["user", "add", "ada"]).env("CONCLAVE_PASSWORD", "password").execute().success();
     assert!(CONCLAVE.run(&dir, &["disk", "--compact"]).stderr.contains("stop the node first"));
@@ -76,7 +76,7 @@ fn only_a_stopped_node_is_compacted_and_its_start_deletes_a_leftover_copy() {
     let leftover = dir.join("raft/state.copy");
     std::fs::create_dir(&leftover).unwrap();
 
-    let _restarted = CONCLAVE.serve(root.path(), WITHOUT_TLS);
+    let _restarted = small::serve(root.path(), "");
     assert_eq!(done(&["user", "list"], &dir), "ada@localhost\n");
     assert!(!leftover.exists());
 }

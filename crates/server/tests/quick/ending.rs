@@ -7,11 +7,11 @@ use std::path::Path;
 
 use conclave_client::login;
 use conclave_testkit::net::talk;
-use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
+use conclave_testkit::{Execute, Serving};
 use conclave_xmpp::FullJid;
 use rustix::process::Signal;
 
-use crate::common::{CONCLAVE, DevServer, HEADER, LIMIT, RawClient, Reach, SHUTDOWN, join};
+use crate::common::{CONCLAVE, DevServer, HEADER, LIMIT, RawClient, Reach, SHUTDOWN, join, small};
 
 #[test]
 fn a_node_that_ends_says_so_and_keeps_what_was_stored() {
@@ -193,7 +193,7 @@ struct Alone(Serving);
 
 impl Alone {
     fn start(dir: &Path) -> Alone {
-        Alone(CONCLAVE.serve(dir, WITHOUT_TLS))
+        Alone(small::serve(dir, ""))
     }
 
     fn user(&self, what: &str, name: &str) {

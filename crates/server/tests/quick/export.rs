@@ -1,12 +1,12 @@
 //! The export of an account (XEP-0227), by the command and by the HTTP API.
 
-use conclave_testkit::{WITHOUT_TLS, net, within};
+use conclave_testkit::{net, within};
 use conclave_xmpp::{Element, stanza_text};
 use expect_test::expect_file;
 use serde_json::Value;
 
 use crate::common::account::{furnish, large_text, request};
-use crate::common::{CONCLAVE, LIMIT, Reach};
+use crate::common::{CONCLAVE, LIMIT, Reach, small};
 
 /// The `<user/>` element of a well-formed document.
 fn user(document: &str) -> Element {
@@ -17,7 +17,7 @@ fn user(document: &str) -> Element {
 #[test]
 fn an_export_has_all_data_of_the_account() {
     let dir = tempfile::tempdir().unwrap();
-    let node = CONCLAVE.serve(dir.path(), WITHOUT_TLS);
+    let node = small::serve(dir.path(), "");
     request(&mut furnish(&node), "set", "<prefs xmlns='urn:xmpp:mam:2' default='roster'/>");
     let subscribe = "<subscribe node='urn:example:keys' jid='user@localhost'/>";
     request(
@@ -38,11 +38,9 @@ fn an_export_has_all_data_of_the_account() {
 #[test]
 fn a_full_account_is_exported_in_pages_with_each_message_once() {
     let dir = tempfile::tempdir().unwrap();
-    let node = CONCLAVE.serve(
+    let node = small::serve(
         dir.path(),
-        &format!(
-            "{WITHOUT_TLS}api = [\"127.0.0.1:0\"]\n[limits]\nsession_stanzas_per_second = 0\naccount_bytes_per_minute = 0\n"
-        ),
+        "api = [\"127.0.0.1:0\"]\n[limits]\nsession_stanzas_per_second = 0\naccount_bytes_per_minute = 0\n",
     );
     let mut owner = furnish(&node);
     for number in 0..30 {

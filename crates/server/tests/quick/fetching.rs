@@ -182,7 +182,7 @@ fn a_list_is_read_as_servers_print_it_and_editors_save_it() {
 #[test]
 fn a_room_that_fails_keeps_its_file_and_the_next_run_continues() {
     let dir = tempfile::tempdir().unwrap();
-    let run = |rules| fetch(dir.path(), scripted(rules), ROOM, &["--timeout", "2"]);
+    let run = |rules| fetch(dir.path(), scripted(rules), ROOM, &[]);
     run(vec![]).success();
     let before = files(dir.path());
     let part = format!("<query xmlns='{}'><item jid='a'/><set xmlns='{}'><count>2</count></set></query>", ns::MUC_ADMIN, ns::RSM);
@@ -201,11 +201,15 @@ fn a_room_that_fails_keeps_its_file_and_the_next_run_continues() {
         (ns::MAM, error("iq", "item-not-found"), "cannot read the archive"),
         (ns::MAM, messages("d") + END, "lost the old server at 127.0.0.1"),
         (ns::MAM, "<stream:error><system-shutdown/></stream:error>".to_owned(), "system-shutdown"),
-        (ns::MAM, messages("d"), "no answer within 2 s"),
     ] {
         assert_fails(run(vec![(request, answer)]), &[said, ROOM]);
         assert_eq!(files(dir.path()), before, "{said}");
     }
+
+    let silent = scripted(vec![(ns::MAM, messages("d"))]);
+    assert_fails(fetch(dir.path(), silent, ROOM, &["--timeout", "2"]), &["no answer within 2 s", ROOM]);
+    assert_eq!(files(dir.path()), before);
+
     run(vec![("<after>c", page("de", true))]).success();
     assert_eq!(ids(dir.path()), "abcde");
 }

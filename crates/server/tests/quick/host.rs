@@ -1,26 +1,14 @@
 //! Conclave as the room service of a host that withholds answers, breaks its stream, and passes on bad stanzas.
 
-use conclave_testkit::{Dev, STEP_LIMIT, send_signal, within};
-use rustix::process::Signal;
+use conclave_testkit::{Dev, STEP_LIMIT, within};
 
 use crate::common::RawClient;
+use crate::common::hall::{ANN, UNLOCKED, hall};
 use crate::common::peer::{Host, MUC, ROOM, join, last, talk};
 
-const ANN: &str = "ann@localhost/desk";
 const BOB: &str = "bob@far.example/phone";
-const UNLOCKED: (&str, &str) = ("CONCLAVE_ROOM_LOCK_SECONDS_MAX", "0");
 const LOW_LIMIT: (&str, &str) = ("CONCLAVE_HOST_STANZA_BYTES_MAX", "20000");
 const STANZAS: &str = "xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'";
-
-/// Ann is in the room, and the host has confirmed everything.
-fn hall(nodes: &str, settings: &[(&str, &str)]) -> (Host, Dev, RawClient) {
-    let host = Host::listen();
-    let dev = host.start(nodes, &[&[UNLOCKED], settings].concat());
-    let mut stream = host.accept();
-    stream.seat(ANN, "Ann");
-    stream.confirm();
-    (host, dev, stream)
-}
 
 fn await_warning(dev: &Dev, words: &str) {
     within(STEP_LIMIT, words, || dev.status(1)?["warnings"].to_string().contains(words).then_some(()));
@@ -39,58 +27,6 @@ fn only_an_answered_ping_confirms_and_the_rest_is_written_again() {
     let bodies: Vec<&str> = again.split("<body>").skip(1).map(|rest| rest.split_once('<').unwrap().0).collect();
     assert_eq!(bodies, (0..150).map(|number| number.to_string()).collect::<Vec<_>>());
     assert!(!again.contains("<delay"), "{again}");
-}
-
-#[test]
-fn remote_occupants_keep_their_seats_when_the_gateway_is_drained_or_killed() {
-    let (host, dev, mut stream) = hall("3", &[]);
-    let gateway = || within(STEP_LIMIT, "a gateway", || dev.status(1)?["gateway"].as_u64()) as usize;
-    let drained = gateway();
-    let drain = || drop(dev.on(drained, &["cluster", "drain", &drained.to_string()]));
-    let kill = || {
-        dev.on(drained, &["cluster", "undrain", &drained.to_string()]);
-        within(STEP_LIMIT, "a healthy cluster", || (dev.status(drained)?["health"] == "healthy").then_some(()));
-        send_signal(dev.process_of(gateway() - 1), Signal::KILL);
-    };
-    for (name, fault) in [("drain", &drain as &(dyn Fn() + Sync)), ("kill", &kill)] {
-        stream.ask(&talk(ANN, name), &format!("{name}</body>"));
-        stream = std::thread::scope(|scope| {
-            scope.spawn(fault);
-            host.accept()
-        });
-        let heard = stream.ask(&talk(ANN, "still here"), "still here</body>");
-        assert!(heard.contains(&format!("{name}</body>")) && !heard.contains("unavailable"), "{name}: {heard}");
-        stream.confirm();
-    }
-}
-
-#[test]
-fn a_seat_is_never_lost_in_silence() {
-    let (host, dev, mut stream) = hall("1", &[("CONCLAVE_REMOTE_PATIENCE_SECONDS", "3")]);
-    let hears = |stream: &mut RawClient, code: &str| {
-        let removal = stream.until(&format!("code='{code}'"));
-        assert_eq!((last(&removal, "to"), last(&removal, "from")), (ANN, &*format!("{ROOM}/Ann")));
-    };
-    dev.on(1, &["session", "end", ANN]);
-    hears(&mut stream, "333");
-
-    stream.seat(ANN, "Ann");
-    assert!(stream.rest().contains("connection-timeout"), "the host confirms nothing");
-    let mut stream = host.accept();
-    hears(&mut stream, "333");
-    // The notice outlives the session that holds it.
-    stream.rest();
-    let mut stream = host.accept();
-    hears(&mut stream, "333");
-
-    stream.seat(ANN, "Ann");
-    let dir = dev.end(Signal::TERM).dir;
-    hears(&mut stream, "332");
-
-    let _dev = host.start_in(dir, "1", &[]);
-    let mut stream = host.accept();
-    // No standby had the session. The notice must not follow a new join.
-    assert!(stream.ask(&join(ANN, "Ann"), "<subject").contains("code='333'"));
 }
 
 #[test]

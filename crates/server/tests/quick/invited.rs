@@ -3,45 +3,12 @@
 use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
 use conclave_testkit::within;
 
-use crate::common::account::{preauth, registration, request};
-use crate::common::{DevServer, LIMIT, RawClient, between};
-
-pub fn command(inviter: &mut RawClient, name: &str, form: &str) -> String {
-    let command = format!("<command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:invite#{name}'>{form}</command>");
-    inviter.ask(&format!("<iq type='set' id='c' to='localhost'>{command}</iq>"), "</iq>")
-}
-
-/// A client at `node` that has presented the token, and got the `expected` answer.
-#[track_caller]
-pub fn present(server: &DevServer, node: usize, token: &str, expected: &str) -> RawClient {
-    let mut client = RawClient::after(server.dev.address(node, "c2s"), 1, "nobody", "unbound");
-    client.ask(&preauth(token, ""), expected);
-    client
-}
+use crate::common::account::{registration, request};
+use crate::common::invitations::{command, present};
+use crate::common::{DevServer, LIMIT, between};
 
 fn register(name: &str) -> String {
     registration(name, "password")
-}
-
-#[test]
-fn one_invitation_at_two_nodes_makes_one_account_which_is_a_contact_of_its_inviter() {
-    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[("CONCLAVE_WHO_INVITES", "users")]);
-    let mut inviter = server.bind("user", "desk");
-    let token = between(&command(&mut inviter, "invite", ""), "xmpp:user@localhost?roster;preauth=", ";ibr=y");
-    let mut rivals = [(1, "ann"), (2, "bob")].map(|(node, name)| (node, name, present(&server, node, &token, "type='result'/>")));
-    rivals.iter_mut().for_each(|(_, name, client)| client.send(&register(name)));
-    let mut answers = rivals.map(|(node, name, mut client)| (client.until("/>"), node, name));
-    answers.sort();
-    let [(refusal, _, loser), (result, node, winner)] = answers;
-    assert!(refusal.contains("item-not-found") && result.contains("type='result'"), "{refusal} {result}");
-    assert!(!server.dev.user(&["list"]).contains(loser));
-    (0..3).for_each(|node| drop(present(&server, node, &token, "item-not-found")));
-
-    for mut client in [inviter, RawClient::after(server.dev.address(node, "c2s"), 4, winner, "phone")] {
-        within(LIMIT, "a contact", || {
-            request(&mut client, "get", "<query xmlns='jabber:iq:roster'/>").contains("subscription='both'").then_some(())
-        });
-    }
 }
 
 #[test]

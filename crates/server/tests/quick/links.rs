@@ -1,12 +1,10 @@
 //! Links for browsers, and resets of passwords.
 
-use conclave_xmpp::FullJid;
 use serde_json::Value;
 
 use crate::common::account::{link_token, preauth, registration};
-use crate::common::{CONCLAVE, DevServer, RawClient, between};
-use crate::invited::{command, present};
-use crate::resuming::{enable, resume};
+use crate::common::invitations::{command, present};
+use crate::common::{CONCLAVE, DevServer, between};
 
 #[test]
 fn web_url_is_an_origin_and_needs_its_level() {
@@ -49,31 +47,4 @@ fn with_web_url_each_way_to_invite_gives_a_link_for_browsers() {
 
     CONCLAVE.run(&server.dev.node_dir(1), &["settings", "set", "web_url", ""]).success();
     assert!(server.dev.user(&["reset", "bob"]).starts_with("xmpp:bob@localhost?register;preauth="));
-}
-
-#[test]
-fn one_reset_at_two_nodes_sets_one_password_and_ends_the_logins_at_the_third() {
-    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[]);
-    let token = link_token(&server.dev.user(&["reset", "user"]));
-    assert!(server.dev.user(&["invitations"]).contains(" resets user@localhost, "));
-    let mut unbound = server.log_in("user");
-    let mut thief = server.bind("user", "stolen");
-
-    let mut rivals = [(1, "first"), (2, "second")].map(|(node, new)| (new, present(&server, node, &token, "type='result'/>")));
-    rivals.iter_mut().for_each(|(new, client)| client.send(&registration("user", new)));
-    let mut answers = rivals.map(|(new, mut client)| (client.until("/>"), new));
-    answers.sort();
-    let [(refusal, _), (result, password)] = answers;
-    assert!(refusal.contains("item-not-found") && result.contains("type='result'"), "{refusal} {result}");
-
-    thief.until("the password was changed");
-    unbound.ask("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>", "the password was reset");
-
-    // A later session may change the password, and takes its count of resets along to another node.
-    let jid = FullJid::parse("user@localhost/phone").unwrap();
-    let mut owner = RawClient::logging_in(server.dev.address(1, "c2s"), 4, &jid, password);
-    owner.ask(&registration("user", "password"), "type='result'");
-    let parked = enable(&mut owner);
-    drop(owner);
-    resume(&server, "user", &parked, 0).until("<resumed");
 }

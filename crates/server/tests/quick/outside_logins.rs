@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::common::outside::{LATER, REFUSED, Site, attempt};
-use crate::common::{DevServer, HEADER, RawClient};
+use crate::common::{HEADER, RawClient};
 
 const KEY_FILE: &str = "token_issuer = 'app'\ntoken_audience = 'chat'\ntoken_name_claim = 'name'\ntoken_key_file = 'keys.pem'";
 
@@ -141,23 +141,6 @@ fn each_secret_goes_only_to_its_own_source() {
     assert_eq!([site.plain("ann", "secret"), site.bearer("opaque")], [LATER; 2]);
     assert_eq!([site.plain("local", "password"), site.bearer(&token("bob"))], ["local", "bob"]);
     assert_eq!(site.check(&[]).success().matches("warning  logins: ").count(), 2);
-}
-
-#[test]
-fn of_three_first_logins_at_three_nodes_one_gets_the_name_for_good() {
-    let key = TokenKey::generate("1");
-    let issuer = MockIssuer::start(&key);
-    let settings = [("CONCLAVE_TOKEN_ISSUER", &*issuer.url), ("CONCLAVE_TOKEN_AUDIENCE", "chat")];
-    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &settings);
-    // The three subjects differ, but are one name as JIDs.
-    let messages = ["ann", "Ann", "ANN"].map(|sub| format!("\0ann\0{}", key.sign(&issuer.claims(sub))));
-    let log_in = |node: usize, person: usize| attempt(server.dev.address(node, "c2s"), "PLAIN", &messages[person]);
-    let first = std::thread::scope(|scope| {
-        [0, 1, 2].map(|node| scope.spawn(move || log_in(node, node))).map(|login| login.join().unwrap())
-    });
-    assert_eq!(first.iter().filter(|verdict| *verdict == REFUSED).count(), 2, "{first:?}");
-    assert!(first.contains(&"ann".to_owned()), "{first:?}");
-    assert_eq!([0, 1, 2].map(|person| log_in((person + 1) % 3, person)), first);
 }
 
 #[test]

@@ -3,16 +3,12 @@
 use conclave_node::ticks::wall_clock;
 use conclave_xmpp::Timestamp;
 
+use crate::common::resumption::{attribute, enable, resume, resumed};
 use crate::common::{DevServer, HEADER, RawClient};
 
 const NOT_RESUMING: (&str, &str) = ("CONCLAVE_RESUME_SECONDS_MAX", "0");
 const REQUEST: &str = "<r xmlns='urn:xmpp:sm:3'/>";
 const PING: &str = "<iq type='get' id='ping'><ping xmlns='urn:xmpp:ping'/></iq>";
-
-pub fn attribute(text: &str, name: &str) -> String {
-    let (_, rest) = text.split_once(&format!(" {name}='")).unwrap_or_else(|| panic!("no {name} in {text}"));
-    rest.split_once('\'').unwrap().0.to_owned()
-}
 
 fn bodies(text: &str) -> Vec<&str> {
     text.split("<body>").skip(1).map(|rest| rest.split_once('<').unwrap().0).collect()
@@ -20,25 +16,6 @@ fn bodies(text: &str) -> Vec<&str> {
 
 fn talk(text: impl std::fmt::Display) -> String {
     format!("<message type='groupchat' to='train@conference.localhost'><body>{text}</body></message>")
-}
-
-/// Returns the token.
-pub fn enable(client: &mut RawClient) -> String {
-    client.ask("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled");
-    attribute(&client.until("/>"), "id")
-}
-
-pub fn resume(server: &DevServer, user: &str, token: &str, has: usize) -> RawClient {
-    let mut client = server.log_in(user);
-    client.send(&format!("<resume xmlns='urn:xmpp:sm:3' previd='{token}' h='{has}'/>"));
-    client
-}
-
-/// How many stanzas the server has handled.
-#[track_caller]
-pub fn resumed(client: &mut RawClient) -> usize {
-    client.until("<resumed");
-    attribute(&client.until("/>"), "h").parse().unwrap()
 }
 
 /// A room with a desk and a phone in it, and the phone's token. Both counts of the phone are 0.

@@ -1,7 +1,7 @@
 //! `conclave serve` as a service manager starts it.
 
 use std::process::Stdio;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use conclave_server::admin::client::AdminClient as Admin;
 use conclave_server::admin::{AdminRequest, AdminResponse};
@@ -9,34 +9,6 @@ use conclave_testkit::{Execute, Finished, WITHOUT_TLS, net, poll, send_signal};
 use rustix::process::Signal;
 
 use crate::common::{CONCLAVE, LIMIT};
-
-/// How long a node may take to end after a signal.
-const END_MAX: Duration = Duration::from_secs(1);
-
-/// A node fails the test if it is late this many times in a row. Once or twice, the machine may be at fault.
-const TRIES: usize = 3;
-
-#[test]
-fn the_service_manager_is_told_and_a_signal_ends_it_within_a_second() {
-    for signal in [Signal::TERM, Signal::INT] {
-        let took: Vec<Duration> = (0..TRIES).map_while(|_| Some(ended_by(signal)).filter(|took| *took >= END_MAX)).collect();
-        assert!(took.len() < TRIES, "{signal:?} takes {took:?}");
-    }
-}
-
-/// Starts a node and ends it with the signal. Returns how long the end took.
-fn ended_by(signal: Signal) -> Duration {
-    let dir = tempfile::tempdir().unwrap();
-    let mut node = CONCLAVE.serve(dir.path(), WITHOUT_TLS);
-    node.await_word("READY=1");
-    let told = Instant::now();
-    node.signal(signal);
-    node.await_word("STOPPING=1");
-    let status = node.wait();
-    let took = told.elapsed();
-    assert!(status.success(), "{status:?}");
-    took
-}
 
 /// The node is one of three, and the others do not run. A liveness probe must not kill it, a load balancer must not use it, and a
 /// playbook must go on to the next machine.

@@ -4,10 +4,10 @@ use std::io::Write;
 use std::path::Path;
 use std::process::Stdio;
 
-use conclave_testkit::{Finished, WITHOUT_TLS};
+use conclave_testkit::Finished;
 use serde_json::Value;
 
-use crate::common::{CONCLAVE, Reach};
+use crate::common::{CONCLAVE, Reach, small};
 
 /// What XML allows: a line break, a carriage return, the one-character CSI, and a right-to-left override.
 const FORGED: &str = "spam\n2026-01-01 forged\r\u{9b}2J\u{202e}";
@@ -25,7 +25,7 @@ fn typed(dir: &Path, words: &[&str], input: &[u8]) -> (bool, String) {
 #[test]
 fn what_an_owner_wrote_forges_no_line_and_moves_no_cursor() {
     let dir = tempfile::tempdir().unwrap();
-    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}password_iterations = 4096\n"));
+    let node = small::serve(dir.path(), "password_iterations = 4096\n");
     assert!(typed(&node.dir, &["user", "add", "romeo", "--password-file", "/dev/stdin"], b"password").0);
     let mut owner = node.bind("romeo", "phone");
     owner.create_room("garden", "Romeo");
@@ -56,7 +56,7 @@ fn what_an_owner_wrote_forges_no_line_and_moves_no_cursor() {
 #[test]
 fn a_password_or_a_token_from_windows_works_or_its_encoding_is_named() {
     let dir = tempfile::tempdir().unwrap();
-    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}password_iterations = 4096\n"));
+    let node = small::serve(dir.path(), "password_iterations = 4096\n");
     let utf16 = |text: &str| format!("\u{feff}{text}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
     let user = |verb, password: &[u8]| typed(&node.dir, &["user", verb, "romeo", "--password-file", "-"], password);
     assert_eq!(user("add", &utf16("café")), (true, "romeo@localhost added\n".to_owned()));

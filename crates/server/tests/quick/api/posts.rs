@@ -1,25 +1,13 @@
 //! Posts, reserved nicks and mutes, by the API and by commands.
 
-use std::io::{Write, read_to_string};
-use std::net::{Shutdown, TcpStream};
-use std::time::Duration;
-
-use conclave_testkit::{Execute, within};
-use rustix::process::Signal;
+use conclave_testkit::Execute;
 use serde_json::json;
 
-use super::{Api, JSON};
+use super::JSON;
 use crate::common::CONCLAVE;
+use crate::common::api::with_room;
 
 const POST: &str = "POST /v1/rooms/inn/messages";
-
-/// A node with the room `inn`, and a token for it.
-fn with_room() -> (Api, String) {
-    let api = Api::start();
-    let token = api.token("backend", "rooms,accounts,messages,archive,moderate");
-    assert_eq!(api.ask("POST /v1/rooms", &[&token, JSON], br#"{"name": "inn", "owner": "nell.quickly"}"#).status, 201);
-    (api, token)
-}
 
 #[test]
 fn a_backend_reserves_nicks_posts_and_mutes() {
@@ -94,39 +82,4 @@ fn an_operator_does_the_same_by_commands() {
         let printed = output.stdout + &output.stderr;
         assert!(printed.contains(expected), "{words}: {printed}");
     }
-}
-
-/// Sends a request for the room, and closes the sending side.
-fn half_close(api: &Api, token: &str, verb: &str) -> TcpStream {
-    let mut caller = TcpStream::connect(&api.address).unwrap();
-    write!(caller, "{verb} /v1/rooms/inn HTTP/1.1\r\nHost: localhost\r\n{token}\r\n\r\n").unwrap();
-    caller.shutdown(Shutdown::Write).unwrap();
-    caller
-}
-
-fn status_of(caller: TcpStream) -> u16 {
-    read_to_string(caller).unwrap()[9..12].parse().unwrap()
-}
-
-#[test]
-fn a_client_may_close_its_sending_side_after_a_change() {
-    let (api, token) = with_room();
-
-    // A busy machine can delay a call, which then gets 503.
-    within(Duration::from_secs(60), "the deletion", || (status_of(half_close(&api, &token, "DELETE")) == 204).then_some(()));
-    assert_eq!(api.ask("GET /v1/rooms/inn", &[&token], b"").status, 404);
-}
-
-#[test]
-fn a_thawed_node_begins_no_change_whose_caller_has_hung_up() {
-    const FREEZE: Duration = Duration::from_secs(2);
-    let (api, token) = with_room();
-
-    api.node.signal(Signal::STOP);
-    std::thread::sleep(FREEZE);
-    let callers = ["DELETE", "GET"].map(|verb| half_close(&api, &token, verb));
-    api.node.signal(Signal::CONT);
-
-    assert_eq!(callers.map(status_of), [503, 200]);
-    assert_eq!(api.ask("DELETE /v1/rooms/inn", &[&token], b"").status, 204, "a caller that stays is served");
 }

@@ -1,8 +1,10 @@
 //! A reply that cannot be passed on reaches the asker as an error.
 
-use super::*;
-use crate::common::peer::ROOM;
+use crate::common::RawClient;
+use crate::common::components::{bridge_at, start};
+use crate::common::peer::{ROOM, last, talk};
 
+const DESK: &str = "user@localhost/desk";
 const BOT: &str = "bot@bridge.localhost/r";
 const QUERY: &str = "<q xmlns='urn:example:q'/>";
 

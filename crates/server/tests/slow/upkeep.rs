@@ -2,9 +2,9 @@
 
 use std::net::TcpStream;
 
-use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
+use conclave_testkit::{Execute, Serving};
 
-use crate::common::{CONCLAVE, Reach, SelfSigned};
+use crate::common::{CONCLAVE, Reach, SelfSigned, small};
 
 /// Runs a command on the node, and checks its exit status and a part of its output.
 #[track_caller]
@@ -16,7 +16,7 @@ fn expect(node: &Serving, words: &[&str], succeeds: bool, part: &str) {
 #[test]
 fn a_log_shows_more_for_a_while_and_names_its_node() {
     let dir = tempfile::tempdir().unwrap();
-    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}log_format = \"json\"\n"));
+    let node = small::serve(dir.path(), "log_format = \"json\"\n");
     let knock = || drop(TcpStream::connect(node.status().addresses.c2s[0]).unwrap());
 
     expect(&node, &["log", "debug", "--for", "2s"], true, "log level set to debug; it resets to info in 2 s");
@@ -38,7 +38,7 @@ fn a_log_shows_more_for_a_while_and_names_its_node() {
 fn a_reload_says_what_came_of_it() {
     let dir = tempfile::tempdir().unwrap();
     SelfSigned::of("localhost").store(dir.path());
-    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}certificate = \"cert.pem\"\nkey = \"key.pem\"\n"));
+    let node = small::serve(dir.path(), "certificate = \"cert.pem\"\nkey = \"key.pem\"\nc2s_tls = []\n");
     expect(&node, &["reload"], true, "cert.pem and its key have not changed");
 
     SelfSigned::of("localhost").store(dir.path());
@@ -55,6 +55,6 @@ fn a_reload_says_what_came_of_it() {
 #[test]
 fn without_a_certificate_there_is_none_to_reload() {
     let dir = tempfile::tempdir().unwrap();
-    let node = CONCLAVE.serve(dir.path(), WITHOUT_TLS);
+    let node = small::serve(dir.path(), "");
     expect(&node, &["reload"], false, "this node has no certificate");
 }

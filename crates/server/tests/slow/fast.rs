@@ -8,9 +8,9 @@ use rustix::process::Signal;
 use sha2::{Digest, Sha256};
 
 use crate::common::account::use_link;
+use crate::common::resumption::{enable, resume};
+use crate::common::tls::Secure;
 use crate::common::{CONCLAVE, DevServer, LIMIT, between};
-use crate::resuming::{enable, resume};
-use crate::tls::Secure;
 
 const NONE: &str = "HT-SHA-256-NONE";
 const FAST: &str = "<fast xmlns='urn:xmpp:fast:0'/>";

@@ -6,13 +6,12 @@ use conclave_xmpp::ns;
 use rustix::process::Signal;
 
 use crate::common::RawClient;
+use crate::common::hall::{ANN, UNLOCKED};
 use crate::common::peer::{Host, MUC, ROOM, last, talk};
 use crate::common::sites::{ALLOWS_LOOPBACK, World};
 
-const ANN: &str = "ann@localhost/desk";
 const BOB: &str = "bob@far.example/phone";
 const CAT: &str = "cat@localhost/gone";
-const UNLOCKED: (&str, &str) = ("CONCLAVE_ROOM_LOCK_SECONDS_MAX", "0");
 
 fn bounce(from: &str, attributes: &str, condition: &str) -> String {
     let error = format!("<error type='cancel'><{condition} xmlns='{}'/></error>", ns::STANZA_ERRORS);

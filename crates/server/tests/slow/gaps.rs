@@ -6,9 +6,9 @@ use conclave_testkit::{Dev, STEP_LIMIT, send_signal, within};
 use conclave_xmpp::ns;
 use rustix::process::Signal;
 
+use crate::common::components::{bridge_at, start};
 use crate::common::peer::{MUC, SECRET};
 use crate::common::{DevServer, RawClient};
-use crate::components::{bridge_at, start};
 
 const ROUTE: &str = "from='den@bridge.localhost/Me' to='user@localhost/desk'";
 

@@ -3,7 +3,8 @@
 use conclave_testkit::authority::Issued;
 use tempfile::NamedTempFile;
 
-use super::*;
+use crate::common::components::{bridge_at, start};
+use crate::common::peer::{SECRET, last};
 use crate::common::sites::{ALLOWS_LOOPBACK, World};
 
 const TURN: &str = "turn:turn.example:3478";

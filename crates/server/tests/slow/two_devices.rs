@@ -6,7 +6,7 @@ use std::time::Instant;
 use conclave_testkit::{Dev, send_signal, within};
 use rustix::process::Signal;
 
-use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient};
+use crate::common::{CONCLAVE, DevServer, FEW_SHARDS, LIMIT, RawClient};
 
 const ROOM: &str = "pier@conference.localhost";
 
@@ -59,7 +59,7 @@ fn until_pong(client: &mut RawClient) -> String {
 }
 
 fn three_nodes(settings: &[(&str, &str)]) -> Dev {
-    CONCLAVE.dev_in(tempfile::tempdir().unwrap(), &["--nodes", "3"], &[crate::TIER_SETTINGS, settings].concat())
+    CONCLAVE.dev_in(tempfile::tempdir().unwrap(), &["--nodes", "3"], &[FEW_SHARDS, settings].concat())
 }
 
 /// A client at a node, counted from 0, after so many steps of its login.

@@ -1,7 +1,7 @@
 //! Clients that ask for much at once and read slowly.
 
+use crate::common::resumption::{attribute, enable, resume, resumed};
 use crate::common::{DevServer, RawClient};
-use crate::resuming::{attribute, enable, resume, resumed};
 
 /// The messages of the archive. Together they are as long as a page can be.
 const MESSAGES: usize = 30;
