@@ -9,9 +9,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::log::KeptLog;
 use crate::process::KillOnDrop;
-use crate::wait::START_LIMIT;
-use crate::{Program, STEP_LIMIT, net, send_signal, within};
+use crate::{Admin, CLUSTER_LIMIT, Program, STEP_LIMIT, await_set_up, net, send_signal, within};
 
 /// A running `conclave dev`. Dropping this kills the process, and its nodes exit with it.
 ///
@@ -19,6 +19,7 @@ use crate::{Program, STEP_LIMIT, net, send_signal, within};
 pub struct Dev {
     // Declared before `dir`, so that the process is killed before its directory is removed.
     process: KillOnDrop,
+    _log: KeptLog,
     program: Program,
     pub dir: TempDir,
 }
@@ -32,19 +33,30 @@ pub struct EndedDev {
 }
 
 impl Program {
-    /// Starts one node in a new directory, unless `flags` has `--nodes`. Returns when the nodes serve.
+    /// Starts one node in a new directory, unless `flags` has `--nodes`. Returns when the cluster is balanced.
     pub fn dev(self, flags: &[&str]) -> Dev {
         self.dev_in(tempfile::tempdir().unwrap(), flags, &[])
     }
 
     /// The same in a directory that may already have a cluster.
     pub fn dev_in(self, dir: TempDir, flags: &[&str], environment: &[(&str, &str)]) -> Dev {
+        let dev = self.unbalanced_dev_in(dir, flags, environment);
+        if dev.nodes().as_array().unwrap().len() > 1 {
+            dev.admin(1).await_balanced();
+        }
+        dev
+    }
+
+    /// Returns as soon as the nodes serve, while homes may still move.
+    pub fn unbalanced_dev_in(self, dir: TempDir, flags: &[&str], environment: &[(&str, &str)]) -> Dev {
         let one = if flags.contains(&"--nodes") { &[][..] } else { &["--nodes", "1"] };
         let file = |name: &str| File::create(dir.path().join(name)).unwrap();
         let mut command = self.at(dir.path(), &["dev", "--port", "0"]);
         command.args(one).args(flags).envs(environment.iter().copied()).stdout(file("stdout")).stderr(file("stderr"));
-        let mut dev = Dev { process: KillOnDrop(command.spawn().unwrap()), program: self, dir };
-        within(START_LIMIT, "nodes.json", || {
+
+        let log = KeptLog::new(dir.path().join("stderr"));
+        let mut dev = Dev { process: KillOnDrop(command.spawn().unwrap()), _log: log, program: self, dir };
+        await_set_up(CLUSTER_LIMIT, "nodes.json", || {
             assert!(dev.process.0.try_wait().unwrap().is_none(), "`conclave dev` did not start: {}", dev.said());
             dev.dir.path().join("nodes.json").exists().then_some(())
         });
@@ -98,9 +110,13 @@ impl Dev {
         self.on(1, &[&["user"], words].concat())
     }
 
-    /// The status of the cluster, even if the command fails because some groups are not served. `None` if it printed no JSON.
+    pub fn admin(&self, node: usize) -> Admin {
+        self.program.admin(&self.node_dir(node))
+    }
+
+    /// The status of the cluster, even if some groups are not served. `None` if the node does not serve.
     pub fn status(&self, node: usize) -> Option<Value> {
-        serde_json::from_str(&self.program.run(&self.node_dir(node), &["cluster", "status", "--json"]).stdout).ok()
+        self.admin(node).status().ok()
     }
 
     /// Everything that `conclave dev` and its nodes have logged so far.

@@ -4,10 +4,14 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod admin;
 pub mod authority;
+mod cluster;
 mod dev;
 pub mod fixtures;
 mod isolation;
+mod log;
+pub mod loopback;
 pub mod mock_backend;
 pub mod mock_directory;
 pub mod mock_issuer;
@@ -19,10 +23,12 @@ mod program;
 mod serve;
 mod wait;
 
+pub use admin::Admin;
+pub use cluster::{Cluster, Machine};
 pub use dev::{Dev, EndedDev};
 pub use isolation::in_own_process;
 pub use panics::assert_fails_with;
 pub use process::{KillOnDrop, is_gone, send_signal};
 pub use program::{Execute, Finished, Program};
 pub use serve::{Serving, WITHOUT_TLS};
-pub use wait::{STEP_LIMIT, poll, within};
+pub use wait::{CLUSTER_LIMIT, SET_UP_TIMED_OUT, STEP_LIMIT, await_set_up, poll, within};
