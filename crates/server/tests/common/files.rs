@@ -8,10 +8,12 @@ use conclave_testkit::{Execute, STEP_LIMIT, Serving, WITHOUT_TLS};
 
 use super::{CONCLAVE, DevServer, RawClient, Reach};
 
+/// The settings for uploads, with one shard.
+pub const WITH_UPLOADS: &str = "websocket = ['127.0.0.1:0']\nfiles_url = 'http://localhost/files'\nshards = 1\n";
+
 /// Starts a node with uploads and `more` settings.
 pub fn serve(dir: &Path, more: &str, environment: &[(&str, &str)]) -> Serving {
-    let settings =
-        format!("{WITHOUT_TLS}websocket = [\"127.0.0.1:0\"]\nfiles_url = \"http://localhost/files\"\nshards = 1\n{more}");
+    let settings = format!("{WITHOUT_TLS}{WITH_UPLOADS}{more}");
     CONCLAVE.spawn_serve(dir, &settings, environment).listening()
 }
 

@@ -36,7 +36,8 @@ impl Host {
         let (address, secret) = (self.listener.local_addr().unwrap().to_string(), self.files.path().join("secret"));
         let own =
             [("CONCLAVE_ACCOUNTS", "host"), ("CONCLAVE_HOST", &address), ("CONCLAVE_HOST_SECRET_FILE", secret.to_str().unwrap())];
-        CONCLAVE.dev_in(dir, &["--nodes", nodes], &[crate::TIER_SETTINGS, &own, settings].concat())
+        // The gateway connects at once, and its handshake could time out during a wait for balance.
+        CONCLAVE.unbalanced_dev_in(dir, &["--nodes", nodes], &[super::FEW_SHARDS, &own, settings].concat())
     }
 
     /// Waits for the gateway's next connection, up to its handshake.

@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use conclave_node::loopback::{free_port, own_host};
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_testkit::loopback::own_address;
 use conclave_testkit::{Execute, Serving, WITHOUT_TLS, within};
 use rustix::process::Signal;
 
@@ -39,26 +38,16 @@ pub fn has_text(path: &Path, text: &str) -> bool {
     }
 }
 
-fn free_address() -> String {
-    free_port(own_host()).unwrap().local_addr().unwrap().to_string()
-}
-
 pub fn restore(backup: &str, machine: &Path) -> Serving {
-    CONCLAVE.run(&machine.join("data"), &["backup", "restore", "--peer", &free_address(), backup]).success();
+    CONCLAVE.run(&machine.join("data"), &["backup", "restore", "--peer", &own_address().to_string(), backup]).success();
     CONCLAVE.serve(machine, WITHOUT_TLS)
 }
 
 /// Adds a second node, and waits until it votes in all groups.
 pub fn add_node(first: &Serving, machine: &Path) -> Serving {
-    let invitation = CONCLAVE.run(&first.dir, &["cluster", "invite", &free_address()]).success();
-    let token = invitation.split_whitespace().max_by_key(|word| word.len()).unwrap();
-    CONCLAVE.run(&machine.join("data"), &["cluster", "join", token]).success();
+    first.admin().invite(&machine.join("data"));
     let second = CONCLAVE.serve(machine, WITHOUT_TLS);
-    within(3 * LIMIT, "replicas on the second node", || {
-        let status: ClusterStatus =
-            serde_json::from_str(&CONCLAVE.run(&second.dir, &["cluster", "status", "--json"]).stdout).ok()?;
-        status.groups.iter().all(|group| group.voters.len() == 2).then_some(())
-    });
+    second.admin().await_voter();
     second
 }
 
@@ -68,7 +57,7 @@ fn the_data_of_an_account_survives_a_restart_a_restore_a_snapshot_and_a_salvage(
     let [backup, salvaged] = ["backup", "salvaged"].map(|name| dirs[0].path().join(name).display().to_string());
     let messages = ["before the restart", "before the backup", "before the snapshot", "after the salvage"];
 
-    let mut node = CONCLAVE.serve(dirs[0].path(), WITHOUT_TLS);
+    let mut node = CONCLAVE.serve(dirs[0].path(), &format!("{WITHOUT_TLS}shards = 4"));
     let mut owner = furnish(&node);
     leave_message(&node, messages[0]);
     request(&mut owner, "set", "<query xmlns='jabber:iq:private'><a xmlns='urn:example:last'>the last change</a></query>");

@@ -2,13 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
-use conclave_testkit::{Execute, Serving, WITHOUT_TLS, poll, within};
+use conclave_testkit::{CLUSTER_LIMIT, Cluster, Serving, WITHOUT_TLS, within};
 use rustix::process::Signal;
 
 use crate::common::{CONCLAVE, LIMIT, RawClient, Reach};
-use crate::rolling::Machines;
 
 /// The room is persistent, so that it outlives the node.
 const OPEN: &str = "<iq type='set' id='o' to='annals@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#owner'>\
@@ -16,7 +14,7 @@ const OPEN: &str = "<iq type='set' id='o' to='annals@conference.localhost'><quer
 
 /// Returns the owner, who is in the room.
 pub fn make_room(node: &Serving) -> RawClient {
-    CONCLAVE.at(&node.dir, &["user", "add", "user"]).env("CONCLAVE_PASSWORD", "password").execute().success();
+    node.admin().run("user add user").success();
     let mut owner = log_in(node);
     owner.enter("annals", "Ada");
     owner.ask(OPEN, "type='result'/>");
@@ -48,13 +46,14 @@ pub fn files(data: &Path) -> BTreeMap<String, Vec<u8>> {
 #[test]
 fn what_was_said_outlives_the_node_and_what_was_retracted_does_not() {
     let machine = tempfile::tempdir().unwrap();
-    let mut node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
+    let settings = format!("{WITHOUT_TLS}shards = 2");
+    let mut node = CONCLAVE.serve(machine.path(), &settings);
     let mut owner = make_room(&node);
     ["night", "rain", "door"].iter().for_each(|text| owner.say("annals", text));
     assert_eq!(texts(&mut owner), "night rain door");
     node.end(Signal::KILL);
 
-    let mut node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
+    let mut node = CONCLAVE.serve(machine.path(), &settings);
     let mut owner = log_in(&node);
     assert_eq!(texts(&mut owner), "night rain door");
     owner.enter("annals", "Ada");
@@ -65,7 +64,7 @@ fn what_was_said_outlives_the_node_and_what_was_retracted_does_not() {
     assert_eq!(owner.archive("annals")[1].0, rain, "its id and its place stay");
     node.end(Signal::KILL);
 
-    let node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
+    let node = CONCLAVE.serve(machine.path(), &settings);
     let mut owner = log_in(&node);
     assert_eq!(texts(&mut owner), "night  door ");
     let has = |text: &str| files(&node.dir).values().any(|bytes| bytes.windows(text.len()).any(|part| part == text.as_bytes()));
@@ -75,96 +74,73 @@ fn what_was_said_outlives_the_node_and_what_was_retracted_does_not() {
         "<iq type='set' id='d' to='annals@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query></iq>",
     );
     owner.until("type='result'/>");
-    let began = Instant::now();
-    while has("<body>night</body>") {
-        assert!(began.elapsed() < LIMIT, "a destroyed room leaves what was said in it");
-        std::thread::yield_now();
-    }
+    within(LIMIT, "the deletion of what was said in a destroyed room", || (!has("<body>night</body>")).then_some(()));
 }
 
-/// Starts the node of one of two machines. The first one founds the cluster.
-fn two_machines() -> impl Fn(usize) -> Serving {
-    let machines = Machines::new(2);
-    move |machine| machines.start_with(machine, 1, "shards = 2\ninitial_nodes = 1\n[limits]\nlog_entries_kept = 0\n")
+/// Two machines, of which only the first runs.
+fn first_of_two() -> Cluster {
+    let mut cluster = Cluster::new(CONCLAVE, 2, "shards = 2\nlimits.log_entries_kept = 0");
+    cluster.start([1]);
+    cluster
 }
 
 #[test]
 fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
-    let start = two_machines();
-    let first = start(0).listening();
-    let mut owner = make_room(&first);
+    let mut cluster = first_of_two();
+    let mut owner = make_room(cluster.node(1));
     (0..20).for_each(|number| owner.say("annals", &format!("word {number}")));
-    // The second node must get the state, and not the log. So the log has to forget, which takes a checkpoint.
-    let began = Instant::now();
-    while !first.said().contains("purged") && began.elapsed() < Duration::from_secs(12) {
-        owner.say("annals", "more");
-        std::thread::sleep(Duration::from_millis(500));
-    }
-    let (said, kept) = (texts(&mut owner), files(&first.dir));
+    // The second node must get the state, and not the log.
+    cluster.await_log_purged(&[1], "word 19", "more", |text| owner.say("annals", text));
+    let (said, kept) = (texts(&mut owner), files(&cluster[1].data));
     assert!(!kept.is_empty());
-    let second = start(1).listening();
+    cluster.start_unbalanced([2]);
     // The first node is to go at once. It stays until the second one has the archive.
-    CONCLAVE.at(&second.dir, &["cluster", "remove", "1", "--wait", "--timeout", "90"]).execute().success();
-    assert_eq!(files(&second.dir), kept);
-    let log = second.said();
+    cluster.run(2, "cluster remove 1 --wait --timeout 90").success();
+    assert_eq!(files(&cluster[2].data), kept);
+    let log = cluster.node(2).said();
     assert!(log.contains("will be fetched") && log.contains("the archive is complete again"), "{log}");
-    first.signal(Signal::KILL);
-    assert_eq!(texts(&mut log_in(&second)), said);
-}
-
-/// The only segment of a node, when a checkpoint has synced all of it. Before that, the log would bring its messages again.
-pub fn synced_segment(node: &Serving) -> std::path::PathBuf {
-    poll(3 * LIMIT, Duration::from_millis(50), || {
-        for (name, bytes) in files(&node.dir) {
-            let path = node.dir.join("archive").join(name);
-            let mark = std::fs::read(path.with_file_name("synced")).unwrap_or_default();
-            if bytes.windows(4).any(|part| part == b"door") && mark.get(24..32) == Some(&(bytes.len() as u64).to_le_bytes()) {
-                return Ok(path);
-            }
-        }
-        Err(format!("no checkpoint: {}", node.said()))
-    })
+    cluster.crash([1]);
+    assert_eq!(texts(&mut log_in(cluster.node(2))), said);
 }
 
 #[test]
 fn damage_on_one_node_is_healed_and_damage_on_all_is_given_up() {
-    let start = two_machines();
-    let first = start(0).listening();
-    let mut owner = make_room(&first);
+    let mut cluster = first_of_two();
+    let mut owner = make_room(cluster.node(1));
     ["night", "rain", "door"].iter().for_each(|text| owner.say("annals", text));
-    let mut second = start(1).listening();
-    let paths = [&first, &second].map(synced_segment);
+    cluster.start_unbalanced([2]);
+    let paths = [1, 2].map(|node| cluster.await_checkpoint(node, "door"));
     let whole = std::fs::read(&paths[0]).unwrap();
     let mut flipped = whole.clone();
     flipped[whole.windows(4).position(|part| part == b"rain").unwrap()] ^= 1;
     for damaged in [Some(&flipped[..]), Some(&whole[..100]), None] {
-        drop(second);
+        cluster.crash([2]);
         damaged.map_or_else(|| std::fs::remove_file(&paths[1]), |bytes| std::fs::write(&paths[1], bytes)).unwrap();
-        second = start(1);
-        assert!(second.await_said("an archive is damaged: ").contains(".seg, byte "));
-        second.await_said("the archive is complete again");
+        cluster.spawn([2]);
+        assert!(cluster.node(2).await_said("an archive is damaged: ").contains(".seg, byte "));
+        cluster.node(2).await_said("the archive is complete again");
         assert_eq!(std::fs::read(&paths[1]).unwrap(), whole);
     }
 
-    let dirs = [first, second].map(|node| node.dir.clone());
+    cluster.crash([1, 2]);
     paths.iter().for_each(|path| std::fs::write(path, &flipped).unwrap());
-    let nodes = [0, 1].map(&start).map(Serving::listening);
-    let mut owner = log_in(&nodes[0]);
+    cluster.start_unbalanced([1, 2]);
+    let mut owner = log_in(cluster.node(1));
     owner.enter("annals", "Ada");
     owner.say("annals", "still");
     owner.send("<iq type='set' id='m' to='annals@conference.localhost'><query xmlns='urn:xmpp:mam:2'/></iq>");
     owner.until("is missing here or damaged");
-    within(3 * LIMIT, "the alarm in the status", || {
-        let status = CONCLAVE.run(&nodes[0].dir, &["cluster", "status"]);
+    within(CLUSTER_LIMIT, "the alarm in the status", || {
+        let status = cluster.run(1, "cluster status");
         status.stdout.contains("is damaged or missing, and cannot be fetched").then_some(())
     });
-    drop(nodes);
-    for dir in dirs {
-        let said = CONCLAVE.at(&dir, &["cluster", "accept-loss", "--archives"]).execute();
+    cluster.crash([1, 2]);
+    for node in [1, 2] {
+        let said = cluster.run(node, "cluster accept-loss --archives");
         assert!(said.stdout.starts_with("Discarded from a room archive"), "{said:?}");
     }
-    let nodes = [0, 1].map(&start).map(Serving::listening);
-    assert_eq!(texts(&mut log_in(&nodes[0])), "night door still");
+    cluster.start_unbalanced([1, 2]);
+    assert_eq!(texts(&mut log_in(cluster.node(1))), "night door still");
 }
 
 #[test]

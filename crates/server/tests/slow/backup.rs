@@ -4,11 +4,10 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
 
-use conclave_node::loopback::{free_port, own_host};
 use conclave_server::admin::cluster::ClusterStatus;
-use conclave_testkit::{Execute, Serving, WITHOUT_TLS, poll};
+use conclave_testkit::loopback::own_address;
+use conclave_testkit::{Execute, Serving, WITHOUT_TLS, within};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 
 use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient, Reach};
@@ -105,7 +104,8 @@ fn archived(client: &mut RawClient) -> Vec<u64> {
 fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
     let dir = tempfile::tempdir().unwrap();
     let backup = dir.path().join("backup");
-    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[]);
+    // With the default number of shards, the drain lasts into the backup.
+    let server = DevServer::of(CONCLAVE.dev(&["--nodes", "3"]));
     let mut owner = furnish(&server);
     // The node that is asked need not be that of the clients, nor the home of the room.
     let asked = server.dir().join("node2");
@@ -118,9 +118,7 @@ fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
                 last.store(next, Ordering::SeqCst);
             }
         });
-        while last.load(Ordering::SeqCst) < 20 {
-            std::thread::yield_now();
-        }
+        within(LIMIT, "twenty messages", || (last.load(Ordering::SeqCst) >= 20).then_some(()));
         // Homes move while the backup is made.
         done(&["cluster", "drain", "3", "--dir"], &[&asked]);
         let before = last.load(Ordering::SeqCst);
@@ -143,9 +141,9 @@ fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
     drop(server);
     faults_are_named(dir.path(), &backup);
 
-    let (host, machine) = (own_host(), dir.path().join("machine"));
-    let [first, second] = [free_port(host).unwrap(), free_port(host).unwrap()].map(|port| port.local_addr().unwrap().to_string());
-    let said = done(&["backup", "restore", "--peer", &first, "--dir"], &[&machine.join("data"), &backup]);
+    let machine = dir.path().join("machine");
+    let peer = own_address().to_string();
+    let said = done(&["backup", "restore", "--peer", &peer, "--dir"], &[&machine.join("data"), &backup]);
     assert!(said.contains("is node 4 of the new cluster conclave-"), "{said}");
     refused(&["backup", "restore", "--dir"], &[&machine.join("data"), &backup], "data is not empty: it has ");
     let node = CONCLAVE.serve(&machine, WITHOUT_TLS);
@@ -157,17 +155,10 @@ fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
     assert!(kept.windows(2).all(|pair| pair[1] == pair[0] + 1), "{kept:?}");
     assert!(kept.last() >= Some(&before), "{kept:?} lacks {before}, which was acknowledged before");
 
-    let said = done(&["cluster", "invite", &second, "--dir"], &[&node.dir]);
-    let token = said.split_whitespace().max_by_key(|word| word.len()).unwrap();
     let other = dir.path().join("other");
-    done(&["cluster", "join", token, "--dir"], &[&other.join("data")]);
+    node.admin().invite(&other.join("data"));
     let other = CONCLAVE.serve(&other, WITHOUT_TLS);
-    poll(LIMIT, Duration::from_millis(20), || {
-        // The command also fails while homes move to the new node, one after the other.
-        let (is_available, said) = conclave(&["cluster", "status", "--json", "--dir"], &[&other.dir]);
-        let has_both = |status: ClusterStatus| status.groups.iter().all(|group| group.voters.len() == 2);
-        if is_available && has_both(serde_json::from_str(&said).unwrap()) { Ok(()) } else { Err(said) }
-    });
+    other.admin().await_voter();
     assert_eq!(check(&other).last(), kept.last());
     assert_eq!(archived(&mut log_in(&other, "user")), all);
 }
@@ -206,9 +197,7 @@ fn kill_all(server: &DevServer, to: &Path) {
     let pid = |node: &serde_json::Value| Pid::from_raw(node["pid"].as_i64().unwrap().try_into().unwrap()).unwrap();
     let pids: Vec<Pid> = nodes.as_array().unwrap().iter().map(pid).collect();
     pids.iter().for_each(|pid| kill_process(*pid, Signal::KILL).unwrap());
-    while pids.iter().any(|pid| test_kill_process(*pid).is_ok()) {
-        std::thread::yield_now();
-    }
+    within(LIMIT, "the end of the nodes", || pids.iter().all(|pid| test_kill_process(*pid).is_err()).then_some(()));
     fs::create_dir(to).unwrap();
     for node in 1..=pids.len() {
         let name = format!("node{node}");

@@ -1,32 +1,26 @@
 //! The credentials of XEP-0215 at a real TURN server. Needs Debian's package `coturn`.
 
-use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Command, Stdio};
+use std::net::TcpStream;
+use std::process::{Command, Stdio};
 
-use conclave_testkit::{STEP_LIMIT, within};
+use conclave_testkit::loopback::localhost_address;
+use conclave_testkit::{KillOnDrop, STEP_LIMIT, await_set_up};
 
 use crate::common::DevServer;
 use crate::common::peer::last;
 
-struct Coturn(Child);
-
-impl Drop for Coturn {
-    fn drop(&mut self) {
-        _ = self.0.kill().and_then(|()| self.0.wait());
-    }
-}
-
 #[test]
 fn coturn_relays_for_an_account_while_the_secrets_are_equal() {
-    let (dir, port) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port());
+    let dir = tempfile::tempdir().unwrap();
+    let port = localhost_address().port();
     let flags = format!(
         "-n -L 127.0.0.1 -E 127.0.0.1 -p {port} -r localhost -l stdout -b db --pidfile pid --no-cli --no-tls --no-dtls --no-udp \
          --allow-loopback-peers --use-auth-secret --static-auth-secret shared"
     );
     let started =
         Command::new("turnserver").args(flags.split(' ')).current_dir(&dir).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-    let _coturn = Coturn(started.expect("install coturn"));
-    within(STEP_LIMIT, "coturn", || TcpStream::connect(("127.0.0.1", port)).ok());
+    let _coturn = KillOnDrop(started.expect("install coturn"));
+    await_set_up(STEP_LIMIT, "coturn", || TcpStream::connect(("127.0.0.1", port)).ok());
 
     let (file, urls) = (dir.path().join("secret"), format!("stun:127.0.0.1:{port},turn:127.0.0.1:{port}?transport=tcp"));
     std::fs::write(&file, "\u{feff}shared\r\n").unwrap();

@@ -11,7 +11,7 @@ use tokio_rustls::rustls::{ClientConnection, StreamOwned};
 
 use crate::common::{CONCLAVE, HEADER, LIMIT, Reach, SelfSigned, tls_client};
 
-const SETTINGS: &str = "domain = \"localhost\"\nc2s = [\"127.0.0.1:0\"]\nc2s_tls = [\"127.0.0.1:0\"]\ncertificate = \"cert.pem\"\nkey = \"key.pem\"\n";
+const SETTINGS: &str = "domain = \"localhost\"\nshards = 1\nc2s = [\"127.0.0.1:0\"]\nc2s_tls = [\"127.0.0.1:0\"]\ncertificate = \"cert.pem\"\nkey = \"key.pem\"\n";
 
 type Secure = StreamOwned<ClientConnection, TcpStream>;
 

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use conclave_testkit::within;
+use conclave_testkit::await_set_up;
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
 use serde_json::{Value, json};
 use tungstenite::{Message, WebSocket};
@@ -62,7 +62,7 @@ impl Chromium {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(&log).unwrap()).process_group(0);
         let mut process =
             ProcessGroup(command.spawn().unwrap_or_else(|cause| panic!("cannot run {}: {cause}", program.display())));
-        let devtools_url = within(LIMIT, "Chromium's DevTools address", || {
+        let devtools_url = await_set_up(LIMIT, "Chromium's DevTools address", || {
             let exit = process.0.try_wait().unwrap();
             let said = std::fs::read_to_string(&log).unwrap();
             assert!(exit.is_none(), "{} exited: {said}", program.display());

@@ -9,15 +9,13 @@ use std::process::Command;
 use conclave_preload::Clock;
 use conclave_server::admin::cluster::ClusterStatus;
 use conclave_testkit::fixtures::unpack_all;
-use conclave_testkit::{Execute, Serving, WITHOUT_TLS, within};
+use conclave_testkit::{CLUSTER_LIMIT, Execute, Serving, WITHOUT_TLS, within};
 use rustix::process::Signal;
 
 use self::reader::Reader;
-use crate::archive::{log_in, make_room, synced_segment, texts};
-use crate::bad_hour::{await_status, expect};
+use crate::archive::{log_in, make_room, texts};
 use crate::common::{CONCLAVE, RawClient, Reach};
 use crate::full_disk::{MIB, Machine, is_full, variables};
-use crate::rolling::{LIMIT, Machines};
 
 const API: &str = "api = ['127.0.0.1:0']\n";
 
@@ -46,52 +44,47 @@ fn is_home(status: &ClusterStatus) -> bool {
     status.groups[1].leader == Some(status.told_by)
 }
 
-fn healthy(node: &Serving) -> ClusterStatus {
-    await_status(node, "three healthy nodes", |status| status.nodes.len() == 3 && status.may_stop.len() == 3)
-}
-
 #[test]
 fn the_feed_outlives_a_killed_home_and_its_disk() {
-    let machines = Machines::new(3);
-    let start = |machine| machines.start_with(machine, 3, &format!("{API}shards = 1\n[limits]\nlog_entries_kept = 0\n"));
-    let mut nodes = [0, 1, 2].map(start).map(Serving::listening);
-    expect(&nodes[0], "cluster wait --timeout 90", true, "");
-    let home = within(LIMIT, "a home", || nodes.iter().position(|node| is_home(&healthy(node))));
-    let home_number = healthy(&nodes[home]).told_by;
-    let [second, third] = [1, 2].map(|step| (home + step) % 3);
+    let mut cluster = CONCLAVE.cluster_of_seeds(3, &format!("{API}shards = 1\nlimits.log_entries_kept = 0"));
+    let status = cluster.admin(1).await_status("a home", ClusterStatus::are_leaders_heard);
+    let home_number = status.groups[1].leader.unwrap();
+    let home = cluster.all().find(|machine| cluster.node_number(*machine) == home_number).unwrap();
+    let second = home % 3 + 1;
+    let third = second % 3 + 1;
 
-    let mut reader = Reader::begin(&nodes[home]);
+    let mut reader = Reader::begin(cluster.node(home));
     let mut absent = reader.clone();
-    let mut owner = make_room(&nodes[second]);
-    let _guest = speak(&nodes[home], "Bruno", "night");
-    reader.expect(&nodes[home], "night");
+    let mut owner = make_room(cluster.node(second));
+    let _guest = speak(cluster.node(home), "Bruno", "night");
+    reader.expect(cluster.node(home), "night");
 
     owner.say("annals", "rain");
-    nodes[home].end(Signal::KILL);
-    reader.expect(&nodes[third], "rain");
+    cluster.crash([home]);
+    reader.expect(cluster.node(third), "rain");
 
-    // The log is purged between two checkpoints, so the new replica gets a snapshot. It must fetch the events, and count on from
-    // the right number.
-    for word in ["door", "wind"] {
+    // The new replica gets a snapshot. It must fetch the events, and count on from the right number.
+    let mut say = |word: &str| {
         owner.say("annals", word);
-        reader.expect(&nodes[third], word);
-        for survivor in [second, third] {
-            synced_segment(&nodes[survivor]);
-        }
-    }
-    expect(&nodes[second], &format!("cluster remove {home_number}"), true, "");
-    fs::remove_dir_all(&nodes[home].dir).unwrap();
-    nodes[home] = start(home).listening();
-    nodes[home].await_said("the archive is complete again");
-    healthy(&nodes[home]);
-    for survivor in [second, third] {
-        expect(&nodes[survivor], "cluster drain --self", true, "");
-    }
-    await_status(&nodes[home], "the home on the new disk", is_home);
+        reader.expect(cluster.node(third), word);
+    };
+    say("door");
+    cluster.await_log_purged(&[second, third], "door", "wind", say);
 
-    let _newcomer = speak(&nodes[home], "Cleo", "dawn");
-    reader.expect(&nodes[home], "dawn");
-    absent.expect(&nodes[home], "night rain door wind dawn");
+    cluster.run(second, &format!("cluster remove {home_number}")).success();
+    cluster[home].lose_disk();
+    cluster.start_unbalanced([home]);
+    cluster.node(home).await_said("the archive is complete again");
+    let is_healthy = |status: &ClusterStatus| status.nodes.len() == 3 && status.may_stop.len() == 3;
+    cluster.admin(home).await_status("three healthy nodes", is_healthy);
+    for survivor in [second, third] {
+        cluster.run(survivor, "cluster drain --self").success();
+    }
+    cluster.admin(home).await_status("the home on the new disk", is_home);
+
+    let _newcomer = speak(cluster.node(home), "Cleo", "dawn");
+    reader.expect(cluster.node(home), "dawn");
+    absent.expect(cluster.node(home), "night rain door wind dawn");
 }
 
 #[test]
@@ -127,7 +120,7 @@ fn a_restore_resets_only_later_cursors_and_expiry_is_reported() {
     late.expect(&node, "events.reset door dawn");
     early.clone().expect(&node, "rain door dawn");
 
-    expect(&node, "settings set archive_days 1", true, "");
+    node.admin().run("settings set archive_days 1").success();
     node.await_said("archive files older than");
     guest.say("annals", "noon");
     early.expect(&node, "events.lost door dawn noon");
@@ -137,7 +130,7 @@ fn a_restore_resets_only_later_cursors_and_expiry_is_reported() {
 #[test]
 fn an_accepted_loss_resets_the_feed() {
     // A checkpoint between the message and the kill saves the message. Then the test begins again.
-    within(LIMIT, "the loss of a message", || {
+    within(CLUSTER_LIMIT, "the loss of a message", || {
         let machine = tempfile::tempdir().unwrap();
         let mut node = serve(machine.path(), &[]);
         let mut early = Reader::begin(&node);
@@ -152,7 +145,7 @@ fn an_accepted_loss_resets_the_feed() {
         let position = bytes.windows(7).position(|part| part == b"damaged").unwrap();
         bytes[position] ^= 1;
         fs::write(&segment, bytes).unwrap();
-        expect(&node, "cluster accept-loss", true, "Discarded:");
+        node.admin().succeeds("cluster accept-loss", "Discarded:");
 
         let node = serve(machine.path(), &[]);
         if texts(&mut log_in(&node)) != "night" {
@@ -175,12 +168,12 @@ fn the_feed_reports_the_joins_that_a_full_disk_did_not_store() {
     owner.say("annals", "night");
 
     machine.leave_free(&node, 16 * MIB);
-    within(LIMIT, "the alarm", || is_full(&node).then_some(()));
+    within(CLUSTER_LIMIT, "the alarm", || is_full(&node).then_some(()));
     let _guest = speak(&node, "Bruno", "");
     reader.expect(&node, "night events.lost");
 
     machine.leave_free(&node, 900 * MIB);
-    within(LIMIT, "the end of the alarm", || (!is_full(&node)).then_some(()));
+    within(CLUSTER_LIMIT, "the end of the alarm", || (!is_full(&node)).then_some(()));
     owner.say("annals", "rain");
     reader.expect(&node, "rain");
     absent.expect(&node, "night events.lost rain");
@@ -195,11 +188,11 @@ fn events_and_guards_need_the_upgrade_from_level_17() {
     let node = CONCLAVE.serve(machine.path(), &format!("{WITHOUT_TLS}{API}"));
 
     for setting in ["events", "guarded_joins", "guarded_messages"] {
-        expect(&node, &format!("settings set {setting} *"), false, "conclave cluster upgrade");
+        node.admin().fails(&format!("settings set {setting} *"), "conclave cluster upgrade");
     }
-    expect(&node, "token add backend --may events", false, "conclave cluster upgrade");
+    node.admin().fails("token add backend --may events", "conclave cluster upgrade");
 
-    expect(&node, "cluster upgrade", true, "");
+    node.admin().run("cluster upgrade").success();
     let mut reader = Reader::begin(&node);
     let mut owner = log_in(&node);
     owner.create_room("annals", "Ada");

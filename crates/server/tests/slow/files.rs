@@ -3,14 +3,13 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
-use conclave_node::loopback::{free_port, own_host};
 use conclave_preload::{Disk, LimitedVolume, Orders};
 use conclave_server::admin::AdminRequest;
 use conclave_server::admin::client::AdminClient;
+use conclave_server::admin::cluster::ClusterStatus;
 use conclave_server::admin::operations::cluster::RemoveNode;
-use conclave_testkit::{STEP_LIMIT, Serving, poll, within};
+use conclave_testkit::{STEP_LIMIT, Serving, within};
 use rustix::process::Signal;
 
 use crate::common::files::{Response, bytes, on_disk, serve, uploader, web};
@@ -26,14 +25,6 @@ fn cluster(nodes: u16) -> DevServer {
 fn without_replica(server: &DevServer) -> usize {
     let voters = server.dev.status(1).unwrap()["groups"][1]["voters"].as_array().unwrap().clone();
     (1..=4).find(|node| !voters.contains(&(*node).into())).unwrap()
-}
-
-#[track_caller]
-fn await_status(node: &Path, part: &str) {
-    poll(STEP_LIMIT, Duration::from_millis(50), || {
-        let status = CONCLAVE.run(node, &["cluster", "status", "--json"]).stdout;
-        if status.contains(part) { Ok(()) } else { Err(status) }
-    });
 }
 
 /// Puts a file where a node wants its directory of temporary files, so that the node can store nothing.
@@ -103,14 +94,14 @@ fn an_upload_needs_a_majority_and_missing_or_damaged_copies_are_fetched() {
     slot.get(server.web(1)).is(404, "");
     unblock_drafts(&second);
     slot.put(server.web(1), &picture).is(201, "");
-    await_status(&first, "node 3: has yet to fetch 1 of the uploaded files");
+    server.dev.admin(1).await_status_with("node 3: has yet to fetch 1 of the uploaded files");
 
     let copy = on_disk(&first).remove(0);
     fs::write(&copy, vec![0; MIB]).unwrap();
     slot.request(server.web(1), "GET", "Range: bytes=500000-\r\n").is(206, "").has(&picture[500_000..]);
     slot.get(server.web(3)).has(&picture);
     unblock_drafts(&third);
-    await_status(&first, "\"healthy\"");
+    server.dev.admin(1).await_status_with("\"healthy\"");
     assert!([copy, on_disk(&third).remove(0)].iter().all(|copy| fs::read(copy).unwrap() == picture));
 }
 
@@ -120,10 +111,7 @@ fn a_node_leaves_only_when_the_others_have_its_files() {
     // The Raft log arrives long before these bytes.
     let (mut old, film) = (serve(old_dir.path(), "", &[]), bytes(20 * MIB));
     let slot = uploader(&old).upload(web(&old), &film);
-    let peer = free_port(own_host()).unwrap().local_addr().unwrap().to_string();
-    let said = CONCLAVE.run(&old.dir, &["cluster", "invite", &peer]).success();
-    let token = said.split_whitespace().max_by_key(|word| word.len()).unwrap();
-    CONCLAVE.run(&new_dir.path().join("data"), &["cluster", "join", token]).success();
+    old.admin().invite(&new_dir.path().join("data"));
     let new = serve(new_dir.path(), "", &[]);
     CONCLAVE.run(&new.dir, &["cluster", "remove", "1"]).success();
     old.await_said("removed from");
@@ -142,11 +130,10 @@ fn an_upload_during_a_move_needs_a_majority_of_the_future_voters() {
     client.upload(web, b"before");
     let slot = client.slot(6, "").unwrap();
     AdminClient::connect(&dir(staying)).unwrap().obtain(&AdminRequest::Remove(RemoveNode { node: leaving as u32 })).unwrap();
-    poll(STEP_LIMIT, Duration::from_millis(50), || {
-        let groups = server.dev.status(staying).unwrap_or_default()["groups"].take();
+    server.dev.admin(staying).await_status(&format!("a move from {leaving} to {new}"), |status: &ClusterStatus| {
         // The new replica is a learner only for a moment.
-        let has_new = |role: &str| groups[1][role].as_array().is_some_and(|nodes| nodes.contains(&new.into()));
-        if has_new("learners") || has_new("voters") { Ok(()) } else { Err(format!("no move from {leaving} to {new}: {groups}")) }
+        let shard = &status.groups[1];
+        shard.learners.iter().chain(&shard.voters).any(|node| *node as usize == new)
     });
     slot.put(web, b"during").is(503, "");
     unblock_drafts(&dir(new));
@@ -209,11 +196,11 @@ fn a_backup_has_the_records_and_by_default_the_bytes() {
     };
     let whole = restored(whole_dir.path(), &[], "the backup lacks 1 of 2 files");
     let bare = restored(bare_dir.path(), &["--no-files"], "lacks 2 of 2 files: to add them, back up with `--files`");
-    await_status(&whole.dir, "no replica has 1 of the uploaded files");
+    whole.admin().await_status_with("no replica has 1 of the uploaded files");
     slot.get(web(&whole)).has(&picture);
     damaged.get(web(&whole)).is(404, "");
     slot.get(web(&bare)).is(404, "");
-    await_status(&bare.dir, "\"healthy\"");
+    bare.admin().await_status_with("\"healthy\"");
     slot.put(web(&bare), &picture).is(201, "");
     slot.get(web(&bare)).has(&picture);
 }
@@ -251,7 +238,7 @@ fn a_backup_at_another_node_ends_the_alarm_of_an_incomplete_one() {
     let back_up = |node, free_bytes| server.dev.on(node, &["backup", "create", "/dev/null", "--free-bytes", free_bytes]);
 
     assert!(back_up(1, "2000000").contains("with 0 of 1 uploaded"));
-    await_status(&server.dev.node_dir(2), "backup_incomplete");
+    server.dev.admin(2).await_status_with("backup_incomplete");
 
     // Backups of the same second count as one.
     within(STEP_LIMIT, "the end of the alarm", || {

@@ -42,13 +42,11 @@ impl Machine {
     }
 
     fn spawn(&self, taken: u64) -> Serving {
-        let mut command = Command::new("conclave");
-        self.disk.preload(&mut command, &self.orders(taken)).unwrap();
         let settings = format!(
             "{WITHOUT_TLS}api = ['127.0.0.1:0']\nshards = 2\n[limits]\nsession_stanzas_per_second = 0\nroom_messages_per_second = 0\n\
              account_bytes_per_minute = 0\n"
         );
-        CONCLAVE.spawn_serve(self.root.path(), &settings, &variables(&command))
+        CONCLAVE.spawn_serve_with(self.root.path(), &settings, |command| self.disk.preload(command, &self.orders(taken)).unwrap())
     }
 }
 
@@ -63,9 +61,8 @@ fn done(words: &[&str], dir: &Path) {
 }
 
 pub fn is_full(node: &Serving) -> bool {
-    let status = CONCLAVE.run(&node.dir, &["cluster", "status", "--json"]);
-    assert!(!status.stdout.is_empty(), "{status:?} {}", node.said());
-    status.stdout.contains("\"disk_full\"")
+    let status = node.admin().status().unwrap_or_else(|why| panic!("{why} {}", node.said()));
+    status.to_string().contains("\"disk_full\"")
 }
 
 fn enter(node: &Serving) -> RawClient {

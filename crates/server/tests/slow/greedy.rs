@@ -2,16 +2,14 @@
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::SocketAddr;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use Greed::*;
-use conclave_testkit::{Dev, within};
-use serde_json::Value;
+use conclave_testkit::Dev;
 
-use crate::common::{CONCLAVE, LIMIT, RawClient};
+use crate::common::{CONCLAVE, RawClient};
 
 const SHORT_SECONDS: u64 = 12;
 const SHORT_MIB_MAX: u64 = 512;
@@ -175,9 +173,6 @@ fn prepare_rooms(node: SocketAddr, open_rooms: usize) {
     admin.say("history", "full");
 }
 
-/// The greedy account takes all of a small machine, on which counts of rooms would then time out.
-static MACHINE: Mutex<()> = Mutex::new(());
-
 /// Ends the greedy sessions, also if a check fails.
 struct Stop<'a>(&'a AtomicBool);
 
@@ -189,7 +184,6 @@ impl Drop for Stop<'_> {
 
 #[test]
 fn an_account_that_sends_all_that_its_limits_allow_fills_no_node_and_silences_nobody() {
-    let _turn = MACHINE.lock();
     let seconds = std::env::var("CONCLAVE_GREEDY_SECONDS").map_or(SHORT_SECONDS, |seconds| seconds.parse().unwrap());
     let mib_max = if seconds > SHORT_SECONDS { LONG_MIB_MAX } else { SHORT_MIB_MAX };
     let dev = CONCLAVE.dev(&["--nodes", "3", "--limits"]);
@@ -228,14 +222,7 @@ fn an_account_that_sends_all_that_its_limits_allow_fills_no_node_and_silences_no
 #[test]
 fn bursts_at_five_nodes_exceed_no_limit_on_rooms() {
     const ROOMS_MAX: usize = 30;
-    let _turn = MACHINE.lock();
     let dev = CONCLAVE.dev(&["--nodes", "5"]);
-    // A new cluster moves most homes, and the creations of a home that is being replaced may exceed a limit.
-    within(3 * LIMIT, "homes on their preferred nodes", || {
-        let is_settled = |group: &Value| group["preferred"].is_null() || group["preferred"] == group["leader"];
-        let status = dev.status(1).filter(|status| status["moves_pending"] == 0)?;
-        status["groups"].as_array()?.iter().all(is_settled).then_some(())
-    });
     let mut stayers = Vec::new();
     for (user, setting, value) in [("user", "rooms_per_account_max", ROOMS_MAX), ("user2", "rooms_max", ROOMS_MAX + 10)] {
         // The command returns when the node at which it runs knows the value.

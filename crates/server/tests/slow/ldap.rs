@@ -1,10 +1,11 @@
 //! Logins against OpenLDAP, as Debian's package `slapd` installs it.
 
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::process::Command;
 
 use conclave_testkit::authority::{Authority, Issued};
-use conclave_testkit::{Execute, KillOnDrop, send_signal, within};
+use conclave_testkit::loopback::localhost_address;
+use conclave_testkit::{Execute, KillOnDrop, await_set_up, send_signal};
 use rustix::process::Signal;
 
 use crate::common::outside::{LATER, REFUSED, Site};
@@ -54,7 +55,7 @@ impl Slapd {
         for (name, content) in [("slapd.conf", CONFIGURATION), ("people.ldif", &entries), ("password", PASSWORD)] {
             std::fs::write(dir.path().join(name), content).unwrap();
         }
-        let ports = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap()).map(|free| free.local_addr().unwrap().port());
+        let ports = [(); 2].map(|()| localhost_address().port());
         let mut slapd = Slapd { process: None, ports, dir };
         slapd.run_with_new_entries();
         slapd
@@ -72,7 +73,7 @@ impl Slapd {
         command("slapadd").args(["-l", "people.ldif"]).execute().success();
         let urls = format!("ldap://127.0.0.1:{} ldaps://127.0.0.1:{}", self.ports[0], self.ports[1]);
         self.process = Some(KillOnDrop(command("slapd").args(["-d", "0", "-h", &urls]).spawn().unwrap()));
-        within(LIMIT, "slapd listens", || TcpStream::connect(("127.0.0.1", self.ports[1])).ok());
+        await_set_up(LIMIT, "slapd listens", || TcpStream::connect(("127.0.0.1", self.ports[1])).ok());
     }
 
     fn site(&self, scheme: &str) -> Site {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
-use conclave_testkit::{STEP_LIMIT, is_gone, net, poll, send_signal, within};
+use conclave_testkit::{STEP_LIMIT, await_set_up, is_gone, net, poll, send_signal, within};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -99,7 +99,7 @@ impl LiveChat {
         command.stdout(output.try_clone().unwrap()).stderr(output).process_group(0);
         let mut process = ProcessGroup(command.spawn().unwrap());
 
-        let address = within(START_LIMIT, "the address of the live chat", || {
+        let address = await_set_up(START_LIMIT, "the address of the live chat", || {
             let has_exited = process.0.try_wait().unwrap().is_some();
             let printed = fs::read_to_string(&log).unwrap();
             assert!(!has_exited, "{printed}");
@@ -110,14 +110,8 @@ impl LiveChat {
 
     /// Waits until the room's home is the node that balancing prefers, so that it stays there.
     fn settled_home(&self) -> usize {
-        let room = self.ask(1, &["room", "show", "live"]);
-        within(START_LIMIT, "the room's preferred home", || {
-            let printed = CONCLAVE.run(&self.path("node1"), &["cluster", "status", "--json"]).stdout;
-            let status: Value = serde_json::from_str(&printed).ok()?;
-            let group = status["groups"].as_array()?.iter().find(|group| group["shard"] == room["shard"])?;
-            let leader = group["leader"].as_u64()?;
-            (group["preferred"] == leader).then_some(leader as usize)
-        })
+        CONCLAVE.admin(&self.path("node1")).await_balanced();
+        self.ask(1, &["room", "show", "live"])["home"].as_u64().unwrap() as usize
     }
 
     fn viewer(&self, name: &str, node: usize) -> Chromium {

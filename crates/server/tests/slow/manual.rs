@@ -9,7 +9,6 @@ mod content;
 mod damage;
 mod disk_space;
 mod hung_disk;
-mod machine;
 mod membership;
 mod outages;
 pub mod page;

@@ -11,7 +11,7 @@ use tungstenite::{ClientRequestBuilder, Message};
 
 use self::client::{CLIENT_IP, Occupant, connect, login_steps, secure, start_tls};
 use self::proxy::Proxy;
-use crate::common::{CONCLAVE, HEADER};
+use crate::common::{CONCLAVE, FEW_SHARDS, HEADER};
 
 const NODES: usize = 3;
 
@@ -59,7 +59,7 @@ fn nginx_names_its_clients_and_takes_them_through_a_drain_and_a_crash() {
 
 fn cluster() -> Dev {
     let settings = [("CONCLAVE_PROXY_PROTOCOL_FROM", "127.0.0.1"), ("CONCLAVE_LOG", "info")];
-    CONCLAVE.dev_in(tempfile::tempdir().unwrap(), &["--nodes", &NODES.to_string()], &settings)
+    CONCLAVE.dev_in(tempfile::tempdir().unwrap(), &["--nodes", &NODES.to_string()], &[FEW_SHARDS, &settings].concat())
 }
 
 /// Gives a wrong password at each port, because a node logs the address of a failed login.

@@ -90,7 +90,9 @@ fn what_released_versions_have_stored_still_opens() {
             let dir = tempfile::tempdir().unwrap();
             if path.is_dir() {
                 fs::rename(&path, dir.path()).unwrap();
-                let server = DevServer::start_in(dir, name.rsplit_once("nodes").unwrap().1.parse().unwrap(), &[]);
+                // The data must be served from the first moment on.
+                let nodes = name.rsplit_once("nodes").unwrap().1;
+                let server = DevServer::of(CONCLAVE.unbalanced_dev_in(dir, &["--nodes", nodes], &[]));
                 check(server.c2s, server.web(1), &server.dev.node_dir(1), false);
                 opened += 1;
             } else {

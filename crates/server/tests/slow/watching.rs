@@ -28,12 +28,7 @@ fn status(server: &DevServer, is_so: impl Fn(&Value) -> bool) -> Value {
 #[test]
 fn the_death_of_a_node_is_told_once_by_each_new_home() {
     let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[]);
-    // Homes still move at first, and `/can-stop` refuses during a handover. In the end, each node has some.
-    let is_in_place = |group: &Value| group["preferred"].is_null() || group["leader"] == group["preferred"];
-    let whole = status(&server, |status| {
-        let all_may_stop = status["may_stop"].as_array().is_some_and(|nodes| nodes.len() == 3);
-        all_may_stop && status["groups"].as_array().unwrap().iter().all(is_in_place)
-    });
+    let whole = status(&server, |status| status["may_stop"].as_array().is_some_and(|nodes| nodes.len() == 3));
     assert_eq!(whole["health"], "healthy", "{whole}");
     assert!(whole["nodes"].as_array().unwrap().iter().all(|node| node["figures"]["disk_free"].is_u64()), "{whole}");
     assert_eq!(asked(&server, "/can-stop"), ("HTTP/1.1 200 OK".to_owned(), "node 2 can be stopped\n".to_owned()));

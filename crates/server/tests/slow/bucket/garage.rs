@@ -5,8 +5,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 
-use conclave_node::loopback::{free_port, own_host};
-use conclave_testkit::{Execute, STEP_LIMIT, within};
+use conclave_testkit::loopback::own_address;
+use conclave_testkit::{Execute, STEP_LIMIT, await_set_up, within};
 
 const PACKAGE: &str = "garage=2.2.0";
 
@@ -20,7 +20,7 @@ pub struct Garage {
 impl Garage {
     pub fn start() -> Garage {
         let dir = tempfile::tempdir().unwrap();
-        let [rpc, s3] = [(); 2].map(|()| free_port(own_host()).unwrap()).map(|held| held.local_addr().unwrap());
+        let [rpc, s3] = [(); 2].map(|()| own_address());
         let (id, secret) = (format!("GK{}", "1".repeat(24)), "2".repeat(64));
         let settings = format!(
             "metadata_dir = 'meta'\ndata_dir = 'data'\ndb_engine = 'sqlite'\nreplication_factor = 1\nrpc_bind_addr = '{rpc}'\n\
@@ -29,7 +29,7 @@ impl Garage {
         fs::write(dir.path().join("garage.toml"), settings).unwrap();
         fs::write(dir.path().join("keys"), format!("{id} {secret}\n")).unwrap();
         let garage = Garage { process: command(dir.path(), "server").spawn().unwrap(), dir, s3 };
-        within(STEP_LIMIT, "the S3 server", || TcpStream::connect(s3).ok());
+        await_set_up(STEP_LIMIT, "the S3 server", || TcpStream::connect(s3).ok());
         garage.run(&format!("layout assign --zone here --capacity 1G {}", &garage.run("node id --quiet")[..16]));
         garage.run("layout apply --version 1");
         garage.run("bucket create files");
@@ -59,7 +59,7 @@ impl Garage {
 
     pub fn start_again(&mut self) {
         self.process = command(self.dir.path(), "server").spawn().unwrap();
-        within(STEP_LIMIT, "the S3 server", || TcpStream::connect(self.s3).ok());
+        await_set_up(STEP_LIMIT, "the S3 server", || TcpStream::connect(self.s3).ok());
     }
 
     fn run(&self, words: &str) -> String {

@@ -16,51 +16,51 @@ const SET_PASSWORD: &str = "export CONCLAVE_PASSWORD=password\n";
 
 pub fn add(site: &mut Site, section: &Section) {
     let script = section.script("user add").with("romeo", "mercutio");
-    site.run(0, &format!("{SET_PASSWORD}{}", &*script));
-    site.machines[0].node().bind("mercutio", "desk");
+    site.run(1, &format!("{SET_PASSWORD}{}", &*script));
+    site.cluster.node(1).bind("mercutio", "desk");
 }
 
 pub fn invite(site: &mut Site, section: &Section) {
-    let printed = site.run(0, &section.script("user invite").with("juliet", "rosaline"));
+    let printed = site.run(1, &section.script("user invite").with("juliet", "rosaline"));
     follow_last_link(site, &printed, "first password");
 }
 
 pub fn reset(site: &mut Site, section: &Section) {
-    let printed = site.run(0, &section.script("user reset").with("juliet", "rosaline"));
+    let printed = site.run(1, &section.script("user reset").with("juliet", "rosaline"));
     follow_last_link(site, &printed, "second password");
 }
 
 fn follow_last_link(site: &mut Site, printed: &str, password: &str) {
     let link = printed.lines().rfind(|line| line.contains("/join#")).unwrap();
-    let c2s = site.machines[0].node().status().addresses.c2s[0];
+    let c2s = site.cluster.node(1).status().addresses.c2s[0];
     use_link(RawClient::after(c2s, 1, "nobody", "unbound"), link, "rosaline", password);
     RawClient::logging_in(c2s, 4, &FullJid::parse("rosaline@localhost/desk").unwrap(), password);
 }
 
 pub fn suspend(site: &mut Site, section: &Section) {
-    let printed = site.run(0, &section.script("user suspend").with("romeo", "mercutio"));
+    let printed = site.run(1, &section.script("user suspend").with("romeo", "mercutio"));
     assert!(printed.contains("\"suspended\": true"), "{printed}");
 }
 
 pub fn delete(site: &mut Site, section: &Section) {
-    let mut client = site.machines[0].node().bind("mercutio", "phone");
+    let mut client = site.cluster.node(1).bind("mercutio", "phone");
     let script = section.script("user passwd").with("NAME", "mercutio");
-    site.run(0, &format!("{SET_PASSWORD}{}", &*script));
+    site.run(1, &format!("{SET_PASSWORD}{}", &*script));
 
-    site.run(0, &section.script("session end").with("JID", "mercutio@localhost"));
+    site.run(1, &section.script("session end").with("JID", "mercutio@localhost"));
     client.until("</stream:stream>");
 
-    site.run(0, &section.script("user del").with("NAME", "mercutio"));
-    assert!(!site.run(0, "conclave user list").contains("mercutio"));
+    site.run(1, &section.script("user del").with("NAME", "mercutio"));
+    assert!(!site.run(1, "conclave user list").contains("mercutio"));
 }
 
 pub fn import(site: &mut Site, section: &Section) {
-    let machine = site.non_voters(META).pop().unwrap_or(0);
+    let machine = site.non_voters(META).pop().unwrap_or(1);
     let table = section.examples[0].replace("example.org", "localhost");
-    fs::write(site.machines[machine].home.join("staff.csv"), &table).unwrap();
+    fs::write(site.cluster[machine].home.join("staff.csv"), &table).unwrap();
     site.run(machine, &section.script("user import"));
 
-    let c2s = site.machines[machine].node().status().addresses.c2s[0];
+    let c2s = site.cluster.node(machine).status().addresses.c2s[0];
     for row in table.lines().skip(1) {
         let (name, password) = row.split_once(',').unwrap();
         let jid = FullJid::parse(&format!("{}@localhost/desk", name.trim_end_matches("@localhost"))).unwrap();
@@ -69,19 +69,19 @@ pub fn import(site: &mut Site, section: &Section) {
 }
 
 pub fn close_direct_messages(site: &mut Site, section: &Section) {
-    site.run(0, &section.script("direct_messages"));
+    site.run(1, &section.script("direct_messages"));
     let message = "<message type='chat' to='user2@localhost'><body>Call me</body></message>";
-    site.machines[0].node().bind("user", "direct").ask(message, "<not-allowed");
+    site.cluster.node(1).bind("user", "direct").ask(message, "<not-allowed");
 
-    site.run(0, "conclave settings set direct_messages true\nconclave settings set room_creation anyone");
+    site.run(1, "conclave settings set direct_messages true\nconclave settings set room_creation anyone");
 }
 
 /// Exports an account at a node that has no replica of it.
 pub fn export(site: &mut Site, section: &Section) {
-    let machine = site.non_voters(Some(user_shard())).pop().unwrap_or(0);
+    let machine = site.non_voters(Some(user_shard())).pop().unwrap_or(1);
     site.run(machine, &section.script("user export").with("romeo", "user"));
 
-    let path = site.machines[machine].home.join("user.xml");
+    let path = site.cluster[machine].home.join("user.xml");
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
 
     let document = fs::read_to_string(path).unwrap();

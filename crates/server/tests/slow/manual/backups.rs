@@ -7,10 +7,10 @@ use super::site::{META, Site};
 use super::{PAGES, outages};
 
 /// The seed on which a new cluster begins.
-const FIRST: usize = 0;
+const FIRST: usize = 1;
 
 pub fn create(site: &mut Site, section: &Section) {
-    let machine = site.non_voters(META).pop().unwrap_or(0);
+    let machine = site.non_voters(META).pop().unwrap_or(1);
     site.run(machine, &section.script("backup check"));
 
     let elsewhere =
@@ -18,7 +18,7 @@ pub fn create(site: &mut Site, section: &Section) {
     site.run(machine, &elsewhere);
     site.run(machine, "conclave backup check conclave.backup");
 
-    assert!(site.machines[machine].home.join("timer").exists());
+    assert!(site.cluster[machine].home.join("timer").exists());
     site.run(machine, &timer_job());
     let checked = site.run(machine, "conclave backup check daily/*.backup");
     assert!(checked.contains("1 of 1"), "the daily backup lacks the file: {checked}");
@@ -71,17 +71,17 @@ pub fn restore(site: &mut Site, section: &Section) {
 /// Loses all disks, and restores `conclave.backup`.
 fn replace_cluster(site: &mut Site, section: &Section) {
     let old = site.status().cluster;
-    for machine in &mut site.machines {
-        machine.lose_disk();
+    for machine in site.cluster.all() {
+        site.cluster[machine].lose_disk();
     }
 
     restore_first(site, section, "conclave.backup");
-    site.start(site.all());
+    site.cluster.start_unbalanced(site.cluster.all());
     assert_ne!(site.status().cluster, old);
 }
 
 fn restore_first(site: &mut Site, section: &Section, file: &str) {
-    let peer = site.machines[FIRST].addresses.peer;
+    let peer = site.cluster[FIRST].peer;
     site.run(FIRST, &section.script("backup restore").with("10.0.0.1:7400", peer).with("conclave.backup", file));
 }
 
@@ -90,20 +90,20 @@ pub fn salvage(site: &mut Site, section: &Section) {
     // Salvage may lose what only the lost disks had.
     site.check_replicas();
     for machine in outages::crash_two(site) {
-        site.machines[machine].lose_disk();
+        site.cluster[machine].lose_disk();
     }
-    let survivors = site.running();
+    let survivors = site.cluster.running();
     let status = site.attempt(survivors[0], &section.script("cluster status"));
     assert!(!status.status.success() && status.stdout.contains("backup salvage"), "{status:?}");
 
-    site.stop_all();
-    let mounts = site.machines[FIRST].home.join("mnt");
+    site.cluster.stop(site.cluster.running());
+    let mounts = site.cluster[FIRST].home.join("mnt");
     fs::create_dir(&mounts).unwrap();
     for machine in survivors {
-        fs::rename(site.machines[machine].data(), mounts.join(format!("node{machine}"))).unwrap();
+        fs::rename(&site.cluster[machine].data, mounts.join(format!("node{machine}"))).unwrap();
     }
 
     site.run(FIRST, &section.script("backup salvage").with("/mnt/", "mnt/"));
     restore_first(site, &Section::find(&PAGES, "Restore a backup"), "salvaged.backup");
-    site.start(site.all());
+    site.cluster.start_unbalanced(site.cluster.all());
 }

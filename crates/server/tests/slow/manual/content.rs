@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use conclave_cluster::ShardMap;
+use conclave_testkit::Machine;
 use conclave_xmpp::BareJid;
 
-use super::machine::Machine;
 use super::site::{SHARDS, Site, eventually};
 use crate::common::account::{ARCHIVE, STORED, furnish, large_text, request};
 use crate::common::files::{Slot, bytes, on_disk, web};
@@ -56,27 +56,27 @@ pub fn archive(client: &mut RawClient, shard: u16) -> Result<Vec<String>, String
 
 impl Site {
     pub fn client(&self, machine: usize) -> RawClient {
-        let node = self.machines[machine].node();
+        let node = self.cluster.node(machine);
         node.await_said("listening for clients on ");
         node.bind("user", "manual")
     }
 
     /// Stores accounts with data of each kind, a direct message, a file, and in each shard a room with a ban and messages.
     pub fn fill(&mut self) {
-        let node = self.machines[0].node();
+        let node = self.cluster.node(1);
         let mut owner = furnish(node);
         owner.send(&format!("<message type='chat' to='user2@localhost'>{DIRECT_MESSAGE}</message>"));
         self.content.file = Some(owner.upload(web(node), &bytes(FILE_BYTES)));
 
         for room in (0..SHARDS).map(room) {
-            self.run(0, &format!("conclave room create {room} --owner user@localhost --affiliate user2@localhost=outcast"));
+            self.run(1, &format!("conclave room create {room} --owner user@localhost --affiliate user2@localhost=outcast"));
         }
         self.talk();
     }
 
     /// Adds a message to every room.
     pub fn talk(&mut self) {
-        let mut client = self.client(self.running()[0]);
+        let mut client = self.client(self.cluster.running()[0]);
         for shard in 0..SHARDS {
             client.enter(&room(shard), "Ada");
             self.say(&mut client, shard).unwrap();
@@ -101,7 +101,7 @@ impl Site {
 
     /// Reads everything. The nodes take turns from one check to the next, and all must serve the file.
     pub fn check_content(&self) {
-        let running = self.running();
+        let running = self.cluster.running();
         let turn = self.content.messages[&0].len();
         let mut client = self.client(running[turn % running.len()]);
         for shard in 0..SHARDS {
@@ -117,7 +117,7 @@ impl Site {
 
         let file = self.content.file.as_ref().unwrap();
         for machine in running {
-            let node = self.machines[machine].node();
+            let node = self.cluster.node(machine);
             node.await_said("listening for clients on ");
             file.get(web(node)).has(&bytes(FILE_BYTES));
         }
@@ -137,7 +137,7 @@ impl Site {
         for shard in 0..SHARDS {
             eventually(|| {
                 let mut whole = self.voters(Some(shard));
-                whole.retain(|machine| self.is_whole(&self.machines[*machine], shard));
+                whole.retain(|machine| self.is_whole(&self.cluster[*machine], shard));
                 if whole.len() == 3 { Ok(()) } else { Err(format!("shard {shard} is whole on the machines {whole:?}")) }
             });
         }
@@ -149,7 +149,7 @@ impl Site {
         let stored = String::from_utf8_lossy(&stored);
         let has_messages = self.content.messages[&shard].iter().all(|text| stored.contains(&format!("<body>{text}")));
 
-        let has_file = || on_disk(&machine.data()).iter().any(|path| fs::read(path).is_ok_and(|file| file == bytes(FILE_BYTES)));
+        let has_file = || on_disk(&machine.data).iter().any(|path| fs::read(path).is_ok_and(|file| file == bytes(FILE_BYTES)));
         has_messages && (shard != user_shard() || has_file())
     }
 }

@@ -9,22 +9,22 @@ use super::site::{SHARDS, Site, eventually};
 
 const MIB: u64 = 1024 * 1024;
 
-/// The machine whose disk fills up. The clients use machine 0.
-const FULL: usize = 1;
+/// The machine whose disk fills up. The clients use machine 1.
+const FULL: usize = 2;
 
 /// Lets another program take all but half of the reserve.
 fn fill_volume(site: &mut Site) {
     let disk = site.faulty_disk(FULL);
 
     let size = 1024 * MIB;
-    let taken = size - bytes_below(&site.machines[FULL].data()) - 50 * MIB;
+    let taken = size - bytes_below(&site.cluster[FULL].data) - 50 * MIB;
     disk.order(&Orders { volume: Some(LimitedVolume { size, taken }), ..Orders::default() }).unwrap();
     site.await_alarm("disk_full", 1);
 }
 
 /// Waits until the rooms of the `refusing` shards answer messages with `wait`, and all others accept them.
 fn await_refusals(site: &mut Site, refusing: &[u16]) {
-    let mut client = site.client(0);
+    let mut client = site.client(1);
     for shard in 0..SHARDS {
         client.enter(&room(shard), "Ada");
         eventually(|| match site.say(&mut client, shard) {
@@ -41,29 +41,29 @@ pub fn fill(site: &mut Site, _: &Section) {
     await_refusals(site, &on_it);
     site.check_content();
 
-    site.machines[FULL].stop();
+    site.cluster.stop([FULL]);
     await_refusals(site, &[]);
-    site.start([FULL]);
+    site.cluster.start_unbalanced([FULL]);
 }
 
 /// The commands must work on the full node, and spare what is within their limits.
 pub fn free(site: &mut Site, section: &Section) {
-    site.run(0, "conclave room create attic");
+    site.run(1, "conclave room create attic");
     fill_volume(site);
 
     site.run(FULL, &section.script("conclave disk"));
     site.run(FULL, &section.script("room destroy").with("ROOM", "attic"));
     site.run(FULL, &section.script("archive_bytes_max").with("BYTES", 500 * MIB));
     site.run(FULL, &section.script("archive_days").with("DAYS", 7));
-    assert!(!site.run(0, "conclave room list").contains("attic"));
+    assert!(!site.run(1, "conclave room list").contains("attic"));
 
     // The volume grows, and the node does not restart.
-    site.machines[FULL].disk.as_ref().unwrap().order(&Orders::default()).unwrap();
+    site.faulty_disk(FULL).order(&Orders::default()).unwrap();
     await_refusals(site, &[]);
 }
 
 pub fn compact(site: &mut Site, section: &Section) {
-    site.machines[FULL].stop();
+    site.cluster.stop([FULL]);
     site.run(FULL, &section.script("--compact"));
-    site.start([FULL]);
+    site.cluster.start_unbalanced([FULL]);
 }

@@ -1,21 +1,20 @@
 //! A disk whose syncs do not return, in an idle cluster.
 
 use conclave_preload::Orders;
+use conclave_server::admin::cluster::ClusterStatus;
 use conclave_testkit::net;
 
 use super::page::Section;
 use super::site::{Site, eventually};
-use crate::common::CONCLAVE;
 
 pub fn hang(site: &mut Site, _: &Section) {
-    // The clients and commands use machine 0.
+    // The clients and commands use machine 1.
     let voters = site.voters(Some(0));
     let (needed, hung) = (voters[0], voters[1]);
     let disk = site.faulty_disk(hung);
 
     let (needed, hung) = (site.line(needed), site.line(hung));
-    let dir = site.machines[0].data();
-    let can_stop = |node: u32| CONCLAVE.run(&dir, &["cluster", "can-stop", &node.to_string()]);
+    let can_stop = |node: u32| site.cluster.run(1, &format!("cluster can-stop {node}"));
     let await_consent = |node| {
         eventually(|| match can_stop(node) {
             answer if answer.stdout.contains("can be stopped") => Ok(()),
@@ -32,7 +31,9 @@ pub fn hang(site: &mut Site, _: &Section) {
         if answer.stderr.contains("the disk stalls") { Ok(()) } else { Err(answer.stderr) }
     });
 
-    site.await_status(|status| status.groups.iter().all(|group| group.is_led() && group.leader != Some(hung.node)));
+    site.admin().await_status("leaders with sound disks", |status: &ClusterStatus| {
+        status.groups.iter().all(|group| group.is_led() && group.leader != Some(hung.node))
+    });
     eventually(|| {
         let answer = net::get(hung.http.as_ref().unwrap(), "/readyz", None);
         if answer.starts_with("HTTP/1.1 503") && answer.contains("disk") { Ok(()) } else { Err(answer) }

@@ -1,6 +1,6 @@
 //! Nodes that are down with intact disks, and the commands that show the state of a cluster.
 
-use conclave_server::admin::cluster::{ClusterHealth, GroupLine};
+use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus, GroupLine};
 
 use super::content::room;
 use super::page::Section;
@@ -8,7 +8,7 @@ use super::site::{META, SHARDS, Site, eventually};
 
 /// Runs the table of commands on a node that does not vote in meta, because any node must answer for the cluster.
 pub fn inspect(site: &mut Site, section: &Section) {
-    let machine = site.non_voters(META).pop().unwrap_or(0);
+    let machine = site.non_voters(META).pop().unwrap_or(1);
     for part in ["cluster wait", "cluster events", "settings list", "conclave disk", "conclave health"] {
         site.run(machine, &section.script(part));
     }
@@ -25,12 +25,12 @@ pub fn inspect(site: &mut Site, section: &Section) {
 
 pub fn one_node(site: &mut Site, _: &Section) {
     let voter = site.voters(META)[0];
-    site.machines[voter].crash();
-    site.await_status(|status| status.health == ClusterHealth::Degraded);
+    site.cluster.crash([voter]);
+    site.admin().await_status("a degraded cluster", |status: &ClusterStatus| status.health == ClusterHealth::Degraded);
     site.talk();
     site.check_content();
 
-    site.start([voter]);
+    site.cluster.start_unbalanced([voter]);
 }
 
 /// Crashes two voters of a shard, and returns them. Meta keeps its majority if the placement allows that.
@@ -54,43 +54,39 @@ fn crash(site: &mut Site, machines: &[usize]) {
         |group: &GroupLine| nodes.iter().filter(|node| group.voters.contains(node)).count() * 2 < group.voters.len();
     let expected: Vec<bool> = site.status().groups.iter().map(keeps_majority).collect();
 
-    for machine in machines {
-        site.machines[*machine].crash();
-    }
+    site.cluster.crash(machines.iter().copied());
 
-    let status = site.await_status(|status| status.groups.iter().map(GroupLine::is_led).eq(expected.iter().copied()));
+    let status = site.admin().await_status("leaders only with a majority", |status: &ClusterStatus| {
+        status.groups.iter().map(GroupLine::is_led).eq(expected.iter().copied())
+    });
     assert_eq!(status.health, ClusterHealth::Unavailable);
 
     for shard in status.groups.iter().filter(|group| group.is_led()).filter_map(|group| group.shard) {
-        let affiliations = site.run(site.running()[0], &format!("conclave room affiliations {}", room(shard)));
+        let affiliations = site.run(site.cluster.running()[0], &format!("conclave room affiliations {}", room(shard)));
         assert!(affiliations.contains("user2@localhost"), "{affiliations}");
     }
 }
 
 pub fn two_nodes(site: &mut Site, _: &Section) {
     let of_shard = crash_two(site);
-    site.start(of_shard);
+    site.cluster.start_unbalanced(of_shard);
     site.await_healthy();
 
     let mut of_meta = site.voters(META);
     of_meta.truncate(of_meta.len() / 2 + 1);
     crash(site, &of_meta);
-    site.start(of_meta);
+    site.cluster.start_unbalanced(of_meta);
 }
 
 /// All nodes crash. Those that return first are one short of meta's majority.
 pub fn all_nodes(site: &mut Site, section: &Section) {
     let mut voters = site.voters(META);
     let late = voters.split_off(voters.len() / 2);
-    for machine in &mut site.machines {
-        machine.crash();
-    }
-    for machine in site.all().filter(|machine| !late.contains(machine)) {
-        site.spawn(machine);
-    }
+    site.cluster.crash(site.cluster.all());
+    site.cluster.spawn(site.cluster.all().filter(|machine| !late.contains(machine)));
 
-    let missing = site.machines[late[0]].addresses.peer.to_string();
-    for machine in site.running() {
+    let missing = site.cluster[late[0]].peer.to_string();
+    for machine in site.cluster.running() {
         eventually(|| match site.attempt(machine, &section.script("cluster status")).outcome() {
             (false, said) if said.contains(&missing) => Ok(()),
             (_, said) => Err(said),
@@ -101,5 +97,5 @@ pub fn all_nodes(site: &mut Site, section: &Section) {
         });
     }
 
-    site.start(late);
+    site.cluster.start_unbalanced(late);
 }

@@ -3,7 +3,7 @@
 use std::fs;
 
 use conclave_cluster::meta::FEATURE_LEVEL;
-use conclave_server::admin::cluster::{GroupLine, NodeStands};
+use conclave_server::admin::cluster::NodeStands;
 
 use super::PAGES;
 use super::page::Section;
@@ -17,15 +17,9 @@ fn one_of_each_role(site: &Site) -> Vec<usize> {
     [site.voters(META).pop(), site.non_voters(META).pop()].into_iter().flatten().collect()
 }
 
-/// `can-stop` refuses during a handover, and homes move back to a node for some seconds after its start.
-fn await_balance(site: &Site) {
-    let is_in_place = |group: &GroupLine| group.is_led() && (group.shard == META || group.leader == group.preferred);
-    site.await_status(|status| status.groups.iter().all(is_in_place));
-}
-
 pub fn restart(site: &mut Site, section: &Section) {
     for machine in one_of_each_role(site) {
-        await_balance(site);
+        site.cluster.await_balanced();
         let before = site.line(machine);
         site.run(machine, &section.script("systemctl restart").with(" 2", format!(" {}", before.node)));
 
@@ -37,8 +31,8 @@ pub fn restart(site: &mut Site, section: &Section) {
 pub fn undrain(site: &mut Site, section: &Section) {
     for machine in one_of_each_role(site) {
         let node = site.line(machine).node;
-        site.run(0, &format!("conclave cluster drain {node} --when-safe --wait"));
-        site.run(0, &section.script("undrain").with("2", node));
+        site.run(1, &format!("conclave cluster drain {node} --when-safe --wait"));
+        site.run(1, &section.script("undrain").with("2", node));
         assert_eq!(site.line(machine).stands, NodeStands::Serving);
     }
 }
@@ -46,17 +40,17 @@ pub fn undrain(site: &mut Site, section: &Section) {
 /// Puts the package that `script` installs on the machine.
 fn download_package(site: &Site, machine: usize, script: &str) {
     let name = format!("{}.deb", between(script, "./", ".deb"));
-    fs::write(site.machines[machine].home.join(name), CONCLAVE.0).unwrap();
+    fs::write(site.cluster[machine].home.join(name), CONCLAVE.0).unwrap();
 }
 
 /// The machine on which the operator works during an upgrade.
 fn first_to_upgrade(site: &Site) -> usize {
-    site.non_voters(META).pop().unwrap_or(0)
+    site.non_voters(META).pop().unwrap_or(1)
 }
 
 pub fn upgrade_first_node(site: &mut Site, section: &Section) {
     let machine = first_to_upgrade(site);
-    await_balance(site);
+    site.cluster.await_balanced();
     site.run(machine, &Section::find(&PAGES, "Backups").script("backup check"));
     site.run(machine, &section.script("can-stop"));
 

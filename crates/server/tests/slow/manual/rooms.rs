@@ -4,7 +4,7 @@ use super::page::Section;
 use super::site::Site;
 use crate::common::{Reach, join};
 
-const MACHINE: usize = 0;
+const MACHINE: usize = 1;
 
 pub fn create(site: &mut Site, section: &Section) {
     let script = section.script("room create").with("romeo", "user").with("juliet", "user2").with("example.org", "localhost");
@@ -12,7 +12,7 @@ pub fn create(site: &mut Site, section: &Section) {
 }
 
 pub fn moderate(site: &mut Site, section: &Section) {
-    let mut occupant = site.machines[MACHINE].node().bind("user2", "manual");
+    let mut occupant = site.cluster.node(MACHINE).bind("user2", "manual");
     occupant.enter("garden", "Tybalt");
 
     let printed = site.run(MACHINE, &section.script("room kick").with("tybalt@example.org", "user2@localhost"));
@@ -22,7 +22,7 @@ pub fn moderate(site: &mut Site, section: &Section) {
 }
 
 pub fn post(site: &mut Site, section: &Section) {
-    let mut owner = site.machines[MACHINE].node().bind("user", "posts");
+    let mut owner = site.cluster.node(MACHINE).bind("user", "posts");
     owner.enter("garden", "Romeo");
 
     site.run(MACHINE, &section.script("room say").with("juliet@example.org", "user2@localhost"));

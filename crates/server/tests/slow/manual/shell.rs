@@ -5,10 +5,10 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use conclave_testkit::{Finished, poll};
+use conclave_testkit::{CLUSTER_LIMIT, Finished, poll};
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use super::site::{LIMIT, Site};
+use super::site::Site;
 
 const STAND_INS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/slow/manual/bin");
 
@@ -39,7 +39,7 @@ impl Site {
         assert!(!has_absolute_path, "replace the path outside the test's directory in: {script}");
         println!("machine{machine}$ {}", script.trim_end());
 
-        let home = &self.machines[machine].home;
+        let home = &self.cluster[machine].home;
         let output = tempfile::tempdir_in(home).unwrap();
         let create = |name| File::create(output.path().join(name)).unwrap();
         let read = |name| fs::read_to_string(output.path().join(name)).unwrap();
@@ -47,11 +47,11 @@ impl Site {
         let mut command = Command::new("sh");
         command.args(["-ec", &script]).current_dir(home).process_group(0);
         command.env("PATH", format!("{STAND_INS}:{}", std::env::var("PATH").unwrap()));
-        command.env("SITE", self.root.path()).env("MACHINE", home);
+        command.env("SITE", self.cluster.root()).env("MACHINE", home);
         command.stdin(Stdio::null()).stdout(create("stdout")).stderr(create("stderr"));
         let mut shell = Shell(command.spawn().unwrap());
 
-        let status = poll(LIMIT, Duration::from_millis(20), || {
+        let status = poll(CLUSTER_LIMIT, Duration::from_millis(20), || {
             self.answer_systemctl();
             shell.0.try_wait().unwrap().ok_or_else(|| read("stdout") + read("stderr").as_str())
         });
@@ -62,16 +62,16 @@ impl Site {
     }
 
     fn answer_systemctl(&mut self) {
-        for machine in self.all() {
-            let request = self.machines[machine].home.join("systemctl");
+        for machine in self.cluster.all() {
+            let request = self.cluster[machine].home.join("systemctl");
             let Ok(arguments) = fs::read_to_string(&request) else { continue };
 
             match arguments.as_str() {
                 "restart conclave" => {
-                    self.machines[machine].stop();
-                    self.spawn(machine);
+                    self.cluster.stop([machine]);
+                    self.cluster.spawn([machine]);
                     // Like systemd, do not wait until the node serves.
-                    self.machines[machine].node().await_said("listening for other nodes");
+                    self.cluster.node(machine).await_said("listening for other nodes");
                 }
                 "enable --now conclave-backup.timer" => fs::write(request.with_file_name("timer"), "").unwrap(),
                 _ => panic!("the test cannot stand in for `systemctl {arguments}`"),

@@ -1,17 +1,17 @@
-//! The machines of one cluster. Procedures name a machine by its index, which stays when its node gets another number.
+//! The cluster of the procedures. They name a machine by its number, which stays when its node gets another one.
 
-use std::ops::Range;
+use std::collections::BTreeMap;
+use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::Duration;
 
-use conclave_preload::Disk;
+use conclave_preload::{Clock, Disk, Orders};
 use conclave_server::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
-use conclave_testkit::poll;
-use rustix::process::Signal;
+use conclave_testkit::{Admin, CLUSTER_LIMIT, Cluster, Machine, Program, poll};
 
 use super::content::Content;
-use super::machine::Machine;
 use crate::common::CONCLAVE;
+use crate::faulty_disk;
 
 /// Few, for speed, but enough that five nodes hold different sets of replicas.
 pub const SHARDS: u16 = 4;
@@ -19,26 +19,21 @@ pub const SHARDS: u16 = 4;
 /// The status lists meta as the group without a shard.
 pub const META: Option<u16> = None;
 
-/// The timeout of a step. The longest is the minute for which a new disk waits.
-pub const LIMIT: Duration = Duration::from_secs(120);
-
-/// How much of each node's log a failed test prints.
-const LOG_LINES: usize = 25;
+/// Runs the program that is installed on the machine.
+const INSTALLED: Program = Program(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/slow/manual/bin/conclave"));
 
 /// Repeats `look` until it succeeds.
 #[track_caller]
 pub fn eventually<T>(look: impl FnMut() -> Result<T, String>) -> T {
-    poll(LIMIT, Duration::from_millis(250), look)
+    poll(CLUSTER_LIMIT, Duration::from_millis(250), look)
 }
 
 pub struct Site {
-    pub machines: Vec<Machine>,
-    /// The machines that `seeds` lists at the next start of a node.
-    pub seeds: Vec<usize>,
-    /// The cluster secret that a new machine gets.
-    pub secret: String,
+    pub cluster: Cluster,
     pub content: Content,
-    pub root: tempfile::TempDir,
+    /// By machine.
+    pub clocks: BTreeMap<usize, Clock>,
+    disks: BTreeMap<usize, Disk>,
 }
 
 impl Site {
@@ -46,111 +41,85 @@ impl Site {
         let nodes = std::env::var("MANUAL_NODES").map_or(nodes, |nodes| nodes.parse().unwrap_or(0));
         assert!(nodes >= 3, "MANUAL_NODES must be a number, at least 3");
 
-        let mut site = Site {
-            machines: Vec::new(),
-            seeds: vec![0, 1, 2],
-            secret: "0123456789abcdef".repeat(4),
-            content: Content::default(),
-            root: tempfile::tempdir().unwrap(),
-        };
+        // The log is short, so that new replicas must fetch the archives.
+        let settings = format!(
+            "initial_nodes = {nodes}\n\
+             shards = {SHARDS}\n\
+             http = ['127.0.0.1:0']\n\
+             websocket = ['127.0.0.1:0']\n\
+             files_url = 'http://localhost/files'\n\
+             limits.log_entries_kept = 0\n"
+        );
+        let cluster = Cluster::new(CONCLAVE, 0, &settings);
+        let mut site = Site { cluster, content: Content::default(), clocks: BTreeMap::new(), disks: BTreeMap::new() };
         for _ in 0..nodes {
             site.add_machine(program);
         }
 
-        site.start(site.all());
+        site.cluster.seeds = vec![1, 2, 3];
+        site.cluster.start(site.cluster.all());
         site.await_healthy();
         site.fill();
         site
     }
 
+    /// Adds a machine with its own clock, and installs `program` on it.
     pub fn add_machine(&mut self, program: &Path) -> usize {
-        let index = self.machines.len();
-        let home = self.root.path().join(format!("machine{index}"));
-        self.machines.push(Machine::new(home, program, &self.secret));
-        index
+        let number = self.cluster.add_machine();
+        let machine = &mut self.cluster[number];
+        link_host(machine);
+
+        let home = machine.home.clone();
+        symlink(program.canonicalize().unwrap(), home.join("program")).unwrap();
+        machine.program = INSTALLED;
+
+        let clock = Clock::new(&home.join("clock")).unwrap();
+        self.clocks.insert(number, clock.clone());
+        machine.on_start(move |command| clock.preload(command.env("MACHINE", &home)));
+        number
     }
 
-    pub fn all(&self) -> Range<usize> {
-        0..self.machines.len()
-    }
-
-    pub fn running(&self) -> Vec<usize> {
-        self.all().filter(|machine| self.machines[*machine].process.is_some()).collect()
-    }
-
-    /// Starts a node, and returns at once. It keeps a short log, so that new replicas must fetch the archives.
-    pub fn spawn(&mut self, machine: usize) {
-        let seeds: Vec<String> = self.seeds.iter().map(|seed| self.machines[*seed].addresses.enter.to_string()).collect();
-        let nodes = self.machines.len();
-        self.machines[machine].spawn(&format!(
-            "seeds = {seeds:?}\n\
-             initial_nodes = {nodes}\n\
-             shards = {SHARDS}\n\
-             http = ['127.0.0.1:0']\n\
-             websocket = ['127.0.0.1:0']\n\
-             files_url = 'http://localhost/files'\n\
-             [limits]\n\
-             log_entries_kept = 0\n"
-        ));
-    }
-
-    /// Starts nodes together, and waits until all running ones accept clients.
-    pub fn start(&mut self, machines: impl IntoIterator<Item = usize>) {
-        for machine in machines {
-            self.spawn(machine);
-        }
-        for machine in self.running() {
-            self.machines[machine].node().await_said("listening for clients on ");
-        }
+    pub fn change_address(&mut self, machine: usize) {
+        self.cluster[machine].change_address();
+        link_host(&self.cluster[machine]);
     }
 
     /// The disk of a machine, for orders. The first call restarts the node on it.
-    pub fn faulty_disk(&mut self, index: usize) -> Disk {
-        let machine = &mut self.machines[index];
-        let disk = Disk::new(&machine.data(), &machine.home.join("journal")).unwrap();
-        if machine.disk.replace(disk.clone()).is_none() {
-            machine.stop();
-            self.start([index]);
-        }
-        disk
+    pub fn faulty_disk(&mut self, machine: usize) -> Disk {
+        let restart = || {
+            self.cluster.stop([machine]);
+            let disk = faulty_disk::attach(&mut self.cluster[machine], Orders::default());
+            self.cluster.start_unbalanced([machine]);
+            disk
+        };
+        self.disks.entry(machine).or_insert_with(restart).clone()
     }
 
-    pub fn stop_all(&mut self) {
-        let nodes = Vec::from_iter(self.machines.iter_mut().filter_map(|machine| machine.process.take()));
-        for node in &nodes {
-            node.signal(Signal::TERM);
-        }
-        for mut node in nodes {
-            assert!(node.wait().success(), "{}", node.said());
-        }
+    /// At the first machine that runs.
+    pub fn admin(&self) -> Admin {
+        self.cluster.admin(self.cluster.running()[0])
     }
 
     pub fn status(&self) -> ClusterStatus {
-        self.await_status(|_| true)
-    }
-
-    #[track_caller]
-    pub fn await_status(&self, is_expected: impl Fn(&ClusterStatus) -> bool) -> ClusterStatus {
-        eventually(|| {
-            let answer = CONCLAVE.run(&self.machines[self.running()[0]].data(), &["cluster", "status", "--json"]);
-            serde_json::from_str(&answer.stdout).ok().filter(&is_expected).ok_or(answer.stdout + answer.stderr.as_str())
-        })
+        self.admin().await_status("a status", |_| true)
     }
 
     /// Waits until the cluster consists of the running nodes, and has no fault and no alarm.
     #[track_caller]
     pub fn await_healthy(&self) {
-        self.await_status(|status| {
+        self.admin().await_status("a healthy cluster", |status: &ClusterStatus| {
             let all_serve = status.nodes.iter().all(|line| line.stands == NodeStands::Serving);
-            let none_moves = status.moves_pending == 0 && status.groups.iter().all(|group| !group.is_moving());
-            status.reasons.is_empty() && status.nodes.len() == self.running().len() && all_serve && none_moves
+            status.reasons.is_empty()
+                && status.nodes.len() == self.cluster.running().len()
+                && all_serve
+                && status.are_replicas_placed()
         });
     }
 
     /// Waits until exactly this many nodes have the alarm.
     #[track_caller]
     pub fn await_alarm(&self, alarm: &str, nodes: usize) {
-        self.await_status(|status| {
+        self.admin().await_status(&format!("{alarm} at {nodes} nodes"), |status: &ClusterStatus| {
             let figures = status.nodes.iter().filter_map(|line| line.figures.as_ref());
             figures.filter(|figures| figures.alarms.contains_key(alarm)).count() == nodes
         });
@@ -158,7 +127,7 @@ impl Site {
 
     /// What the status says of the newest node at the machine's address.
     pub fn line(&self, machine: usize) -> NodeLine {
-        let peer = self.machines[machine].addresses.peer.to_string();
+        let peer = self.cluster[machine].peer.to_string();
         self.status().nodes.into_iter().rfind(|line| line.peer == peer).unwrap()
     }
 
@@ -168,27 +137,17 @@ impl Site {
         let group = status.groups.iter().find(|group| group.shard == shard).unwrap();
         let voters = status.nodes.iter().filter(|line| group.voters.contains(&line.node));
         let peers: Vec<&String> = voters.map(|line| &line.peer).collect();
-        self.all().filter(|machine| peers.contains(&&self.machines[*machine].addresses.peer.to_string())).collect()
+        self.cluster.all().filter(|machine| peers.contains(&&self.cluster[*machine].peer.to_string())).collect()
     }
 
     /// The running machines that do not vote in the group. A cluster of three has none.
     pub fn non_voters(&self, shard: Option<u16>) -> Vec<usize> {
         let voters = self.voters(shard);
-        self.running().into_iter().filter(|machine| !voters.contains(machine)).collect()
+        self.cluster.running().into_iter().filter(|machine| !voters.contains(machine)).collect()
     }
 }
 
-impl Drop for Site {
-    fn drop(&mut self) {
-        if !std::thread::panicking() {
-            return;
-        }
-
-        for Machine { home, addresses, .. } in &self.machines {
-            let log = std::fs::read_to_string(home.join("stderr")).unwrap_or_default();
-            let lines: Vec<&str> = log.lines().collect();
-            let last = &lines[lines.len().saturating_sub(LOG_LINES)..];
-            println!("--- {} at {}\n{}", home.display(), addresses.peer, last.join("\n"));
-        }
-    }
+/// A link with the name of the machine's address leads `ssh` and `scp` to its directory.
+fn link_host(machine: &Machine) {
+    symlink(&machine.home, machine.home.with_file_name(machine.peer.ip().to_string())).unwrap();
 }

@@ -1,13 +1,13 @@
 //! Runs a file of `deploy/proxy`, with its addresses on loopback and its paths in the directory of a `conclave dev`.
 
 use std::io::Write;
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::process::{Child, Command};
 
-use conclave_node::loopback::free_port;
-use conclave_testkit::{Dev, STEP_LIMIT, within};
+use conclave_testkit::loopback::localhost_address;
+use conclave_testkit::{Dev, STEP_LIMIT, await_set_up};
 use rustix::process::{Signal, geteuid};
 
 use super::NODES;
@@ -53,23 +53,21 @@ impl Proxy {
             config = config.replace(&format!(" {directory}"), " @DIR@");
         }
 
-        let reserved = [5222, 5223, 5281].map(|port| {
-            // Another test could get an ephemeral port before the proxy binds it.
-            let listener = free_port(Ipv4Addr::LOCALHOST).unwrap();
-            let free = listener.local_addr().unwrap().port();
+        let [c2s, c2s_tls, websocket] = [5222, 5223, 5281].map(|port| {
+            let address = localhost_address();
+            let free = address.port();
             config = config.replace(&format!("0.0.0.0:{port}"), &format!("127.0.0.1:{free}"));
             // A container may lack IPv6.
             config = config.replace(&format!("[::]:{port}"), &format!("127.0.0.2:{free}"));
-            listener
+            address
         });
         let file = dir.join("proxy.conf");
         std::fs::write(&file, config.replace("@DIR@", dir.to_str().unwrap())).unwrap();
 
-        let [c2s, c2s_tls, websocket] = reserved.map(|listener| listener.local_addr().unwrap());
         let started = Command::new(program).args(flags).arg(file).spawn();
         let process = started.expect("install haproxy, nginx and libnginx-mod-stream");
         let mut proxy = Proxy { process, dir, c2s, c2s_tls, websocket };
-        within(STEP_LIMIT, "the ports of the proxy", || {
+        await_set_up(STEP_LIMIT, "the ports of the proxy", || {
             assert_eq!(proxy.process.try_wait().unwrap(), None, "{program} has exited");
             [c2s, c2s_tls, websocket].into_iter().all(|address| TcpStream::connect(address).is_ok()).then_some(())
         });

@@ -2,13 +2,13 @@
 
 use std::fs;
 use std::io::Write;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use conclave_node::loopback::own_host;
-use conclave_testkit::{Execute, STEP_LIMIT, Serving, net, within};
+use conclave_testkit::loopback::own_address;
+use conclave_testkit::{Execute, STEP_LIMIT, Serving, await_set_up, net};
 
 use crate::chromium::ProcessGroup;
 use crate::common::{CONCLAVE, between};
@@ -21,7 +21,7 @@ const PORT_OFFSET: u16 = 2000;
 const DROPPED: [&str; 6] = ["log /dev", "stats ", "chroot ", "user ", "group ", "bind [::]"];
 
 pub struct Machine {
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
     pub root: PathBuf,
     pub node: Option<Serving>,
     haproxy: Option<ProcessGroup>,
@@ -30,7 +30,7 @@ pub struct Machine {
 impl Machine {
     pub fn new(root: PathBuf) -> Machine {
         fs::create_dir(&root).unwrap();
-        Machine { address: own_host(), root, node: None, haproxy: None }
+        Machine { address: own_address().ip(), root, node: None, haproxy: None }
     }
 
     pub fn public(&self, port: u16) -> SocketAddr {
@@ -65,7 +65,7 @@ impl Machine {
         fs::write(&file, config).unwrap();
         let process = Command::new("/usr/sbin/haproxy").args(["-db", "-f"]).arg(file).process_group(0).spawn();
         self.haproxy = Some(ProcessGroup(process.expect("install haproxy")));
-        within(STEP_LIMIT, "the ports of HAProxy", || TcpStream::connect(self.public(80)).ok());
+        await_set_up(STEP_LIMIT, "the ports of HAProxy", || TcpStream::connect(self.public(80)).ok());
     }
 
     /// Plays certbot on this machine, and a CA that asks at the address of `entrance`.
