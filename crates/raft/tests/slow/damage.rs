@@ -3,9 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
-use crate::cluster::{MapCluster, MapPlan, SMALL, within};
+use crate::cluster::{MapCluster, MapPlan, SMALL};
 use crate::record::{Append, AppendOutcome, MapClients, Observations};
 use conclave_preload::Orders;
 
@@ -14,9 +13,6 @@ const EXIT_DATA: i32 = 65;
 
 /// Commits before something is damaged.
 const BEFORE: u64 = 150;
-
-/// For a node to have what the others have.
-const CATCH_UP_LIMIT: Duration = Duration::from_secs(30);
 
 /// A cluster under load.
 fn loaded(arguments: &[&str]) -> (MapCluster, MapClients) {
@@ -85,7 +81,7 @@ fn a_deleted_state_comes_back_from_the_log() {
 #[test]
 fn a_deleted_state_comes_back_from_the_others() {
     let (mut cluster, clients) = loaded(SMALL);
-    await_purge(&cluster, 3);
+    cluster.await_log_purged(&[3]);
     cluster.kill(&[3]);
     fs::remove_dir_all(cluster.node(3).dir.join("state")).expect("the state is there");
     cluster.start_node(3);
@@ -95,7 +91,7 @@ fn a_deleted_state_comes_back_from_the_others() {
 #[test]
 fn a_damaged_state_is_set_aside() {
     let (mut cluster, clients) = loaded(SMALL);
-    await_purge(&cluster, 3);
+    cluster.await_log_purged(&[3]);
     cluster.kill(&[3]);
     let dir = cluster.node(3).dir.clone();
     let file = dir.join("state/db");
@@ -104,12 +100,6 @@ fn a_damaged_state_is_set_aside() {
     cluster.start_node(3);
     assert!(dir.join("state.damaged-1").is_dir(), "nothing was set aside");
     finish(&cluster, clients);
-}
-
-fn await_purge(cluster: &MapCluster, id: u64) {
-    for group in 1..=cluster.groups {
-        within(CATCH_UP_LIMIT, "the log is purged", || cluster.status_number(id, group, "purged"));
-    }
 }
 
 #[test]

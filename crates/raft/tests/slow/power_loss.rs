@@ -6,16 +6,13 @@
 
 use std::time::Duration;
 
-use crate::cluster::{MapCluster, MapPlan, SMALL, within};
+use crate::cluster::{MapCluster, MapPlan, SMALL};
 use crate::record::MapClients;
 use crate::rounds;
 use conclave_preload::{Dice, Orders};
 
 /// Commits between two losses: enough for several checkpoints of each group.
 const BETWEEN: u64 = 200;
-
-/// How long it may take until something is purged that is ready to be.
-const PURGE_LIMIT: Duration = Duration::from_secs(30);
 
 /// A cluster that is well answers far sooner.
 const SHORT_PATIENCE: Duration = Duration::from_secs(8);
@@ -33,7 +30,7 @@ fn of_all_nodes() {
         cluster.start_all();
         clients.await_each_group();
     }
-    await_purge(&cluster);
+    cluster.await_log_purged(&cluster.ids());
     cluster.finish(clients);
 }
 
@@ -48,23 +45,13 @@ fn of_one_node() {
         clients.await_each_group();
         cluster.start_node(victim);
     }
-    await_purge(&cluster);
+    cluster.await_log_purged(&cluster.ids());
     cluster.finish(clients);
 }
 
 /// Nothing unsynced stays in every other round, and something of it in the others.
 fn whim(dice: &mut Dice, round: u64) -> Option<u64> {
     (round % 2 == 1).then(|| dice.throw())
-}
-
-/// Every group on every node has thrown away a part of its log.
-fn await_purge(cluster: &MapCluster) {
-    for group in 1..=cluster.groups {
-        for id in cluster.ids() {
-            let what = format!("the log of group {group} on node {id} is purged");
-            within(PURGE_LIMIT, &what, || cluster.status_number(id, group, "purged"));
-        }
-    }
 }
 
 /// If the log were not synced, the tests above would see it.
@@ -91,7 +78,7 @@ fn lie(order: &str) -> String {
         cluster.start_all();
         let clients = MapClients::with_seed(&cluster, round);
         clients.await_commits(BETWEEN);
-        await_purge(&cluster);
+        cluster.await_log_purged(&cluster.ids());
         let record = clients.stop();
         cluster.lose_power(&all, None);
         all.iter().for_each(|id| cluster.node(*id).orders = Orders::default());

@@ -14,6 +14,8 @@ use std::time::Duration;
 
 use authority::TrialCa;
 use conclave_raft::{Identity, NodeId};
+use conclave_testkit::loopback::Loopback;
+use conclave_testkit::{STEP_LIMIT, await_set_up};
 use tempfile::TempDir;
 use wires::Wires;
 
@@ -64,6 +66,7 @@ pub struct MapCluster {
     arguments: Vec<String>,
     forgetful: bool,
     wires: Option<Wires>,
+    host: Loopback,
     // After the nodes: it goes when they are gone.
     root: TempDir,
 }
@@ -77,8 +80,8 @@ impl MapCluster {
             cluster.create_group(group, &(1..=plan.nodes).collect::<Vec<_>>());
         }
         for group in 1..=plan.groups {
-            cluster.leader(group);
             cluster.await_membership(group);
+            cluster.leader(group);
         }
         cluster
     }
@@ -88,7 +91,17 @@ impl MapCluster {
     fn await_membership(&self, group: u32) {
         for id in self.ids() {
             let what = format!("node {id} knows the voters of group {group}");
-            until(self.patience, &what, || !self.status(id, group, "voters").is_empty());
+            await_set_up(self.patience, &what, || (!self.status(id, group, "voters").is_empty()).then_some(()));
+        }
+    }
+
+    /// Precondition: these nodes have purged a part of each group's log.
+    pub fn await_log_purged(&self, ids: &[u64]) {
+        for group in 1..=self.groups {
+            for id in ids {
+                let what = format!("a purge of the log of group {group} on node {id}");
+                await_set_up(STEP_LIMIT, &what, || self.status_number(*id, group, "purged"));
+            }
         }
     }
 
@@ -117,6 +130,7 @@ impl MapCluster {
             arguments: plan.arguments.iter().map(|&argument| argument.to_owned()).collect(),
             forgetful: plan.forgetful,
             wires: None,
+            host: Loopback::claim(),
             root,
         };
         (1..=plan.nodes).for_each(|id| cluster.add_node(id));
@@ -129,7 +143,7 @@ impl MapCluster {
     /// One more node, with an empty directory; not started.
     pub fn add_node(&mut self, id: u64) {
         let identity = self.authority.identity(CLUSTER, NodeId(id));
-        let node = MapNode::new(identity, self.root.path(), self.arguments.clone(), self.forgetful);
+        let node = MapNode::new(identity, self.root.path(), &mut self.host, self.arguments.clone(), self.forgetful);
         self.nodes.insert(id, node);
     }
 

@@ -2,13 +2,14 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::{BufRead as _, BufReader};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
 
+use conclave_testkit::SET_UP_TIMED_OUT;
+use conclave_testkit::loopback::Loopback;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::waiting::{seen_within, within};
@@ -51,7 +52,7 @@ pub struct MapNode {
 }
 
 impl MapNode {
-    pub fn new(identity: Identity, root: &Path, mut arguments: Vec<String>, forgetful: bool) -> Self {
+    pub fn new(identity: Identity, root: &Path, host: &mut Loopback, mut arguments: Vec<String>, forgetful: bool) -> Self {
         let id = identity.node.0;
         let place = root.join(format!("node-{id}"));
         fs::create_dir_all(&place).expect("a place for the node");
@@ -64,14 +65,13 @@ impl MapNode {
             fs::write(&file, pem).expect("a PEM file");
             arguments.extend([format!("--{option}"), file.display().to_string()]);
         }
-        let (peer_address, control_address, orders) = (free_address(), free_address(), Orders::default());
         Self {
             id,
             dir,
-            peer_address,
-            control_address,
+            peer_address: host.free_address(),
+            control_address: host.free_address(),
             disk,
-            orders,
+            orders: Orders::default(),
             arguments,
             errors,
             errors_start: 0,
@@ -100,7 +100,9 @@ impl MapNode {
         match receiver.recv_timeout(READY_LIMIT) {
             Ok(line) => assert_eq!(line, "ready", "node {}", self.id),
             Err(mpsc::RecvTimeoutError::Disconnected) => return Err(self.ended()),
-            Err(mpsc::RecvTimeoutError::Timeout) => panic!("node {} was not ready within {READY_LIMIT:?}", self.id),
+            Err(mpsc::RecvTimeoutError::Timeout) => {
+                panic!("{SET_UP_TIMED_OUT}: node {} was not ready within {READY_LIMIT:?}", self.id)
+            }
         }
         Ok(())
     }
@@ -194,21 +196,4 @@ impl Drop for MapNode {
     fn drop(&mut self) {
         self.kill();
     }
-}
-
-/// A port that is free now, and likely to stay so: below those that the system gives to connections, so that a node finds it again after a restart.
-fn free_address() -> SocketAddr {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    const FIRST: u16 = 10_000;
-    const COUNT: u16 = 20_000;
-    let start = (std::process::id() % u32::from(COUNT)) as u16;
-    for _ in 0..COUNT {
-        let step = NEXT.fetch_add(1, Ordering::Relaxed);
-        let port = FIRST + (start + step * 7) % COUNT;
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        if TcpListener::bind(address).is_ok() {
-            return address;
-        }
-    }
-    panic!("no port is free")
 }
