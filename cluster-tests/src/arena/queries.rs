@@ -68,24 +68,18 @@ pub(super) fn gauge(http: SocketAddr, name: &str) -> Result<Option<u64>, String>
     Ok(page.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()))
 }
 
-/// Whether every replica is where it belongs.
-pub(super) fn is_placed(status: &ClusterStatus) -> bool {
-    status.moves_pending == 0 && !status.groups.iter().any(|group| group.is_moving())
-}
-
 /// What the cluster lacks, as the node with this directory sees it.
 pub(super) fn complaint(dir: &Path) -> Option<String> {
     let status = match cluster(dir) {
         Ok(status) => status,
         Err(error) => return Some(error),
     };
-    let moving = status.groups.iter().any(|group| group.preferred.is_some_and(|node| group.leader != Some(node)));
     let late = status.groups.iter().flat_map(|group| &group.behind).any(|replica| replica.entries > BEHIND_MAX);
     let two = status.nodes.len() == 2;
     match status.health {
         _ if late => Some("a replica lags".to_owned()),
-        _ if !is_placed(&status) => Some("a replica has yet to move".to_owned()),
-        _ if moving => Some("a shard has not come to the node that should lead it".to_owned()),
+        _ if !status.are_replicas_placed() => Some("a replica has yet to move".to_owned()),
+        _ if !status.misplaced_homes().is_empty() => Some("a shard has not come to the node that should lead it".to_owned()),
         ClusterHealth::Healthy => None,
         // Two nodes are less safe than three, so a cluster of two always gives this one reason.
         ClusterHealth::Degraded if two && status.reasons.len() == 1 => None,

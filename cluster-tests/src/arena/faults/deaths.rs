@@ -7,7 +7,6 @@ use conclave_server::admin::cluster::{ClusterStatus, GroupLine};
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, Scene};
 use super::victims::{home, others};
-use crate::arena::queries::is_placed;
 use crate::arena::wait::{LIMIT, within};
 use crate::dice::Dice;
 use crate::traffic::pinned::LATE_MAX;
@@ -99,7 +98,7 @@ impl Fault for Deaths {
         scene.arena.revive(&self.victims, BACK_MAX)?;
 
         // After a repair, the cluster evens out again. The run must not end in the middle of that.
-        let is_even = |status: &ClusterStatus| is_placed(status) && has_shard(status, self.node());
+        let is_even = |status: &ClusterStatus| status.are_replicas_placed() && has_shard(status, self.node());
         await_status(scene, REPAIRED_MAX, "replicas on all nodes", is_even)?;
         Ok(format!("{:?} serve again", self.victims))
     }

@@ -9,7 +9,6 @@ use super::plan::{Download, Impairment, Target};
 use super::site::{NODE_MAX, Site};
 use crate::arena::net::between;
 use crate::arena::passage::Passage;
-use crate::arena::queries::is_placed;
 use crate::arena::wait::START_LIMIT;
 
 impl Site {
@@ -62,7 +61,7 @@ impl Site {
     }
 
     pub fn is_at_rest(&self, status: &ClusterStatus) -> bool {
-        self.troubles.leaving.is_empty() && is_placed(status)
+        self.troubles.leaving.is_empty() && status.are_replicas_placed()
     }
 
     fn cut(&self, node: u32, others: &[u32]) {

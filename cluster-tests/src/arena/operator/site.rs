@@ -18,7 +18,7 @@ use crate::arena::place::{NodeSite, free_address};
 use crate::arena::runner::CHECKPOINTED;
 use crate::arena::seeding::{self, OldRoom};
 use crate::arena::wait::{LIMIT, START_LIMIT, within};
-use crate::arena::{Arena, Ground, queries};
+use crate::arena::{Arena, Ground};
 use crate::traffic::phones::http::FILES_URL;
 
 /// Each shard begins with this archive. All talk of a run is small beside it, and so causes no eviction.
@@ -111,7 +111,7 @@ impl Site {
     fn await_placed(&self) -> Result<(), String> {
         poll(START_LIMIT, "a new cluster", || {
             let status = self.status()?;
-            let is_ready = status.groups.len() > SHARDS.into() && status.reasons.is_empty() && queries::is_placed(&status);
+            let is_ready = status.groups.len() > SHARDS.into() && status.reasons.is_empty() && status.are_replicas_placed();
             if is_ready { Ok(()) } else { Err(status.reasons.join("; ")) }
         })
     }
