@@ -129,7 +129,10 @@ impl Cluster {
     /// Returns at once. For nodes that may never serve.
     pub fn spawn(&mut self, machines: impl IntoIterator<Item = usize>) {
         let seeds: Vec<String> = self.seeds.iter().map(|seed| self[*seed].enter.to_string()).collect();
-        let shared = format!("seeds = {seeds:?}\n{}", self.settings);
+        // A node refuses a single seed without this setting.
+        let founder = if seeds.len() == 1 { "initial_nodes = 1\n" } else { "" };
+        let shared = format!("seeds = {seeds:?}\n{founder}{}", self.settings);
+
         for machine in machines {
             self[machine].spawn(&shared);
         }
