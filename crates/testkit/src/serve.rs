@@ -23,6 +23,7 @@ pub struct Serving {
     program: Program,
     /// The directory with the node's data.
     pub dir: PathBuf,
+    has_old_data: bool,
     said: PathBuf,
     manager: UnixDatagram,
 }
@@ -49,10 +50,11 @@ impl Program {
         let manager = UnixDatagram::bind(&notify).unwrap();
         manager.set_read_timeout(Some(CLUSTER_LIMIT)).unwrap();
 
+        let has_old_data = data.join("raft").exists();
         let mut command = self.command(&["serve", "--config"]);
         command.arg(file).env("NOTIFY_SOCKET", notify).stdin(Stdio::null()).stderr(File::create(&said).unwrap());
         prepare(&mut command);
-        Serving { process: KillOnDrop(command.spawn().unwrap()), program: self, dir: data, said, manager }
+        Serving { process: KillOnDrop(command.spawn().unwrap()), program: self, dir: data, has_old_data, said, manager }
     }
 }
 
@@ -71,6 +73,8 @@ impl Serving {
             self.find_said("listening for clients on ")
         });
         if let Err(why) = listening {
+            // A node that hangs on its data has a bug, which a retry would hide.
+            assert!(!self.has_old_data, "the node has not recovered after {CLUSTER_LIMIT:?}: {why}");
             fail_set_up(CLUSTER_LIMIT, why);
         }
     }

@@ -64,7 +64,8 @@ fn verify_repairs_what_it_can_and_fails_on_the_rest() {
     let (is_verified, said) = cluster.run(1, "cluster verify --timeout 90").outcome();
     assert!(!is_verified && said.contains("node 3: unchecked, because it is down"), "{said}");
 
-    cluster.start([3]);
+    cluster.start_unbalanced([3]);
+    cluster.run(1, "cluster wait --timeout 90").success();
     assert_eq!(within(CLUSTER_LIMIT, "the time after a restart", || last_scrub(&cluster, 3)), verified_at);
 
     cluster.all().for_each(|machine| overwrite(&upload_at(&cluster[machine]), 0));
