@@ -28,14 +28,18 @@ fn impatient(fake: &Fake) -> Options {
     Options { timeout: Duration::from_secs(1), ..options(fake) }
 }
 
-async fn played(lines: Lines, steps: &str) -> PlayOutcome {
+async fn timed_out(lines: Lines, steps: &str) -> PlayOutcome {
     let fake = Fake::start(lines).await;
     play(&script(steps), &impatient(&fake)).await.expect("no .extra file")
 }
 
-async fn assert_passes(lines: Lines, steps: &str) {
+async fn played(lines: Lines, steps: &str) -> PlayOutcome {
     let fake = Fake::start(lines).await;
-    let outcome = play(&script(steps), &options(&fake)).await.expect("no .extra file");
+    play(&script(steps), &options(&fake)).await.expect("no .extra file")
+}
+
+async fn assert_passes(lines: Lines, steps: &str) {
+    let outcome = played(lines, steps).await;
     assert!(outcome.passed(), "{outcome}");
 }
 
@@ -51,7 +55,7 @@ async fn what_a_step_passes_over_is_no_failure() {
 #[tokio::test]
 async fn several_stanzas_of_one_step_are_taken_in_order() {
     assert_passes(THREE, &format!("{ASK}Mara receives:\n\t<message id='1'/>\n\t<message id='3'/>")).await;
-    let wrong = played(THREE, &format!("{ASK}Mara receives:\n\t<message id='3'/>\n\t<message id='1'/>")).await;
+    let wrong = timed_out(THREE, &format!("{ASK}Mara receives:\n\t<message id='3'/>\n\t<message id='1'/>")).await;
     let failure = wrong.failure.expect("a failure");
     assert_eq!((failure.step, failure.line), (Some(2), 15));
 }
@@ -77,7 +81,7 @@ async fn a_stanza_that_does_not_come_fails_with_a_report() {
                   ^ message lacks type='chat'
                   ^ message/body has the text "Yes", expected "No"
         "#]]
-    .assert_eq(&played(THREE, &steps).await.to_string());
+    .assert_eq(&timed_out(THREE, &steps).await.to_string());
 }
 
 #[tokio::test]
@@ -91,7 +95,7 @@ async fn nothing_at_all_fails_too() {
                 <message/>
               Mara received nothing since the last match
         "#]]
-    .assert_eq(&played(&[], "Mara receives:\n\t<message/>\n").await.to_string());
+    .assert_eq(&timed_out(&[], "Mara receives:\n\t<message/>\n").await.to_string());
 }
 
 #[tokio::test]
@@ -142,7 +146,7 @@ async fn every_client_closes_its_stream_in_the_end() {
 #[tokio::test]
 async fn a_server_that_does_not_close_its_stream_fails() {
     for steps in ["Mara disconnects", ""] {
-        let outcome = played(&[("CLOSE", " ")], steps).await.to_string();
+        let outcome = timed_out(&[("CLOSE", " ")], steps).await.to_string();
         assert!(outcome.contains("the server did not close its stream in time"), "{outcome}");
     }
 }

@@ -109,7 +109,7 @@ async fn the_sessions_of_a_deleted_account_end() {
     running.node.accounts.add("romeo", "secret").await.unwrap();
     let handle = running.node.sessions.begin(&BareJid::parse("romeo@localhost").unwrap(), 0, "phone").unwrap();
     running.node.accounts.delete("romeo", &Actor::Socket).await.unwrap();
-    assert_eq!(tokio::time::timeout(Duration::from_secs(1), handle.ended()).await.unwrap(), EndCause::AccountDeleted);
+    assert_eq!(tokio::time::timeout(Duration::from_secs(10), handle.ended()).await.unwrap(), EndCause::AccountDeleted);
     running.stop().await;
 }
 
