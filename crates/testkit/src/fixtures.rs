@@ -1,9 +1,12 @@
-//! What released versions wrote, packed as one `COMMIT.tar.gz` for each release. The system's `tar` does the work.
+//! What released versions wrote, packed as one `COMMIT.tar.gz` for each release.
 
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
+use flate2::Compression;
+use flate2::read::GzDecoder;
+use flate2::write::GzEncoder;
 use tempfile::TempDir;
 
 const SUFFIX: &str = ".tar.gz";
@@ -31,7 +34,7 @@ pub fn unpack_all(dir: &Path) -> impl Iterator<Item = Fixture> + use<> {
     files_in(dir).into_iter().filter_map(|archive| {
         let commit = archive.file_name()?.to_str()?.strip_suffix(SUFFIX)?.to_owned();
         let dir = tempfile::tempdir().expect("a temporary directory");
-        tar("-xozf", &archive, dir.path(), &[]).unwrap_or_else(|error| panic!("{error}"));
+        unpack(&archive, dir.path()).unwrap_or_else(|error| panic!("{}: {error}", archive.display()));
         Some(Fixture { commit, dir })
     })
 }
@@ -40,9 +43,13 @@ pub fn unpack_all(dir: &Path) -> impl Iterator<Item = Fixture> + use<> {
 ///
 /// # Errors
 ///
-/// If `tar` is missing or fails.
+/// If a file cannot be read, or the archive cannot be written.
 pub fn pack(from: &Path, dir: &Path, commit: &str) -> io::Result<()> {
-    tar("-czf", &dir.join(format!("{commit}{SUFFIX}")), from, &["--numeric-owner", "."])
+    let file = File::create(dir.join(format!("{commit}{SUFFIX}")))?;
+    let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::default()));
+    archive.append_dir_all(".", from)?;
+    archive.into_inner()?.finish()?;
+    Ok(())
 }
 
 /// The paths in `dir`, sorted.
@@ -57,9 +64,6 @@ pub fn files_in(dir: &Path) -> Vec<PathBuf> {
     paths
 }
 
-fn tar(mode: &str, archive: &Path, dir: &Path, more: &[&str]) -> io::Result<()> {
-    let failed = |why: String| io::Error::other(format!("tar {mode} {}: {why}", archive.display()));
-    let output = Command::new("tar").arg(mode).arg(archive).arg("-C").arg(dir).args(more).output();
-    let output = output.map_err(|error| failed(error.to_string()))?;
-    if output.status.success() { Ok(()) } else { Err(failed(String::from_utf8_lossy(&output.stderr).into_owned())) }
+fn unpack(archive: &Path, dir: &Path) -> io::Result<()> {
+    tar::Archive::new(GzDecoder::new(File::open(archive)?)).unpack(dir)
 }
