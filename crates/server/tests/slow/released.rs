@@ -69,6 +69,9 @@ fn what_released_versions_have_stored_still_opens() {
                 return;
             }
             check_imported_room(c2s);
+
+            // Exports, events and backups read every shard, and may fail while a home moves.
+            CONCLAVE.admin(node).await_balanced();
             check_second_import(node);
             check_imported_and_suspended_accounts(c2s);
             if WITHOUT_UNARCHIVED.contains(&commit) {
