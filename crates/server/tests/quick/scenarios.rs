@@ -3,10 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use conclave_scansion::{Options, Targets, files, play_file};
-use conclave_testkit::STEP_LIMIT;
 use futures_util::future::join_all;
 
-use crate::common::DevServer;
+use crate::common::{DevServer, LIMIT};
 
 fn spec() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../spec").canonicalize().expect("spec/ is part of the project")
@@ -19,7 +18,7 @@ fn start() -> DevServer {
 
 fn options(server: &DevServer, exact: bool) -> Options {
     let targets = Targets::parse(&server.c2s.to_string()).unwrap();
-    Options { targets, exact, timeout: STEP_LIMIT, extra_dir: Some(spec().join("extra")), ..Options::default() }
+    Options { targets, exact, timeout: LIMIT, extra_dir: Some(spec().join("extra")), ..Options::default() }
 }
 
 /// Plays all scripts one after the other, and reports every one that fails.

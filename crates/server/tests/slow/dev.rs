@@ -8,7 +8,8 @@ use crate::common::CONCLAVE;
 
 #[test]
 fn three_nodes_are_one_cluster_and_one_of_them_may_die() {
-    let dev = CONCLAVE.dev(&["--nodes", "3"]);
+    // The nodes must be ready as soon as `conclave dev` says so.
+    let dev = CONCLAVE.unbalanced_dev_in(tempfile::tempdir().unwrap(), &["--nodes", "3"], &[]);
     let nodes = dev.nodes();
     assert_eq!(nodes.as_array().unwrap().iter().map(|node| node["node"].as_u64().unwrap()).collect::<Vec<_>>(), [1, 2, 3]);
     for node in 0..3 {
