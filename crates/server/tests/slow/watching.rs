@@ -33,7 +33,9 @@ fn the_death_of_a_node_is_told_once_by_each_new_home() {
     assert!(whole["nodes"].as_array().unwrap().iter().all(|node| node["figures"]["disk_free"].is_u64()), "{whole}");
     assert_eq!(asked(&server, "/can-stop"), ("HTTP/1.1 200 OK".to_owned(), "node 2 can be stopped\n".to_owned()));
 
+    // The shards can fail over before meta has recorded the death.
     send_signal(server.pid, Signal::KILL);
+    status(&server, |status| status["nodes"][0]["stands"] == "down");
     status(&server, |status| !status["failovers"].as_array().unwrap().is_empty() && status["health"] == "degraded");
     let (head, reasons) = asked(&server, "/can-stop");
     assert_eq!(head, "HTTP/1.1 409 Conflict");
