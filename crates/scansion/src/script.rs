@@ -81,6 +81,7 @@ impl Script {
 
     /// Reads the text of a script. `path` is for error messages.
     pub fn parse(path: &Path, text: &str) -> Result<Script, ScriptError> {
+        let text = text.trim_start_matches('\u{feff}');
         parse(path, text).map_err(|fault| fault.in_file(path))
     }
 

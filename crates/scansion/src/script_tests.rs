@@ -125,3 +125,13 @@ fn a_file_that_is_not_there_is_named() {
     let error = Script::read(Path::new("/nowhere/t.scs")).expect_err("no such file").to_string();
     assert!(error.starts_with("/nowhere/t.scs: "), "{error}");
 }
+
+#[test]
+fn a_script_that_windows_has_saved_is_read() {
+    let saved = "\u{feff}[Client] Ada\r\njid: ada@one.example/desk\r\npassword: x\r\n-----\r\nAda connects\r\n";
+
+    let script = Script::parse(Path::new("t.scs"), saved).expect("a script");
+
+    assert_eq!(script.clients[0].name, "Ada");
+    assert_eq!(script.steps.len(), 1);
+}
