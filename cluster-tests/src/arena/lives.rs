@@ -98,7 +98,7 @@ impl Arena {
             life.base.disk.preload(&mut command, &life.orders).map_err(|error| format!("its disk: {error}"))?;
             life.base.clock.preload(&mut command);
             (life.started, life.exit_code) = (true, None);
-            let child = command.spawn().map_err(|error| format!("`conclave serve`: {error}"))?;
+            let child = command.spawn().map_err(|error| format!("cannot start {}: {error}", program.path))?;
             life.process.insert(Process::new(child)).may_end = may_end;
             Ok(())
         })

@@ -111,7 +111,7 @@ impl Case {
                 Ok(Attempt::Inconclusive(why)) => moved = why,
                 Err(report) => {
                     let logs: String = home.arena.nodes_ever().into_iter().map(|node| home.arena.said(node)).collect();
-                    return Err(format!("{report}\nnode {node} was the home; the nodes said:\n{logs}"));
+                    return Err(format!("node {node} was the home; the nodes said:\n{logs}\n{report}"));
                 }
             }
         }
@@ -204,5 +204,5 @@ pub fn room_of(script: &Script) -> Result<String, String> {
     });
     let addresses = sent.flatten().filter_map(|stanza| Jid::parse(stanza.attribute("to")?).ok());
     let room = addresses.map(|jid| jid.to_bare()).find(|jid| jid.domain() == SERVICE && jid.local().is_some());
-    room.map(|room| room.as_str().to_owned()).ok_or_else(|| format!("{} speaks to no room", script.path.display()))
+    room.map(|room| room.as_str().to_owned()).ok_or_else(|| format!("{} speaks to no room at {SERVICE}", script.path.display()))
 }
