@@ -129,7 +129,12 @@ const inChat = {
   async logInToChat(jid) {
     await submit("Log in", { jid, password: PASSWORD });
     await find(INPUT);
-    await until("the OMEMO keys", () => socket.received.includes("<publish node='urn:xmpp:omemo:2:devices'"));
+    for (const node of ["devices", "bundles"]) {
+      await until(`the OMEMO ${node}`, () => socket.received.includes(`<publish node='urn:xmpp:omemo:2:${node}'`));
+    }
+
+    // A sender picks a prekey at random, so the talk below would fail only once in 100 runs.
+    if (sent.some((frame) => /(<pk id|preKeyId)="0"/.test(frame))) throw new Error("a bundle has the unusable prekey 0");
   },
 
   async findColleague(group, name) {

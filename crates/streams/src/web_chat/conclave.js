@@ -18,6 +18,7 @@
  * @property {{ get(): Connection }} connection
  * @property {{ own: { features: { add(feature: string): void } } }} disco
  * @property {{ open(room: string, attributes: object, show: boolean): Promise<unknown> }} rooms
+ * @property {(iq: Element | { tree(): Element }, ...options: unknown[]) => Promise<Element>} sendIQ
  * @property {{ set(settings: object): void }} settings
  * @property {(event: string) => Promise<void>} waitUntil
  *
@@ -152,6 +153,20 @@ function decryptRoomArchives({ api }) {
 }
 
 /**
+ * Converse publishes 100 OMEMO prekeys, but takes the id 0 for "no prekey". It could decrypt nothing from a sender who picks that.
+ * @param {Client} client
+ */
+function withholdPrekeyZero({ api }) {
+  const { sendIQ } = api;
+
+  api.sendIQ = (iq, ...options) => {
+    const element = iq instanceof Element ? iq : iq.tree();
+    element.querySelector("prekeys > pk[id='0'], prekeys > preKeyPublic[preKeyId='0']")?.remove();
+    return sendIQ(element, ...options);
+  };
+}
+
+/**
  * Follows a link with `#room=ADDRESS`. Converse's own links cannot hold an address that needs percent-encoding.
  * @param {Client} client
  */
@@ -187,6 +202,7 @@ converse.plugins.add("conclave", {
     subscribeToBookmarks(this._converse);
     keepEventHandlers(this._converse);
     decryptRoomArchives(this._converse);
+    withholdPrekeyZero(this._converse);
     openLinkedRoom(this._converse);
     forgetLoginAtLogout(this._converse);
   },
