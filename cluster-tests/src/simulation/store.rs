@@ -8,7 +8,7 @@ use conclave_cluster::home::{ReadJob, ReadResult};
 use conclave_cluster::replica::driver::ReplicaDriver;
 use conclave_cluster::shard::stored::RecordChange;
 use conclave_cluster::shard::values;
-use conclave_muc::archive::{Archived, ArchivedMessage, InMemory, Lookup, Query, Revision, answer, look_up};
+use conclave_muc::archive::{Archived, ArchivedMessage, InMemory, Lookup, Query, Revision, answer, both_archives, look_up};
 use conclave_xmpp::archive::{AccountMessage, Retention};
 use conclave_xmpp::{Encoded, Fragment};
 
@@ -49,8 +49,13 @@ impl Store {
                 Archived::OfAccount(message) => self.account_archives.entry(archive).or_default().push(*message),
                 Archived::Event(_) => {}
                 Archived::Ended { .. } => {
-                    self.archives.remove(&archive);
+                    self.archives.retain(|id, _| !both_archives(archive).contains(id));
                     self.account_archives.remove(&archive);
+                }
+                Archived::Retracted(_) => {
+                    for (_, messages) in self.archives.iter_mut().filter(|(id, _)| both_archives(archive).contains(id)) {
+                        change.clone().apply_to(messages);
+                    }
                 }
                 of_room => of_room.apply_to(self.archives.entry(archive).or_default()),
             }
@@ -82,7 +87,7 @@ impl Store {
 
     /// Finds the revisions of a message.
     pub fn look_up(&self, lookup: &Lookup) -> Vec<Revision> {
-        let Ok(revisions) = look_up(lookup, &self.source(lookup.archive));
+        let Ok(revisions) = look_up(lookup, &both_archives(lookup.archive).map(|archive| self.source(archive)));
         revisions
     }
 

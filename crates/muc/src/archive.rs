@@ -1,6 +1,7 @@
 //! The archive of a room (XEP-0313): its records, the queries that clients can make, and their replies. This crate stores no
 //! archive; it reads messages from a [`MessageSource`].
 
+mod feed_only;
 mod kept;
 mod revisions;
 mod search;
@@ -16,6 +17,7 @@ use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, ns};
 use crate::moving;
 use crate::render::occupant_id;
 pub use crate::stanza_id::place_of;
+pub use feed_only::{both_archives, feed_only_archive, room_archive};
 pub use kept::{Archived, ArchivedMessage, Sender, Tombstone};
 pub use revisions::{Lookup, Revision, look_up};
 pub use search::{MessageSearch, SearchPage};
@@ -72,6 +74,10 @@ impl ArchiveQuery for Query {
     fn matches(&self, selection: &Selection, kept: &ArchivedMessage) -> bool {
         is_of(self, selection, kept)
             && selection.contains.as_deref().is_none_or(|text| search::contains(&kept.message.content, text))
+    }
+
+    fn hides(&self, kept: &ArchivedMessage) -> bool {
+        feed_only::is_archived_despite_hint(&kept.message.content)
     }
 
     fn write(&self, kept: &ArchivedMessage, out: &mut String) {

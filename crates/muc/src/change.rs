@@ -277,6 +277,8 @@ pub struct Said {
     pub skips_history: bool,
     /// Whether the archive records the sender's full JID. Since feature level 6.
     pub names_session: bool,
+    /// Whether a message that is not `historic` is stored for its event. Since feature level 20.
+    pub feed_only: bool,
 }
 
 /// A moderator retracts a message.

@@ -71,8 +71,11 @@ impl ArchivePage {
     /// Reads the payloads of the answer's stanzas. `None` if they lack the end of a page.
     pub fn read(payloads: impl Iterator<Item = Element>) -> Option<ArchivePage> {
         let (results, rest): (Vec<_>, Vec<_>) = payloads.partition(|payload| payload.is("result", ns::MAM));
-        let is_last = rest.iter().find(|payload| payload.is("fin", ns::MAM))?.attribute("complete").is_some();
-        let next = results.last().filter(|_| !is_last).and_then(|last| last.attribute("id")).map(str::to_owned);
+        let fin = rest.iter().find(|payload| payload.is("fin", ns::MAM))?;
+
+        // A page can be empty although more follow.
+        let reached = fin.child("set", ns::RSM).and_then(|set| set.child("last", ns::RSM));
+        let next = reached.filter(|_| fin.attribute("complete").is_none()).map(Element::text);
         Some(ArchivePage { results, next })
     }
 }

@@ -47,6 +47,10 @@ pub trait ArchiveQuery {
     fn filters(&self, selection: &Selection) -> bool;
     /// Whether a message passes the filters `with` and `contains`.
     fn matches(&self, selection: &Selection, record: &Self::Record) -> bool;
+    /// Whether no query may return this message. Such messages are rare, so each just leaves its page shorter.
+    fn hides(&self, _record: &Self::Record) -> bool {
+        false
+    }
     /// Writes the `<message/>` inside `<forwarded/>`.
     fn write(&self, record: &Self::Record, out: &mut String);
 }
@@ -151,8 +155,9 @@ fn bound<S: MessageSource>(
     // it. So does finding the archive's very first message, whose index is the archive's id.
     let (_, archive) = query.archive();
     let before = Some(place.max(archive).saturating_add(1));
-    let is_whole =
-        archive == 0 || !source.page(&Wanted { before, newest: true, max: 1, ..Wanted::default() })?.messages.is_empty();
+    let is_whole = archive == 0
+        || !source.page(&Wanted { before, newest: true, max: 1, ..Wanted::default() })?.messages.is_empty()
+        || (source.extent.after.is_none() && source.all.has_hidden_start()?);
     Ok(is_whole.then_some(place))
 }
 
@@ -191,7 +196,8 @@ fn by_ids<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     }
     let (mut found, mut count, mut has_all) = (Found::nothing(query, selection), 0, true);
     for (place, id) in ids {
-        let Some(kept) = place.map(|place| source.at(*place)).transpose()?.flatten() else { return Ok(Err(unknown(id))) };
+        let kept = place.map(|place| source.at(*place)).transpose()?.flatten();
+        let Some(kept) = kept.filter(|kept| !query.hides(kept)) else { return Ok(Err(unknown(id))) };
         if wanted.takes(&kept) && query.matches(selection, &kept) {
             count += 1;
             has_all = has_all && found.add(&kept, ties::stamp(&kept, source.all)?);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use conclave_muc::archive::room_archive;
 use conclave_muc::events::{Event, EventData, EventRecord, SentMessage};
 use conclave_xmpp::{BareJid, Timestamp};
 
@@ -149,7 +150,7 @@ impl ShardPage {
     /// Removes the messages of archives that have ended. The files wipe those only after a while.
     pub(crate) fn erase_ended(&mut self, shard: &Shard) {
         for (room, sent) in self.items.iter_mut().filter_map(FeedItem::sent_mut) {
-            if shard.archive_of(room) != sent.archive {
+            if shard.archive_of(room) != sent.archive.map(room_archive) {
                 sent.message = None;
             }
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
 use conclave_xmpp::{BareJid, FullJid, Timestamp};
 
+use super::room_archive;
 use crate::affiliation::Affiliation;
 use crate::effect::GroupchatMessage;
 use crate::events::{EVENTS_ARCHIVE, EventRecord};
@@ -107,11 +108,12 @@ impl Archived {
             Archived::Kept(kept) | Archived::Imported(kept) => messages.push(kept),
             Archived::OfAccount(_) | Archived::Event(_) => {}
             Archived::Retracted(Tombstone { archive, message, .. }) => {
-                let is_meant =
-                    |kept: &&mut ArchivedMessage| kept.archive == archive && kept.message.stanza_id == message.stanza_id;
+                let is_meant = |kept: &&mut ArchivedMessage| {
+                    room_archive(kept.archive) == archive && kept.message.stanza_id == message.stanza_id
+                };
                 messages.iter_mut().filter(is_meant).for_each(|kept| *kept = kept.replaced_by(&message));
             }
-            Archived::Ended { archive, .. } => messages.retain(|kept| kept.archive != archive),
+            Archived::Ended { archive, .. } => messages.retain(|kept| room_archive(kept.archive) != archive),
         }
     }
 }

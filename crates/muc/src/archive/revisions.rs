@@ -51,27 +51,30 @@ pub struct Revision {
     pub(crate) mentioning: Option<Fragment>,
 }
 
-/// Finds the revisions of a message in the archive. The search includes messages that a retention limit hides, because those
-/// reappear if the limit is raised.
+/// Finds the revisions of a message in [both archives](super::both_archives) of its room. The search includes messages that a
+/// retention limit hides, because those reappear if the limit is raised.
 ///
 /// # Errors
-/// Fails if the source cannot be read.
-pub fn look_up<S: MessageSource<Record = ArchivedMessage>>(lookup: &Lookup, source: &S) -> Result<Vec<Revision>, S::Damage> {
-    let read = |wanted: &Wanted| source.page(wanted);
+/// Fails if a source cannot be read.
+pub fn look_up<S: MessageSource<Record = ArchivedMessage>>(lookup: &Lookup, sources: &[S]) -> Result<Vec<Revision>, S::Damage> {
     let mut all = Vec::new();
-    let mut note = |sender: &Option<Arc<str>>, kept: &ArchivedMessage| {
-        if sender.is_some() && kept.message.occupant_id == *sender {
-            // The search holds thousands of revisions, so it reads the contents again for the few that it finds.
-            all.push(Revision { mentioning: None, ..Revision::of(&kept.message) });
-        }
+    let mut search = |wanted: Wanted, max: usize, sender: &Option<Arc<str>>| {
+        let mut note = |kept: &ArchivedMessage| {
+            if sender.is_some() && kept.message.occupant_id == *sender {
+                // The search holds thousands of revisions, so it reads the contents again for the few that it finds.
+                all.push(Revision { mentioning: None, ..Revision::of(&kept.message) });
+            }
+        };
+        sources.iter().try_for_each(|source| scan(wanted, max, |wanted| source.page(wanted), &mut note).map(drop))
     };
+
     if lookup.given_by.is_some() {
-        scan(Wanted { newest: true, ..Wanted::default() }, RECENT_MAX, read, |kept| note(&lookup.given_by, kept))?;
-    } else if let Some(named) = place_of(&lookup.id).map(|place| source.at(place)).transpose()?.flatten() {
+        search(Wanted { newest: true, ..Wanted::default() }, RECENT_MAX, &lookup.given_by)?;
+    } else if let Some(named) = message_at(&lookup.id, sources)? {
         let (revision, sender, place) = (Revision::of(&named.message), &named.message.occupant_id, Some(named.index));
-        scan(Wanted { after: place, ..Wanted::default() }, LOOKED_AT_MAX, read, |kept| note(sender, kept))?;
+        search(Wanted { after: place, ..Wanted::default() }, LOOKED_AT_MAX, sender)?;
         if revision.corrects.is_some() {
-            scan(Wanted { before: place, newest: true, ..Wanted::default() }, LOOKED_AT_MAX, read, |kept| note(sender, kept))?;
+            search(Wanted { before: place, newest: true, ..Wanted::default() }, LOOKED_AT_MAX, sender)?;
         }
         all.push(revision);
     }
@@ -79,11 +82,17 @@ pub fn look_up<S: MessageSource<Record = ArchivedMessage>>(lookup: &Lookup, sour
     let mut found = lookup.among(all);
     for revision in &mut found {
         let id = &revision.message.stanza_id;
-        let kept = place_of(id).map(|place| source.at(place)).transpose()?.flatten();
+        let kept = message_at(id, sources)?;
         revision.mentioning =
             kept.filter(|kept| kept.message.stanza_id == *id).and_then(|kept| Revision::of(&kept.message).mentioning);
     }
     Ok(found)
+}
+
+/// The message at the log index that the stanza id `id` names.
+fn message_at<S: MessageSource>(id: &str, sources: &[S]) -> Result<Option<S::Record>, S::Damage> {
+    let Some(place) = place_of(id) else { return Ok(None) };
+    sources.iter().find_map(|source| source.at(place).transpose()).transpose()
 }
 
 impl Lookup {

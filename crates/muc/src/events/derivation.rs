@@ -69,7 +69,7 @@ impl Transition<'_> {
             id: message.stanza_id.clone(),
             jid,
             nick: message.nick.clone(),
-            archive,
+            archive: archive.map(|archive| change.target_archive(archive)),
             content_bytes: archive.map_or(0, |_| message.content.as_str().len() as u32),
             message: None,
         })
@@ -86,18 +86,6 @@ impl Transition<'_> {
 
         let others = revisions.iter().map(|revision| &revision.stanza_id).filter(|other| *other != id);
         std::iter::once(id).chain(others).map(event).collect()
-    }
-}
-
-impl Change {
-    /// Overrides a message's hints against storing, so that its event has its text. The history still omits the message.
-    pub fn archive_despite_hints(&mut self) {
-        if let Change::Message(said) = self
-            && !said.historic
-        {
-            said.historic = true;
-            said.skips_history = true;
-        }
     }
 }
 

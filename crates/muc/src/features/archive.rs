@@ -78,10 +78,10 @@ fn read(iq: &RoomIq, asked: ArchiveRequest) -> Outcome {
     Outcome::Send(stanzas.into_iter().map(|stanza| Effect::answer(&request.session, stanza)).collect())
 }
 
-/// Whether a change produces a message for the archive.
+/// Whether a change produces a message for the archive, or one that is stored for the feed alone.
 pub(crate) fn is_archived(change: &Change) -> bool {
     match change {
-        Change::Message(said) => said.historic,
+        Change::Message(said) => said.historic || said.feed_only,
         Change::Subject { .. } | Change::Announce(_) | Change::Retract(_) => true,
         _ => false,
     }
@@ -137,7 +137,7 @@ impl Room {
             shown: existing.config.non_anonymous,
         });
         let sender = announcement::sender(existing, &entry.change).or(sender);
-        Some(ArchivedMessage { archive, index: entry.index, message, sender })
+        Some(ArchivedMessage { archive: entry.change.target_archive(archive), index: entry.index, message, sender })
     }
 
     /// Starts the archive of a room that has none. Returns the history messages, which become the first records. They have no

@@ -64,7 +64,9 @@ fn check_voice(existing: &Existing, occupant: &Occupant) -> Result<(), Refusal> 
 /// Refuses content that is too large to be copied to every occupant.
 pub(crate) fn check_size(content: &Fragment, context: &Context) -> Result<(), Refusal> {
     let limit = Limit::bytes("a stanza that is broadcast to the room", context.service.groupchat_bytes_max);
-    limit.check(content.as_str()).map_err(|long| Refusal::new(Condition::PolicyViolation, long.to_string()))
+    limit
+        .check(content.as_str())
+        .map_err(|long| Refusal::new(Condition::PolicyViolation, format!("{long} (`groupchat_bytes_max`)")))
 }
 
 /// Converts an occupant's message to the form that the log stores. Strips the elements that only a room may send.
@@ -83,6 +85,7 @@ pub(crate) fn said(existing: &Existing, occupant: &Occupant, stanza: &MessageSta
         revisions: Vec::new(),
         skips_history: is_signal(stanza) || stanza.is_only_chat_state(),
         names_session: true,
+        feed_only: false,
         slowed: None,
     }
 }

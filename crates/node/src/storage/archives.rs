@@ -37,7 +37,7 @@ use std::time::{Duration, Instant};
 use conclave_archive::{ArchiveReader, Record};
 use conclave_cluster::Shard;
 use conclave_cluster::home::{ArchiveJob, ReadResult};
-use conclave_muc::archive::{Archived, Lookup, Query, Retention, Revision, answer, look_up};
+use conclave_muc::archive::{Archived, Lookup, Query, Retention, Revision, answer, both_archives, look_up};
 use conclave_raft::fatal::{Cause, explained};
 use conclave_raft::{Pair, SyncTimer};
 use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
@@ -223,7 +223,10 @@ impl Archives {
     /// Finds a message and its corrections, for a retraction. If the archive is damaged, returns an empty list instead of an
     /// error. The retraction then erases only the message itself.
     pub async fn look_up(&self, shard: u16, lookup: Lookup) -> Vec<Revision> {
-        let read = move |reader| look_up(&lookup, &Source { reader, owner: Room(&lookup.room), archive: lookup.archive });
+        let read = move |reader: ArchiveReader| {
+            let source = |archive| Source { reader: reader.clone(), owner: Room(&lookup.room), archive };
+            look_up(&lookup, &both_archives(lookup.archive).map(source))
+        };
         self.read(shard, &self.looking_up, read).await.unwrap_or_default()
     }
 

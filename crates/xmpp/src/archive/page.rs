@@ -56,10 +56,14 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
     ) -> Result<Found<'a, Q>, S::Damage> {
         let mut count = 0;
         let (is_all, _) = search(wanted, Q::SCANNED_MAX, source, |page| {
-            count += page.iter().filter(|kept| self.query.matches(self.selection, kept)).count() as u64;
+            count += page.iter().filter(|kept| self.takes(kept)).count() as u64;
             Ok(true)
         })?;
         Ok(Found { complete: is_all && count == 0, count: is_all.then_some(count), ..self })
+    }
+
+    fn takes(&self, kept: &Q::Record) -> bool {
+        self.query.matches(self.selection, kept) && !self.query.hides(kept)
     }
 
     /// Adds the matches among consecutive messages. Returns false if not all of them fit.
@@ -69,8 +73,7 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
         is_backwards: bool,
         source: &S,
     ) -> Result<bool, S::Damage> {
-        let mut places: Vec<usize> =
-            (0..messages.len()).filter(|at| self.query.matches(self.selection, &messages[*at])).collect();
+        let mut places: Vec<usize> = (0..messages.len()).filter(|at| self.takes(&messages[*at])).collect();
         if places.is_empty() {
             return Ok(true);
         }

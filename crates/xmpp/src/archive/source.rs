@@ -68,6 +68,11 @@ pub trait MessageSource {
 
     /// Where the messages visible under `retention` begin, and how many there are.
     fn extent(&self, retention: Retention) -> Result<Extent, Self::Damage>;
+
+    /// Whether the archive began with a record that is hidden from queries, and still has it. No later record has then expired.
+    fn has_hidden_start(&self) -> Result<bool, Self::Damage> {
+        Ok(false)
+    }
 }
 
 /// A `MessageSource` in memory: the messages of one archive, oldest first.

@@ -271,7 +271,7 @@ impl Rooms {
         let request = origin.as_ref().map(RequestId::of_origin);
         let mut change = log::as_logged(change, room, home.shared.settings.feature_level);
         if home.backend_settings().events.has(EventKind::MessageSent) {
-            change.archive_despite_hints();
+            change.store_for_feed(home.shared.settings.feature_level);
         }
 
         let proposed = home.propose(ShardChange::Room { room: room.clone(), origin, change: change.clone() }, request);

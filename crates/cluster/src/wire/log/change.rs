@@ -312,6 +312,7 @@ fn encode_said(said: &change::Said, level: u32) -> proto::Said {
         revisions: encode_revisions(&said.revisions, level),
         skips_history: said.skips_history && Feature::HistoryFilter.exists_at(level),
         names_session: said.names_session && Feature::ArchivedFullJids.exists_at(level),
+        feed_only: said.feed_only && Feature::FeedOnlyMessages.exists_at(level),
     }
 }
 
@@ -329,6 +330,7 @@ fn decode_said(said: proto::Said) -> change::Said {
         revisions: said.revisions.into_iter().map(decode_revision).collect(),
         skips_history: said.skips_history,
         names_session: said.names_session,
+        feed_only: said.feed_only,
     }
 }
 

@@ -218,7 +218,10 @@ impl Bench {
                 HomeOutput::Cleared(account, _) => delivered.push(format!("cleared: {account}")),
                 HomeOutput::AskMeta(request) => delivered.push(format!("meta: {request:?}")),
                 HomeOutput::Read(reading) => {
-                    let Ok(answer) = archive::answer(&reading.query, &InMemory(self.kept()));
+                    let mut messages = self.kept().to_vec();
+                    messages.retain(|kept| kept.archive == reading.query.archive);
+
+                    let Ok(answer) = archive::answer(&reading.query, &InMemory(&messages));
                     delivered.extend(answer.iter().map(|stanza| format!("read: {stanza:?}")));
                     delivered.extend(self.run(|replica, out| replica.was_read(reading, Ok(answer), out)));
                 }
@@ -230,7 +233,7 @@ impl Bench {
                 }
                 HomeOutput::ConfirmSettings { .. } => delivered.push("confirm the settings".to_owned()),
                 HomeOutput::LookUp(asked) => {
-                    let Ok(revisions) = archive::look_up(&asked.lookup, &InMemory(self.kept()));
+                    let Ok(revisions) = archive::look_up(&asked.lookup, &[InMemory(self.kept())]);
                     delivered.extend(self.run(|replica, out| replica.looked_up(&asked, revisions, out)));
                 }
                 HomeOutput::Consult(asked) => self.questions.push_back(*asked),

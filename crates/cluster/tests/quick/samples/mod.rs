@@ -53,6 +53,7 @@ pub fn said(historic: bool) -> Said {
         revisions: revisions(),
         skips_history: true,
         names_session: true,
+        feed_only: !historic,
     }
 }
 

@@ -219,7 +219,7 @@ impl Stage {
                 letters.iter().for_each(|letter| self.deliver(letter));
             }
             Ok(Outcome::LookUp(lookup)) => {
-                let Ok(revisions) = archive::look_up(&lookup, &InMemory(&self.kept));
+                let Ok(revisions) = archive::look_up(&lookup, &[InMemory(&self.kept)]);
                 self.judge(RoomRequest { revisions: Some(revisions), ..request });
             }
             Ok(Outcome::Consult(consultation)) => {

@@ -7,7 +7,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use conclave_cluster::Shard;
-use conclave_muc::archive::Archived;
+use conclave_muc::archive::{Archived, room_archive};
 use conclave_raft::Pair;
 use conclave_xmpp::BareJid;
 use tracing::debug;
@@ -100,7 +100,9 @@ fn line((archive, owner): (&u64, &Owner)) -> String {
 
 pub(super) fn of_changes(archived: &[Archived]) -> Vec<Named> {
     let named = |change: &Archived| match change {
-        Archived::Kept(kept) | Archived::Imported(kept) => Some((kept.archive, Some(Owner::Room(kept.message.room.clone())))),
+        Archived::Kept(kept) | Archived::Imported(kept) => {
+            Some((room_archive(kept.archive), Some(Owner::Room(kept.message.room.clone()))))
+        }
         Archived::OfAccount(message) => Some((message.archive, Some(Owner::Account(message.account.clone())))),
         Archived::Ended { archive, .. } => Some((*archive, None)),
         Archived::Retracted(_) | Archived::Event(_) => None,

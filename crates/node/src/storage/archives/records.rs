@@ -5,13 +5,13 @@ use std::ops::RangeInclusive;
 use conclave_archive::{NOBODY, Record, imported_part};
 use conclave_cluster::wire::archive::{decode, encode, encode_of_account};
 use conclave_cluster::wire::events::encode_event;
-use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone};
+use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone, room_archive};
 use conclave_muc::events::EVENTS_ARCHIVE;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::archive::ArchiveRecord;
 
 /// The lowest `owner` value that marks a record as a `Wipe`, an instruction to erase other records. In a message record, `owner`
-/// identifies the room by a log index, which is always lower.
+/// is an archive id, which is always lower.
 pub(super) const WIPES: u64 = 1 << 63;
 
 const _: () = assert!(EVENTS_ARCHIVE < WIPES, "repeating the wipes must not read the events");
@@ -108,10 +108,11 @@ impl Wipe {
     pub fn concerns(&self, record: &Record) -> bool {
         match self {
             Wipe::Message(kept) => {
-                (record.owner, record.index) == (kept.archive, kept.index) && kept.message.stanza_id == stanza_id(record)
+                (room_archive(record.owner), record.index) == (kept.archive, kept.index)
+                    && kept.message.stanza_id == stanza_id(record)
             }
             Wipe::Room { archive, .. } if TOMBSTONES.contains(&record.owner) => record.id_hash == *archive,
-            Wipe::Room { archive, .. } => record.owner == *archive,
+            Wipe::Room { archive, .. } => room_archive(record.owner) == *archive,
         }
     }
 }

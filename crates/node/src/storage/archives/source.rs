@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use conclave_archive::{ArchiveReader, Damage, Record, RecordQuery, imported_part};
 use conclave_cluster::wire::Undecodable;
 use conclave_cluster::wire::archive::{decode, decode_of_account};
-use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted};
+use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted, feed_only_archive};
 use conclave_muc::effect::GroupchatMessage;
 use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
 use conclave_xmpp::stamp::TIES_MAX;
@@ -146,5 +146,11 @@ where
         let (since, max) = (retention.since.unwrap_or_default(), retention.messages_max.unwrap_or(u64::MAX));
         let extent = self.reader.extent(self.archive, (since.0, crate::ticks::wall_clock().0), max).map_err(Unreadable::File)?;
         Ok(Extent { after: extent.after.map(|(index, _)| index), count: extent.count })
+    }
+
+    fn has_hidden_start(&self) -> Result<bool, Unreadable> {
+        let owner = feed_only_archive(self.archive);
+        let query = RecordQuery { owner, before: Some((self.archive, 1)), max: 1, ..RecordQuery::default() };
+        Ok(!self.reader.page(&query).map_err(Unreadable::File)?.records.is_empty())
     }
 }

@@ -1,4 +1,5 @@
 mod events;
+mod feed_only;
 mod replicas;
 mod wipes;
 
@@ -67,6 +68,11 @@ fn room() -> BareJid {
 }
 
 async fn said(archives: &Archives) -> Result<String, StanzaError> {
+    let text = reply(archives, Selection::default()).await?;
+    Ok(text.split("<body>").skip(1).filter_map(|rest| rest.split("</body>").next()).collect())
+}
+
+async fn reply(archives: &Archives, selection: Selection) -> Result<String, StanzaError> {
     let query = Query {
         room: room(),
         archive: 3,
@@ -75,11 +81,10 @@ async fn said(archives: &Archives) -> Result<String, StanzaError> {
         is_non_anonymous: false,
         sees_jids: false,
         retention: Retention::default(),
-        asked: ArchiveRequest::Messages(Box::new(Selection { max: 10, ..Selection::default() })),
+        asked: ArchiveRequest::Messages(Box::new(Selection { max: 10, ..selection })),
     };
     let stanzas = archives.answer(7, query).await?;
-    let text = stanzas.iter().map(|stanza| format!("{stanza:?}")).collect::<String>();
-    Ok(text.split("<body>").skip(1).filter_map(|rest| rest.split("</body>").next()).collect())
+    Ok(stanzas.iter().map(|stanza| format!("{stanza:?}")).collect())
 }
 
 #[tokio::test]

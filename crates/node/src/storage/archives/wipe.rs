@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use conclave_archive::{Archive, OwnerWipe, Record};
+use conclave_muc::archive::both_archives;
 
 use super::records::{TOMBSTONES, WIPES, Wipe};
 
@@ -68,7 +69,7 @@ pub(super) fn repeat_wipes_from(archive: &mut Archive, from: u64) -> io::Result<
     archive.clear_unwiped()
 }
 
-/// Erases retracted messages at once. For an ended room, it erases only the message tombstones and returns an `OwnerWipe`. The
+/// Erases retracted messages at once. For an ended room, it erases only the message tombstones and returns `OwnerWipe`s. The
 /// caller must run each `OwnerWipe` to completion to erase the room's messages.
 pub(super) fn wipe(
     archive: &mut Archive,
@@ -80,12 +81,14 @@ pub(super) fn wipe(
     for wipe in wipes {
         match wipe {
             Wipe::Message(ref kept) => {
-                let message = archive.reader().find(kept.archive, kept.index, 0)?;
-                records.extend(message.as_ref().filter(|record| wipe.concerns(record)).map(key_of));
+                for owner in both_archives(kept.archive) {
+                    let message = archive.reader().find(owner, kept.index, 0)?;
+                    records.extend(message.as_ref().filter(|record| wipe.concerns(record)).map(key_of));
+                }
             }
             // A room's archive id (`room`) is the log index of its first message, so the range starts there.
             Wipe::Room { archive: room, index } => {
-                rooms.push(archive.begin_wipe(room, room..=index));
+                rooms.extend(both_archives(room).map(|owner| archive.begin_wipe(owner, room..=index)));
                 tombstones.load(archive, archive.segment_start(room))?;
 
                 // A segment may have been damaged since. Its repair repeats the wipes.

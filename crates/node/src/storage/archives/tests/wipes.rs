@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use conclave_archive::take_reads;
-use conclave_muc::archive::Archived;
+use conclave_muc::archive::{Archived, feed_only_archive};
 use conclave_xmpp::Timestamp;
 use tempfile::{TempDir, tempdir};
 
+use super::feed_only::aside;
 use super::{DAY_MS, kept, retracted};
 use crate::storage::archives::files::Files;
 use crate::storage::archives::records::{records_of, tombstones_of};
@@ -134,5 +135,17 @@ fn the_ends_of_archives_share_one_search_for_tombstones() {
     apply(&mut files, &[retracted(104, 99), ended(ROOM, 105)]);
     for (message, tombstone) in [(10, 11), (98, 101), (99, 104)] {
         assert!(is_wiped(&mut files, tombstones_of(message), tombstone), "the tombstone of {message}");
+    }
+}
+
+#[test]
+fn a_retraction_and_the_end_of_a_room_also_wipe_what_is_stored_for_the_feed() {
+    let dir = tempdir().unwrap();
+    let mut files = start(dir.path(), 0);
+    apply(&mut files, &[aside(3), aside(4)]);
+
+    for (wipe, expected) in [(retracted(5, 3), [true, false]), (ended(ROOM, 6), [true, true])] {
+        apply(&mut files, &[wipe]);
+        assert_eq!([3, 4].map(|index| is_wiped(&mut files, feed_only_archive(ROOM), index)), expected);
     }
 }

@@ -1,0 +1,44 @@
+//! Only the feed has the messages that a room does not archive.
+
+use conclave_xmpp::{Element, Feature, ns};
+
+use super::{now, read_on, room_at_level, room_with_events};
+use crate::bench::{Bench, iq, say};
+
+fn aside(text: &str) -> Element {
+    say(text).with_child(Element::new("no-store", ns::HINTS))
+}
+
+fn without_body(payload: Element) -> Element {
+    Element::new("message", ns::CLIENT).with("to", "r@c").with("type", "groupchat").with_child(payload)
+}
+
+fn read_archive(bench: &mut Bench) -> String {
+    bench.ask_together([("ann", iq("set", "q", Element::new("query", ns::MAM)))]).concat()
+}
+
+#[test]
+fn the_archive_neither_shows_nor_counts_what_is_stored_for_the_feed() {
+    let mut bench = room_with_events("message.sent");
+    let mut cursor = now(&mut bench);
+    let passing = say("hush").with_child(Element::new("no-permanent-store", ns::HINTS));
+    let data = without_body(Element::new("json", ns::JSON).with_text("hush"));
+    bench.ask_each("ann", [aside("hush"), passing, data, say("aloud")]);
+
+    let answer = read_archive(&mut bench);
+    assert!(answer.contains("aloud") && answer.contains("<count>1</count>") && !answer.contains("hush"), "{answer}");
+    assert_eq!(read_on(&mut bench, &mut cursor)[..3], ["message.sent ann@h hush"; 3]);
+}
+
+#[test]
+fn queries_skip_what_an_earlier_level_has_archived_against_a_hint() {
+    let mut bench = room_at_level("message.sent", Feature::EventFeed.level());
+    let mut cursor = now(&mut bench);
+    let subject = without_body(Element::new("subject", ns::CLIENT).with_text("news"));
+    let retraction = aside("fallback").with_child(Element::new("retract", ns::RETRACT).with("id", "unknown"));
+    bench.ask_each("ann", [aside("hush"), subject.with_child(Element::new("no-store", ns::HINTS)), retraction]);
+
+    let answer = read_archive(&mut bench);
+    assert!(answer.contains("news") && answer.contains("fallback") && !answer.contains("hush"), "{answer}");
+    assert_eq!(read_on(&mut bench, &mut cursor)[0], "message.sent ann@h hush");
+}

@@ -1,0 +1,64 @@
+//! The messages that a room does not archive, but whose text the event `message.sent` needs.
+//!
+//! Their records have an archive id of their own. So no query finds or counts them, and they push no message out of a room's limit.
+//! A retraction and the end of the room wipe them like other messages.
+
+use conclave_xmpp::{Feature, Fragment, Head, Message, MessageKind, ns, stanza_text};
+
+use crate::change::Change;
+use crate::features::{retraction, subject};
+
+/// The ids of rooms' archives are log indexes, which never get this high.
+const FEED_ONLY: u64 = 1 << 62;
+
+/// The archive id for the feed-only messages of the room that has `archive`.
+pub fn feed_only_archive(archive: u64) -> u64 {
+    archive | FEED_ONLY
+}
+
+/// The id of the room's own archive, given the archive id of any of its messages.
+pub fn room_archive(archive: u64) -> u64 {
+    archive & !FEED_ONLY
+}
+
+/// The archive ids of all stored messages of the room that has `archive`.
+pub fn both_archives(archive: u64) -> [u64; 2] {
+    [archive, feed_only_archive(archive)]
+}
+
+impl Change {
+    /// Stores a message that the room would not archive, so that no sender hides text from the backend.
+    pub fn store_for_feed(&mut self, feature_level: u32) {
+        let Change::Message(said) = self else { return };
+        if said.historic {
+            return;
+        }
+
+        if Feature::FeedOnlyMessages.exists_at(feature_level) {
+            said.feed_only = true;
+        } else {
+            said.historic = true;
+            said.skips_history = true;
+        }
+    }
+
+    /// The archive id for this change's message, in a room that has `archive`.
+    pub(crate) fn target_archive(&self, archive: u64) -> u64 {
+        match self {
+            Change::Message(said) if said.feed_only => feed_only_archive(archive),
+            _ => archive,
+        }
+    }
+}
+
+/// Whether a message is in the room's own archive against its sender's hint, as happens below feature level 20. The hints do not
+/// apply to a retraction or a change of the subject.
+pub(super) fn is_archived_despite_hint(content: &Fragment) -> bool {
+    if !["no-store", "no-permanent-store"].into_iter().any(|hint| content.start_tag(hint, ns::HINTS).is_some()) {
+        return false;
+    }
+
+    let payloads = stanza_text::elements(content.as_str().as_bytes()).unwrap_or_default();
+    let message = Message { head: Head::default(), kind: MessageKind::Groupchat, payloads };
+    !subject::is_subject(&message) && message.payloads.iter().all(|payload| retraction::target(payload).is_none())
+}
