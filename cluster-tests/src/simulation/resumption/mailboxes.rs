@@ -16,6 +16,8 @@ use crate::traffic::client::{is_error, stanza};
 /// The first two are contacts, and the third is a stranger to both. The second archives nothing.
 const NAMES: [&str; 3] = ["ann", "bob", "cat"];
 const RESOURCES: [&str; 2] = ["phone", "tablet"];
+/// No device binds this resource.
+const ABSENT: &str = "/attic";
 const HINTS: [Option<&str>; 5] = [None, None, Some("no-permanent-store"), Some("no-store"), Some("no-copy")];
 
 /// The grace period, and how long a session stays parked, in milliseconds. Some rests are longer.
@@ -58,6 +60,8 @@ struct SentMessage {
     number: u64,
     to: &'static str,
     hint: Option<&'static str>,
+    /// The resource of a `normal` message, which is for that resource alone.
+    only_for: Option<&'static str>,
     is_of_stranger: bool,
     is_acknowledged: bool,
     is_taken: bool,
@@ -121,8 +125,9 @@ impl Mailboxes {
     fn missing(&self) -> Option<(usize, &SentMessage)> {
         let living: BTreeSet<u64> = self.devices.iter().map(|device| device.session).collect();
         self.messages.iter().enumerate().find(|(_, message)| {
-            // An error reaches only a session that is still there.
-            let may_vanish = message.hint == Some("no-store") && (message.is_of_stranger || !living.contains(&message.session));
+            let may_be_refused = message.hint == Some("no-store") || message.only_for.is_some();
+            // A stranger gets no error, and an error reaches only a session that is still there.
+            let may_vanish = may_be_refused && (message.is_of_stranger || !living.contains(&message.session));
             message.is_acknowledged && !message.is_taken && !message.is_returned && !may_vanish
         })
     }
@@ -208,6 +213,7 @@ impl Mailboxes {
             message.is_returned |= is_error(arrived);
             message.is_taken |= message.to == *name;
             self.arrivals += 1;
+            assert!(!message.is_taken || message.only_for != Some(ABSENT), "I34: message {id} has reached the wrong device");
         }
 
         // Not earlier: after a resumption, the error for a stanza follows its acknowledgement.
@@ -236,9 +242,18 @@ impl Mailboxes {
 
         let others: Vec<&str> = NAMES.into_iter().filter(|name| *name != device.name).collect();
         let to = *cluster.pick(&others);
-        let address = format!("{}{}", account(to), cluster.pick(&["", "/phone"]));
+        let resource = *cluster.pick(&["", "/phone"]);
         let hint = *cluster.pick(&HINTS);
-        let text = format!("<message type='chat' id='{}' to='{address}'><body>Hello</body></message>", self.messages.len());
+
+        let id = self.messages.len();
+        let only_for = match id % 10 {
+            4 => Some("/phone"),
+            9 => Some(ABSENT),
+            _ => None,
+        };
+        let kind = if only_for.is_some() { "normal" } else { "chat" };
+        let address = format!("{}{}", account(to), only_for.unwrap_or(resource));
+        let text = format!("<message type='{kind}' id='{id}' to='{address}'><body>Hello</body></message>");
         stream.send(stanza(&text).with_children(hint.map(|hint| Element::new(hint, ns::HINTS))));
 
         self.messages.push(SentMessage {
@@ -246,6 +261,7 @@ impl Mailboxes {
             number: stream.sent() as u64,
             to,
             hint,
+            only_for,
             is_of_stranger: [device.name, to].contains(&"cat"),
             is_acknowledged: false,
             is_taken: false,

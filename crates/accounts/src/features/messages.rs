@@ -79,10 +79,9 @@ pub(crate) fn file_received(
     let has =
         |which: &dyn Fn(&BoundSession) -> bool| decision.state.of(&account).any(|bound| which(bound) && !bound.is_orphaned());
     let is_for_session = has(&|bound| bound.session.jid == *to);
-    // An error for an unbound resource would tell a stranger who is offline. RFC 6120 §10.5.4 treats it as the bare JID.
+    // An error for an unbound resource would tell a stranger who is offline. RFC 6121 §8.5.3.2.1 allows silence.
     let hides_resource = bounces_if_unbound(message, to) && decision.is_stranger(&account, from);
-    let is_redirected = hides_resource && message.kind == MessageKind::Normal;
-    let is_for_account = !is_for_session && (is_redirected || goes_to_account(message, from, to));
+    let is_for_account = !is_for_session && goes_to_account(message, from, to);
     let is_receiver = |bound: &BoundSession| bound.session.jid == *to || (is_for_account && bound.takes_messages());
     if !is_for_session && !is_for_account {
         return if hides_resource { drop_in_silence(decision) } else { undeliverable_message(message) };
@@ -123,7 +122,7 @@ pub(crate) fn file_received(
         // A quota empties only while the user is online, so a stranger must not learn that it is full.
         if !is_archived && decision.exceeds_quota(&filed, message, is_fetched) {
             if !decision.is_stranger(&filed.account, from) {
-                return Err(StanzaError::wait("the recipient's queue is full; try again later"));
+                return Err(StanzaError::wait("the recipient's queue of unarchived messages is full; try again later"));
             }
             if !may_wait {
                 return drop_in_silence(decision);
@@ -150,7 +149,7 @@ fn refuse_absent(decision: &mut Decision, account: &BareJid, from: &Jid, message
     undeliverable_message(message)
 }
 
-/// The one exception of I34: a stranger's message that may not be stored.
+/// The exceptions of I34: a stranger's message that may not be stored, or that is for an unbound resource alone.
 fn drop_in_silence(decision: &mut Decision) -> Result<(), StanzaError> {
     decision.dropped += 1;
     Ok(())

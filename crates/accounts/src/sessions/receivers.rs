@@ -89,10 +89,11 @@ impl BoundSession {
 
 /// Whether a message to the bare JID, or to an unbound full JID, is delivered to the account's sessions (§8.5.3.2.1).
 pub(crate) fn goes_to_account(message: &Message, from: &Jid, to: &Jid) -> bool {
+    let is_of_room = || from.domain() != to.domain() && message.payloads.iter().any(|payload| payload.is("x", ns::MUC_USER));
     match message.kind {
         MessageKind::Chat => true,
-        // A message from another domain may be a room's invitation, which reaches the account even by an unbound resource.
-        MessageKind::Normal => to.resource().is_none() || from.domain() != to.domain(),
+        // A room's invitation reaches the account even by an unbound resource.
+        MessageKind::Normal => to.resource().is_none() || is_of_room(),
         MessageKind::Headline => to.resource().is_none(),
         MessageKind::Groupchat | MessageKind::Error => false,
     }

@@ -218,8 +218,8 @@ fn the_offline_and_untaken_messages_of_level_14_arrive_after_the_upgrade() {
 
 #[test]
 fn a_stranger_gets_no_error_for_a_resource_that_is_or_becomes_unbound() {
-    // The type, the hint, and whether the message waits. Otherwise it is dropped.
-    for (kind, hint, waits) in [("normal", "store", true), ("normal", "no-store", false), ("groupchat", "store", false)] {
+    // The type, the hint, and whether the message waits if its session ends without taking it. Otherwise it is dropped.
+    for (kind, hint, may_wait) in [("normal", "store", true), ("normal", "no-store", false), ("groupchat", "store", false)] {
         for is_bound in [false, true] {
             let mut world = contacts();
             let message = hinted("bob", "hello", hint).replace("@o' type='chat'", &format!("@o/1' type='{kind}'"));
@@ -235,6 +235,7 @@ fn a_stranger_gets_no_error_for_a_resource_that_is_or_becomes_unbound() {
             }
             world.release();
 
+            let waits = may_wait && is_bound;
             assert_eq!(world.read("cat/1"), "", "{message}");
             assert_eq!(world.homes[1].replica.take_refused().dropped, u64::from(!waits), "{message}");
             assert_eq!(visit(&mut world).len(), usize::from(waits), "{message}");

@@ -51,6 +51,17 @@ fn a_notice_of_a_room_to_the_bare_jid_arrives_or_waits() {
 }
 
 #[test]
+fn of_normal_messages_to_an_unbound_resource_only_an_invitation_reaches_another_device() {
+    for (from, payload, arrives) in [("eve@far/1", String::new(), false), ("r@far", of_room("<invite from='eve@far'/>"), true)] {
+        let mut world = federated();
+        assert!(!is_refused(&mut world, &message(from, "ann@o/gone", "normal", &payload)));
+
+        assert_eq!(world.read("ann/1").contains("hello"), arrives, "{from}");
+        assert_eq!(world.homes[0].replica.take_refused().dropped, u64::from(!arrives), "{from}");
+    }
+}
+
+#[test]
 fn a_room_that_nobody_has_joined_cannot_tell_which_resource_is_bound() {
     for (from, kind, payload, goes_back) in [
         ("r@far/Eve", "groupchat", String::new(), true),
