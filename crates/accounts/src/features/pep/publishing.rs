@@ -22,7 +22,20 @@ pub(super) fn publish(
     publish: &Element,
     options: Option<&Element>,
 ) -> Result<Element, StanzaError> {
-    let (node, item) = (node_of(publish)?, single_item(publish)?);
+    let node = node_of(publish)?;
+    let existing = decision.data(account).nodes.get(node).cloned();
+    let mut config = NodeConfig::for_publishing(node, existing.as_ref(), options, decision.at.feature_level)?;
+    let persists = config.persists;
+    // A publication must not keep the later items of other clients from being stored.
+    config.persists = existing.map_or(persists, |existing| existing.persists);
+
+    let result = Element::new("publish", ns::PUBSUB).with("node", node);
+    if !persists && !config.delivers_payloads {
+        announce_without_item(decision, account, (node, &config), publish)?;
+        return Ok(result);
+    }
+
+    let item = single_item(publish)?;
     let mut payloads = item.children();
     let payload = match (payloads.next(), payloads.next()) {
         (Some(payload), None) => payload,
@@ -30,12 +43,8 @@ pub(super) fn publish(
         _ => return Err(error(Condition::BadRequest, "invalid-payload", "the item must have only one payload")),
     };
 
-    let existing = decision.data(account).nodes.get(node).cloned();
-    let mut config = NodeConfig::for_publishing(node, existing.as_ref(), options, decision.at.feature_level)?;
     // No event has a large payload, so its readers must be able to fetch it.
-    let is_stored = config.persists || Fragment::standalone(payload).as_str().len() > INLINE_BYTES_MAX;
-    // A publication must not keep the later items of other clients from being stored.
-    config.persists = existing.map_or(config.persists, |existing| existing.persists);
+    let is_stored = persists || Fragment::standalone(payload).as_str().len() > INLINE_BYTES_MAX;
 
     let given = item.attribute("id").filter(|id| !id.is_empty());
     let id = given.map_or_else(|| format!("{:016x}", decision.random()), str::to_owned);
@@ -49,7 +58,27 @@ pub(super) fn publish(
         avatar::note_change(decision, account, node);
     }
     check_storage(decision, account)?;
-    Ok(Element::new("publish", ns::PUBSUB).with("node", node).with_child(Element::new("item", ns::PUBSUB).with("id", &id)))
+    Ok(result.with_child(Element::new("item", ns::PUBSUB).with("id", &id)))
+}
+
+/// A transient notification has no item, in the request or in the event (§4.3, §7.1.3.6).
+fn announce_without_item(
+    decision: &mut Decision,
+    account: &BareJid,
+    (node, config): (&str, &NodeConfig),
+    publish: &Element,
+) -> Result<(), StanzaError> {
+    if publish.child("item", ns::PUBSUB).is_some() {
+        return Err(error(
+            Condition::BadRequest,
+            "item-forbidden",
+            "the node neither stores nor delivers payloads; send no item",
+        ));
+    }
+
+    nodes::store(decision, account, node, config)?;
+    events::notify(decision, account, node, &Element::new("items", ns::CLIENT).with("node", node).to_string());
+    check_storage(decision, account)
 }
 
 fn single_item(operation: &Element) -> Result<&Element, StanzaError> {

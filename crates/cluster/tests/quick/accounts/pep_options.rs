@@ -88,6 +88,17 @@ fn a_transient_node_stores_only_what_no_event_can_carry() {
 }
 
 #[test]
+fn a_transient_node_without_payloads_takes_only_a_publication_without_an_item() {
+    let mut world = node_with(&[("persist_items", "0"), ("deliver_payloads", "0")]);
+    world.read_all();
+    has(&world.ask("ann/1", &publish("n", "b", &payload(20), &[])), "<item-forbidden");
+    assert_eq!(world.read("bob/1"), "");
+
+    has(&world.ask("ann/1", &set(&pubsub("<publish node='n'/>"))), RESULT);
+    has(&world.read("bob/1"), "<items node='n'/>");
+}
+
+#[test]
 fn persist_items_in_a_publication_holds_for_its_item_only() {
     let mut world = node_with(&[]);
     for (id, persists, left) in [("b", "0", "a"), ("c", "", "ac"), ("a", "0", "c"), ("d", "maybe", "cd")] {
