@@ -98,8 +98,13 @@ pub enum Way {
     Far,
     /// There is no stream to this server until the gateway has something to write.
     Unopened,
-    /// There is no stream to the host or the component. It comes back by itself.
+    /// There is no stream to the host. All users are behind it, so nobody sees a ghost meanwhile.
     Blocked,
+    /// The component is not connected, and the gateway cannot call it.
+    Detached {
+        /// After this time, all its occupants count as ghosts.
+        patience_ms: u64,
+    },
 }
 
 /// The search among the addresses behind one remote. Times are monotonic milliseconds.
@@ -112,6 +117,8 @@ pub struct GhostSearch {
     queue: VecDeque<FullJid>,
     queued: BTreeSet<FullJid>,
     absence: Option<Absence>,
+    /// For how long the component has not been connected. Only ticks count, because it cannot connect while the gateway stalls.
+    detached_ms: u64,
     ghosts: BTreeSet<FullJid>,
     collects_since: Option<u64>,
     /// The ghosts that were found since the last tick.
@@ -125,9 +132,10 @@ struct Absence {
 }
 
 impl GhostSearch {
-    /// Asks for a round in which all seated addresses get a probe.
+    /// Takes the end of a stream. Asks for a round in which all seated addresses get a probe.
     pub fn suspect_all(&mut self) {
         self.is_round_due = true;
+        self.detached_ms = 0;
     }
 
     /// Takes the evidence about an address that has a session here, in the order of the stream.
@@ -143,6 +151,11 @@ impl GhostSearch {
 
     /// Calls `write` for the addresses to probe now, until it returns false. Returns the ghosts whose sessions must end.
     pub fn tick(&mut self, seated: &BTreeSet<&FullJid>, way: Way, now: u64, write: impl FnMut(&FullJid) -> bool) -> Vec<FullJid> {
+        if self.has_lost_patience(way) {
+            *self = GhostSearch::default();
+            return seated.iter().copied().cloned().collect();
+        }
+
         self.queue.retain(|address| seated.contains(address));
         self.queued.retain(|address| seated.contains(address));
         self.begin_due_round(seated, now);
@@ -153,6 +166,16 @@ impl GhostSearch {
 
         debug_assert_eq!(self.queue.len(), self.queued.len(), "an address waits once");
         ghosts
+    }
+
+    fn has_lost_patience(&mut self, way: Way) -> bool {
+        let Way::Detached { patience_ms } = way else {
+            self.detached_ms = 0;
+            return false;
+        };
+
+        self.detached_ms += TICK_MS;
+        self.detached_ms > patience_ms
     }
 
     fn begin_due_round(&mut self, seated: &BTreeSet<&FullJid>, now: u64) {
@@ -187,7 +210,7 @@ impl GhostSearch {
             Way::Near => PROBES_MAX,
             Way::Far => (SERVER_PROBES_MIN + 2 * self.found).min(PROBES_MAX),
             Way::Unopened => return self.connect(now, write),
-            Way::Blocked => return,
+            Way::Blocked | Way::Detached { .. } => return,
         };
         self.absence = None;
 

@@ -125,3 +125,20 @@ fn a_client_that_returns_after_the_bounce_keeps_its_seat() {
     remote.tick(Way::Near);
     assert_eq!(remote.seated, [user(0)].into());
 }
+
+#[test]
+fn the_occupants_of_a_component_leave_when_it_has_been_away_for_the_whole_patience() {
+    let away = Way::Detached { patience_ms: 60_000 };
+    let mut remote = Remote::after_break(3, 0);
+    remote.run(away, 60);
+    remote.tick(Way::Near);
+    remote.run(away, 60);
+
+    // A stream has begun and ended between two ticks.
+    remote.search.suspect_all();
+    remote.run(away, 60);
+    assert_eq!(remote.seated.len(), 3);
+
+    remote.tick(away);
+    assert_eq!(remote.seated.len(), 0);
+}

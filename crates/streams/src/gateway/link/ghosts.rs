@@ -1,6 +1,6 @@
 //! Writes the probes for ghosts, and ends their sessions. [`conclave_cluster::gateway::ghosts`] has the rules.
 //!
-//! A probe belongs to no session. So it starts no timeout, and a server that is only away keeps its seats.
+//! A probe belongs to no session. So it starts no timeout, and a server that is only away keeps its seats. A component does not.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
@@ -64,10 +64,11 @@ impl Gateway {
             }
         }
 
+        let patience_ms = u64::from(self.node.settings.limits.remote_patience_seconds) * 1000;
         let links: Vec<_> = self.links.locked().values().cloned().collect();
         for link in links {
             let seated = by_link.remove(&LinkKey::new(&link.route, link.kind)).unwrap_or_default();
-            let sessions = link.probe(&seated);
+            let sessions = link.probe(&seated, patience_ms);
             if sessions > 0 {
                 info!(peer = %link.route.remote, sessions, "removing occupants whose sessions no longer exist at a peer");
                 self.hub.metrics.remote_ghosts.inc_by(sessions);
@@ -105,11 +106,12 @@ impl Link {
     }
 
     /// Returns how many sessions it has ended.
-    fn probe(&self, seated: &Seated) -> u64 {
+    fn probe(&self, seated: &Seated, patience_ms: u64) -> u64 {
         let way = match (self.kind, self.is_connected()) {
             (RemoteKind::Server, true) => Way::Far,
             (RemoteKind::Server, false) => Way::Unopened,
             (_, true) => Way::Near,
+            (RemoteKind::Component, false) => Way::Detached { patience_ms },
             (_, false) => Way::Blocked,
         };
 
