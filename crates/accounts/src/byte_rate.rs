@@ -79,7 +79,7 @@ impl Excess {
     /// Refuses a stanza that exceeds the limit, or removes its payload. `wait_ms` is the time until the limit would allow the
     /// stanza.
     pub fn of(mut stanza: Stanza, per_minute: u64, wait_ms: u64) -> Excess {
-        let limit = format!("an account may send at most {per_minute} bytes a minute");
+        let limit = format!("an account may send at most {per_minute} bytes a minute (`account_bytes_per_minute`)");
         if may_be_refused(&stanza) {
             let seconds = wait_ms.div_ceil(1000);
             return Excess::Refused(stanza.error_reply(&StanzaError::wait(format!("{limit}; try again in {seconds} s"))));

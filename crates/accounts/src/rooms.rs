@@ -38,7 +38,8 @@ impl RoomsOfSession {
         if max == 0 || self.0.len() + undecided < max || self.0.contains_key(room) {
             return Ok(());
         }
-        Err(StanzaError::wait(format!("a session may be in at most {max} rooms; leave one first")).by(room.domain()))
+        Err(StanzaError::wait(format!("a session may be in at most {max} rooms (`rooms_per_session_max`); leave one first"))
+            .by(room.domain()))
     }
 }
 

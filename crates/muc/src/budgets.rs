@@ -96,11 +96,20 @@ impl Budgets {
         let exceeds = |held: u64, more: u64, max: u64| max > 0 && more > 0 && held + more > max;
         let share = self.memory_bytes_max.div_ceil(ONE_IN);
         let text = if exceeds(held.rooms, more.rooms, self.rooms_max) {
-            format!("an account may have created at most {} rooms; destroy one of yours first", self.rooms_max)
+            format!(
+                "an account may have created at most {} rooms (`rooms_per_account_max`); destroy one of yours first",
+                self.rooms_max
+            )
         } else if exceeds(held.seat_bytes, more.seat_bytes, share) {
-            format!("the presences of an account in rooms may take at most {share} bytes; leave a room, or shorten your presence")
+            format!(
+                "the presences of an account in rooms may take at most {share} bytes \
+                 (their share of `account_memory_bytes_max`); leave a room, or shorten your presence"
+            )
         } else if exceeds(held.affiliation_bytes, more.affiliation_bytes, share) {
-            format!("the affiliations in the rooms that an account has created may take at most {share} bytes; remove some first")
+            format!(
+                "the affiliations in the rooms that an account has created may take at most {share} bytes \
+                 (their share of `account_memory_bytes_max`); remove some first"
+            )
         } else {
             return Ok(());
         };

@@ -165,7 +165,9 @@ impl RoomPace {
         let (per_second, what) = cost.budget.rate(u64::from(per_second));
         let levels = self.0.entry(cost.budget).or_default();
         levels.count(room, cost, per_second, now).map_err(|wait| {
-            StanzaError::wait(format!("this room is limited to {per_second} {what} per second; try again in {wait} ms"))
+            StanzaError::wait(format!(
+                "this room is limited to {per_second} {what} per second (`room_messages_per_second`); try again in {wait} ms"
+            ))
         })
     }
 }
@@ -234,7 +236,7 @@ mod tests {
         assert_eq!(taken(&mut pace, &room, LINE, 5300), 3);
         assert_eq!(
             pace.count(&room, LINE, 10, Timestamp(5300)).unwrap_err().text.unwrap(),
-            "this room is limited to 10 messages per second; try again in 100 ms"
+            "this room is limited to 10 messages per second (`room_messages_per_second`); try again in 100 ms"
         );
         assert_eq!(taken(&mut pace, &room, LINE, 60_000), 11);
         assert_eq!(taken(&mut pace, &room, LINE, 1000), 0, "a clock that is set back stops nobody");
@@ -254,7 +256,8 @@ mod tests {
         assert_eq!(taken(&mut pace, &room, LINE, 5000), 11);
         assert_eq!(
             pace.count(&room, SIGNAL, 10, Timestamp(5000)).unwrap_err().text.unwrap(),
-            "this room is limited to 40 markers, reactions and similar messages per second; try again in 25 ms"
+            "this room is limited to 40 markers, reactions and similar messages per second (`room_messages_per_second`); \
+             try again in 25 ms"
         );
     }
 

@@ -82,20 +82,21 @@ impl Farewells {
     /// address, or file descriptors. `max` is the connection limit, and is only used in the log message.
     pub(crate) fn note(&self, client: IpAddr, (why, max): (TurnedAway, usize)) -> StreamError {
         self.0.metrics.turned_away.count(why);
-        let full =
-            (StreamCondition::ResourceConstraint, "the server has reached its maximum number of connections; try again later");
         let error = match why {
             TurnedAway::AddressMax => {
                 self.0.address_full.note((client, max), log_address_full);
-                (StreamCondition::PolicyViolation, "too many connections from your address; close one")
+                (
+                    StreamCondition::PolicyViolation,
+                    "too many connections from your address (`connections_per_address_max`); close one",
+                )
             }
             TurnedAway::OpenFiles => {
                 raise_open_files(&self.0.metrics.alarms);
-                full
+                (StreamCondition::ResourceConstraint, "the server has reached its open file limit; try again later")
             }
             _ => {
                 self.0.full.note((client, max), log_full);
-                full
+                (StreamCondition::ResourceConstraint, "the server has too many connections (`connections_max`); try again later")
             }
         };
         StreamError::new(error.0).text(error.1)
@@ -118,7 +119,8 @@ pub(crate) async fn tell(begun: handshake::Begun, error: StreamError) -> io::Res
     let (mut io, mut stream) = match begun {
         ControlFlow::Continue(begun) => begun,
         ControlFlow::Break(call) => {
-            return timeout(FAREWELL_MAX, call.close(Err(Failure::unavailable("too many connections; try again")))).await?;
+            let failure = Failure::unavailable(&error.text.unwrap_or_default());
+            return timeout(FAREWELL_MAX, call.close(Err(failure))).await?;
         }
     };
     let mut actions = Vec::new();

@@ -118,9 +118,10 @@ enum Limit {
 impl Limit {
     fn text(self, limits: &ParserLimits) -> String {
         match self {
-            Limit::Stanza => format!("the stanza exceeds the maximum of {} bytes", limits.stanza_bytes_max),
+            Limit::Stanza => format!("the stanza exceeds the maximum of {} bytes (`stanza_bytes_max`)", limits.stanza_bytes_max),
             Limit::Stream => {
-                format!("more than {} bytes were sent before authentication", limits.stream_bytes_max.unwrap_or_default())
+                let max = limits.stream_bytes_max.unwrap_or_default();
+                format!("more than {max} bytes were sent before authentication (`unauthenticated_bytes_max`)")
             }
         }
     }

@@ -104,7 +104,8 @@ fn size(request: &Element, max: u64) -> Result<u64, StanzaError> {
         Ok(size) if size <= max => Ok(size),
         Ok(_) | Err(true) => {
             let limit = Element::new("max-file-size", NAMESPACE).with_text(&max.to_string());
-            let error = StanzaError::new(Condition::NotAcceptable).text(format!("a file may have at most {max} bytes"));
+            let error = StanzaError::new(Condition::NotAcceptable)
+                .text(format!("a file may have at most {max} bytes (`file_bytes_max`)"));
             Err(error.detail(Element::new("file-too-large", NAMESPACE).with_child(limit)))
         }
     }
@@ -122,8 +123,10 @@ fn media_type(request: &Element) -> Result<String, StanzaError> {
 }
 
 fn check_quotas(used: Usage, size: u64, terms: &UploadTerms) -> Result<(), StanzaError> {
-    let quotas =
-        [(used.files, 1, terms.account_files_max, "files"), (used.bytes, size, terms.account_bytes_max, "bytes of files")];
+    let quotas = [
+        (used.files, 1, terms.account_files_max, "files (`account_files_max`)"),
+        (used.bytes, size, terms.account_bytes_max, "bytes of files (`account_files_bytes_max`)"),
+    ];
     match quotas.into_iter().find(|(used, more, max, _)| *max > 0 && used + more > *max) {
         Some((used, _, max, unit)) => Err(StanzaError::wait(format!(
             "your account may keep at most {max} {unit}, and has {used}; try again when older files have expired"

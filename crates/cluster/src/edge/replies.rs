@@ -14,7 +14,7 @@ use crate::planted::{self, Bug};
 
 /// The error sent in place of a reply that does not fit into the session's queue.
 pub fn crowded() -> StanzaError {
-    StanzaError::wait("too many stanzas are queued for you; read them, then try again")
+    StanzaError::wait("too many stanzas are queued for you (`outbound_queue_*_max`); read them, then try again")
 }
 
 /// Describes the reply to one session's request: which stanzas of a frame belong to it, and whether to deliver them.

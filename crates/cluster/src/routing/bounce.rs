@@ -109,7 +109,7 @@ pub struct WayBack {
 fn error(why: Undelivered) -> Option<StanzaError> {
     Some(match why {
         Undelivered::CopyGone => return None,
-        Undelivered::Crowded => StanzaError::wait("the recipient's queue is full; try again later"),
+        Undelivered::Crowded => StanzaError::wait("the recipient's queue is full (`outbound_queue_*_max`); try again later"),
         // RFC 6121 §8.5.3.2 prescribes this error for a stanza to a full JID that has no session.
         Undelivered::Gone => StanzaError::new(Condition::ServiceUnavailable)
             .text("the recipient has just disconnected; whether the stanza was delivered is not known"),

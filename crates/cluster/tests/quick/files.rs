@@ -108,7 +108,12 @@ fn a_name_loses_its_excess_and_its_marks_of_direction_but_keeps_its_extension() 
 fn slots_count_towards_the_quotas_before_they_are_committed() {
     let mut bench = Bench::with_uploads();
     bench.ask_slot("ann", "filename='a' size='100'");
-    assert!(bench.slot("ann", "filename='a' size='51'").unwrap_err().contains("at most 150 bytes of files, and has 100"));
+    assert!(
+        bench
+            .slot("ann", "filename='a' size='51'")
+            .unwrap_err()
+            .contains("at most 150 bytes of files (`account_files_bytes_max`), and has 100")
+    );
     let [id, ..] = ["ann", "ann", "bob"].map(|who| bench.slot(who, SMALL).unwrap());
     assert!(bench.slot("ann", SMALL).unwrap_err().contains("at most 3 files"));
     bench.file(id, FileAction::End);

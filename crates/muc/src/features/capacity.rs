@@ -45,7 +45,8 @@ pub(crate) fn check(existing: &Existing, jid: &BareJid, nick: &Nick, service: &S
         max => max.min(service.occupants_max),
     };
     if existing.occupants.size() >= max as usize {
-        let text = "§7.2.9: the room is full; try again later";
+        let limit = if max == service.occupants_max { "occupants_per_room_max" } else { VAR };
+        let text = format!("§7.2.9: the room is full (`{limit}`); try again later");
         return Err(Refusal::new(Condition::ServiceUnavailable, text).kind(ErrorKind::Wait).by(By::Room));
     }
     Ok(())

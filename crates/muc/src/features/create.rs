@@ -78,7 +78,7 @@ fn check_name(room: &Room) -> Result<(), Refusal> {
 
 fn check_not_full(context: &Context) -> Result<(), Refusal> {
     if context.rooms_full {
-        let text = "the service has reached its maximum number of rooms; try again later";
+        let text = "the service has reached its maximum number of rooms (`rooms_max`); try again later";
         return Err(Refusal::new(Condition::ResourceConstraint, text).kind(ErrorKind::Wait).by(By::Service));
     }
     Ok(())

@@ -78,7 +78,8 @@ pub(crate) fn limit(existing: &Existing, item: &mut Item, end: Expiry) -> Result
 /// Refuses to mute a further account if the room's list is full.
 pub(crate) fn check_capacity(existing: &Existing, jid: &BareJid) -> Result<(), Refusal> {
     if !existing.muted.contains_key(jid) && existing.muted.size() >= MUTED_MAX {
-        return Err(Refusal::not_acceptable("this room has too many timed mutes; wait until some expire, or ban some users"));
+        let text = format!("this room has too many timed mutes ({MUTED_MAX}); wait until some expire, or ban some users");
+        return Err(Refusal::not_acceptable(text));
     }
     Ok(())
 }

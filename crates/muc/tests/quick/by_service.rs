@@ -96,7 +96,7 @@ fn a_room_is_made_as_a_whole_or_not_at_all() {
     stage.rooms_full = true;
     stage.room = conclave_muc::Room::absent(bare("r@c"));
     expect![[r#"
-        SERVICE < <iq from='r@c' id='service' type='error'><error type='wait' by='c'><resource-constraint/><text>the service has reached its maximum number of rooms; try again later</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><error type='wait' by='c'><resource-constraint/><text>the service has reached its maximum number of rooms (`rooms_max`); try again later</text></error></iq>
     "#]].assert_eq(&stage.serve(&create(&[], &[])));
 }
 

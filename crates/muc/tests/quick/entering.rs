@@ -168,7 +168,7 @@ fn a_full_room_still_takes_admins() {
     stage.play(&configure(&[("muc#roomconfig_maxusers", "1")]));
     stage.play(&admin("owner", "<item affiliation='admin' jid='ann@h'/>"));
     stage.play(&join("bob", "Bob")).assert_is(expect![[r#"
-        bob < <presence from='r@c/Bob' type='error'><x #='muc'/><error type='wait' by='r@c'><service-unavailable/><text>the room is full; try again later</text></error></presence>
+        bob < <presence from='r@c/Bob' type='error'><x #='muc'/><error type='wait' by='r@c'><service-unavailable/><text>the room is full (`muc#roomconfig_maxusers`); try again later</text></error></presence>
     "#]]);
     assert!(stage.play(&join("ann", "Ann")).contains("code='110'"));
     assert!(stage.play(&join("ann/2", "Ann")).contains("code='110'"), "a second session of an occupant takes no further place");

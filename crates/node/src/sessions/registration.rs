@@ -102,7 +102,9 @@ impl Registrar {
         changes.retain(|_, empty_at| *empty_at > now);
         let empty_at = changes.entry(account.clone()).or_insert(now);
         if *empty_at + interval > now + MINUTE {
-            return Err(StanzaError::wait("the password was changed too often; try again in a minute"));
+            return Err(StanzaError::wait(
+                "the password was changed too often (`password_changes_per_minute`); try again in a minute",
+            ));
         }
         *empty_at += interval;
         Ok(())

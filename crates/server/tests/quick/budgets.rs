@@ -45,7 +45,10 @@ fn an_account_that_has_sent_too_much_still_talks_replies_and_leaves() {
     assert!(!echo(&mut server.bind("user", "1"), "user", 100_000).contains("<error"));
     let mut client = server.bind("user", "1");
     let refusal = echo(&mut client, "user", 3000);
-    assert!(refusal.contains("type='wait'") && refusal.contains("20000 bytes a minute; try again in"), "{refusal}");
+    assert!(
+        refusal.contains("type='wait'") && refusal.contains("20000 bytes a minute (`account_bytes_per_minute`); try again in"),
+        "{refusal}"
+    );
 
     client.enter("bench", "A");
     client.say("bench", "still here");

@@ -68,7 +68,11 @@ fn a_bad_stanza_costs_only_its_sender() {
     for (stanza, sender, error) in [
         (talk(ANN, "<a>".repeat(300) + &"</a>".repeat(300)), ANN, "<policy-violation"),
         (talk(ANN, "&apos;".repeat(60_000)), ANN, "<policy-violation"),
-        (join("three@c.many.example/r", "Three"), "three@c.many.example/r", "your domain has too many sessions"),
+        (
+            join("three@c.many.example/r", "Three"),
+            "three@c.many.example/r",
+            "your domain has too many sessions here (`remote_sessions_per_domain_max`)",
+        ),
         (join("bare@localhost", "Bare"), "bare@localhost", "only an address with a resource"),
         (join("ann@localhost/conference.localhost", "Odd"), "ann@localhost/conference.localhost", "your resource is reserved"),
         (

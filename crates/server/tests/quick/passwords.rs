@@ -11,7 +11,7 @@ fn a_password_change_ends_the_other_sessions_and_has_a_rate_limit() {
     let [mut desk, mut phone] = ["desk", "phone"].map(|resource| server.bind("user", resource));
     desk.ask(CHANGE, "id='change' type='result'");
     phone.until("the password was changed");
-    desk.ask(CHANGE, "changed too often");
+    desk.ask(CHANGE, "changed too often (`password_changes_per_minute`)");
 }
 
 #[test]

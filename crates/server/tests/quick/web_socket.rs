@@ -137,7 +137,7 @@ fn limits_and_logs_use_the_address_that_a_listed_proxy_forwards() {
         guest(&server, "192.0.2.2", "</jid>"),
         guest(&server, "192.0.2.9, 192.0.2.1", "guest_logins_per_minute"),
     ];
-    Page::forwarded_for(&server, "192.0.2.1").until("too many connections from your address");
+    Page::forwarded_for(&server, "192.0.2.1").until("too many connections from your address (`connections_per_address_max`)");
 
     let mut guesser = Page::forwarded_for(&server, "192.0.2.3");
     guesser.ask(OPEN, "PLAIN");

@@ -146,7 +146,9 @@ impl Connection {
 
     /// Meta's leader checks each token, so the rate limiter comes first.
     async fn enrol(&mut self, enrolment: &Enrolment) {
-        let mut result = Err(StanzaError::wait("too many logins have failed from this address; try again in five minutes"));
+        let mut result = Err(StanzaError::wait(
+            "too many logins have failed from this address (`login_failures_per_minute`); try again in five minutes",
+        ));
         if let Some(_turn) = self.terms.logins.turn(self.client, None).await {
             result = self.terms.registrar.enrol(enrolment).await;
             // A valid token is no login: one link must not make any number of addresses familiar.

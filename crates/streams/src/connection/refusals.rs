@@ -21,7 +21,8 @@ pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
         }
         EndCause::SlowReader => stream_error(
             StreamCondition::PolicyViolation,
-            "the client reads too slowly, so its queue or those of its account overflowed; reconnect",
+            "the client reads too slowly, so its queue or those of its account overflowed \
+             (`outbound_queue_*_max`, `account_memory_bytes_max`); reconnect",
         ),
         EndCause::AccountDeleted => stream_error(StreamCondition::NotAuthorized, "this account was deleted"),
         EndCause::AccountSuspended => stream_error(StreamCondition::PolicyViolation, SUSPENDED),
@@ -42,7 +43,7 @@ pub(super) async fn stranger_ended(shutdown: &CancellationToken, deadline: Insta
     tokio::select! {
         () = shutdown.cancelled() => shutting_down(),
         () = sleep_until(deadline) => {
-            stream_error(StreamCondition::ConnectionTimeout, "login timed out; reconnect")
+            stream_error(StreamCondition::ConnectionTimeout, "login timed out (`unauthenticated_seconds_max`); reconnect")
         }
     }
 }
@@ -58,7 +59,7 @@ pub(super) fn resumed_elsewhere() -> StreamError {
 
 /// The error for a client that has not answered a ping (RFC 6120 §4.9.3.4).
 pub(super) fn ping_unanswered() -> StreamError {
-    stream_error(StreamCondition::ConnectionTimeout, "the ping timed out; reconnect")
+    stream_error(StreamCondition::ConnectionTimeout, "the ping timed out (`ping_answer_seconds_max`); reconnect")
 }
 
 /// The metric label for a refused resource binding. `None` if the resource is malformed: that is the client's own mistake.
@@ -73,7 +74,9 @@ pub(super) fn why_not_bound(cause: &NotBound) -> Option<Refused> {
 pub(super) fn resource_refused(cause: NotBound) -> StanzaError {
     match cause {
         NotBound::Resource(error) => StanzaError::new(Condition::BadRequest).text(error.to_string()),
-        NotBound::TooMany => StanzaError::wait("this account has reached its maximum number of sessions; close one"),
+        NotBound::TooMany => {
+            StanzaError::wait("this account has reached its maximum number of sessions (`sessions_per_account_max`); close one")
+        }
         NotBound::Behind(_) | NotBound::Unreachable => {
             StanzaError::wait("the nodes that store this account cannot be reached at the moment; try again")
         }

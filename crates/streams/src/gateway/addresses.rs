@@ -131,7 +131,9 @@ impl Addresses {
         let of_payer = gateway.payer(jid).and_then(|payer| self.by_payer.get(payer)).copied().unwrap_or(0);
         let reserved = if is_domain { DOMAIN_SESSIONS_RESERVED } else { 0 };
         if of_payer >= limits.remote_sessions_per_domain_max + reserved {
-            return Err(StanzaError::wait("your domain has too many sessions here; try again later"));
+            return Err(StanzaError::wait(
+                "your domain has too many sessions here (`remote_sessions_per_domain_max`); try again later",
+            ));
         }
 
         let is_full = if is_domain {
@@ -140,7 +142,8 @@ impl Addresses {
             self.by_jid.len() - self.domain_sessions >= limits.remote_sessions_max
         };
         if is_full {
-            return Err(StanzaError::wait("this service has too many remote sessions; try again later"));
+            let limit = if is_domain { "s2s_streams_max" } else { "remote_sessions_max" };
+            return Err(StanzaError::wait(format!("this service has too many remote sessions (`{limit}`); try again later")));
         }
         Ok(())
     }

@@ -162,7 +162,7 @@ impl Gateway {
             || remote.stanza.payloads().iter().any(|payload| payload.is("x", ns::MUC) || payload.is("query", ns::MAM));
         let is_crowded = || address.payers().any(|payer| addresses.crowded.contains(&payer));
         if self.is_for_rooms(remote) && has_long_reply() && is_crowded() {
-            let error = StanzaError::wait("your server reads too slowly; try again later");
+            let error = StanzaError::wait("your server reads too slowly (`remote_queue_bytes_max`); try again later");
             return Err(refuse(&remote.stanza, Refused::Crowded, error));
         }
 

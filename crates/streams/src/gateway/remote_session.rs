@@ -227,7 +227,12 @@ impl RemoteSession {
         if remote.to.domain() != self.gateway.domains.rooms.as_str() {
             let is_query = matches!(remote.stanza, Stanza::Iq(_)) && remote.to.resource().is_none();
             if is_query && !session.handle().outbound().has_room_for_queries() {
-                return self.refuse(&remote.from, &remote.stanza, "your server reads too slowly; try again later", guard);
+                return self.refuse(
+                    &remote.from,
+                    &remote.stanza,
+                    "your server reads too slowly (`outbound_queue_*_max`); try again later",
+                    guard,
+                );
             }
             let kind = self.gateway.transport.kind_of(remote.from.domain());
             return router::route_remote(&session.requests, remote, kind).await;
@@ -244,7 +249,9 @@ impl RemoteSession {
             && let Err(cause) = self.bind(session).await
         {
             let text = match cause {
-                NotBound::TooMany => "your account has too many sessions here; leave the rooms on another device",
+                NotBound::TooMany => {
+                    "your account has too many sessions here (`sessions_per_account_max`); leave the rooms on another device"
+                }
                 _ => "the other nodes cannot be reached at the moment; try again",
             };
             return self.refuse(&from, &stanza, text, guard);

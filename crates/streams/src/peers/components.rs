@@ -18,7 +18,8 @@ pub(super) async fn admit(streams: Arc<Streams>, Accepted { address, io, permits
     let secrets = transport.policy.borrow().components();
     let mut connection =
         RemoteConnection::new(io, FromComponent::begin(transport.domains(), secrets.clone(), seed::fresh(), transport.limits()));
-    let late = |_| Err(End::ours(StreamCondition::ConnectionTimeout, "the handshake took too long"));
+    let late =
+        |_| Err(End::ours(StreamCondition::ConnectionTimeout, "the handshake took too long (`unauthenticated_seconds_max`)"));
     let domain = match timeout(transport.proof_max(), connection.proven()).await.unwrap_or_else(late) {
         Ok(domain) => domain,
         Err(end) => {

@@ -223,5 +223,5 @@ impl Incoming<'_> {
 }
 
 fn late() -> End {
-    End::ours(StreamCondition::ConnectionTimeout, "the authentication took too long")
+    End::ours(StreamCondition::ConnectionTimeout, "the authentication took too long (`unauthenticated_seconds_max`)")
 }

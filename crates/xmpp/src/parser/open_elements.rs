@@ -18,7 +18,7 @@ impl OpenElements {
     /// Pushes an element. `name` is the byte range of its name within the stanza.
     pub fn open(&mut self, name: Range<usize>, depth_max: usize) -> Result<(), Fault> {
         if self.names.len() >= depth_max {
-            return Err(Fault::limit(format!("elements are nested more than {depth_max} deep")));
+            return Err(Fault::limit(format!("elements are nested more than {depth_max} deep (`depth_max`)")));
         }
         self.names.push(name);
         Ok(())

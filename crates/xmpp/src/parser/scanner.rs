@@ -169,7 +169,9 @@ impl Scanner {
                     quote = Some(byte);
                     self.attributes += 1;
                     if self.attributes > attributes_max {
-                        return Err(Fault::limit(format!("an element has more than {attributes_max} attributes")));
+                        return Err(Fault::limit(format!(
+                            "an element has more than {attributes_max} attributes (`attributes_max`)"
+                        )));
                     }
                 }
                 (None, b'>') if item[self.at - 1] == b'/' => return Ok(self.end(TokenKind::EmptyTag)),

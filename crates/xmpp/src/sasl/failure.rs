@@ -64,7 +64,10 @@ impl Failure {
 
     pub(crate) const THROTTLED: Failure = Failure {
         condition: FailureCondition::TemporaryAuthFailure,
-        text: Some("too many logins have failed from this address or for this account; try again in five minutes"),
+        text: Some(
+            "too many logins have failed from this address or for this account (`login_failures_per_minute`); \
+             try again in five minutes",
+        ),
     };
 
     pub(crate) fn malformed(text: &'static str) -> Failure {

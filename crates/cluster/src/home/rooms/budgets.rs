@@ -44,7 +44,10 @@ fn check_domain(counted: &RoomCount, creator: &BareJid, service: &Service) -> Re
     }
 
     if max > 0 && (own >= max || all >= ALL_DOMAINS_FACTOR * max) {
-        return Err(StanzaError::wait("users of other servers have created as many rooms as this service allows"));
+        return Err(StanzaError::wait(
+            "users of other servers have created as many rooms as this service allows \
+             (`rooms_per_account_max`, `remote_domain_factor`)",
+        ));
     }
     Ok(())
 }

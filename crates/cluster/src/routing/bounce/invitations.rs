@@ -20,7 +20,9 @@ pub(super) fn to_inviter(stanza: &Stanza, invitee: &Jid, rooms: &BareJid, why: U
     let who = if at == room { "the invitee".to_owned() } else { invitee.to_bare().to_string() };
     let error = match why {
         Undelivered::CopyGone | Undelivered::NoServer | Undelivered::TooLong => super::error(why)?,
-        Undelivered::Crowded => StanzaError::wait(format!("the queue of {who} is full; send the invitation again later")),
+        Undelivered::Crowded => {
+            StanzaError::wait(format!("the queue of {who} is full (`outbound_queue_*_max`); send the invitation again later"))
+        }
         Undelivered::Gone => StanzaError::new(Condition::RecipientUnavailable)
             .text(format!("{who} has disconnected; whether the invitation was delivered is not known")),
     };
@@ -53,8 +55,8 @@ mod tests {
         assert_eq!(
             ["ann@h/desk", "r@c/Ann"].map(|inviter| way_back("r@c", inviter, Undelivered::Crowded).unwrap()),
             [
-                "r@c/node at ann@h: the queue of bob@h is full; send the invitation again later",
-                "c/node at r@c: the queue of the invitee is full; send the invitation again later"
+                "r@c/node at ann@h: the queue of bob@h is full (`outbound_queue_*_max`); send the invitation again later",
+                "c/node at r@c: the queue of the invitee is full (`outbound_queue_*_max`); send the invitation again later"
             ]
         );
     }

@@ -28,12 +28,18 @@ fn line_of(error: &StreamError) -> String {
 fn the_byte_that_passes_a_limit_is_the_last() {
     let strict = ParserLimits { stream_bytes_max: Some(HEADER.len() + 100), ..LIMITS };
     for (limits, first, piece, expected, bytes) in [
-        (LIMITS, "<a>", "t", "policy-violation: the stanza exceeds the maximum of 4096 bytes", 4097),
-        (LIMITS, "<a b='", "t", "policy-violation: the stanza exceeds the maximum of 4096 bytes", 4097),
-        (LIMITS, "<", "t", "policy-violation: the stanza exceeds the maximum of 4096 bytes", 4097),
-        (LIMITS, "<a><![CDATA[", "]", "policy-violation: the stanza exceeds the maximum of 4096 bytes", 4097),
-        (LIMITS, "", "<a>", "policy-violation: elements are nested more than 8 deep", 27),
-        (LIMITS, "<a", " b=''", "policy-violation: an element has more than 16 attributes", 86),
+        (LIMITS, "<a>", "t", "policy-violation: the stanza exceeds the maximum of 4096 bytes (`stanza_bytes_max`)", 4097),
+        (LIMITS, "<a b='", "t", "policy-violation: the stanza exceeds the maximum of 4096 bytes (`stanza_bytes_max`)", 4097),
+        (LIMITS, "<", "t", "policy-violation: the stanza exceeds the maximum of 4096 bytes (`stanza_bytes_max`)", 4097),
+        (
+            LIMITS,
+            "<a><![CDATA[",
+            "]",
+            "policy-violation: the stanza exceeds the maximum of 4096 bytes (`stanza_bytes_max`)",
+            4097,
+        ),
+        (LIMITS, "", "<a>", "policy-violation: elements are nested more than 8 deep (`depth_max`)", 27),
+        (LIMITS, "<a", " b=''", "policy-violation: an element has more than 16 attributes (`attributes_max`)", 86),
         (strict, "", "<a/>", "policy-violation: more than", 101),
         (strict, "", " ", "policy-violation: more than", 101),
         (strict, "<a>", "t", "policy-violation: more than", 101),
@@ -65,7 +71,7 @@ fn ten_megabytes_without_an_end_are_refused_at_once() {
     let piece = format!("<a>{}", "t".repeat(9_997));
     assert_eq!(
         refused(limits, &piece, 1000),
-        ("policy-violation: the stanza exceeds the maximum of 65536 bytes".to_owned(), 70_000)
+        ("policy-violation: the stanza exceeds the maximum of 65536 bytes (`stanza_bytes_max`)".to_owned(), 70_000)
     );
 }
 

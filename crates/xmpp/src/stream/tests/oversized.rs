@@ -69,7 +69,7 @@ fn the_error_names_the_limit_and_answers_no_answer() {
         let out = feed(&mut session(is_web, false), &stanzas, usize::MAX, 7);
         out.iter().map(shown).collect::<String>().replace("  ", "").assert_is(expect![[r#"
             Skipped { stanzas: 2 }
-            S: <message to='user@localhost/phone' from='r@c' id='1' type='error'><error type='modify' by='r@c'><policy-violation xmlns='…stanzas'/><text xmlns='…stanzas'>the stanza exceeds the maximum of 300 bytes</text><stanza-too-big xmlns='urn:xmpp:errors'/></error></message>
+            S: <message to='user@localhost/phone' from='r@c' id='1' type='error'><error type='modify' by='r@c'><policy-violation xmlns='…stanzas'/><text xmlns='…stanzas'>the stanza exceeds the maximum of 300 bytes (`stanza_bytes_max`)</text><stanza-too-big xmlns='urn:xmpp:errors'/></error></message>
             Skipped { stanzas: 2 }
             Skipped { stanzas: 2 }
         "#]]);
