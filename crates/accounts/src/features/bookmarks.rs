@@ -145,7 +145,9 @@ pub(super) fn replace_all(decision: &mut Decision, account: &BareJid, list: &Ele
     let others = (!others.is_empty()).then(|| storage().with_children(others.into_iter().cloned()));
     match others {
         _ if others == data.item(private_xml::NODE, OTHERS_ID).and_then(parsed) => {}
-        Some(others) => check_one(&publishing::store(decision, account, (private_xml::NODE, OTHERS_ID), &others)?)?,
+        Some(others) => {
+            check_one(&publishing::store(decision, account, (private_xml::NODE, OTHERS_ID), Fragment::standalone(&others))?)?
+        }
         None => decision.change(account, DataChange::Item((private_xml::NODE.into(), OTHERS_ID.into()), None)),
     }
     if decision.steps.len() > steps || !kept.is_empty() {

@@ -46,7 +46,7 @@ fn set(decision: &mut Decision, request: &AccountIq, query: &Element) -> Result<
     if element.is("storage", ns::BOOKMARKS_OLD) {
         bookmarks::replace_all(decision, account, element)?;
     } else if !element.nodes().is_empty() || !element.attributes().is_empty() {
-        publishing::store(decision, account, (NODE, &id), element)?;
+        publishing::store(decision, account, (NODE, &id), Fragment::standalone(element))?;
     } else if decision.data(account).item(NODE, &id).is_some() {
         decision.change(account, DataChange::Item((NODE.into(), id.into()), None));
     }

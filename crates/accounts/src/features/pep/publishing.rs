@@ -36,24 +36,28 @@ pub(super) fn publish(
     }
 
     let item = single_item(publish)?;
+    let given = item.attribute("id").filter(|id| !id.is_empty());
+    let id = given.map_or_else(|| format!("{:016x}", decision.random()), str::to_owned);
+
     let mut payloads = item.children();
     let payload = match (payloads.next(), payloads.next()) {
-        (Some(payload), None) => payload,
+        (Some(payload), None) => Some(payload),
+        // §4.3: the item of a persistent notification may be empty.
+        (None, _) if !config.delivers_payloads => None,
         (None, _) => return Err(error(Condition::BadRequest, "payload-required", "the item must have a payload")),
         _ => return Err(error(Condition::BadRequest, "invalid-payload", "the item must have only one payload")),
     };
 
+    let xml = payload.map(Fragment::standalone).unwrap_or_default();
     // No event has a large payload, so its readers must be able to fetch it.
-    let is_stored = persists || Fragment::standalone(payload).as_str().len() > INLINE_BYTES_MAX;
+    let is_stored = persists || xml.as_str().len() > INLINE_BYTES_MAX;
 
-    let given = item.attribute("id").filter(|id| !id.is_empty());
-    let id = given.map_or_else(|| format!("{:016x}", decision.random()), str::to_owned);
-    if node == ns::BOOKMARKS_OLD {
-        bookmarks::replace_all(decision, account, payload)?;
+    if let Some(list) = payload.filter(|_| node == ns::BOOKMARKS_OLD) {
+        bookmarks::replace_all(decision, account, list)?;
     } else if !is_stored {
-        announce_only(decision, account, (node, &config), &id, payload)?;
+        announce_only(decision, account, (node, &config), &id, &xml)?;
     } else {
-        put(decision, account, (node, config), &id, payload)?;
+        put_xml(decision, account, (node, config), &id, xml)?;
         bookmarks::note_change(decision, account, node);
         avatar::note_change(decision, account, node);
     }
@@ -98,8 +102,18 @@ pub(crate) fn put(
     id: &str,
     payload: &Element,
 ) -> Result<(), StanzaError> {
+    put_xml(decision, account, (node, config), id, Fragment::standalone(payload))
+}
+
+fn put_xml(
+    decision: &mut Decision,
+    account: &BareJid,
+    (node, config): (&str, NodeConfig),
+    id: &str,
+    xml: Fragment,
+) -> Result<(), StanzaError> {
     nodes::store(decision, account, node, &config)?;
-    let item = store(decision, account, (node, id), payload)?;
+    let item = store(decision, account, (node, id), xml)?;
     match node {
         ns::BOOKMARKS => bookmarks::check_one(&item)?,
         _ => nodes::trim(decision, account, node, config.max_items),
@@ -114,7 +128,7 @@ fn announce_only(
     account: &BareJid,
     (node, config): (&str, &NodeConfig),
     id: &str,
-    payload: &Element,
+    payload: &Fragment,
 ) -> Result<(), StanzaError> {
     ITEM_ID.check(id)?;
     nodes::store(decision, account, node, config)?;
@@ -125,7 +139,7 @@ fn announce_only(
         remove(decision, account, node, id);
     }
 
-    let event = events::published(account, (node, config), id, Some(&Fragment::standalone(payload)));
+    let event = events::published(account, (node, config), id, Some(payload));
     events::notify(decision, account, node, &event);
     Ok(())
 }
@@ -135,9 +149,8 @@ pub(crate) fn store(
     decision: &mut Decision,
     account: &BareJid,
     (node, id): (&str, &str),
-    payload: &Element,
+    xml: Fragment,
 ) -> Result<Item, StanzaError> {
-    let xml = Fragment::standalone(payload);
     let bytes = xml.as_str().len();
     ITEM_ID.check(id)?;
     PAYLOAD.check_len(bytes).map_err(too_big)?;

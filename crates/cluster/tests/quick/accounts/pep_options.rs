@@ -99,6 +99,17 @@ fn a_transient_node_without_payloads_takes_only_a_publication_without_an_item() 
 }
 
 #[test]
+fn a_persistent_node_without_payloads_takes_an_empty_item() {
+    let mut world = node_with(&[("deliver_payloads", "0")]);
+    has(&world.ask("ann/1", &publish("n", "b", "", &[])), RESULT);
+    assert_eq!(item_ids(&world.read("bob/1")), "b");
+
+    world.checkpoint(0);
+    world.crash(0);
+    assert_eq!(stored(&mut world), "ab");
+}
+
+#[test]
 fn persist_items_in_a_publication_holds_for_its_item_only() {
     let mut world = node_with(&[]);
     for (id, persists, left) in [("b", "0", "a"), ("c", "", "ac"), ("a", "0", "c"), ("d", "maybe", "cd")] {
