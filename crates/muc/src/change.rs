@@ -175,6 +175,8 @@ pub struct Join {
     pub role: Role,
     /// The [`crate::Occupant::assigned_voice`] of a new occupant.
     pub assigned_voice: Option<bool>,
+    /// The [`crate::Occupant::is_assigned_visitor`] of a new occupant.
+    pub is_assigned_visitor: bool,
     /// Whether the room assigned a different nick than the client requested.
     pub renamed: bool,
     /// The full JID of the seat that this join takes over, under the same nick. `None` if the join adds a new seat.
@@ -308,7 +310,7 @@ pub struct Retracted {
     /// The absent members that the message has mentioned. They get a copy of the retraction. Since feature level 15.
     pub mentioned: Vec<BareJid>,
     /// A digest of the sender with each id by which a correction could name the message. Since feature level 16.
-    /// The service adds one of the stanza id alone, to recognise a retry.
+    /// From level 18 on, a digest of the stanza id alone may follow. It reveals a repeated retraction.
     pub id_digests: Vec<u64>,
 }
 

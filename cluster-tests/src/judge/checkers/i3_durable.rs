@@ -46,7 +46,9 @@ fn unreflected(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
             _ => continue,
         };
         findings.checked += 1;
-        if !logged.contains(send) {
+        // A repeated retraction has no entry of its own.
+        let is_retracted = matches!(asked.act, Act::Moderate { id } if room.retracted.contains_key(id.as_str()));
+        if !logged.contains(send) && !is_retracted {
             let what = format!("{what} {send} was acknowledged, but the log does not have it");
             findings.breaches.push(Breach::new(what, &[asked.line].into_iter().chain(asked.end).collect::<Vec<_>>()));
         }
@@ -104,6 +106,8 @@ mod tests {
     fn a_retraction_that_was_answered_is_in_the_log() {
         let judged = |logged: &str| check(&Evidence::of(&run(&format!("= create A ada\n{logged}A moderate m1 7\nA done m1"))));
         assert!(judged("= retract 9 m1 ada A 7\n").passed());
+        assert!(judged("= say 7 s1 ada A\n= retract 9 m0 ada A 7\n").passed());
+        assert!(!judged("= say 7 s1 ada A\n= say 8 s2 ada A\n= retract 9 m0 ada A 8\n").passed());
         assert_eq!(judged("").breaches(), ["the retraction m1 was acknowledged, but the log does not have it"]);
     }
 

@@ -51,12 +51,16 @@ fn wrong(room: &Room<'_>, entry: &LoggedEntry, asked: &Asked<'_>) -> Option<Stri
     if let Some(by) = entry.by.as_deref().filter(|by| *by != full(&asked.line.session)) {
         return Some(format!("{name} was sent by {} and is of {by} in the log", asked.line.session));
     }
-    damage(&entry.deed, asked.act, name).or_else(|| standing(room, entry, name))
+    damage(room, entry, asked.act, name).or_else(|| standing(room, entry, name))
 }
 
 /// Finds a message that is in the log otherwise than it was sent. A text that is not in the history is the name of the send.
-fn damage(deed: &Deed, act: &Act, name: &str) -> Option<String> {
-    let is_same = match (deed, act) {
+fn damage(room: &Room<'_>, entry: &LoggedEntry, act: &Act, name: &str) -> Option<String> {
+    let is_same = match (&entry.deed, act) {
+        // A repeated retraction is an ordinary message.
+        (Deed::Message { body, retracts: None, .. }, Act::Retract { id }) => {
+            room.is_retracted(id, entry.index) && body.as_deref() == Some(RETRACTION)
+        }
         (Deed::Message { body, retracts: Some(retracted), .. }, Act::Retract { id }) => {
             retracted == id && body.as_deref() == Some(RETRACTION)
         }
@@ -181,6 +185,15 @@ mod tests {
         assert!(judged("A", "1").passed());
         assert_eq!(judged("A", "2").breaches(), ["m1 is not in the log as it was sent"]);
         assert_eq!(judged("B", "1").breaches(), ["m1 was asked for by bob, a participant, who may not retract messages"]);
+    }
+
+    #[test]
+    fn only_a_repeated_retraction_may_retract_nothing() {
+        let said = "= create A ada\nA invoke s1\n= say 1 s1 ada A\n";
+        let first = "A moderate m1 1\n= retract 2 m1 ada A 1\n";
+        let without_effect = "A retract r1 1\n= retraction 3 r1 ada A";
+        assert!(check(&Evidence::of(&run(&[said, first, without_effect].concat()))).passed());
+        assert_eq!(breach(&[said, without_effect].concat()), "r1 is not in the log as it was sent");
     }
 
     #[test]

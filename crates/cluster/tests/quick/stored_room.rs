@@ -410,7 +410,7 @@ fn the_ids_of_a_retracted_message_are_stored() {
     ] {
         kept.ask(crate::bench::session("ann"), Attachment(1), RequestBody::Stanza(parse(&stanza).into()));
     }
-    assert_eq!(kept.reread().state().unwrap().retracted.len(), 2);
+    assert_eq!(kept.reread().state().unwrap().retracted.len(), 3);
 }
 
 #[test]

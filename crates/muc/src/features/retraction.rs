@@ -23,7 +23,7 @@ use crate::room::{Existing, Outcome, Room};
 use crate::stanza_id;
 
 /// The id that a payload retracts, in either version of XEP-0424.
-fn target(payload: &Element) -> Option<&str> {
+pub(crate) fn target(payload: &Element) -> Option<&str> {
     let is_old = payload.is("apply-to", ns::FASTEN) && payload.child("retract", ns::RETRACT_OLD).is_some();
     payload.attribute("id").filter(|_| is_old || payload.is("retract", ns::RETRACT))
 }
@@ -86,13 +86,53 @@ pub(super) fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
 pub(super) fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequest) -> Option<Vec<Revision>> {
     let archived = request.revisions.clone().or_else(|| existing.archive.is_none().then(Vec::new))?;
     let recent = existing.history.iter().chain(existing.subject.as_ref().map(|subject| &subject.message));
-    Some(lookup.among(recent.map(|message| Revision::of(message)).chain(archived).collect()))
+    let mut revisions = lookup.among(recent.map(|message| Revision::of(message)).chain(archived).collect());
+
+    for revision in &mut revisions {
+        revision.is_wiped |= is_noted_as_retracted(existing, &revision.message.stanza_id);
+    }
+    Some(revisions)
+}
+
+/// The archive does not show every earlier retraction: a room may have none, it may have a gap, or that retraction may be in
+/// flight. So the room also keeps a digest of each retracted stanza id.
+fn is_noted_as_retracted(existing: &Existing, stanza_id: &str) -> bool {
+    let digest = stanza_id_digest(existing, stanza_id);
+    existing.retracted.iter().any(|known| *known == digest)
+}
+
+/// No occupant id is empty. So no user can plant this digest by retracting a message with a chosen id.
+fn stanza_id_digest(existing: &Existing, stanza_id: &str) -> u64 {
+    correction::digest(existing, "", stanza_id)
+}
+
+/// What the entry of a retraction names.
+struct Wipe {
+    /// The requested message. If that is retracted already, one of its revisions that is not.
+    id: CompactString,
+    revisions: Vec<Retracted>,
+}
+
+/// What is not yet retracted of the message `id`; `None` if nothing is left. An entry that named a message again would make a
+/// second event. If the lookup has `found` no revision, the message itself still counts.
+fn left_to_wipe(room: &BareJid, existing: &Existing, id: &str, found: Vec<Revision>, context: &Context) -> Option<Wipe> {
+    let is_unknown = found.is_empty() && !is_noted_as_retracted(existing, id);
+    let mut revisions = to_wipe(room, existing, found, context);
+    if !context.service.has(Feature::MessageCalls) {
+        return Some(Wipe { id: id.into(), revisions });
+    }
+
+    revisions.extend(is_unknown.then(|| as_remembered(existing, id)));
+    for revision in &mut revisions {
+        revision.id_digests.push(stanza_id_digest(existing, &revision.stanza_id));
+    }
+    Some(Wipe { id: revisions.first()?.stanza_id.clone(), revisions })
 }
 
 /// The maximum number of absent members who get a copy of one retraction. Their JIDs must fit into its log entry.
 const MENTIONED_MAX: usize = 50;
 
-pub(super) fn to_wipe(room: &BareJid, existing: &Existing, revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
+fn to_wipe(room: &BareJid, existing: &Existing, revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
     let mut told = BTreeSet::new();
     let to_log = |revision: Revision| {
         let id_digests = correction::id_digests(existing, &revision, context);
@@ -129,7 +169,7 @@ pub(crate) fn decide_own(
     // Always archive the retraction, even if its target is not found: offline clients must learn of it (XEP-0424 §5).
     let mut said = Said { historic: true, skips_history: false, ..said };
     let named = revisions.first();
-    said.retracts =
+    let target =
         named.map(|named| named.message.stanza_id.clone()).or_else(|| lookup.given_by.is_none().then(|| lookup.id.clone()));
     // A retraction that wipes a message is accepted even if the voice or slow-mode check (`turn`) failed. Any other retraction
     // must pass these checks. Otherwise a muted user could post endlessly by retracting its own retractions.
@@ -148,7 +188,10 @@ pub(crate) fn decide_own(
         said.dated = false;
     }
 
-    said.revisions = to_wipe(&lookup.room, existing, revisions, context);
+    if let Some(wipe) = target.and_then(|id| left_to_wipe(&lookup.room, existing, &id, revisions, context)) {
+        said.retracts = Some(wipe.id);
+        said.revisions = wipe.revisions;
+    }
     Ok(Outcome::Log(Change::Message(said)))
 }
 
@@ -216,17 +259,19 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let reason = asked.children().find(|child| child.name() == "reason").map(Element::text).filter(|reason| !reason.is_empty());
     let retraction = Retraction { id: id.into(), by: Some(occupant.nick.clone()), reason, revisions: Vec::new() };
     check(iq, &retraction)?;
+
     let lookup = lookup(room, existing, id);
-    Ok(match revisions(existing, &lookup, request) {
-        Some(revisions) => {
-            wipes_a_message(&revisions, context)?;
-            Outcome::Log(Change::Retract(Retraction {
-                revisions: to_wipe(room.jid(), existing, revisions, context),
-                ..retraction
-            }))
-        }
-        None => Outcome::LookUp(Box::new(lookup)),
-    })
+    let Some(found) = revisions(existing, &lookup, request) else { return Ok(Outcome::LookUp(Box::new(lookup))) };
+    wipes_a_message(&found, context)?;
+    Ok(log_unless_repeated(iq, retraction, found))
+}
+
+/// A repeated moderation succeeds without an entry, so the occupants get no second notice.
+pub(super) fn log_unless_repeated(iq: &RoomIq, asked: Retraction, found: Vec<Revision>) -> Outcome {
+    match left_to_wipe(iq.room.jid(), iq.existing, &asked.id, found, iq.context) {
+        Some(Wipe { id, revisions }) => Outcome::Log(Change::Retract(Retraction { id, revisions, ..asked })),
+        None => iq.result(None),
+    }
 }
 
 /// Refuses an id that the room has not issued, and a reason that is too long.
@@ -338,7 +383,7 @@ pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
 /// without these fields. The sender is known only if the message is recent or the sender is in the room.
 ///
 /// The archive cannot be used here: all replicas must build the same tombstone, and some may lack part of the archive.
-pub(super) fn as_remembered(existing: &Existing, id: &str) -> Retracted {
+fn as_remembered(existing: &Existing, id: &str) -> Retracted {
     if let Some(message) = shown(existing, id) {
         let GroupchatMessage { stanza_id, nick, occupant_id, id, .. } = GroupchatMessage::clone(message);
         return Retracted { stanza_id, nick, occupant_id, id, ..Retracted::default() };

@@ -3,6 +3,7 @@
 mod derivation;
 mod hints;
 mod pages;
+mod retractions;
 mod settings;
 
 use conclave_cluster::delivery::SharedFrame;
