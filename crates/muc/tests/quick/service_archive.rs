@@ -83,6 +83,20 @@ fn each_filter_selects_its_messages() {
 }
 
 #[test]
+fn a_search_finds_json_with_and_without_its_escapes() {
+    let mut stage = Stage::opened();
+    let json = r#"["M\u00dcnchen \ud83c\udf39", "a\/b\tc", "\"q\"", "\\u0078yz", "\é \u123é \ud83c end\"#;
+    stage.play(&format!(
+        "owner: <message to='r@c' type='groupchat'><body>hi</body><json xmlns='urn:xmpp:json:0'>{json}</json></message>"
+    ));
+
+    for text in ["münchen 🌹", "a/b\tc", r#""q""#, r#"\"q\""#, r"\u00dc", "end"] {
+        assert_eq!(find(&mut stage, &containing(text)).messages.len(), 1, "{text}");
+    }
+    assert_eq!(find(&mut stage, &containing("xyz")).messages, []);
+}
+
+#[test]
 fn a_search_stops_at_its_bound_and_says_where_to_go_on() {
     let mut stage = with_messages(10_001, "hay");
     stage.play("owner: <message to='r@c' type='groupchat'><body>needle</body></message>");
@@ -150,8 +164,9 @@ fn a_retraction_goes_on_in_a_gap_and_a_later_one_wipes_the_corrections() {
     assert_eq!(stage.serve(&retraction(&ids[0])), DONE);
 
     stage.kept = repaired;
-    stage.serve(&retraction(&ids[0]));
+    let sent = stage.serve(&retraction(&ids[0]));
     assert_eq!(retracted(&stage), [4]);
+    assert!(sent.contains(&ids[4]) && !sent.contains(&ids[0]), "only the correction is retracted now: {sent}");
 }
 
 #[test]
