@@ -1,14 +1,12 @@
 //! The one JSON form of a message, for the API, events and questions.
 
+pub(crate) mod payload;
+
 use conclave_muc::message_view::MessageView;
 use conclave_xmpp::{Element, ns};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-/// How many levels of arrays and objects `json` may have. Common parsers stop at 64, so a deeper value would let one sender make
-/// a whole page unreadable.
-pub const JSON_DEPTH_MAX: usize = 32;
 
 /// A message of a room. Absent fields are left out.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
@@ -54,7 +52,7 @@ pub struct MessageJson {
 
 impl From<MessageView> for MessageJson {
     fn from(view: MessageView) -> MessageJson {
-        let json = view.json.as_deref().and_then(parse_whole);
+        let json = view.json.as_deref().and_then(payload::parse_whole);
         let mut xml = view.xml.as_str().to_owned();
         if let Some(text) = view.json.filter(|_| json.is_none()) {
             Element::new("json", ns::JSON).with_text(&text).write(&mut xml, ns::CLIENT);
@@ -77,38 +75,13 @@ impl From<MessageView> for MessageJson {
     }
 }
 
-/// Parses a sender's JSON. `None` if it is invalid, null or too deep, or if a duplicate key would hide text from a filter.
-fn parse_whole(text: &str) -> Option<Value> {
-    let value: Value = serde_json::from_str(text).ok()?;
-    let is_whole = delimiting_quotes(text) == delimiting_quotes(&value.to_string());
-    (is_whole && !value.is_null() && depth(&value) <= JSON_DEPTH_MAX).then_some(value)
-}
-
-/// Counts the quotes that begin or end a string in valid JSON.
-fn delimiting_quotes(json: &str) -> usize {
-    let mut quotes = 0;
-    let mut is_escaped = false;
-    for byte in json.bytes() {
-        quotes += usize::from(byte == b'"' && !is_escaped);
-        is_escaped = byte == b'\\' && !is_escaped;
-    }
-    quotes
-}
-
-/// How many levels of arrays and objects a value has.
-pub fn depth(value: &Value) -> usize {
-    match value {
-        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
-        Value::Object(fields) => 1 + fields.values().map(depth).max().unwrap_or(0),
-        _ => 0,
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use conclave_preload::Dice;
     use conclave_xmpp::Fragment;
     use serde_json::json;
 
+    use super::payload::JSON_DEPTH_MAX;
     use super::*;
 
     fn fields(content: &str) -> Value {
@@ -143,6 +116,44 @@ mod tests {
         ] {
             assert!(fields(content)["xml"].as_str().is_some_and(|xml| xml.contains("hidden")), "{content}");
         }
+    }
+
+    #[test]
+    fn json_that_a_reader_would_refuse_stays_text() {
+        let long_key = json!({"k".repeat(50_001): 1}).to_string();
+        for text in [
+            r#"{"name": ["Puck\u0000"]}"#,
+            r#"[{"\u0000": 1}]"#,
+            r#""\ud83c""#,
+            r#"{"a": {"\u005f_proto__": 1}}"#,
+            r#"{"constructor": {"prototype": 1}}"#,
+            &long_key,
+        ] {
+            assert_eq!(fields(&container(text)), json!({"xml": container(text)}));
+        }
+
+        let harmless = json!({"constructor": "__proto__", "prototype": "\\u0000\u{1b}"});
+        assert_eq!(fields(&container(&harmless.to_string())), json!({"json": harmless}));
+    }
+
+    #[test]
+    fn every_float_keeps_its_value() {
+        let mut dice = Dice::new(1);
+        for float in (0..500).map(|_| f64::from_bits(dice.throw())).filter(|float| float.is_finite()) {
+            for text in [format!("{float}"), format!("{float:e}"), format!("{float:.16E}")] {
+                assert_eq!(fields(&container(&text))["json"].as_f64(), Some(float), "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn json_with_a_number_beyond_64_bits_stays_text() {
+        for text in ["18446744073709551617", r#"{"\\":-9223372036854775809}"#, "[1,0.123456789012345678]", "1e-400", "1e400"] {
+            assert_eq!(fields(&container(text)), json!({"xml": container(text)}));
+        }
+
+        let exact = json!([u64::MAX, i64::MIN, 0.0, true, "\" 18446744073709551617 "]);
+        assert_eq!(fields(&container(&exact.to_string())), json!({"json": exact}));
     }
 
     #[test]

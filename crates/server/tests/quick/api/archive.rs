@@ -63,6 +63,23 @@ fn a_backend_reads_searches_and_retracts() {
     assert_eq!(get("")["messages"].as_array().unwrap().len(), 4, "three posts and one notice");
 }
 
+#[test]
+fn a_posted_payload_comes_back_unchanged_or_is_refused() {
+    let api = Api::start();
+    let (token, _) = post(&api);
+    let send = |body: &str| api.ask(&format!("POST {MESSAGES}"), &[&token, JSON], body.as_bytes());
+
+    let payload = r#""json":[-93.31137037688033,18446744073709551615,"a\r\n\t<é"]"#;
+    assert_eq!(send(&format!("{{{payload}}}")).status, 204);
+    let listed = api.ask(&format!("GET {MESSAGES}"), &[&token], b"").body;
+    assert!(listed.contains(payload), "{listed}");
+
+    let refused = send(r#"{"json": [18446744073709551617]}"#);
+    assert!(refused.status == 422 && refused.body.contains("18446744073709551617 is too precise"), "{refused:?}");
+    let said = CONCLAVE.run(&api.node.dir, &["room", "say", "garden", "x", "--payload", "1e-400"]).failure();
+    assert!(said.contains("too precise"), "{said}");
+}
+
 /// Overwrites the first byte of `text` in the node's archive.
 fn damage(api: &Api, text: &[u8]) {
     let shards = fs::read_dir(api.node.dir.join("archive")).unwrap().flatten();
