@@ -6,9 +6,10 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use reqwest::header::{DATE, HeaderMap, RETRY_AFTER};
 use reqwest::{Client, RequestBuilder, Url};
 
 use crate::{http, setup};
@@ -43,6 +44,8 @@ pub struct HttpResponse {
     pub status: u16,
     /// `None` if it exceeds `body_bytes_max`.
     pub body: Option<Vec<u8>>,
+    /// How long the server asks its client to wait.
+    pub retry_after: Option<Duration>,
 }
 
 impl Endpoint {
@@ -90,7 +93,8 @@ impl Endpoint {
                 response => response?,
             };
             let status = response.status().as_u16();
-            http::body(response, self.body_bytes_max).await.map(|body| HttpResponse { status, body })
+            let retry_after = retry_after(response.headers(), SystemTime::now());
+            http::body(response, self.body_bytes_max).await.map(|body| HttpResponse { status, body, retry_after })
         };
 
         match tokio::time::timeout(self.timeout, exchange).await {
@@ -106,6 +110,16 @@ impl fmt::Display for Endpoint {
     }
 }
 
+/// RFC 9110 §10.2.3: seconds or a date. A date counts from the response's own, because the two clocks may differ.
+fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
+    if let Ok(seconds) = headers.get(RETRY_AFTER)?.to_str().ok()?.parse() {
+        return Some(Duration::from_secs(seconds));
+    }
+
+    let date = |name| httpdate::parse_http_date(headers.get(name)?.to_str().ok()?).ok();
+    date(RETRY_AFTER)?.duration_since(date(DATE).unwrap_or(now)).ok()
+}
+
 /// Resolves every name to the addresses of one host.
 struct FixedHost(String);
 
@@ -117,5 +131,25 @@ impl Resolve for FixedHost {
             let addresses: Vec<SocketAddr> = tokio::net::lookup_host(host).await?.collect();
             Ok(Box::new(addresses.into_iter()) as Addrs)
         })
+    }
+}
+
+#[test]
+fn retry_after_has_seconds_or_a_date() {
+    let noon = "Thu, 01 Jan 1970 12:00:00 GMT";
+    for (value, date, seconds) in [
+        ("12", None, Some(12)),
+        (noon, None, Some(12 * 3600)),
+        (noon, Some("Thu, 01 Jan 1970 11:59:00 GMT"), Some(60)),
+        (noon, Some("Thu, 01 Jan 1970 12:01:00 GMT"), None),
+        ("-1", None, None),
+        ("soon", None, None),
+    ] {
+        let mut headers = HeaderMap::new();
+        headers.insert(RETRY_AFTER, value.parse().unwrap());
+        if let Some(date) = date {
+            headers.insert(DATE, date.parse().unwrap());
+        }
+        assert_eq!(retry_after(&headers, SystemTime::UNIX_EPOCH), seconds.map(Duration::from_secs), "{value}");
     }
 }

@@ -32,6 +32,7 @@ pub use reasons::{QuestionEnd, Reasons, Refused, SessionEnd, TurnedAway};
 pub use samples::ShardFigures;
 
 use crate::locks::Locked;
+use crate::telemetry::about::CertificateExpiry;
 use crate::telemetry::alarms::Alarms;
 use crate::telemetry::dependencies::{Dependency, Failures};
 use crate::telemetry::push_services::PushServices;
@@ -158,9 +159,14 @@ impl Metrics {
     }
 
     /// Sets the function that returns the expiry time of the certificate currently served to clients.
-    pub fn register_certificate(&self, end: impl Fn() -> Option<SystemTime> + Send + Sync + 'static) {
+    pub fn register_certificate(&self, expiry: impl Fn() -> Option<CertificateExpiry> + Clone + Send + Sync + 'static) {
+        let help = "How long before the expiry of the certificate the warnings begin";
+        let current = expiry.clone();
+        let warn_before = move || Some(current()?.warn_before.as_secs());
+        self.samples.add_gauge("certificate_warning", help, Some(Unit::Seconds), Box::new(warn_before));
+
         let help = "Expiry time of the certificate served to clients, in seconds since the Unix epoch";
-        let end = move || Some(end()?.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs()));
+        let end = move || Some(expiry()?.end.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs()));
         self.samples.add_gauge("certificate_expiry_timestamp", help, Some(Unit::Seconds), Box::new(end));
     }
 
@@ -211,10 +217,7 @@ impl Metrics {
     }
 
     pub fn text_in(&self, format: Format) -> String {
-        match format {
-            Format::OpenMetrics => self.text(),
-            Format::Prometheus => format::prometheus(&self.text()),
-        }
+        format.convert(self.text())
     }
 
     /// Renders all metrics in the OpenMetrics text format.
@@ -270,7 +273,11 @@ impl Metrics {
             ),
             ("remote_ghosts", "Remote sessions that ended because their server no longer had them", &self.remote_ghosts),
             ("remote_removals", "Seats that remote occupants lost with their session (status 333)", &self.remote_removals),
-            ("messages_dropped", "Messages of strangers that may not be stored, and that no client took", &self.messages_dropped),
+            (
+                "messages_dropped",
+                "Messages of strangers that were dropped, because an error would tell who is offline",
+                &self.messages_dropped,
+            ),
             ("verdicts_waived", "Guarded messages that were allowed because the backend failed", &self.verdicts_waived),
         ] {
             registry.register(name, help, counter.clone());

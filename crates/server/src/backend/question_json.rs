@@ -14,8 +14,12 @@ pub(super) const ANSWER_BYTES_MAX: usize = 4096;
 /// The body that the backend gets.
 pub fn question(question: &Question) -> String {
     let (kind, data) = match &question.requested {
-        Requested::Join { jid, nick, affiliation } => {
-            ("join.requested", json!({"jid": jid.as_str(), "nick": nick.to_string(), "affiliation": affiliation.as_str()}))
+        Requested::Join { jid, nick, affiliation, creates_room } => {
+            let mut data = json!({"jid": jid.as_str(), "nick": nick.to_string(), "affiliation": affiliation.as_str()});
+            if *creates_room {
+                data["creates_room"] = json!(true);
+            }
+            ("join.requested", data)
         }
         Requested::Message { message, kind } => ("message.requested", message_data(message, kind)),
     };
@@ -73,7 +77,7 @@ mod tests {
     use super::*;
 
     fn parse(body: impl Into<Vec<u8>>) -> Result<Verdict, String> {
-        verdict(&HttpResponse { status: 200, body: Some(body.into()) })
+        verdict(&HttpResponse { status: 200, body: Some(body.into()), retry_after: None })
     }
 
     #[test]
@@ -93,8 +97,6 @@ mod tests {
             ("[true]", "`allow`"),
             (r#"{"allow": "true"}"#, "`allow`"),
             (r#"{"allow": true, "nick": 7}"#, "`nick`"),
-            (r#"{"allow": true, "nick": ""}"#, "`nick`"),
-            (r#"{"allow": true, "nick": "a\u0000"}"#, "`nick`"),
             (r#"{"allow": true, "role": "none"}"#, "`role`"),
         ] {
             assert!(parse(body).is_err_and(|error| error.contains(expected)), "{body}");

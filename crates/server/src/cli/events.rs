@@ -3,6 +3,10 @@
 mod backoff;
 mod cursor_file;
 mod forward;
+mod metrics;
+mod page_size;
+mod receiver;
+mod set_aside;
 mod source;
 
 use std::error::Error;
@@ -77,19 +81,25 @@ async fn run_until_signal(args: &EventsArgs, out: &mut impl Write) -> Result<(),
 async fn watch(args: &EventsArgs, mut source: Source, out: &mut impl Write) -> Result<(), String> {
     let mut cursor = args.after.as_deref().unwrap_or(NOW).to_owned();
     let mut backoff = Backoff::default();
-    // The first read fails at once, because its cause is probably a wrong flag.
-    let mut follows = false;
+    let mut has_read = false;
 
     loop {
+        let follows = has_read && !args.no_follow;
         let page = match source.read(&cursor, LIST_MAX, follows).await {
             Ok(page) => page,
-            Err(ReadError::Failed(cause)) if follows => {
-                backoff.pause(&cause).await;
+            Err(ReadError::Cursor(cause)) => return Err(terminal::escaped(&cause)),
+            // The cause is probably a wrong flag.
+            Err(ReadError::Failed(cause)) if !has_read => return Err(terminal::escaped(&cause)),
+            Err(ReadError::Failed(cause) | ReadError::Unavailable(cause)) => {
+                match follows {
+                    true => backoff.pause(&cause).await,
+                    false => backoff.pause_or_give_up(&cause).await?,
+                }
                 continue;
             }
-            Err(ReadError::Failed(cause) | ReadError::Cursor(cause)) => return Err(terminal::escaped(&cause)),
         };
-        backoff.succeeded();
+        has_read = true;
+        cursor = page.next;
 
         let text: String = page.events.iter().map(|event| line(event, args.json)).collect();
         match out.write_all(text.as_bytes()) {
@@ -97,14 +107,18 @@ async fn watch(args: &EventsArgs, mut source: Source, out: &mut impl Write) -> R
             written => written.map_err(|cause| format!("cannot write the events: {cause}"))?,
         }
 
-        if args.no_follow && page.events.is_empty() {
-            return match page.unavailable.as_slice() {
-                [] => Ok(()),
-                shards => Err(format!("the shards {shards:?} are unavailable, and may have further events")),
-            };
+        if !args.no_follow || page.unavailable.is_empty() {
+            backoff.succeeded();
         }
-        cursor = page.next;
-        follows = !args.no_follow;
+        if args.no_follow && page.events.is_empty() {
+            match page.unavailable.as_slice() {
+                [] => return Ok(()),
+                shards => {
+                    let cause = format!("the shards {shards:?} are unavailable, and may have further events");
+                    backoff.pause_or_give_up(&cause).await?;
+                }
+            }
+        }
     }
 }
 

@@ -43,7 +43,7 @@ impl Monitor {
         self.await_alarm(&format!("{dependency}_failing"), false);
     }
 
-    fn value(&self, series: &str) -> u64 {
+    pub fn value(&self, series: &str) -> u64 {
         let metrics = net::get(self.0, "/metrics", None);
         let value = metrics.lines().find_map(|line| line.strip_prefix(series));
         value.unwrap_or_else(|| panic!("the node has no {series}")).parse().unwrap()

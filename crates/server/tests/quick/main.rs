@@ -21,6 +21,7 @@ mod dev_page;
 mod direct_messages;
 mod disk;
 mod ending;
+mod events;
 mod export;
 mod failover;
 mod fetching;

@@ -19,6 +19,14 @@ impl Format {
         if open_metrics > 0 && open_metrics >= liked("text/plain") { Format::OpenMetrics } else { Format::Prometheus }
     }
 
+    /// Converts a document from OpenMetrics to this format.
+    pub fn convert(self, open_metrics: String) -> String {
+        match self {
+            Format::OpenMetrics => open_metrics,
+            Format::Prometheus => prometheus(&open_metrics),
+        }
+    }
+
     pub fn content_type(self) -> &'static str {
         match self {
             Format::Prometheus => "text/plain; version=0.0.4; charset=utf-8",
@@ -45,7 +53,7 @@ fn range(text: &str) -> Option<(String, u16)> {
 
 /// Converts OpenMetrics to the Prometheus text format. Only the metadata lines differ: the Prometheus format describes a counter
 /// by its full name, types an info metric as a gauge, and has no UNIT or EOF lines.
-pub(super) fn prometheus(open_metrics: &str) -> String {
+fn prometheus(open_metrics: &str) -> String {
     let mut text = String::with_capacity(open_metrics.len());
     // Holds the HELP line back until the TYPE line is read, because the metric name in the HELP line depends on the type.
     let mut help = None;

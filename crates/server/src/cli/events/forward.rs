@@ -2,70 +2,64 @@
 //!
 //! A retry reads the page again, so that it posts no text that was erased in the meantime.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::Args;
-use conclave_logins::{Endpoint, EndpointSettings, LiveFile};
-use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
+use serde_json::Value;
 use tracing::info;
 
 use super::backoff::Backoff;
 use super::cursor_file::CursorFile;
+use super::metrics::ForwarderMetrics;
+use super::receiver::{Delivery, Failure, Receiver, id_of};
+use super::set_aside;
 use super::source::{ReadError, Source};
-use crate::admin::LIST_MAX;
-use crate::backend::signing::Secrets;
+use crate::admin::operations::feed::FeedPage;
 use crate::terminal;
-
-/// How long the receiver may take for a page. The Standard Webhooks specification recommends at least this.
-const POST_MAX: Duration = Duration::from_secs(15);
-
-/// Only the status of a response counts. Its body is read up to this size, so that the connection can stay open.
-const RESPONSE_BYTES_MAX: usize = 4096;
 
 #[derive(Args, Debug)]
 pub(super) struct ForwardArgs {
     /// The receiver. It must use https, unless it is on loopback
-    url: String,
+    pub url: String,
     /// The file with the secrets that sign each request, one `whsec_` secret in each line. It is read again for each request
     #[arg(long, value_name = "FILE")]
-    secret_file: PathBuf,
+    pub secret_file: PathBuf,
     /// The file that keeps the cursor across restarts; created if it is missing
     #[arg(long, value_name = "FILE")]
     cursor_file: PathBuf,
     /// The CA certificates to trust for the receiver, or its own certificate [default: the system's]
     #[arg(long, value_name = "FILE")]
-    ca_file: Option<PathBuf>,
+    pub ca_file: Option<PathBuf>,
+    /// Serve `/metrics` at this address, such as 127.0.0.1:9230, without authentication. The forwarder's alerts need it
+    #[arg(long, value_name = "ADDRESS")]
+    http: Option<SocketAddr>,
+    /// Do not post the event with this id, and record that in the log and beside the cursor file. Repeat it for other events
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = set_aside::parse_id)]
+    set_aside: Vec<String>,
 }
 
-struct Receiver {
-    endpoint: Endpoint,
-    secrets: LiveFile<Secrets>,
-    /// The number of events to post at once.
-    limit: usize,
-}
-
-enum Delivery {
-    Accepted,
-    TooLarge,
+struct Forwarder<'a> {
+    args: &'a ForwardArgs,
+    receiver: Receiver,
+    file: CursorFile,
+    cursor: String,
+    backoff: Backoff,
+    metrics: ForwarderMetrics,
 }
 
 /// Returns only with an error that no retry can mend.
 pub(super) async fn run(args: &ForwardArgs, mut source: Source, start: &str) -> Result<(), String> {
-    let mut receiver = Receiver::new(args)?;
-    let file = CursorFile::lock(&args.cursor_file)?;
-    let mut cursor = file.read()?.unwrap_or_else(|| start.to_owned());
-    let mut backoff = Backoff::default();
-    info!("forwarding events to {}", receiver.endpoint);
+    let mut forwarder = Forwarder::new(args, start)?;
+    if let Some(address) = args.http {
+        forwarder.metrics.serve(address).await?;
+    }
+    info!("forwarding events to {}", forwarder.receiver.endpoint);
 
     loop {
-        let page = match source.read(&cursor, receiver.limit, true).await {
-            Ok(page) => page,
-            Err(ReadError::Failed(cause)) => {
-                backoff.pause(&cause).await;
-                continue;
-            }
+        let outcome = match source.read(&forwarder.cursor, forwarder.receiver.page_size.limit, true).await {
+            Ok(page) => forwarder.forward(page).await,
+            Err(ReadError::Failed(cause) | ReadError::Unavailable(cause)) => Err(cause.into()),
             Err(ReadError::Cursor(cause)) => {
                 let path = args.cursor_file.display();
                 return Err(terminal::escaped(&format!(
@@ -74,62 +68,57 @@ pub(super) async fn run(args: &ForwardArgs, mut source: Source, start: &str) -> 
             }
         };
 
-        match receiver.post(&page.events).await {
-            Ok(Delivery::Accepted) if page.next == cursor && !page.unavailable.is_empty() => backoff.succeeded(),
-            Ok(Delivery::Accepted) if page.next == cursor => match file.touch(&cursor) {
-                Ok(()) => backoff.succeeded(),
-                Err(cause) => backoff.pause(&cause).await,
-            },
-            Ok(Delivery::Accepted) => {
-                cursor = page.next;
-                while let Err(cause) = file.save(&cursor) {
-                    backoff.pause(&cause).await;
-                }
-                backoff.succeeded();
-            }
-            Ok(Delivery::TooLarge) => {}
-            Err(cause) => backoff.pause(&cause).await,
+        match outcome {
+            Ok(()) => forwarder.backoff.succeeded(),
+            Err(failure) if failure.is_too_large => {}
+            Err(failure) => forwarder.backoff.pause_at_least(failure.retry_after, &failure.cause).await,
         }
     }
 }
 
-impl Receiver {
-    fn new(args: &ForwardArgs) -> Result<Receiver, String> {
-        let endpoint = Endpoint::new(&EndpointSettings {
-            url_key: "URL",
-            url: &args.url,
-            ca_key: "--ca-file",
-            ca_file: args.ca_file.as_deref(),
-            tls_name: None,
-            timeout: POST_MAX,
-            body_bytes_max: RESPONSE_BYTES_MAX,
-        })?;
-        Ok(Receiver { endpoint, secrets: LiveFile::open("--secret-file", &args.secret_file, Secrets::read)?, limit: LIST_MAX })
+impl<'a> Forwarder<'a> {
+    fn new(args: &'a ForwardArgs, start: &str) -> Result<Forwarder<'a>, String> {
+        let receiver = Receiver::new(args)?;
+        let file = CursorFile::lock(&args.cursor_file)?;
+        let cursor = file.read()?.unwrap_or_else(|| start.to_owned());
+        let metrics = ForwarderMetrics::new(&args.cursor_file);
+        Ok(Forwarder { args, receiver, file, cursor, backoff: Backoff::default(), metrics })
     }
 
-    async fn post(&mut self, events: &[Value]) -> Result<Delivery, String> {
-        let Some(first) = events.first() else { return Ok(Delivery::Accepted) };
-        let body = json!({"events": events}).to_string();
-        // Only an equal body repeats an id, so a receiver that drops known ids loses no event.
-        let headers = self.secrets.read().await?.headers(&Sha256::digest(&body).into(), &body);
+    async fn forward(&mut self, page: FeedPage) -> Result<(), Failure> {
+        let is_aside = |event: &Value| self.args.set_aside.iter().any(|id| id == id_of(event));
+        let (aside, events): (Vec<Value>, Vec<Value>) = page.events.into_iter().partition(is_aside);
 
-        let half = events.len().div_ceil(2);
-        // A receiver may also be too slow for a large page, or close the connection before it has read one.
-        let response = self.endpoint.post_json(&headers, &body).await.inspect_err(|_| self.limit = half)?;
+        if let Delivery::Truncated = self.receiver.deliver(&events, &self.cursor).await? {
+            self.metrics.truncated.inc();
+        }
+        self.metrics.delivered.inc_by(events.len() as u64);
 
-        match response.status {
-            200..=299 => {
-                self.limit = (self.limit + self.limit.div_ceil(8)).min(LIST_MAX);
-                Ok(Delivery::Accepted)
+        if page.next != self.cursor {
+            self.advance(page.next, &aside).await;
+        } else if page.unavailable.is_empty() {
+            self.file.touch(&self.cursor)?;
+        } else {
+            // Events may wait in the unavailable shards, so this is no progress.
+            return Ok(());
+        }
+
+        self.metrics.note_progress(&events);
+        Ok(())
+    }
+
+    /// The record comes first, so that the cursor passes no event in silence. Each write is retried without a new post.
+    async fn advance(&mut self, next: String, aside: &[Value]) {
+        for event in aside {
+            while let Err(cause) = set_aside::record(&self.args.cursor_file, event, &self.cursor) {
+                self.backoff.pause(&cause).await;
             }
-            413 if events.len() > 1 => {
-                self.limit = half;
-                Ok(Delivery::TooLarge)
-            }
-            413 => {
-                Err(format!("{} refuses the event {} for its {} bytes; raise its limit", self.endpoint, first["id"], body.len()))
-            }
-            status => Err(format!("{} answers with the status {status}", self.endpoint)),
+            self.metrics.set_aside.inc();
+        }
+
+        self.cursor = next;
+        while let Err(cause) = self.file.save(&self.cursor) {
+            self.backoff.pause(&cause).await;
         }
     }
 }

@@ -64,6 +64,8 @@ struct ApiNodes {
 pub(super) enum ReadError {
     /// The cluster refuses the cursor, so a retry is useless.
     Cursor(String),
+    /// A node answers, but cannot serve the call now.
+    Unavailable(String),
     Failed(String),
 }
 
@@ -120,16 +122,23 @@ impl ApiNodes {
         query.extend(request.waits.then(|| ("wait", WAIT_SECONDS.to_string())));
 
         let mut causes = Vec::new();
+        let mut is_any_reached = false;
         while causes.len() < self.endpoints.len() {
             let endpoint = &self.endpoints[0];
             let response = endpoint.get(&query, &token).await.map_err(ReadError::Failed);
             match response.and_then(|response| page_of(response, endpoint)) {
                 Err(ReadError::Failed(cause)) => causes.push(cause),
+                Err(ReadError::Unavailable(cause)) => {
+                    is_any_reached = true;
+                    causes.push(cause);
+                }
                 outcome => return outcome.inspect(|page| self.note_unavailable(&page.unavailable)),
             }
             self.change_node();
         }
-        Err(ReadError::Failed(format!("cannot read the events: {}", causes.join("; "))))
+
+        let cause = format!("cannot read the events: {}", causes.join("; "));
+        Err(if is_any_reached { ReadError::Unavailable(cause) } else { ReadError::Failed(cause) })
     }
 
     fn note_unavailable(&mut self, shards: &[u16]) {
@@ -168,6 +177,7 @@ fn page_of(response: HttpResponse, endpoint: &Endpoint) -> Result<FeedPage, Read
     let problem: Value = serde_json::from_slice(&body).unwrap_or_default();
     match (response.status, problem["detail"].as_str()) {
         (400 | 422, Some(detail)) => Err(ReadError::Cursor(detail.to_owned())),
+        (503, Some(detail)) => Err(ReadError::Unavailable(format!("{endpoint}: {detail}"))),
         (_, Some(detail)) => Err(ReadError::Failed(format!("{endpoint}: {detail}"))),
         (status, None) => Err(ReadError::Failed(format!("{endpoint} answers with the status {status}"))),
     }
@@ -183,6 +193,7 @@ async fn read_local(directory: PathBuf, request: FeedRead) -> Result<FeedPage, R
     match ask_local(directory, AdminRequest::FeedRead(request)).await? {
         AdminResponse::Feed(page) => Ok(page),
         AdminResponse::Refused { reason: Reason::Invalid, text } => Err(ReadError::Cursor(text)),
+        AdminResponse::Refused { reason: Reason::Unavailable, text } => Err(ReadError::Unavailable(text)),
         AdminResponse::Refused { text, .. } => Err(ReadError::Failed(text)),
         _ => Err(ReadError::Failed("the node does not serve events yet".to_owned())),
     }
