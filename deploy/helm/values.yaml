@@ -144,6 +144,8 @@ forwarder:
   url: ""
   # Where the first start begins: oldest or now.
   after: oldest
+  # The ids of events that the forwarder shall not post. It records each.
+  setAside: []
   # Each of these four is {name: SECRET, key: KEY}. Required: the whsec_ secrets, and a token with the permission `events`.
   secret: {}
   token: {}

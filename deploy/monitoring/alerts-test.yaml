@@ -286,3 +286,34 @@ tests:
         expr: ALERTS{alertstate="firing"}
         exp_samples:
           - {labels: 'ALERTS{alertname="ConclaveRefillStuck",alertstate="firing",severity="ticket",job="conclave",instance="a"}', value: 1}
+
+  - name: forwarders that are down or gone, beside one that has moved
+    interval: 1m
+    input_series:
+      - {series: 'up{job="conclave-a-forwarder"}', values: '0x10'}
+      - {series: 'up{job="conclave-b-forwarder"}', values: '1 1 stale'}
+      - {series: 'up{job="conclave-c-forwarder",instance="old"}', values: '1 1 stale'}
+      - {series: 'up{job="conclave-c-forwarder",instance="new"}', values: '_x4 1x6'}
+    promql_expr_test:
+      - eval_time: 10m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="ConclaveForwarderDown",alertstate="firing",severity="page",job="conclave-a-forwarder"}', value: 1}
+          - {labels: 'ALERTS{alertname="ConclaveForwarderDown",alertstate="firing",severity="page",job="conclave-b-forwarder"}', value: 1}
+
+  - name: forwarders that are stuck, late or truncate, beside one that has caught up
+    interval: 1m
+    input_series:
+      - {series: 'conclave_forwarder_progress_timestamp_seconds{job="conclave-a-forwarder"}', values: '0x35'}
+      - {series: 'conclave_forwarder_lag_seconds{job="conclave-b-forwarder"}', values: '600x15 0 600x20'}
+      - {series: 'conclave_forwarder_truncated_total{job="conclave-c-forwarder"}', values: '0x10 1x25'}
+      - {series: 'conclave_forwarder_progress_timestamp_seconds{job="conclave-d-forwarder"}', values: '0+60x35'}
+      - {series: 'conclave_forwarder_lag_seconds{job="conclave-d-forwarder"}', values: '600x15 0x20'}
+      - {series: 'conclave_forwarder_truncated_total{job="conclave-d-forwarder"}', values: '3x35'}
+    promql_expr_test:
+      - eval_time: 35m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="ConclaveForwarderStuck",alertstate="firing",severity="page",job="conclave-a-forwarder"}', value: 1}
+          - {labels: 'ALERTS{alertname="ConclaveForwarderBehind",alertstate="firing",severity="ticket",job="conclave-b-forwarder"}', value: 1}
+          - {labels: 'ALERTS{alertname="ConclaveForwarderTruncates",alertstate="firing",severity="ticket",job="conclave-c-forwarder"}', value: 1}

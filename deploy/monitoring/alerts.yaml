@@ -1,5 +1,6 @@
 # Alerts for Prometheus. `severity: page` needs action now; `severity: ticket` can wait for working hours.
 # The scrape job's name has "conclave" in it, and each cluster has a job or a namespace of its own.
+# A forwarder of webhooks has a separate job, whose name also ends in "forwarder".
 # promtool check rules alerts.yaml && promtool test rules alerts-test.yaml alerts-days-test.yaml
 groups:
   - name: conclave
@@ -15,7 +16,7 @@ groups:
             `conclave cluster status` names them, and the shards that wait for them. If their disks are lost, see docs/recovery.md.
 
       - alert: ConclaveNodeDown
-        expr: up{job=~".*conclave.*"} == 0
+        expr: up{job=~".*conclave.*", job!~".*forwarder"} == 0
         for: 1m
         labels: {severity: page}
         annotations:
@@ -52,7 +53,7 @@ groups:
 
       - alert: ConclaveClusterGone
         expr: >-
-          count by (namespace, job) (last_over_time(up{job=~".*conclave.*"}[1d]))
+          count by (namespace, job) (last_over_time(up{job=~".*conclave.*", job!~".*forwarder"}[1d]))
           unless count by (namespace, job) (up{job=~".*conclave.*"})
         for: 2m
         labels: {severity: page}
@@ -263,8 +264,11 @@ groups:
           description: >-
             The backend has failed, and the setting `backend_unreachable` allows this. Review the messages of that time.
 
+      # A node before 0.21.0 does not say when to warn.
       - alert: ConclaveCertificateExpires
-        expr: min by (namespace, job) (conclave_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        expr: >-
+          min by (namespace, job) (conclave_certificate_expiry_timestamp_seconds - time()
+            < (conclave_certificate_warning_seconds or 0 * conclave_certificate_expiry_timestamp_seconds + 14 * 86400))
         for: 1h
         labels: {severity: ticket}
         annotations:
@@ -318,3 +322,43 @@ groups:
           summary: "all nodes have run a newer version for a week, but the feature level has not been raised"
           description: >-
             `conclave cluster upgrade` enables the new features. After that, nodes cannot be downgraded.
+
+      - alert: ConclaveForwarderDown
+        expr: >-
+          count by (namespace, job) (last_over_time(up{job=~".*conclave.*forwarder"}[1d]))
+          unless count by (namespace, job) (up{job=~".*conclave.*forwarder"} == 1)
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.job }} is down or has vanished from the targets, so no webhooks are sent"
+          description: >-
+            Read its log, and start it. The events wait in the cluster. Kubernetes does not replace the pod while its machine is
+            unreachable; see docs/kubernetes.md.
+
+      - alert: ConclaveForwarderStuck
+        expr: time() - conclave_forwarder_progress_timestamp_seconds > 300
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.job }} has made no progress for {{ $value | humanizeDuration }}"
+          description: >-
+            Its log names the cause. Repair the receiver, or renew the token. If the receiver refuses only one event, you can
+            set that aside; see docs/backend-api.md.
+
+      # In a backlog, a page from a quiet shard can still have only new events.
+      - alert: ConclaveForwarderBehind
+        expr: max_over_time(conclave_forwarder_lag_seconds[5m]) > 300
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the webhooks of {{ $labels.job }} are {{ $value | humanizeDuration }} late"
+          description: >-
+            Unless the lag falls, make the receiver faster, or choose fewer types with the setting `events`.
+
+      - alert: ConclaveForwarderTruncates
+        expr: increase(conclave_forwarder_truncated_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "the receiver of {{ $labels.job }} got events without their large fields, because it answered 413"
+          description: >-
+            Raise the receiver's size limit. The lines `event_truncated` in the forwarder's log name the events.

@@ -38,6 +38,7 @@ backup: {enabled: true, persistence: {storageClass: slow}}
 forwarder:
   enabled: true
   url: https://127.0.0.1:8443/events
+  setAside: [7-42-1798761600120]
   secret: {name: backend, key: secret}
   token: {name: events, key: token}
   ca: {name: conclave-tls, key: tls.crt}

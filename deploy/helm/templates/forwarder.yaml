@@ -31,6 +31,12 @@ spec:
             - --after={{ $forwarder.after | default "oldest" }}
             - --cursor-file=/var/lib/conclave-forward/cursor
             - --api-tls-name={{ .Values.domain }}
+            {{- if include "conclave.scrapesForwarder" . }}
+            - --http={{ include "conclave.listenAddress" . }}:9230
+            {{- end }}
+            {{- range $forwarder.setAside }}
+            - --set-aside={{ . }}
+            {{- end }}
             # Through a Service, an open connection would stay with a node that is cut off.
             {{- range int .Values.replicas | until }}
             - --api=https://{{ $name }}-{{ . }}.{{ $name }}-peers:9280
@@ -40,6 +46,7 @@ spec:
             - --{{ $flag }}=/run/secrets/conclave/{{ $flag }}
             {{- end }}
             {{- end }}
+          ports: [{name: http, containerPort: 9230}]
           {{- include "conclave.optional" (pick $forwarder "resources") | indent 10 }}
           securityContext: {{ toJson .Values.securityContext }}
           volumeMounts:

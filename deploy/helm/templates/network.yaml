@@ -25,3 +25,15 @@ spec:
       {{- include "conclave.optional" (dict "from" (get $.Values.networkPolicy.from .name)) | indent 6 }}
     {{- end }}
 {{- end }}
+{{- if and .Values.networkPolicy.enabled (.Values.forwarder).enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+{{ include "conclave.metadata" (list . "-events") }}
+spec:
+  podSelector: {matchLabels: {app.kubernetes.io/name: {{ include "conclave.name" . }}-events}}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: http}]
+      {{- include "conclave.optional" (dict "from" .Values.networkPolicy.from.http) | indent 6 }}
+{{- end }}

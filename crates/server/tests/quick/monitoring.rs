@@ -10,6 +10,7 @@ use std::time::Duration;
 use conclave_testkit::poll;
 
 use crate::common::{DevServer, LIMIT};
+use crate::events::forwarder_metrics;
 
 /// Labels that Prometheus and Kubernetes add.
 const OF_OTHERS: [&str; 3] = ["job", "instance", "namespace"];
@@ -73,7 +74,7 @@ fn strangers(text: &str, known: &Known) -> Vec<String> {
 #[test]
 fn alerts_and_dashboard_ask_for_metrics_that_a_node_has() {
     let server = DevServer::start();
-    let known = known(&server.metrics());
+    let known = known(&(server.metrics() + &forwarder_metrics()));
     let folder = project().join("deploy/monitoring");
     let alerts = read_to_string(folder.join("alerts.yaml")).unwrap();
     let alerts: Vec<&str> = alerts.split("- alert: ").skip(1).collect();

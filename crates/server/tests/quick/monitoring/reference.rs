@@ -1,5 +1,5 @@
 //! Checks that `docs/monitoring.md` explains every alert, alarm and reason, and generates its table of metrics from those of a
-//! node. `UPDATE_EXPECT=1` rewrites everything below the marker.
+//! node and a forwarder. `UPDATE_EXPECT=1` rewrites everything below the marker.
 
 use std::collections::BTreeSet;
 use std::fs::read_to_string;
@@ -8,6 +8,7 @@ use expect_test::expect_file;
 
 use super::{known, project};
 use crate::common::{DevServer, between};
+use crate::events::forwarder_metrics;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/monitoring.md");
 
@@ -21,7 +22,7 @@ fn the_manual_explains_every_alert_alarm_and_metric() {
     let (prose, _) = page.split_once(MARKER).expect("docs/monitoring.md has the marker");
     check_alerts(prose);
 
-    let metrics = DevServer::start().metrics();
+    let metrics = DevServer::start().metrics() + &forwarder_metrics();
     let alarms = label_values(&metrics, &["conclave_alarm"]);
     assert_eq!(explained(prose, "| Alarm | Condition | What to do |"), alarms);
 
