@@ -174,7 +174,11 @@ fn receivers(from: &Session, to: &str, stanza: &Stanza) -> String {
 
 #[test]
 fn a_room_reaches_the_account_by_way_of_a_session_that_is_gone() {
-    assert_eq!(receivers(&session("r@c/administration", 9), "ada@h/gone", &stanza("message", None)), "desk phone");
+    let room = session("r@c/administration", 9);
+    let invitation = format!("<message><x xmlns='{}'><invite/></x></message>", ns::MUC_USER);
+
+    assert_eq!(receivers(&room, "ada@h/gone", &Stanza::from_text(invitation.as_bytes()).unwrap()), "desk phone");
+    assert_eq!(receivers(&room, "ada@h/gone", &stanza("message", None)), "");
 }
 
 #[test]

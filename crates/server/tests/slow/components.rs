@@ -24,7 +24,7 @@ fn a_write_confirms_until_the_component_has_answered_a_ping() {
 
 #[test]
 fn the_occupants_of_a_component_that_stays_away_leave_a_quiet_room() {
-    let (server, address) = start(&[("CONCLAVE_REMOTE_PATIENCE_SECONDS", "5"), UNLOCKED]);
+    let (server, address) = start(&[("CONCLAVE_REMOTE_PATIENCE_SECONDS", "5"), ("CONCLAVE_LOG", "info"), UNLOCKED]);
     let mut desk = server.bind("user", "desk");
     desk.ask(&format!("<presence to='{ROOM}/Ann'>{MUC}</presence>"), "<subject");
 
