@@ -1,4 +1,4 @@
-//! The messages that a room does not archive, but whose text the event `message.sent` needs.
+//! The messages that ask not to be stored (XEP-0334), but whose text the event `message.sent` needs.
 //!
 //! Their records have an archive id of their own. So no query finds or counts them, and they push no message out of a room's limit.
 //! A retraction and the end of the room wipe them like other messages.
@@ -27,14 +27,15 @@ pub fn both_archives(archive: u64) -> [u64; 2] {
 }
 
 impl Change {
-    /// Stores a message that the room would not archive, so that no sender hides text from the backend.
+    /// Stores a message that the room would not archive, so that no sender hides text from the backend. Without a hint against
+    /// storing, it goes into the archive, where backends list and search their messages of JSON alone.
     pub fn store_for_feed(&mut self, feature_level: u32) {
         let Change::Message(said) = self else { return };
         if said.historic {
             return;
         }
 
-        if Feature::FeedOnlyMessages.exists_at(feature_level) {
+        if forbids_storing(&said.content) && Feature::FeedOnlyMessages.exists_at(feature_level) {
             said.feed_only = true;
         } else {
             said.historic = true;
@@ -54,11 +55,15 @@ impl Change {
 /// Whether a message is in the room's own archive against its sender's hint, as happens below feature level 20. The hints do not
 /// apply to a retraction or a change of the subject.
 pub(super) fn is_archived_despite_hint(content: &Fragment) -> bool {
-    if !["no-store", "no-permanent-store"].into_iter().any(|hint| content.start_tag(hint, ns::HINTS).is_some()) {
+    if !forbids_storing(content) {
         return false;
     }
 
     let payloads = stanza_text::elements(content.as_str().as_bytes()).unwrap_or_default();
     let message = Message { head: Head::default(), kind: MessageKind::Groupchat, payloads };
     !subject::is_subject(&message) && message.payloads.iter().all(|payload| retraction::target(payload).is_none())
+}
+
+fn forbids_storing(content: &Fragment) -> bool {
+    ["no-store", "no-permanent-store"].into_iter().any(|hint| content.start_tag(hint, ns::HINTS).is_some())
 }

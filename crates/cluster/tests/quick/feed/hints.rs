@@ -1,4 +1,4 @@
-//! Only the feed has the messages that a room does not archive.
+//! Only the feed has the messages that ask not to be stored.
 
 use conclave_xmpp::{Element, Feature, ns};
 
@@ -14,7 +14,8 @@ fn without_body(payload: Element) -> Element {
 }
 
 fn read_archive(bench: &mut Bench) -> String {
-    bench.ask_together([("ann", iq("set", "q", Element::new("query", ns::MAM)))]).concat()
+    let at_once = bench.ask("ann", iq("set", "q", Element::new("query", ns::MAM)));
+    at_once.concat() + &bench.commit_all().concat()
 }
 
 #[test]
@@ -22,12 +23,12 @@ fn the_archive_neither_shows_nor_counts_what_is_stored_for_the_feed() {
     let mut bench = room_with_events("message.sent");
     let mut cursor = now(&mut bench);
     let passing = say("hush").with_child(Element::new("no-permanent-store", ns::HINTS));
-    let data = without_body(Element::new("json", ns::JSON).with_text("hush"));
-    bench.ask_each("ann", [aside("hush"), passing, data, say("aloud")]);
+    let data = without_body(Element::new("json", ns::JSON).with_text("aloud"));
+    bench.ask_each("ann", [aside("hush"), passing, data]);
 
     let answer = read_archive(&mut bench);
     assert!(answer.contains("aloud") && answer.contains("<count>1</count>") && !answer.contains("hush"), "{answer}");
-    assert_eq!(read_on(&mut bench, &mut cursor)[..3], ["message.sent ann@h hush"; 3]);
+    assert_eq!(read_on(&mut bench, &mut cursor)[..2], ["message.sent ann@h hush"; 2]);
 }
 
 #[test]
