@@ -1,5 +1,5 @@
 //! Answers HTTP requests on the `websocket` listener. A request upgrades the connection (RFC 6455 §4.2), or asks for the
-//! WebSocket URL (XEP-0156) or for the page behind an invitation.
+//! WebSocket URL (XEP-0156), the front page or the page behind an invitation.
 //!
 //! Such a request is the last on its connection and has no body, so a header parser is enough.
 
@@ -15,6 +15,7 @@ use httparse::{EMPTY_HEADER, Request, Status};
 use crate::connection::Io;
 
 const PATH: &str = "/xmpp-websocket";
+const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 const RELATION: &str = "urn:xmpp:alt-connections:websocket";
 
 /// The maximum size of an HTTP request's head. It is generous, because browsers send the cookies of the whole domain.
@@ -69,18 +70,51 @@ pub fn respond(bytes: &[u8], settings: &WebSocket, site: &Site, is_secure: bool)
         }
         Err(cause) => return Some(refusal("400 Bad Request", "", &format!("invalid HTTP/1.1 request: {cause}"))),
     };
-    Some(match (request.method, request.path.and_then(|path| path.split('?').next()).map(|path| path.trim_end_matches('/'))) {
-        (Some("GET"), Some(PATH)) => upgrade(&request, length, settings, site),
-        (Some("GET"), Some(JOIN_PATH)) if site.url.is_some() => join::page(site),
-        (Some("GET"), Some(path @ ("/.well-known/host-meta" | "/.well-known/host-meta.json"))) => {
-            match settings.url.clone().or_else(|| url_at_host(&request, is_secure)) {
+
+    Some(match request.method {
+        Some("GET") => get(&request, length, settings, site, is_secure),
+        Some("HEAD") => without_body(get(&request, length, settings, site, is_secure)),
+        _ => refusal("405 Method Not Allowed", "Allow: GET, HEAD\r\n", "only GET and HEAD are allowed"),
+    })
+}
+
+fn get(request: &Request, length: usize, settings: &WebSocket, site: &Site, is_secure: bool) -> Response {
+    match request.path.and_then(|path| path.split('?').next()).map(|path| path.trim_end_matches('/')) {
+        Some(PATH) => upgrade(request, length, settings, site),
+        Some("") if !asks_for_websocket(request) => front_page(site),
+        Some(JOIN_PATH) if site.url.is_some() => join::page(site),
+        Some(path @ ("/.well-known/host-meta" | "/.well-known/host-meta.json")) => {
+            match settings.url.clone().or_else(|| url_at_host(request, is_secure)) {
                 Some(url) => host_meta(&url, path.ends_with(".json")),
                 None => refusal("400 Bad Request", "", "the Host header is missing or invalid"),
             }
         }
-        (Some("GET"), _) => refusal("404 Not Found", "", &format!("XMPP clients connect to {PATH} by WebSocket")),
-        _ => refusal("405 Method Not Allowed", "Allow: GET\r\n", "only GET is allowed"),
-    })
+        _ => refusal("404 Not Found", "", &format!("XMPP clients connect to {PATH} by WebSocket")),
+    }
+}
+
+/// HEAD gets the status and the fields of GET (RFC 9110 §9.3.2).
+fn without_body(mut response: Response) -> Response {
+    if let Some((_, body)) = response.text.split_once("\r\n\r\n") {
+        let head_length = response.text.len() - body.len();
+        response.text.truncate(head_length);
+    }
+    response
+}
+
+/// What a person gets who types the name of the service into a browser.
+fn front_page(site: &Site) -> Response {
+    if site.has_chat {
+        return last("302 Found", "Location: /chat/\r\n", PLAIN_TEXT, "The chat is at /chat/.");
+    }
+
+    let domain = site.domain;
+    last("200 OK", "", PLAIN_TEXT, &format!("This is the chat service of {domain}. Log in with an XMPP app, as NAME@{domain}."))
+}
+
+/// Only GET can (RFC 6455 §4.1).
+fn asks_for_websocket(request: &Request) -> bool {
+    request.method == Some("GET") && values(request, "Upgrade").any(|value| value.eq_ignore_ascii_case("websocket"))
 }
 
 /// The comma-separated values of all header fields with this name.
@@ -91,7 +125,7 @@ fn values<'a>(request: &'a Request, name: &'a str) -> impl Iterator<Item = &'a s
 
 fn upgrade(request: &Request, length: usize, settings: &WebSocket, site: &Site) -> Response {
     let has = |name, wanted: &str| values(request, name).any(|value| value.eq_ignore_ascii_case(wanted));
-    if !(has("Upgrade", "websocket") && has("Connection", "upgrade") && has("Sec-WebSocket-Version", "13")) {
+    if !(asks_for_websocket(request) && has("Connection", "upgrade") && has("Sec-WebSocket-Version", "13")) {
         let text = "this endpoint requires WebSocket version 13. A proxy must forward the Upgrade and Connection headers";
         return refusal("426 Upgrade Required", "Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\n", text);
     }
@@ -133,7 +167,7 @@ fn host_meta(url: &str, is_json: bool) -> Response {
 
 /// A plain-text error response. `fields` has extra header lines, each ending in CRLF.
 pub fn refusal(status: &str, fields: &str, text: &str) -> Response {
-    last(status, fields, "text/plain; charset=utf-8", text)
+    last(status, fields, PLAIN_TEXT, text)
 }
 
 fn last(status: &str, fields: &str, kind: &str, body: &str) -> Response {
@@ -152,6 +186,28 @@ mod tests {
                            Sec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: chat, xmpp\r\nOrigin: https://Ours\r\n\
                            Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
 
+    fn ask(request: &str, has_chat: bool) -> String {
+        let site = Site { url: Some("https://chat"), domain: "example.org", has_chat };
+        let head = format!("{request} HTTP/1.1\r\nHost: chat\r\n\r\n");
+        respond(head.as_bytes(), &WebSocket::default(), &site, true).unwrap().text
+    }
+
+    #[test]
+    fn the_front_page_leads_to_the_chat_or_says_how_to_log_in() {
+        assert!(ask("GET /?from=mail", true).starts_with("HTTP/1.1 302 Found\r\nLocation: /chat/\r\n"));
+
+        let page = ask("GET /", false);
+        assert!(page.starts_with("HTTP/1.1 200 ") && page.contains("NAME@example.org"), "{page}");
+    }
+
+    #[test]
+    fn head_gets_the_response_of_get_without_its_body() {
+        for path in ["/", "/join", "/.well-known/host-meta", PATH, "/absent"] {
+            let whole = ask(&format!("GET {path}"), true);
+            assert_eq!(ask(&format!("HEAD {path}"), true), whole.split_inclusive("\r\n\r\n").next().unwrap());
+        }
+    }
+
     #[test]
     fn each_request_has_its_answer() {
         let settings = WebSocket { origins: vec!["https://ours".into()], ..WebSocket::default() };
@@ -169,6 +225,7 @@ mod tests {
             ("13", "8", "426"),
             ("dGhl", "", "16 bytes"),
             ("GET", "POST", "405"),
+            ("GET", "HEAD", "426"),
             ("GET", "<stream", "invalid HTTP/1.1 request"),
             ("xmpp-websocket", "", "404"),
             ("\r\n\r\n", &"a".repeat(HEAD_BYTES_MAX), "431"),
