@@ -37,10 +37,13 @@ spec:
           minDomains: 3
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          # Otherwise a tainted machine, such as the control plane, counts as one without pods, and no other may get a second.
+          nodeTaintsPolicy: Honor
           labelSelector: {matchLabels: {app.kubernetes.io/name: conclave}}
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
+          nodeTaintsPolicy: Honor
           labelSelector: {matchLabels: {app.kubernetes.io/name: conclave}}
       containers:
         - name: conclave

@@ -42,11 +42,14 @@ spec:
           minDomains: 3
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          # Otherwise a tainted machine, such as the control plane, counts as one without pods, and no other may get a second.
+          nodeTaintsPolicy: Honor
           labelSelector: {matchLabels: {{ $selector }}}
         {{- end }}
         - maxSkew: 1
           topologyKey: {{ $topology.zoneLabel | default "topology.kubernetes.io/zone" | quote }}
           whenUnsatisfiable: ScheduleAnyway
+          nodeTaintsPolicy: Honor
           labelSelector: {matchLabels: {{ $selector }}}
       {{- if $asksForZone }}
       serviceAccountName: {{ $name }}-zone
