@@ -31,6 +31,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
+use conclave_config::{Network, Settings};
 use conclave_node::Node;
 use conclave_node::tasks;
 use conclave_streams::client::RemoteEnd;
@@ -82,14 +83,9 @@ const HEADERS_MAX: usize = 64;
 
 /// Serves the API on this socket until the node shuts down.
 pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, logins: &Arc<Logins>) {
-    let Ok(address) = listener.local_addr() else { return };
-    let tls = if address.ip().is_loopback() { None } else { tls.cloned() };
-    // Without TLS, tokens would cross the network in plain text. Settings validation already rejects this case; this is a second
-    // check.
-    if !address.ip().is_loopback() && tls.is_none() {
-        return warn!("HTTP API not started on {address}: a non-loopback address requires `certificate` and `key`");
-    }
-    info!("HTTP API on {}://{address}{}", if tls.is_some() { "https" } else { "http" }, routes::BASE);
+    let Some(listener) = ApiListener::new(listener, &node.settings, tls) else { return };
+    info!("HTTP API on {}{}", listener.origin, routes::BASE);
+
     let api = Api {
         node: node.clone(),
         status: SharedStatus::of(node.clone()),
@@ -98,13 +94,50 @@ pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiv
         delays: Delays::watch(),
         passwords: Passwords::new(logins.clone()),
     };
-    let (router, shutdown) = (routes::router(api), node.ended.clone());
-    let slots = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
-    let balancers = node.settings.api_proxy_protocol_from.clone();
-    tasks::spawn(accept(listener, slots, balancers, node.ended.clone(), "the HTTP API", move |stream, peer, slot| {
-        // New connections get the newest certificate.
-        secure(stream, peer, tls.as_ref().map(|tls| tls.borrow().clone()), router.clone(), slot, shutdown.clone())
-    }));
+    tasks::spawn(listener.serve(routes::router(api), node.ended.clone()));
+}
+
+/// Serves the console of a node that waits for its cluster. Dropping this future closes the socket and its connections.
+pub async fn serve_console(listener: TcpListener, settings: &Settings, tls: Option<&watch::Receiver<Tls>>) {
+    let Some(listener) = ApiListener::new(listener, settings, tls) else { return };
+    info!("while this node waits, it serves only the console on {}{}", listener.origin, super::console::PATH);
+
+    let shutdown = CancellationToken::new();
+    let _cancels_on_drop = shutdown.clone().drop_guard();
+    listener.serve(routes::while_waiting(), shutdown).await;
+}
+
+struct ApiListener {
+    socket: TcpListener,
+    /// The scheme and the address, for the log.
+    origin: String,
+    tls: Option<watch::Receiver<Tls>>,
+    balancers: Vec<Network>,
+}
+
+impl ApiListener {
+    fn new(socket: TcpListener, settings: &Settings, tls: Option<&watch::Receiver<Tls>>) -> Option<ApiListener> {
+        let address = socket.local_addr().ok()?;
+        let tls = if address.ip().is_loopback() { None } else { tls.cloned() };
+        // Without TLS, tokens would cross the network in plain text. Settings validation already rejects this case; this is a
+        // second check.
+        if !address.ip().is_loopback() && tls.is_none() {
+            warn!("HTTP API not started on {address}: a non-loopback address requires `certificate` and `key`");
+            return None;
+        }
+
+        let origin = format!("{}://{address}", if tls.is_some() { "https" } else { "http" });
+        Some(ApiListener { socket, origin, tls, balancers: settings.api_proxy_protocol_from.clone() })
+    }
+
+    fn serve(self, router: Router, shutdown: CancellationToken) -> impl Future<Output = ()> {
+        let ApiListener { socket, tls, balancers, .. } = self;
+        let slots = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
+        accept(socket, slots, balancers, shutdown.clone(), "the HTTP API", move |stream, peer, slot| {
+            // New connections get the newest certificate.
+            secure(stream, peer, tls.as_ref().map(|tls| tls.borrow().clone()), router.clone(), slot, shutdown.clone())
+        })
+    }
 }
 
 async fn secure(

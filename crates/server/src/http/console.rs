@@ -68,7 +68,8 @@ const FILES: &[File] = embed![
 ];
 
 pub(super) fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
-    let mut router = Router::new().route("/console", get(|| async { Redirect::temporary(PATH) }));
+    let redirect = || async { Redirect::temporary(PATH) };
+    let mut router = Router::new().route("/", get(redirect)).route("/console", get(redirect));
 
     for file in FILES {
         let path = format!("{PATH}{}", file.name.trim_end_matches("index.html"));

@@ -121,7 +121,7 @@ fn calls_that_cannot_be_carried_out_say_why() {
         ("GET /v1/rooms", &[accounts], b"", 403, "lacks the permission `rooms`"),
         ("PUT /v1/accounts", &[accounts], b"", 405, "allowed methods are GET, POST, HEAD"),
         ("GET /v1/account", &[accounts], b"", 404, "/v1/openapi.json lists all endpoints"),
-        ("GET /", &[accounts], b"", 404, "unknown path"),
+        ("GET /v1", &[accounts], b"", 404, "unknown path"),
         ("GET /v1", &[accounts], b"", 404, "unknown path"),
         ("GET /v1/", &[accounts], b"", 404, "unknown path"),
         ("GET /v1/rooms/", &[accounts], b"", 404, "unknown path"),

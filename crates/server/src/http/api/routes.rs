@@ -37,6 +37,14 @@ pub fn router(api: Api) -> Router {
     router.merge(console::router()).fallback(unknown_path).with_state(Arc::new(api))
 }
 
+/// The router of a node that waits for its cluster. That node can check no token yet, so its answer names no other node.
+pub fn while_waiting() -> Router {
+    let text = "this node has started, and waits for the other nodes; `conclave cluster status` on its machine says for which";
+    // A load balancer may lead the next connection to a node that serves.
+    let problem = Problem::later(text.to_owned()).with("connection", "close".to_owned());
+    console::router().fallback(move |request: Request| respond(request, problem.into()))
+}
+
 /// Converts an HTTP method to axum's filter. HEAD needs no filter, because axum serves it with the handler of GET.
 fn filter(verb: Verb) -> MethodFilter {
     match verb {
