@@ -24,6 +24,18 @@ tests:
           - {labels: 'ALERTS{alertname="ConclaveBackupOld",alertstate="firing",severity="ticket",job="conclave"}', value: 1}
           - {labels: 'ALERTS{alertname="ConclaveCertificateExpires",alertstate="firing",severity="ticket",job="conclave"}', value: 1}
 
+  - name: a certificate of six days
+    interval: 10m
+    input_series:
+      - {series: 'conclave_certificate_expiry_timestamp_seconds{job="conclave",instance="a"}', values: '518400x750'}
+      - {series: 'conclave_certificate_warning_seconds{job="conclave",instance="a"}', values: '86400x750'}
+    promql_expr_test:
+      - {eval_time: 119h, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 122h
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="ConclaveCertificateExpires",alertstate="firing",severity="ticket",job="conclave"}', value: 1}
+
   - name: an upgrade that nobody has finished
     interval: 10m
     input_series:

@@ -31,12 +31,13 @@ use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::{Node, listeners, vital};
 use conclave_streams::connection::Entrance;
 use conclave_streams::peers::{Listener, Setup, Transport};
-use conclave_streams::tls::Renewal;
+use conclave_streams::tls::{Renewal, Tls};
 use conclave_streams::web_chat::WebChat;
 use conclave_streams::{clients, gateway};
+use futures_util::future::join_all;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::OnceCell;
+use tokio::sync::{OnceCell, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
@@ -45,7 +46,7 @@ use crate::admin::listener::SocketFile;
 use crate::admin::startup::Early;
 use crate::backend::Backend;
 use crate::http::{self, api};
-use crate::run::health::Health;
+use crate::run::health::{Health, StartStage};
 use crate::{admin, restart};
 use parts::Parts;
 use signals::{closed, stdin_pipe};
@@ -63,6 +64,10 @@ const LOADING_MAX: Duration = Duration::from_secs(3);
 
 /// How often a starting node checks whether all shards have homes.
 const HOMES_LOOK_AGAIN: Duration = Duration::from_millis(5);
+
+/// A node that has waited this long for its cluster opens the console. In an ordinary restart the port stays closed, so that
+/// callers of the API try another node.
+const CONSOLE_DELAY: Duration = Duration::from_secs(5);
 
 pub struct Running {
     pub node: Arc<Node>,
@@ -189,6 +194,7 @@ impl Running {
         let parts = tokio::select! {
             parts = parts::start(&settings, &addresses, metrics, &health, backend.clone()) => parts.map_err(StartError::Cluster)?,
             never = early.serve(bound.as_ref().map(|(listener, _)| listener)) => match never {},
+            Err(cause) = serve_console_while_waiting(&settings, &health, tls.as_ref()) => return Err(cause),
         };
         let for_api = listen(&settings.api).await?;
         let addresses = Addresses { api: of(&for_api), peer: Some(parts.cluster.peer_address()), ..addresses };
@@ -200,7 +206,7 @@ impl Running {
         let Parts { cluster, accounts, sessions, hub, replicas, archives, inventories, transfers, probes, forwarding, metrics } =
             parts;
         let certificate = tls.clone();
-        let certificate_end = Box::new(move || certificate.as_ref()?.borrow().end());
+        let certificate_end = Box::new(move || certificate.as_ref()?.borrow().expiry());
         let feed = SharedFeed::of_hub(hub.clone(), cluster.meta().borrow().shards());
         tasks::spawn(ended.clone().run_until_cancelled_owned(feed.clone().run()));
         let node = Node {
@@ -244,6 +250,8 @@ impl Running {
             let hangups = signal(SignalKind::hangup()).map_err(StartError::Signals)?;
             let warning = crate::upload_host::follow(running.node.clone(), renewal.current());
             tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(warning));
+            let comparing = health.clone().follow_certificates(running.node.clone(), renewal.current());
+            tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(comparing));
             let renewing = renewal.follow(hangups, running.node.metrics.clone());
             tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(renewing));
         }
@@ -314,6 +322,21 @@ impl Running {
         self.node.addresses.s2s.iter().for_each(|address| info!("listening for other servers on {address} (STARTTLS)"));
         self.node.addresses.s2s_tls.iter().for_each(|address| info!("listening for other servers on {address} (TLS)"));
     }
+}
+
+/// Dropping this future closes the ports again.
+async fn serve_console_while_waiting(
+    settings: &Settings,
+    health: &Health,
+    tls: Option<&watch::Receiver<Tls>>,
+) -> Result<(), StartError> {
+    // Cannot fail: `health` has the sender.
+    let _ = health.stage().wait_for(|stage| matches!(stage, StartStage::Waits(_))).await;
+    tokio::time::sleep(CONSOLE_DELAY).await;
+
+    let listeners = listen(&settings.api).await?;
+    join_all(listeners.into_iter().map(|listener| api::serve_console(listener, settings, tls))).await;
+    Ok(())
 }
 
 async fn listen(addresses: &[SocketAddr]) -> Result<Vec<TcpListener>, StartError> {

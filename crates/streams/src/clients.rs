@@ -110,7 +110,7 @@ pub fn take(
     vital::spawn("the task that adopts the sessions of dead nodes", parking.clone().adopt_orphans());
     let farewells = Farewells::new(node.metrics.clone());
     if let Some(tls) = tls.cloned() {
-        node.metrics.register_certificate(move || tls.borrow().end());
+        node.metrics.register_certificate(move || tls.borrow().expiry());
     }
     for (listener, entrance) in listeners {
         let loopback = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());

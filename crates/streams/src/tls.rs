@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use conclave_config::{CertificateFiles, EncodingError, Need};
+use conclave_node::telemetry::about::CertificateExpiry;
 use conclave_xmpp::ChannelBinding;
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
@@ -23,6 +24,7 @@ use x509_parser::parse_x509_certificate;
 use pem_files::PemContents;
 
 pub use flaws::Flaws;
+pub use lifetime::{WARN_BEFORE_MAX, days_or_hours};
 pub(crate) use pem_files::read_certificates;
 pub use renewal::Renewal;
 
@@ -121,6 +123,10 @@ impl Tls {
     /// When the certificate expires; `None` if that cannot be read.
     pub fn end(&self) -> Option<SystemTime> {
         lifetime::end_of(&self.leaf)
+    }
+
+    pub fn expiry(&self) -> Option<CertificateExpiry> {
+        Some(lifetime::expiry(lifetime::start_of(&self.leaf).unwrap_or(SystemTime::UNIX_EPOCH), self.end()?))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
@@ -31,8 +31,16 @@ pub struct NodeEvent {
     pub text: String,
 }
 
+/// When a certificate expires.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct CertificateExpiry {
+    pub end: SystemTime,
+    /// The log, the status and the alert warn when less than this time is left.
+    pub warn_before: Duration,
+}
+
 /// Returns when the current certificate expires. `None`: there is no certificate, or its expiry cannot be read.
-pub type CertificateEnd = Box<dyn Fn() -> Option<SystemTime> + Send + Sync>;
+pub type CertificateEnd = Box<dyn Fn() -> Option<CertificateExpiry> + Send + Sync>;
 
 pub struct About {
     /// When this process began to serve as a node, in milliseconds since 1970.

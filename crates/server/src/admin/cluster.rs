@@ -217,6 +217,9 @@ pub struct NodeFigures {
     pub files_lost: u64,
     /// When the TLS certificate that the node shows to clients expires, in Unix seconds. Null: the node has no certificate.
     pub certificate_end: Option<u64>,
+    /// How many seconds before that the status warns. Null without a certificate, or if the node's version does not report it.
+    #[serde(default)]
+    pub certificate_warning: Option<u64>,
     /// The version of the executable on disk, or an empty string if unknown. Null if the executable has not been replaced since
     /// the node started.
     pub installed: Option<String>,

@@ -3,6 +3,7 @@
 
 pub(super) mod handovers;
 mod installed;
+pub(crate) mod readiness;
 pub(super) mod witness;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,6 +53,7 @@ struct Answering {
     raft: OnceLock<RaftNode>,
     /// Weak, because the node owns this service.
     node: OnceLock<Weak<Node>>,
+    readiness: OnceLock<readiness::Report>,
 }
 
 impl StandingService {
@@ -106,6 +108,11 @@ impl wire::standing_server::Standing for StandingService {
         let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
         let hung = Probes::try_disks(&node.cluster, &request.get_ref().nodes).await;
         Ok(Response::new(wire::TryDisksReply { hung }))
+    }
+
+    async fn readiness(&self, _: Request<wire::ReadinessRequest>) -> Result<Response<wire::ReadinessReply>, Status> {
+        let certificate = self.0.readiness.get().and_then(|report| report());
+        Ok(Response::new(wire::ReadinessReply { certificate: certificate.map(Into::into) }))
     }
 }
 
@@ -181,7 +188,7 @@ impl NodeFigures {
         let (files_missing, files_lost) = node.transfers.files.missing_and_lost().await;
         let disk_size = disk.as_ref().map(|disk| disk.f_blocks.saturating_mul(disk.f_frsize));
         let count = |gauge: &conclave_node::telemetry::metrics::Gauge| u64::try_from(gauge.get()).unwrap_or(0);
-        let end = (node.about.certificate_end)();
+        let expiry = (node.about.certificate_end)();
         NodeFigures {
             began_ms: node.about.began_ms,
             counted_ms: wall_clock().0,
@@ -196,7 +203,8 @@ impl NodeFigures {
             archive_ceiling: node.archives.ceiling(),
             files_missing,
             files_lost,
-            certificate_end: end.map(|end| end.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())),
+            certificate_end: expiry.map(|expiry| expiry.end.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())),
+            certificate_warning: expiry.map(|expiry| expiry.warn_before.as_secs()),
             installed: installed::instead_of_this_program().await,
             alarms: node.metrics.alarms.raised(),
             gateway: node.hub.gateway.status.locked().clone(),
@@ -222,6 +230,7 @@ impl From<NodeFigures> for wire::Figures {
             files_missing: figures.files_missing,
             files_lost: figures.files_lost,
             certificate_end: figures.certificate_end,
+            certificate_warning: figures.certificate_warning,
             installed: figures.installed,
             alarms: figures.alarms.into_iter().collect(),
             gateway: figures.gateway.map(|GatewayStatus { is_taking_over, warnings }| wire::Gateway { is_taking_over, warnings }),
@@ -252,6 +261,7 @@ impl From<wire::Figures> for NodeFigures {
             files_missing: figures.files_missing,
             files_lost: figures.files_lost,
             certificate_end: figures.certificate_end,
+            certificate_warning: figures.certificate_warning,
             installed: figures.installed,
             alarms: figures.alarms.into_iter().collect(),
             gateway: figures.gateway.map(|wire::Gateway { is_taking_over, warnings }| GatewayStatus { is_taking_over, warnings }),

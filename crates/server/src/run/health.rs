@@ -1,6 +1,7 @@
 //! A node's metrics and health checks, for monitoring.
 
 mod catch_up;
+mod certificate;
 mod overview;
 mod readiness;
 mod survival;

@@ -11,7 +11,7 @@ use rustix::process::Signal;
 use crate::common::{CONCLAVE, LIMIT};
 
 /// The node is one of three, and the others do not run. A liveness probe must not kill it, a load balancer must not use it, and a
-/// playbook must go on to the next machine.
+/// playbook must go on to the next machine. Its console says why nobody can log in.
 #[test]
 fn a_node_that_waits_for_others_has_started_and_lives_and_is_not_ready() {
     let dir = tempfile::tempdir().unwrap();
@@ -19,7 +19,7 @@ fn a_node_that_waits_for_others_has_started_and_lives_and_is_not_ready() {
     let places = [("one", "127.0.0.1:1"), ("data", "127.0.0.1:2"), ("three", "127.0.0.1:3")];
     let nodes = places.map(|(name, address)| (dir.path().join(name), address.to_owned()));
     conclave_node::membership::prepare(&nodes, None).unwrap();
-    let settings = format!("{WITHOUT_TLS}http = [\"127.0.0.1:0\"]\npeer_listen = \"127.0.0.1:0\"\n");
+    let settings = format!("{WITHOUT_TLS}http = [\"127.0.0.1:0\"]\napi = [\"127.0.0.1:0\"]\npeer_listen = \"127.0.0.1:0\"\n");
     let mut node = CONCLAVE.spawn_serve(dir.path(), &settings, &[]);
     // The node's name may follow.
     let said = node.await_said("metrics and health on http://");
@@ -33,6 +33,14 @@ fn a_node_that_waits_for_others_has_started_and_lives_and_is_not_ready() {
     let ready = get("/readyz");
     assert!(ready.starts_with("HTTP/1.1 503 ") && ready.ends_with(&format!("this node {waits}\n")), "{ready}");
     assert!(get("/healthz").starts_with("HTTP/1.1 200 "));
+
+    let said = node.await_said("it serves only the console on http://");
+    let call = |path: &str| net::get(said.split('/').next().unwrap(), path, Some(LIMIT));
+    assert!(call("/").contains("location: /console/\r\n"));
+    assert!(call("/console/").starts_with("HTTP/1.1 200 "));
+    let refusal = call("/v1/login");
+    assert!(refusal.starts_with("HTTP/1.1 503 ") && refusal.contains("waits for the other nodes"), "{refusal}");
+
     node.signal(Signal::TERM);
     node.await_word("STOPPING=1");
     assert!(node.wait().success());

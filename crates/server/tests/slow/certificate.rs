@@ -3,8 +3,8 @@
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use conclave_testkit::net::talk;
-use conclave_testkit::poll;
+use conclave_testkit::net::{self, talk};
+use conclave_testkit::{Cluster, poll};
 use rustix::process::Signal;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{ClientConnection, StreamOwned};
@@ -73,4 +73,51 @@ fn a_certificate_that_has_ended_is_warned_of() {
     SelfSigned::ending((2001, 2, 3)).store(dir.path());
     let node = CONCLAVE.serve(dir.path(), SETTINGS);
     assert!(node.said().contains("cert.pem expired on 2001-02-03: clients reject it"), "{}", node.said());
+}
+
+#[test]
+fn a_node_is_unready_only_while_a_ready_node_has_a_better_certificate() {
+    let valid = SelfSigned::of("localhost");
+    let expired = SelfSigned::ending((2001, 2, 3));
+    let misnamed = SelfSigned::of("other.example");
+
+    let settings = "shards = 1\nc2s_tls = ['127.0.0.1:0']\nhttp = ['127.0.0.1:0']\ncertificate = 'cert.pem'\nkey = 'key.pem'\n";
+    let mut cluster = Cluster::new(CONCLAVE, 3, settings);
+    for machine in cluster.all() {
+        expired.store(&cluster[machine].home);
+    }
+    cluster.grow(cluster.all());
+    for machine in cluster.all() {
+        await_readiness(&cluster, machine, 200, "ok");
+    }
+
+    valid.store(&cluster[3].home);
+    cluster.run(3, "reload").success();
+    await_readiness(&cluster, 1, 503, "the certificate of this node expired on 2001-02-03, and node 3 has a better one");
+
+    cluster.stop([2]);
+    misnamed.store(&cluster[2].home);
+    cluster.start([2]);
+    await_readiness(&cluster, 2, 503, "the certificate of this node is not valid for localhost, and node 3");
+    await_readiness(&cluster, 3, 200, "ok");
+
+    // A drained node still answers its peers.
+    cluster.run(3, "cluster drain --self --wait").success();
+    await_readiness(&cluster, 2, 200, "ok");
+
+    cluster.crash([2]);
+    cluster.stop([3]);
+    expired.store(&cluster[3].home);
+    cluster.start_unbalanced([3]);
+    await_readiness(&cluster, 1, 200, "ok");
+    await_readiness(&cluster, 3, 200, "ok");
+}
+
+fn await_readiness(cluster: &Cluster, machine: usize, status: u16, text: &str) {
+    let http = cluster.node(machine).status().addresses.http[0];
+    poll(LIMIT, Duration::from_millis(50), || {
+        let said = net::get(http, "/readyz", Some(LIMIT));
+        let is_expected = said.starts_with(&format!("HTTP/1.1 {status} ")) && said.contains(&format!("\r\n\r\n{text}"));
+        if is_expected { Ok(()) } else { Err(format!("node {machine}: {said}")) }
+    });
 }

@@ -30,7 +30,7 @@ impl Tls {
 
     /// A warning text if the certificate expires soon or has expired; otherwise `None`.
     pub fn expiry_warning(&self, now: SystemTime) -> Option<String> {
-        Warnings::of(self.end()).due(now)
+        Warnings::of(self.expiry()).due(now)
     }
 
     /// The text "; it expires on DAY", to append to a message about the certificate; empty if the date cannot be read.
@@ -44,7 +44,11 @@ impl Flaws {
         *self == Flaws::default()
     }
 
-    pub(super) fn has_wrong_dates(&self) -> bool {
+    pub fn has_wrong_name(&self) -> bool {
+        self.lacks.is_some()
+    }
+
+    pub fn has_wrong_dates(&self) -> bool {
         self.expired.is_some() || self.starts.is_some()
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use conclave_node::telemetry::about::CertificateExpiry;
 use conclave_xmpp::Timestamp;
 use tokio_rustls::rustls::client::verify_server_name;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
@@ -9,11 +10,14 @@ use tokio_rustls::rustls::server::ParsedCertificate;
 use x509_parser::parse_x509_certificate;
 use x509_parser::time::ASN1Time;
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const HOUR: Duration = Duration::from_secs(60 * 60);
+const DAY: Duration = HOUR.saturating_mul(24);
 
-/// The node logs warnings once a certificate has less than this time left. An automatic renewal should have happened by then, and
-/// an operator still has time to renew by hand.
-const WARN_BEFORE: Duration = DAY.saturating_mul(14);
+/// Warnings begin when a sixth of a certificate's lifetime is left. ACME clients renew with a third left, so they are overdue then.
+const LIFETIME_DIVISOR: u32 = 6;
+
+/// Warnings begin at most this long before the expiry, which is enough to renew by hand.
+pub const WARN_BEFORE_MAX: Duration = DAY.saturating_mul(14);
 
 /// How often the expiry warning is repeated.
 const WARN_EVERY: Duration = DAY;
@@ -39,6 +43,17 @@ pub(super) fn start_of(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
     system_time(parsed.validity().not_before)
 }
 
+pub(super) fn expiry(start: SystemTime, end: SystemTime) -> CertificateExpiry {
+    let lifetime = end.duration_since(start).unwrap_or_default();
+    CertificateExpiry { end, warn_before: WARN_BEFORE_MAX.min(lifetime / LIFETIME_DIVISOR) }
+}
+
+/// Formats the time that a certificate has left.
+pub fn days_or_hours(left: Duration) -> String {
+    let (unit, name) = if left < DAY { (HOUR, "hours") } else { (DAY, "days") };
+    format!("{} {name}", left.as_secs() / unit.as_secs())
+}
+
 fn system_time(time: ASN1Time) -> Option<SystemTime> {
     let seconds = u64::try_from(time.timestamp()).ok()?;
     SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(seconds))
@@ -57,18 +72,18 @@ pub(super) fn day_of(moment: SystemTime) -> String {
 
 #[derive(Debug)]
 pub(super) struct Warnings {
-    end: Option<SystemTime>,
+    expiry: Option<CertificateExpiry>,
     last: Option<SystemTime>,
 }
 
 impl Warnings {
-    pub fn of(end: Option<SystemTime>) -> Warnings {
-        Warnings { end, last: None }
+    pub fn of(expiry: Option<CertificateExpiry>) -> Warnings {
+        Warnings { expiry, last: None }
     }
 
     /// The warning about the certificate's expiry, if one should be logged now.
     pub fn due(&mut self, now: SystemTime) -> Option<String> {
-        let end = self.end.filter(|end| now + WARN_BEFORE >= *end)?;
+        let end = self.expiry.filter(|expiry| now + expiry.warn_before >= expiry.end)?.end;
         // If the clock was set back, the time of the last warning may be in the future. In that case, warn again.
         let said = self.last.and_then(|last| now.duration_since(last).ok()).is_some_and(|since| since < WARN_EVERY);
         if said {
@@ -76,7 +91,7 @@ impl Warnings {
         }
         self.last = Some(now);
         Some(match end.duration_since(now) {
-            Ok(left) => format!("expires on {}, in {} days", day_of(end), left.as_secs() / DAY.as_secs()),
+            Ok(left) => format!("expires on {}, in {}", day_of(end), days_or_hours(left)),
             Err(_) => format!("expired on {}: clients reject it", day_of(end)),
         })
     }
@@ -105,15 +120,23 @@ mod tests {
     }
 
     #[test]
+    fn a_short_certificate_is_warned_of_in_the_last_sixth_of_its_lifetime() {
+        let due = |days: u32, left| Warnings::of(Some(expiry(at(20_100 - days), at(20_100)))).due(at(20_100) - left);
+        assert_eq!(due(6, HOUR * 25), None);
+        assert_eq!(due(6, HOUR * 23).as_deref(), Some("expires on 2025-01-12, in 23 hours"));
+        assert_eq!(due(45, DAY * 8), None);
+        assert_eq!(due(45, DAY * 7).as_deref(), Some("expires on 2025-01-12, in 7 days"));
+    }
+
+    #[test]
     fn a_certificate_is_warned_of_daily_from_two_weeks_before_its_end() {
-        let mut warnings = Warnings::of(Some(at(20_100)));
-        let hour = Duration::from_secs(60 * 60);
-        assert_eq!(warnings.due(at(20_086) - hour), None);
+        let mut warnings = Warnings::of(Some(expiry(at(20_010), at(20_100))));
+        assert_eq!(warnings.due(at(20_086) - HOUR), None);
         assert_eq!(warnings.due(at(20_086)).as_deref(), Some("expires on 2025-01-12, in 14 days"));
-        assert_eq!(warnings.due(at(20_087) - hour), None);
+        assert_eq!(warnings.due(at(20_087) - HOUR), None);
         assert_eq!(warnings.due(at(20_087)).as_deref(), Some("expires on 2025-01-12, in 13 days"));
         assert_eq!(warnings.due(at(20_101)).as_deref(), Some("expired on 2025-01-12: clients reject it"));
-        assert_eq!(warnings.due(at(20_101) + hour), None);
+        assert_eq!(warnings.due(at(20_101) + HOUR), None);
         assert_eq!(Warnings::of(None).due(at(20_101)), None);
     }
 }

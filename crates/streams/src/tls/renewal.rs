@@ -40,7 +40,7 @@ impl Renewal {
     pub fn begin(files: &CertificateFiles, domain: &str) -> Result<Renewal, TlsError> {
         let contents = PemContents::read(files)?;
         let tls = Tls::of(&contents, files)?;
-        let warnings = Warnings::of(tls.end());
+        let warnings = Warnings::of(tls.expiry());
         let current = watch::Sender::new(tls);
         let (look_again, asked) = mpsc::channel(ASKED_MAX);
         let (files, domain, taken) = (files.clone(), domain.to_owned(), contents);
@@ -122,7 +122,7 @@ impl Renewal {
                     if flaws.is_empty() { tls.until() } else { format!("; it {flaws}, but the previous one was no better") };
                 let text = format!("reloaded the certificate from {certificate} for new connections{rest}");
                 info!(name: "certificate_taken", "{text}");
-                (self.taken, self.warnings) = (contents, Warnings::of(tls.end()));
+                (self.taken, self.warnings) = (contents, Warnings::of(tls.expiry()));
                 self.current.send_replace(tls);
                 self.warn_of_flaws(now);
                 Ok(text)

@@ -1,6 +1,9 @@
 //! Warnings: problems that need attention but do not reduce fault tolerance yet.
 
+use std::time::Duration;
+
 use conclave_node::storage::space;
+use conclave_streams::tls::{WARN_BEFORE_MAX, days_or_hours};
 use conclave_xmpp::Timestamp;
 
 use super::units::{DAY, HOUR, bytes};
@@ -8,10 +11,6 @@ use super::{ClusterStatus, NodeFigures, NodeLine, NodeStands};
 
 /// The status warns when the last backup is this many seconds old: a daily backup is then two hours overdue.
 const BACKUP_AGE_MAX: u64 = 26 * HOUR;
-
-/// The status warns this many seconds before a certificate expires. By then, automatic renewal is overdue, but the operator still
-/// has time to act.
-const CERTIFICATE_LEFT_MIN: u64 = 14 * DAY;
 
 /// The status warns when a replica's last scrub is this many seconds old: it has then missed two weekly ones.
 const SCRUB_AGE_MAX: u64 = 21 * DAY;
@@ -77,9 +76,10 @@ impl NodeFigures {
             same if same == runs => format!("{same} was reinstalled; the previous binary runs until the next restart"),
             other => format!("{other} is installed; {runs} runs until the next restart"),
         });
-        let certificate = self.certificate_end.filter(|end| *end < time + CERTIFICATE_LEFT_MIN);
+        let warn_before = self.certificate_warning.unwrap_or(WARN_BEFORE_MAX.as_secs());
+        let certificate = self.certificate_end.filter(|end| *end < time.saturating_add(warn_before));
         let certificate = certificate.map(|end| match end.checked_sub(time) {
-            Some(left) => format!("the certificate expires on {}, in {} days", day(end), left / DAY),
+            Some(left) => format!("the certificate expires on {}, in {}", day(end), days_or_hours(Duration::from_secs(left))),
             None => format!("the certificate expired on {}, and clients reject it", day(end)),
         });
         let is_low = self.disk_free.zip(self.disk_size).is_some_and(|(free, size)| space::is_low(free, size, self.disk_reserve));
@@ -121,4 +121,19 @@ pub fn utc(milliseconds: u64) -> String {
     let text = Timestamp(milliseconds - milliseconds % 1000).to_string();
     let text: String = text.chars().take("2026-01-31T14:05:09".len()).collect();
     format!("{} UTC", text.replace('T', " "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_status_warns_of_a_certificate_as_early_as_its_node_says() {
+        let older = NodeFigures { certificate_end: Some(6 * DAY), ..NodeFigures::default() };
+        assert_eq!(older.warnings("", 0), ["the certificate expires on 1970-01-07, in 6 days"]);
+
+        let figures = NodeFigures { certificate_warning: Some(DAY), ..older };
+        assert_eq!(figures.warnings("", 5 * DAY), [""; 0]);
+        assert_eq!(figures.warnings("", 5 * DAY + HOUR), ["the certificate expires on 1970-01-07, in 23 hours"]);
+    }
 }

@@ -10,10 +10,12 @@ use conclave_config::Settings;
 use conclave_node::Node;
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_raft::{Leader, PeerState};
+use conclave_streams::tls::Tls;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::catch_up::{self, CatchUp};
+use super::certificate::CertificateCheck;
 use super::overview;
 use crate::admin::PAUSE_MAX;
 use crate::admin::node_states::StandingService;
@@ -48,6 +50,7 @@ pub struct Health {
     pub standing: StandingService,
     /// Whether each replica has caught up once since the node started, or has no leader to catch up with.
     has_caught_up: AtomicBool,
+    certificate: OnceLock<CertificateCheck>,
 }
 
 impl Health {
@@ -90,6 +93,19 @@ impl Health {
         }
     }
 
+    /// Compares this node's certificate with those of its peers, and answers their questions about it. Never returns.
+    pub async fn follow_certificates(self: Arc<Self>, node: Arc<Node>, tls: watch::Receiver<Tls>) {
+        let check = self.certificate.get_or_init(|| CertificateCheck::new(tls, node.settings.domain.to_string()));
+
+        let health = Arc::downgrade(&self);
+        self.standing.report_readiness(Box::new(move || {
+            let ready = health.upgrade().filter(|health| health.is_ready().is_ok())?;
+            ready.certificate.get().map(CertificateCheck::quality)
+        }));
+
+        check.follow_peers(node.cluster.raft()).await;
+    }
+
     /// The callbacks with which the HTTP listener answers requests.
     pub fn answers(self: &Arc<Self>, metrics: Arc<Metrics>, settings: Arc<Settings>) -> Answers {
         let (alive, ready, seen) = (self.clone(), self.clone(), self.clone());
@@ -111,7 +127,14 @@ impl Health {
         failure.map_or_else(|| Ok("ok".to_owned()), Err)
     }
 
+    /// The certificate comes last, because a load balancer keeps a node's connections if that is its only fault.
     fn is_ready(&self) -> Result<String, String> {
+        let serves = self.can_serve()?;
+        self.certificate.get().map_or(Ok(()), CertificateCheck::judge)?;
+        Ok(serves)
+    }
+
+    fn can_serve(&self) -> Result<String, String> {
         match &*self.stage.borrow() {
             StartStage::Opens => return Err("this node is opening its data files".to_owned()),
             StartStage::Waits(why) => return Err(format!("this node waits {why}")),
