@@ -11,7 +11,7 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
 use std::net::{IpAddr, TcpListener};
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::{Path, PathBuf, absolute};
 
 use clap::Args;
 
@@ -29,9 +29,13 @@ mod port {
     pub const JOINING: u16 = 7401;
 }
 
+/// Let's Encrypt issues this many certificates for one set of names in seven days, and each machine orders its own.
+const CERTIFICATES_PER_WEEK_MAX: usize = 5;
+
 #[derive(Args, Debug)]
 pub struct SetupArgs {
-    /// The directory that gets conclave.toml and haproxy.cfg. The node expects cluster-secret, fullchain.pem and key.pem there
+    /// The directory that gets conclave.toml, haproxy.cfg and haproxy.lua. The node expects cluster-secret, fullchain.pem and
+    /// key.pem there
     dir: PathBuf,
     /// The domain of the accounts, and the host of the web pages, such as chat.example.org
     #[arg(long, value_parser = domain)]
@@ -50,22 +54,46 @@ pub struct SetupArgs {
 pub fn run(site: &SetupArgs, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
     check_nodes(&site.nodes)?;
     let own = own_address(site)?;
-    let files = [
-        (site.dir.join("conclave.toml"), settings::text(site, own)?),
-        (site.dir.join("haproxy.cfg"), haproxy::text(&site.nodes, own)),
-    ];
+    let script = site.dir.join("haproxy.lua");
+    let proxy = site.dir.join("haproxy.cfg");
+    let proxy_text = haproxy::text(&site.nodes, own, &absolute(&script)?);
+
+    let mut files = vec![(site.dir.join("conclave.toml"), settings::text(site, own)?), (script, haproxy::SCRIPT.to_owned())];
+    let is_outdated = has_text(&proxy, &haproxy::former_text(&site.nodes, own));
+    if !is_outdated {
+        files.push((proxy.clone(), proxy_text));
+    }
 
     // An equal file is no obstacle, so that the command can be repeated.
-    let is_other = |path: &Path, text: &str| path.exists() && !fs::read_to_string(path).is_ok_and(|old| old == text);
-    if let Some((path, _)) = files.iter().find(|(path, text)| is_other(path, text)) {
+    if let Some((path, _)) = files.iter().find(|(path, text)| path.exists() && !has_text(path, text)) {
         return Err(format!("{} exists with other settings, so nothing was written; move it away first", path.display()).into());
     }
 
+    let mut say = |text: String| out.write_all(terminal::line(&text).as_bytes());
     for (path, text) in &files {
         write(path, text).map_err(|cause| format!("cannot write {}: {cause}", path.display()))?;
-        out.write_all(terminal::line(&format!("wrote {}", path.display())).as_bytes())?;
+        say(format!("wrote {}", path.display()))?;
+    }
+
+    if is_outdated {
+        let proxy = proxy.display();
+        say(format!("kept {proxy} of version 0.20, which drops the clients of a cut-off machine, and the console in an outage"))?;
+        say(format!(
+            "to update it, delete it, repeat this command, and run: cp {proxy} /etc/haproxy/ && systemctl reload haproxy"
+        ))?;
+    }
+    if site.nodes.len() > CERTIFICATES_PER_WEEK_MAX {
+        say(format!(
+            "Let's Encrypt issues {CERTIFICATES_PER_WEEK_MAX} certificates a week for the same names; give each machine's certbot \
+             a further name of its own, such as -d machine1.{}",
+            site.domain
+        ))?;
     }
     Ok(())
+}
+
+fn has_text(path: &Path, text: &str) -> bool {
+    fs::read_to_string(path).is_ok_and(|found| found == text)
 }
 
 fn check_nodes(nodes: &[IpAddr]) -> Result<(), String> {
@@ -101,7 +129,7 @@ fn own_address(site: &SetupArgs) -> Result<IpAddr, String> {
     }
 }
 
-/// A crash leaves no half file. Neither file has a secret, and the node's user must read its own whatever root's umask is.
+/// A crash leaves no half file. No file has a secret, and the node's user must read its own whatever root's umask is.
 fn write(path: &Path, text: &str) -> io::Result<()> {
     let draft = path.with_extension("part");
     let mut file = File::create(&draft)?;

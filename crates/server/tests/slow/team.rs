@@ -5,6 +5,7 @@ mod machine;
 use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
+use std::path::Path;
 
 use conclave_client::login;
 use conclave_testkit::net::{self, talk};
@@ -14,11 +15,13 @@ use tokio_rustls::rustls::{ClientConnection, StreamOwned};
 
 use self::machine::Machine;
 use crate::common::{HEADER, SelfSigned, between, join, tls_client};
-use crate::manual::page::Section;
+use crate::manual::page::{self, Section};
 
 type TlsStream = StreamOwned<ClientConnection, TcpStream>;
 
 const PASSWORD: &str = "a long password";
+
+const CLIENT_PORTS: [u16; 3] = [443, 5222, 5223];
 
 struct Site {
     machines: [Machine; 3],
@@ -27,19 +30,11 @@ struct Site {
 
 #[test]
 fn six_steps_lead_from_empty_machines_to_the_first_message() {
-    let mut steps = Section::all("team.md");
-    steps.retain(|section| section.title.starts_with(char::is_numeric));
+    let steps = steps();
     let [_dns, copy, install, start, admin, invite] = &steps[..] else { panic!("the page has {} steps", steps.len()) };
 
     let dir = tempfile::tempdir().unwrap();
-    let machines = [1, 2, 3].map(|number| Machine::new(dir.path().join(format!("192.0.2.{number}"))));
-    let mut site = Site { machines, certificate: SelfSigned::of("localhost") };
-
-    let computer = Machine::new(dir.path().join("computer"));
-    fs::write(computer.root.join("conclave_1.deb"), "").unwrap();
-    computer.run(&copy.script("scp"));
-    site.install(install);
-    site.start(start);
+    let site = Site::set_up(dir.path(), copy, install, start);
 
     site.follow_link(&site.machines[0].run(&admin.script("user admin")), "ada");
     site.follow_link(&site.machines[0].run(&invite.script("invite")), "bob");
@@ -52,7 +47,53 @@ fn six_steps_lead_from_empty_machines_to_the_first_message() {
     talk(&mut ada, "", "<body>Hello</body>");
 }
 
+/// To the remaining machine, this is the same as being cut off from the others.
+#[test]
+fn in_an_outage_a_machine_refuses_clients_and_keeps_the_console() {
+    let steps = steps();
+    let dir = tempfile::tempdir().unwrap();
+    let mut site = Site::set_up(dir.path(), &steps[1], &steps[2], &steps[3]);
+    site.machines[2].run("conclave cluster wait");
+    site.check_pages();
+
+    site.machines[0].node = None;
+    site.machines[1].node = None;
+    for port in CLIENT_PORTS {
+        within(STEP_LIMIT, "a closed port", || TcpStream::connect(site.machines[2].public(port)).err());
+    }
+    site.await_api(8443, "/console/");
+
+    site.machines[2].node = None;
+    within(STEP_LIMIT, "a closed port", || TcpStream::connect(site.machines[2].public(8443)).err());
+    site.machines[2].start_node();
+    site.await_api(8443, "/console/");
+
+    site.machines[0].start_node();
+    for port in CLIENT_PORTS {
+        site.connect(2, port);
+    }
+    site.await_api(8443, "/v1/openapi.json");
+}
+
+fn steps() -> Vec<Section> {
+    let mut steps = Section::all("team.md");
+    steps.retain(|section| section.title.starts_with(char::is_numeric));
+    steps
+}
+
 impl Site {
+    fn set_up(dir: &Path, copy: &Section, install: &Section, start: &Section) -> Site {
+        let machines = [1, 2, 3].map(|number| Machine::new(dir.join(format!("192.0.2.{number}"))));
+        let mut site = Site { machines, certificate: SelfSigned::of("localhost") };
+
+        let computer = Machine::new(dir.join("computer"));
+        fs::write(computer.root.join("conclave_1.deb"), "").unwrap();
+        computer.run(&copy.script("scp"));
+        site.install(install);
+        site.start(start);
+        site
+    }
+
     fn install(&mut self, step: &Section) {
         let nodes = self.machines.each_ref().map(|machine| machine.address.to_string()).join(",");
         for machine in &mut self.machines {
@@ -81,7 +122,7 @@ impl Site {
     /// Retries until the health check of the machine's HAProxy has found a node.
     fn connect(&self, machine: usize, port: u16) -> TlsStream {
         within(STEP_LIMIT, "a node behind HAProxy", || {
-            let mut tcp = TcpStream::connect(self.machines[machine].public(port)).unwrap();
+            let mut tcp = TcpStream::connect(self.machines[machine].public(port)).ok()?;
             tcp.set_read_timeout(Some(STEP_LIMIT)).unwrap();
             if port == 5222 {
                 tcp.write_all(HEADER.as_bytes()).ok()?;
@@ -115,9 +156,17 @@ impl Site {
             talk(&mut self.connect(1, 443), &format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n"), "HTTP/1.1 200 ");
         }
 
+        self.await_api(8443, "/console/");
+
+        let manual = page::read("docs/backend-api.md");
+        let forwarders_port = between(&manual, "OPTIONS=--api https://10.0.0.1:", ",").parse().unwrap();
+        self.await_api(forwarders_port, "/v1/openapi.json");
+    }
+
+    fn await_api(&self, port: u16, path: &str) {
         // On loopback, `api` has no TLS.
-        within(STEP_LIMIT, "the console", || {
-            let response = net::try_get(self.machines[2].public(8443), "/console/", Some(STEP_LIMIT));
+        within(STEP_LIMIT, path, || {
+            let response = net::try_get(self.machines[2].public(port), path, Some(STEP_LIMIT));
             response.ok().filter(|response| response.starts_with("HTTP/1.1 200 "))
         });
     }

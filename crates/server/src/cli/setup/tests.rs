@@ -16,7 +16,7 @@ fn a_node_accepts_the_settings() {
         ("fd00::1,fd00::2,fd00::3 --address fd00::3 --web-chat-dir a\"b", "[fd00::3]:7400"),
     ] {
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!(setup(nodes, dir.path()), "wrote DIR/conclave.toml\nwrote DIR/haproxy.cfg\n");
+        assert_eq!(setup(nodes, dir.path()), "wrote DIR/conclave.toml\nwrote DIR/haproxy.lua\nwrote DIR/haproxy.cfg\n");
 
         let file = dir.path().join("conclave.toml");
         let settings = Settings::load(Some(&file), std::iter::empty(), &SettingFlags::default()).unwrap();
@@ -55,4 +55,37 @@ fn the_command_can_be_repeated_but_keeps_an_edited_file() {
     assert!(run().contains("DIR/haproxy.cfg exists with other settings"));
     assert_eq!(fs::read_to_string(dir.path().join("haproxy.cfg")).unwrap(), "edited");
     assert!(!dir.path().join("conclave.toml").exists());
+}
+
+#[test]
+fn the_files_of_an_earlier_version_are_accepted_and_can_be_updated() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = || setup("10.0.0.1,10.0.0.2,10.0.0.3 --address 10.0.0.1", dir.path());
+    let settings = include_str!("written-by-0.20/conclave.toml").replace("/etc/conclave", dir.path().to_str().unwrap());
+    fs::write(dir.path().join("conclave.toml"), settings).unwrap();
+
+    let proxy = dir.path().join("haproxy.cfg");
+    let former = include_str!("written-by-0.20/haproxy.cfg");
+    fs::write(&proxy, former.replace("retries 3", "retries 4")).unwrap();
+    assert!(run().contains("DIR/haproxy.cfg exists with other settings"));
+
+    fs::write(&proxy, former).unwrap();
+    let said = run();
+    assert!(said.starts_with("wrote ") && said.contains("to update it, delete it, repeat this command"), "{said}");
+    assert_eq!(fs::read_to_string(&proxy).unwrap(), former);
+
+    fs::remove_file(&proxy).unwrap();
+    assert!(run().ends_with("wrote DIR/haproxy.cfg\n"));
+    assert!(fs::read_to_string(&proxy).unwrap().contains("lua-load"));
+}
+
+#[test]
+fn a_site_of_six_machines_is_told_the_limit_on_certificates() {
+    let warns = |count: u8| {
+        let nodes: Vec<String> = (1..=count).map(|number| format!("10.0.0.{number}")).collect();
+        let said = setup(&format!("{} --address 10.0.0.1", nodes.join(",")), tempfile::tempdir().unwrap().path());
+        said.contains("5 certificates a week")
+    };
+    assert!(!warns(5));
+    assert!(warns(6));
 }
