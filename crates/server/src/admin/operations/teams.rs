@@ -95,8 +95,9 @@ impl GroupCreate {
         }
 
         // A group that meta will refuse must leave no rooms behind.
-        confirmed_meta(node).await?.decide(&TeamRequest::Create(team.clone()).into())?;
-        team.rooms = rooms::provide(node, team.rooms.keys().cloned().collect()).await?;
+        let before = confirmed_meta(node).await?;
+        before.decide(&TeamRequest::Create(team.clone()).into())?;
+        team.rooms = rooms::provide(node, before.teams(), team.rooms.keys().cloned().collect()).await?;
 
         let nonce = team.nonce;
         let meta = node.accounts.change_teams(TeamRequest::Create(team)).await?;

@@ -53,6 +53,7 @@ const LIFE: &[Step] = &[
 
 const USED_ROOMS: &[Step] = &[
     ("POST /groups", r#"{"name": "a", "rooms": ["lab"]}"#, 200, ""),
+    ("POST /groups", r#"{"name": "b", "rooms": ["lab"]}"#, 409, "belongs to the group"),
     ("POST /rooms/lab/messages", r#"{"body": "a secret"}"#, 204, ""),
     ("DELETE /groups/1", "", 200, ""),
     ("POST /groups", r#"{"name": "a", "rooms": ["lab"]}"#, 409, "already exists and is in use"),

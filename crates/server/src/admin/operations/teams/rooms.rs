@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use conclave_cluster::meta::Teams;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_xmpp::{BareJid, Timestamp, is_dot_segment};
 
@@ -23,13 +24,18 @@ pub(super) async fn check(rooms: &dyn Rooms, room: &BareJid) -> Result<Option<Ti
 }
 
 /// Checks all rooms, and only then creates the missing ones. Returns each with its `created`.
-pub(super) async fn provide(rooms: &dyn Rooms, wanted: Vec<BareJid>) -> Result<BTreeMap<BareJid, Option<Timestamp>>, AdminError> {
+pub(super) async fn provide(
+    rooms: &dyn Rooms,
+    teams: &Teams,
+    wanted: Vec<BareJid>,
+) -> Result<BTreeMap<BareJid, Option<Timestamp>>, AdminError> {
     let mut provided = BTreeMap::new();
     let mut missing = Vec::new();
     for room in wanted {
         match check(rooms, &room).await {
             Ok(created) => {
                 check_unused(rooms, &room).await?;
+                check_unattached(teams, &room, created)?;
                 provided.insert(room, created);
             }
             Err(error) if error.reason != Reason::Absent => return Err(error),
@@ -71,6 +77,15 @@ async fn check_unused(rooms: &dyn Rooms, room: &BareJid) -> Result<(), AdminErro
         return Err(AdminError { reason: Reason::Exists, text });
     }
     Ok(())
+}
+
+/// The room of a group without members looks unused. Its later members would read what the new group writes.
+fn check_unattached(teams: &Teams, room: &BareJid, created: Option<Timestamp>) -> Result<(), AdminError> {
+    let Some(team) = teams.of_room(room).find(|team| team.rooms.get(room) == Some(&created)) else { return Ok(()) };
+
+    let text =
+        format!("{room} belongs to the group {:?}; choose another name, or create the group and then attach it", team.name);
+    Err(AdminError { reason: Reason::Exists, text })
 }
 
 /// A new room would inherit the kept archive of a destroyed one. The home refuses to read the head of such an address.
