@@ -1,10 +1,11 @@
 //! What a guarded room asks the backend, and what the backend may answer. The rules are in `features::guard`.
 
+mod display_name;
+
 use conclave_xmpp::parser::is_char;
 use conclave_xmpp::{BareJid, Nick, Timestamp};
 
 use crate::affiliation::Affiliation;
-use crate::features::nickname;
 use crate::message_view::MessageView;
 use crate::role::Role;
 use crate::room::Outcome;
@@ -54,6 +55,8 @@ pub enum Requested {
         nick: Nick,
         /// Its affiliation before the request.
         affiliation: Affiliation,
+        /// Whether the room does not exist, so that the account would become its owner.
+        creates_room: bool,
     },
     /// To send a message.
     Message {
@@ -91,6 +94,8 @@ pub struct Assignment {
     pub nick: Option<Nick>,
     /// Replaces the role that the affiliation gives. Never [`Role::None`].
     pub role: Option<Role>,
+    /// Whether the question said that the join creates the room. See [`Verdict::covering_creation`].
+    pub covers_creation: bool,
 }
 
 /// Why a question has no verdict.
@@ -100,8 +105,17 @@ pub enum NoVerdict {
     NotAsked,
     /// The backend is reachable, but its answer is no verdict. It may have meant a no, so this is never waived.
     Invalid,
+    /// The node itself paused during the question, so it may have missed a timely answer. This is never waived.
+    Paused,
     /// The backend is down, too slow, or reports a server error. `backend_unreachable` may waive this for a message.
     Failed,
+}
+
+impl Question {
+    /// Whether it is about a join that creates the room.
+    pub fn creates_room(&self) -> bool {
+        matches!(self.requested, Requested::Join { creates_room: true, .. })
+    }
 }
 
 impl Guard {
@@ -135,11 +149,21 @@ impl Outcome {
 }
 
 impl Verdict {
-    /// A yes, with the fields `nick` and `role` of the answer. The error names the invalid field.
+    /// A yes, with the fields `nick` and `role` of the answer. An invalid nick becomes a usable one; an invalid role is an error.
     pub fn allow(nick: Option<&str>, role: Option<&str>) -> Result<Verdict, String> {
-        let nick = nick.map(nickname::assignable).transpose().map_err(|refusal| format!("`nick` is invalid: {refusal}"))?;
+        let nick = nick.map(display_name::to_nick);
         let role = role.map(assignable_role).transpose()?;
-        Ok(Verdict::Allow(Assignment { nick, role }))
+        Ok(Verdict::Allow(Assignment { nick, role, covers_creation: false }))
+    }
+
+    /// Notes the [`Question::creates_room`] of this verdict's question. The room can end before the answer comes, and a yes to an
+    /// ordinary join must then make no owner.
+    #[must_use]
+    pub fn covering_creation(self, covers_creation: bool) -> Verdict {
+        match self {
+            Verdict::Allow(assignment) => Verdict::Allow(Assignment { covers_creation, ..assignment }),
+            Verdict::Deny(_) => self,
+        }
     }
 
     /// A no, with the field `reason` of the answer. Cuts a long reason, and drops the characters that XML forbids.

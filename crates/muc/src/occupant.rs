@@ -48,6 +48,8 @@ pub struct Occupant {
     /// For one who joined as a visitor: whether the role that the backend assigned has voice. The end of a mute follows it. `None`
     /// if the backend assigned no role, or the role has changed since. Since feature level 18.
     pub assigned_voice: Option<bool>,
+    /// Whether the backend admitted the occupant as a visitor, whichever role it has now. Since feature level 20.
+    pub is_assigned_visitor: bool,
     /// The occupant id (XEP-0421). An account has the same one in this room under every nick.
     pub id: Arc<str>,
     /// One seat for each of the occupant's sessions; never empty. The session that last changed its presence is at the end.

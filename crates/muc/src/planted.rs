@@ -15,5 +15,11 @@ switch::bugs! {
         RetractionUnwiped = "retraction-unwiped",
         /// Planted bug: the end of the grace period removes a session that has come back in the meantime.
         ExpireStale = "expire-stale",
+        /// Planted bug: a room without affiliations counts as unused, so a new group gets its messages.
+        TeamTakesUsedRoom = "team-takes-used-room",
+        /// Planted bug: any yes of the backend lets a join create the room.
+        ViewerOwnsRoom = "viewer-owns-room",
+        /// Planted bug: the backend's visitors get voice when the room stops being moderated.
+        VisitorGainsVoice = "visitor-gains-voice",
     }
 }

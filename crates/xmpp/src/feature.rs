@@ -230,6 +230,8 @@ features! {
     Ceilings = 20,
     /// Backups whose parts are hashed separately.
     SeparateBackupHashes = 20,
+    /// A backend's answer `visitor` that outlasts changes of the role.
+    AssignedVisitors = 20,
     /// Messages that are stored for the feed alone.
     FeedOnlyMessages = 20,
 }

@@ -66,6 +66,7 @@ struct Waiting {
     room: BareJid,
     arrived: ClockTime,
     is_message: bool,
+    creates_room: bool,
 }
 
 impl Consultations {
@@ -93,8 +94,9 @@ impl Consultations {
 
         let room = question.room.clone();
         let is_message = matches!(question.requested, Requested::Message { .. });
+        let creates_room = question.creates_room();
         self.unsent.insert((room.clone(), id.number), Box::new(Consulting { id, question }));
-        self.waiting.insert(session.id, Waiting { id, account, room, arrived, is_message });
+        self.waiting.insert(session.id, Waiting { id, account, room, arrived, is_message, creates_room });
         Ok(())
     }
 
@@ -163,7 +165,7 @@ impl HomeContext<'_> {
             self.shared.refused.waived += 1;
             return Some(Ok(Verdict::Allow(Assignment::default())));
         }
-        Some(answer)
+        Some(answer.map(|verdict| verdict.covering_creation(waiting.creates_room)))
     }
 }
 

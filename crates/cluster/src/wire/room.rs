@@ -330,6 +330,7 @@ pub(crate) fn encode_occupant(occupant: &Occupant) -> Vec<u8> {
         jid: occupant.jid.to_string(),
         role: role.into(),
         assigned_voice: occupant.assigned_voice,
+        is_assigned_visitor: occupant.is_assigned_visitor,
         id: occupant.id.to_string(),
         seats: occupant.seats.iter().map(wire_seat).collect(),
     }
@@ -352,6 +353,7 @@ pub(crate) fn decode_occupant(bytes: &[u8]) -> Decoded<Occupant> {
         jid: BareJid::from_stored(&occupant.jid),
         role,
         assigned_voice: occupant.assigned_voice,
+        is_assigned_visitor: occupant.is_assigned_visitor,
         id: occupant.id.into(),
         seats: occupant.seats.into_iter().map(read_seat).collect::<Decoded<_>>()?,
     })

@@ -16,7 +16,7 @@ use conclave_xmpp::{Element, ns};
 
 use crate::bench::{Bench, admin, configure, iq, item, join, open, say};
 
-const YES: Result<Verdict, NoVerdict> = Ok(Verdict::Allow(Assignment { nick: None, role: None }));
+const YES: Result<Verdict, NoVerdict> = Ok(Verdict::Allow(Assignment { nick: None, role: None, covers_creation: false }));
 const NO: Result<Verdict, NoVerdict> = Ok(Verdict::Deny(None));
 const FAILED: Result<Verdict, NoVerdict> = Err(NoVerdict::Failed);
 const WAIT: &str = "type='wait'";
@@ -106,6 +106,21 @@ fn a_creation_keeps_its_verdict_while_rooms_are_counted() {
     let count = bench.counts.pop_front().unwrap();
     bench.run(|replica, out| replica.counted(&count, Vec::new(), 10, out));
     assert!(bench.commit_all()[0].contains("r@c/Given") && bench.questions.is_empty());
+}
+
+#[test]
+fn a_yes_to_an_ordinary_join_does_not_create_a_room_that_has_ended_meanwhile() {
+    let mut bench = guarded();
+    bench.ask("eve", join("Eve"));
+    for who in ["ann", "bob"] {
+        bench.put(who, RequestKind::LeaveRooms(Vec::new()));
+    }
+    bench.commit_all();
+    are(answer(&mut bench, YES), &[WAIT]);
+
+    bench.ask("eve", join("Eve"));
+    assert!(bench.questions[0].question.creates_room());
+    assert!(answer(&mut bench, YES).concat().contains("affiliation='owner'"));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use crate::change::{Actor, Change, Item, Moderation};
 use crate::config::RoomConfig;
 use crate::effect::{Audience, Effect, Shown, What};
 use crate::features::admin::{self, Asker};
-use crate::features::{leave, nickname, presence, role_change, timed};
+use crate::features::{guard, leave, nickname, presence, role_change, timed};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::Service;
@@ -122,12 +122,12 @@ pub(crate) fn revocation(jid: &BareJid, reason: &str, roles: Vec<(Nick, Role)>) 
     Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: false })
 }
 
-/// The role after a change of affiliation (§5.1.2). A demotion resets the role to the new affiliation's default. A promotion
-/// never lowers the role. An unchanged affiliation keeps it.
+/// The role after a change of affiliation (§5.1.2). It moves to the new affiliation's default, but a demotion never raises it,
+/// and a promotion never lowers it. An unchanged affiliation keeps it.
 fn role_after(existing: &Existing, occupant: &Occupant, old: Affiliation, new: Affiliation) -> Role {
-    let (role, usual) = (occupant.role, existing.entry_role(&occupant.jid, new));
+    let (role, usual) = (occupant.role, guard::default_role(existing, occupant, new));
     match new.cmp(&old) {
-        std::cmp::Ordering::Less => usual,
+        std::cmp::Ordering::Less => role.min(usual),
         std::cmp::Ordering::Equal => role,
         std::cmp::Ordering::Greater => role.max(usual),
     }

@@ -8,7 +8,10 @@ use crate::affiliation::Affiliation;
 use crate::change::{Change, Configuration, Destruction, Entry, Moderation};
 use crate::config::{ConfigField, PresenceBroadcast, RoomConfig, fully_named, show_boolean, text_of};
 use crate::effect::{Audience, Effect, SeatChange, What};
-use crate::features::{admin, audit, destroy, guests, history, members_only, presence, rank_lists, role_change, room_tombstone};
+use crate::features::{
+    admin, audit, destroy, guard, guests, history, members_only, presence, rank_lists, role_change, room_tombstone,
+};
+use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, Service};
 use crate::role::Role;
@@ -170,12 +173,13 @@ fn check_kind(old: &RoomConfig, new: &RoomConfig, owner: &BareJid, service: &Ser
 }
 
 /// Returns role changes that give the visitors voice, if `config` makes the room unmoderated. In such a room, nobody would think
-/// of granting voice by hand. Muted visitors stay visitors.
+/// of granting voice by hand. Muted visitors and the backend's visitors stay visitors.
 fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nick, Role)> {
     let opens = existing.config.moderated && !config.moderated;
     let silent = existing.occupants.values().filter(move |occupant| opens && occupant.role == Role::Visitor);
     let silent = silent.filter(|occupant| !existing.muted.contains_key(&occupant.jid));
     let silent = silent.filter(|occupant| config.guest_role(&occupant.jid) != Some(Role::Visitor));
+    let silent = silent.filter(|occupant| !guard::withholds_voice(occupant) || planted::is(Bug::VisitorGainsVoice));
     silent.map(|occupant| (occupant.nick.clone(), Role::Participant))
 }
 

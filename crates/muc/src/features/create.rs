@@ -48,7 +48,18 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
     let renamed = nickname::is_changed(stanza, &nick);
     let creation = Some(Box::new(Creation { config, occupant_key, locked_until, notes_time: true, notes_creator: true }));
     let (history, known) = (HistoryWish::default(), NamedVersions::default());
-    Ok(Join { seat, nick, role: Role::Moderator, assigned_voice: None, renamed, replaces: None, history, known, creation })
+    Ok(Join {
+        seat,
+        nick,
+        role: Role::Moderator,
+        assigned_voice: None,
+        is_assigned_visitor: false,
+        renamed,
+        replaces: None,
+        history,
+        known,
+        creation,
+    })
 }
 
 /// The initial configuration of a new room: normally the service's defaults.

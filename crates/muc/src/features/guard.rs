@@ -5,13 +5,15 @@
 
 mod stripping;
 
-use conclave_xmpp::{Condition, Nick, Stanza};
+use conclave_xmpp::{Condition, ErrorKind, Feature, Nick, Stanza};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Join};
 use crate::consent::{Consultation, Guard, Purpose, Question, Requested, Verdict};
 use crate::features::{nickname, retraction};
 use crate::message_view::MessageView;
+use crate::occupant::Occupant;
+use crate::planted::{self, Bug};
 use crate::refusal::{By, Refusal};
 use crate::request::{Context, RoomRequest};
 use crate::role::Role;
@@ -80,6 +82,40 @@ pub(crate) fn assigned_voice(request: &RoomRequest, joining_role: Role) -> Optio
     (joining_role == Role::Visitor).then_some(assigned > Role::Visitor)
 }
 
+pub(crate) fn is_assigned_visitor(request: &RoomRequest, context: &Context) -> bool {
+    request.guard.assigned_role() == Some(Role::Visitor) && context.service.has(Feature::AssignedVisitors)
+}
+
+/// Whether the backend has denied the occupant the voice that options and memberships give. A seat from before feature level 20
+/// knows that only until its role changes.
+pub(crate) fn withholds_voice(occupant: &Occupant) -> bool {
+    occupant.is_assigned_visitor || occupant.assigned_voice == Some(false)
+}
+
+/// The role that `affiliation` gives an occupant who is in the room already.
+pub(crate) fn default_role(existing: &Existing, occupant: &Occupant, affiliation: Affiliation) -> Role {
+    match existing.entry_role(&occupant.jid, affiliation) {
+        Role::Participant if withholds_voice(occupant) => Role::Visitor,
+        role => role,
+    }
+}
+
+/// A creator becomes the owner. So the backend must have known of the creation, and must not have limited the user to a role.
+pub(crate) fn check_creation(request: &RoomRequest, context: &Context) -> Result<(), Refusal> {
+    let Some(Verdict::Allow(assignment)) = &request.guard.verdict else { return Ok(()) };
+    if planted::is(Bug::ViewerOwnsRoom) {
+        return Ok(());
+    }
+
+    if assignment.role.is_some() && !context.service.admins.contains(&request.session.jid.to_bare()) {
+        return Err(Refusal::not_allowed("§10.1.1: this room does not exist, and you may not create it").by(By::Service));
+    }
+    if !assignment.covers_creation {
+        return Err(Refusal::no_room("the room has ended while your join waited for approval; try again").kind(ErrorKind::Wait));
+    }
+    Ok(())
+}
+
 fn denial(request: &RoomRequest, reason: Option<&str>) -> Refusal {
     let refusal = Refusal::new(Condition::Forbidden, reason.unwrap_or("this room does not allow that").to_owned());
     match request.what.stanza() {
@@ -106,7 +142,7 @@ fn requested_join(room: &Room, change: &Change, request: &RoomRequest) -> Option
 
     let jid = request.session.jid.to_bare();
     let affiliation = existing.map_or(Affiliation::None, |existing| existing.affiliation(&jid));
-    is_new.then(|| Requested::Join { jid, nick: nick.clone(), affiliation })
+    is_new.then(|| Requested::Join { jid, nick: nick.clone(), affiliation, creates_room: room.is_absent() })
 }
 
 fn requested_message(room: &Room, change: &Change, request: &RoomRequest, context: &Context) -> Option<Requested> {

@@ -5,6 +5,7 @@ use conclave_xmpp::{BareJid, Feature, Field, FieldKind, Jid, Nick, Stanza, ns};
 
 use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, RoomConfig, unknown_choice};
+use crate::features::guard;
 use crate::features::non_groupchat::said;
 use crate::refusal::Refusal;
 use crate::request::{RoomRequest, Service};
@@ -99,7 +100,8 @@ pub(crate) fn roles(existing: &Existing, config: &RoomConfig) -> impl Iterator<I
             (Role::Participant, Role::Visitor) => true,
             // If the room was moderated until now, `configure` gives all visitors voice.
             (Role::Visitor, Role::Participant) => {
-                !config.moderated && !existing.config.moderated && !existing.muted.contains_key(&occupant.jid)
+                let is_silenced = existing.muted.contains_key(&occupant.jid) || guard::withholds_voice(occupant);
+                !config.moderated && !existing.config.moderated && !is_silenced
             }
             _ => false,
         };

@@ -36,6 +36,8 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     nickname::check_new(room.existing.as_deref(), &jid, &asked).map_err(|refusal| refusal.by(By::Room))?;
     let seat = seat(stanza, request, context)?;
     let Some(existing) = room.existing.as_deref() else {
+        guard::check_creation(request, context)?;
+
         let asked = request.guard.assigned_nick().cloned().unwrap_or(asked);
         return create::decide(room, stanza, seat, asked, context).map(joined);
     };
@@ -52,7 +54,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     let authority = existing.authority(&jid, &context.service);
     // A token makes a member, and each login of a guest would leave one behind.
     let token = invite_token::given(existing, stanza, authority, context).filter(|_| !context.service.is_guest(&jid));
-    // In a join that the backend is not asked about, a membership would raise the role that it has assigned.
+    // In a join that the backend is not asked about, a membership could give voice without its consent.
     let token = token.filter(|_| !(is_nick_final && request.guard.lacks_join_verdict()));
     if token.is_none() {
         // Check membership before the ban. A members-only room treats an outcast like any non-member, and the outcast learns of
@@ -80,8 +82,9 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     let seat = as_before(existing, &nick, replaces.as_ref(), seat, stanza);
     let history = history::wish(stanza, &existing.config, context);
     let assigned_voice = guard::assigned_voice(request, role);
+    let is_assigned_visitor = guard::is_assigned_visitor(request, context);
     let known = NamedVersions::of(stanza);
-    let join = Join { seat, nick, role, assigned_voice, renamed, replaces, history, known, creation: None };
+    let join = Join { seat, nick, role, assigned_voice, is_assigned_visitor, renamed, replaces, history, known, creation: None };
     Ok(match token {
         Some(token) => Outcome::Log(invite_token::admitted(existing, token, join, context)),
         None => joined(join),
@@ -110,9 +113,9 @@ pub(crate) fn decide_again(
     let replaces = detached_sessions::comes_back(existing, &request.session, &nick).filter(|_| stays);
     let seat = as_before(existing, &nick, replaces.as_ref(), seat, stanza);
     let renamed = nickname::is_changed(stanza, &nick);
-    let assigned_voice = occupant.assigned_voice;
+    let Occupant { assigned_voice, is_assigned_visitor, .. } = *occupant;
     let known = NamedVersions::of(stanza);
-    Ok(joined(Join { seat, nick, role, assigned_voice, renamed, replaces, history, known, creation: None }))
+    Ok(joined(Join { seat, nick, role, assigned_voice, is_assigned_visitor, renamed, replaces, history, known, creation: None }))
 }
 
 fn joined(join: Join) -> Outcome {
@@ -215,6 +218,7 @@ fn take_seat(existing: &mut Existing, join: &Join) -> Arc<Occupant> {
                 jid,
                 role: join.role,
                 assigned_voice: join.assigned_voice,
+                is_assigned_visitor: join.is_assigned_visitor,
                 id,
                 seats: vec![join.seat.clone()],
             }

@@ -60,12 +60,10 @@ pub(crate) fn check_new(existing: Option<&Existing>, jid: &BareJid, nick: &Nick)
     check_not_dots(&nick.as_read())
 }
 
-/// Parses and normalizes a nick that the backend assigns.
-pub(crate) fn assignable(text: &str) -> Result<Nick, Refusal> {
-    let nick = Nick::parse(text).map_err(refusal)?.as_read();
-    NICK.check(nick.as_str())?;
-    check_not_dots(&nick)?;
-    Ok(nick)
+/// Parses and normalizes a nick that the backend assigns; `None` if no occupant may have it.
+pub(crate) fn assignable(text: &str) -> Option<Nick> {
+    let nick = Nick::parse(text).ok()?.as_read();
+    (NICK.check(nick.as_str()).is_ok() && check_not_dots(&nick).is_ok()).then_some(nick)
 }
 
 fn check_not_dots(nick: &Nick) -> Result<(), Refusal> {

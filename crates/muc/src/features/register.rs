@@ -3,7 +3,7 @@
 use conclave_xmpp::{BareJid, Condition, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
-use crate::change::{Change, Item, Moderation};
+use crate::change::{Change, Moderation};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{Effect, Shown};
 use crate::features::{admin, affiliation_change, nickname, presence};
@@ -59,20 +59,11 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 /// The change that unregisters an account. A member loses its affiliation. Admins and owners keep theirs, and only give up the
 /// nick.
 fn removal(iq: &RoomIq, jid: BareJid) -> Change {
-    let RoomIq { existing, request, context, .. } = *iq;
+    let RoomIq { existing, context, .. } = *iq;
     if existing.affiliation(&jid) >= Affiliation::Admin {
         return Change::Unregister { jid };
     }
-    let mut item = affiliation_change::with_consequences(existing, &context.service, jid, Affiliation::None, None, None);
-
-    // A member whom the backend has made a visitor must not get voice by giving up its membership.
-    if request.guard.joins
-        && let Item::Affiliation { roles, .. } = &mut item
-    {
-        for (nick, role) in roles {
-            *role = existing.occupants.get(nick).map_or(*role, |occupant| occupant.role.min(*role));
-        }
-    }
+    let item = affiliation_change::with_consequences(existing, &context.service, jid, Affiliation::None, None, None);
     Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: false })
 }
 

@@ -9,6 +9,7 @@ use crate::affiliation::Affiliation;
 use crate::change::{Change, Item, Moderation};
 use crate::config::RoomConfig;
 use crate::features::{admin, affiliation_change};
+use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, Service};
 use crate::room::{Existing, Outcome, Room};
@@ -131,8 +132,11 @@ pub(crate) fn decide_check(iq: &RoomIq) -> Result<Outcome, Refusal> {
 /// Whether the room has no users, and nothing that earlier users have written.
 fn is_unused(existing: &Existing) -> bool {
     let has_users = existing.affiliates.values().any(|affiliate| affiliate.affiliation != Affiliation::None);
-    let has_messages = existing.archive.is_some() || !existing.history.is_empty() || existing.subject.is_some();
+    if planted::is(Bug::TeamTakesUsedRoom) {
+        return !has_users;
+    }
 
+    let has_messages = existing.archive.is_some() || !existing.history.is_empty() || existing.subject.is_some();
     !has_users && !has_messages && existing.invite_tokens.is_empty()
 }
 

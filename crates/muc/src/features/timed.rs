@@ -13,7 +13,8 @@ use crate::affiliation::Affiliation;
 use crate::change::{Change, Item, Mute, Unmute};
 use crate::clock::{ClockTime, Expiry};
 use crate::effect::Effect;
-use crate::features::{affiliation_change, role_change};
+use crate::features::{affiliation_change, guard, role_change};
+use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::Context;
 use crate::role::Role;
@@ -84,10 +85,18 @@ pub(crate) fn check_capacity(existing: &Existing, jid: &BareJid) -> Result<(), R
     Ok(())
 }
 
-/// Whether the account has voice, or had it before its current timed mute.
+/// Whether the account has voice, or had it before its current timed mute. Voice by a membership or by the option `guests` does not
+/// count, because those can end during the mute.
 pub(crate) fn had_voice(existing: &Existing, jid: &BareJid) -> bool {
-    let speaks = || existing.occupants.of_account(jid).any(|occupant| occupant.role > Role::Visitor);
-    existing.muted.get(jid).is_some_and(|muted| muted.had_voice) || speaks()
+    let is_member_or_guest = existing.affiliation(jid) == Affiliation::Member || existing.config.guest_role(jid).is_some();
+    let mut voices = existing.occupants.of_account(jid).filter(|occupant| occupant.role > Role::Visitor);
+    let has_own_voice = voices.any(|occupant| !(is_member_or_guest && has_voice_by_default(existing, occupant)));
+
+    has_own_voice || existing.muted.get(jid).is_some_and(|muted| muted.had_voice)
+}
+
+fn has_voice_by_default(existing: &Existing, occupant: &Occupant) -> bool {
+    guard::default_role(existing, occupant, existing.affiliation(&occupant.jid)) > Role::Visitor
 }
 
 /// The other nicks of the account that uses `nick`. Only nicks with voice are returned.
@@ -154,9 +163,10 @@ pub(crate) fn unmuted(existing: &Existing, jid: &BareJid) -> Change {
 /// affiliation has voice by default. A role that the backend has assigned outranks both.
 pub(crate) fn regaining_voice(existing: &Existing, jid: &BareJid) -> Vec<Nick> {
     let had_voice = existing.muted.get(jid).is_some_and(|muted| muted.had_voice);
-    let has_voice = had_voice || existing.entry_role(jid, existing.affiliation(jid)) > Role::Visitor;
     let silent = existing.occupants.of_account(jid).filter(|occupant| occupant.role == Role::Visitor);
-    silent.filter(|occupant| occupant.assigned_voice.unwrap_or(has_voice)).map(|occupant| occupant.nick.clone()).collect()
+    let heard =
+        silent.filter(|occupant| occupant.assigned_voice.unwrap_or(had_voice || has_voice_by_default(existing, occupant)));
+    heard.map(|occupant| occupant.nick.clone()).collect()
 }
 
 pub(crate) fn apply(room: &mut Room, unmute: &Unmute) -> Vec<Effect> {

@@ -2,6 +2,7 @@
 
 mod joins;
 mod messages;
+mod nicks;
 
 use conclave_muc::consent::{Purpose, Requested, Verdict};
 
@@ -10,7 +11,7 @@ use crate::stage::Stage;
 /// The questions since the last call.
 fn asked(stage: &mut Stage) -> Vec<String> {
     let line = |requested| match requested {
-        Requested::Join { jid, nick, affiliation } => format!("{jid} as {nick}, {}", affiliation.as_str()),
+        Requested::Join { jid, nick, affiliation, .. } => format!("{jid} as {nick}, {}", affiliation.as_str()),
         Requested::Message { kind: Purpose::Groupchat, .. } => "groupchat".to_owned(),
         Requested::Message { kind: Purpose::Subject(text), .. } => format!("subject {text}"),
         Requested::Message { kind: Purpose::Private(to), .. } => format!("private to {to}"),
@@ -30,10 +31,7 @@ fn assert_denied(said: &str, who: &str) {
 }
 
 #[test]
-fn an_invalid_nick_or_role_is_no_verdict() {
-    for nick in ["", " ", "..", "\u{0}", &"n".repeat(129)] {
-        has(&Verdict::allow(Some(nick), None).unwrap_err(), "`nick`");
-    }
+fn an_invalid_role_is_no_verdict() {
     for role in ["", "none", "owner", "Visitor"] {
         has(&Verdict::allow(None, Some(role)).unwrap_err(), "`role`");
     }

@@ -121,6 +121,7 @@ pub fn changes() -> Vec<Change> {
         nick: nick("Ann"),
         role: Role::Visitor,
         assigned_voice: None,
+        is_assigned_visitor: false,
         renamed: true,
         replaces: FullJid::parse("ann@h/desk").ok(),
         history: HistoryWish { chars: Some(1), stanzas: Some(0), since: Some(Timestamp(3)) },
@@ -336,6 +337,7 @@ fn changes_of_tokens() -> Vec<Change> {
         nick: nick("Ann"),
         role: Role::Participant,
         assigned_voice: None,
+        is_assigned_visitor: false,
         renamed: false,
         replaces: None,
         history: HistoryWish::default(),
@@ -384,5 +386,6 @@ pub fn assigned_joins() -> [Change; 2] {
     let Some(Change::Join(join)) = changes().into_iter().find(|change| matches!(change, Change::Join(_))) else {
         panic!("the samples have no join");
     };
-    [true, false].map(|has_voice| Change::Join(Join { assigned_voice: Some(has_voice), ..join.clone() }))
+    [true, false]
+        .map(|has_voice| Change::Join(Join { assigned_voice: Some(has_voice), is_assigned_visitor: !has_voice, ..join.clone() }))
 }

@@ -60,16 +60,30 @@ fn a_join_that_the_room_refuses_is_no_question() {
 }
 
 #[test]
-fn a_creation_needs_a_yes_and_its_owner_stays_a_moderator() {
+fn a_creation_needs_a_yes_without_a_role() {
     let mut stage = Stage::new();
     stage.guard.joins = true;
     stage.verdict = Verdict::deny(None);
     assert_denied(&stage.play(&join("ann", "Ann")), "ann");
     assert!(stage.room.is_absent());
 
-    stage.verdict = yes(Some("Given"), Some("visitor"));
+    for role in ["visitor", "participant", "moderator"] {
+        stage.verdict = yes(None, Some(role));
+        has(&stage.play(&join("ann", "Ann")), "<not-allowed/>");
+        assert!(stage.room.is_absent());
+    }
+
+    stage.verdict = yes(Some("Given"), None);
     has(&own_presence(&mut stage, &join("ann", "Ann")), "role='moderator'");
     assert_eq!(nicks(&stage), ["Given"]);
+}
+
+#[test]
+fn a_service_admin_creates_a_room_despite_an_assigned_role() {
+    let mut stage = Stage::new();
+    stage.guard.joins = true;
+    stage.verdict = yes(None, Some("visitor"));
+    has(&own_presence(&mut stage, &join("admin", "Admin")), "role='moderator'");
 }
 
 #[test]
@@ -150,6 +164,49 @@ fn the_end_of_a_mute_restores_the_assigned_voice_unless_a_moderator_has_changed_
         stage.happen(stage.room.ended(end).unwrap());
         let said = stage.play("ann: <message to='r@c' type='groupchat'><body>hi</body></message>");
         assert_eq!(said.contains("owner < "), has_voice, "{moderated} {first} {change} {second:?}");
+    }
+}
+
+#[test]
+fn no_option_or_membership_gives_an_assigned_visitor_voice() {
+    let set = |option: &str, values: [&str; 2]| values.map(|value| configure(&[(option, value)])).concat();
+    let give = |kind: &str, values: [&str; 2]| {
+        values.map(|value| admin("owner", &format!("<item nick='New' {kind}='{value}'/>"))).concat()
+    };
+    let moderation = set("muc#roomconfig_moderatedroom", ["1", "0"]);
+
+    for (level, who, script) in [
+        (19, "ann", moderation.clone()),
+        (19, GUEST, set("muc#roomconfig_guests", ["visitors", "participants"])),
+        (19, "ann", give("affiliation", ["member", "none"])),
+        (20, "ann", give("affiliation", ["admin", "member"])),
+        (20, "adm", give("affiliation", ["member", "none"])),
+        (20, "ann", give("role", ["participant", "visitor"]) + &moderation),
+    ] {
+        let mut stage = guarded();
+        stage.service.feature_level = level;
+        stage.play(&configure(&[("muc#roomconfig_guests", "participants")]));
+        stage.verdict = yes(None, Some("visitor"));
+
+        let said = stage.play(&(join(who, "New") + &script));
+        assert!(!said.contains("<error"), "{said}");
+        has(&stage.play(&format!("{who}: <message to='r@c' type='groupchat'><body>hi</body></message>")), "no voice");
+    }
+}
+
+#[test]
+fn the_end_of_a_mute_restores_no_voice_whose_source_has_ended() {
+    let mute = admin("owner", "<item nick='New' role='visitor'><ends xmlns='urn:conclave:moderation:1' after='60'/></item>");
+    for (who, moderated, loss) in [
+        ("mem", "1", admin("owner", "<item jid='mem@h' affiliation='none'/>")),
+        (GUEST, "0", configure(&[("muc#roomconfig_guests", "visitors")])),
+    ] {
+        let mut stage = guarded();
+        stage.play(&configure(&[("muc#roomconfig_guests", "participants"), ("muc#roomconfig_moderatedroom", moderated)]));
+        stage.play(&(join(who, "New") + &mute + &loss));
+
+        stage.happen(stage.room.ended(stage.room.next_end().unwrap()).unwrap());
+        has(&stage.play(&format!("{who}: <message to='r@c' type='groupchat'><body>hi</body></message>")), "no voice");
     }
 }
 

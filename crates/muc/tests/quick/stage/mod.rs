@@ -223,8 +223,9 @@ impl Stage {
                 self.judge(RoomRequest { revisions: Some(revisions), ..request });
             }
             Ok(Outcome::Consult(consultation)) => {
+                let verdict = self.verdict.clone().covering_creation(consultation.question.creates_room());
                 self.questions.push(consultation.question.requested);
-                let guard = Guard { verdict: Some(self.verdict.clone()), ..self.guard.clone() };
+                let guard = Guard { verdict: Some(verdict), ..self.guard.clone() };
                 self.judge(RoomRequest { guard, ..request });
             }
             Ok(Outcome::LogEach { changes, reply }) => {
@@ -332,7 +333,7 @@ fn full(who: &str) -> FullJid {
     FullJid::parse(&jid).unwrap()
 }
 
-fn parse(stanza: &str) -> Stanza {
+pub fn parse(stanza: &str) -> Stanza {
     let mut parser = Parser::new(LIMITS);
     parser.push(b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>");
     parser.push(stanza.as_bytes());
