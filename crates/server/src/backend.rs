@@ -1,6 +1,7 @@
 //! The node's client for the backend that guards rooms.
 
 pub(crate) mod alarms;
+mod pauses;
 pub(crate) mod question_json;
 pub(crate) mod signing;
 
@@ -20,10 +21,11 @@ use tokio::time::{Instant, timeout_at};
 use tracing::warn;
 
 use alarms::Failures;
+use pauses::{PAUSE_MAX, Pauses};
 use signing::Secrets;
 
 /// The timeout of a call. A question gets all of it, however long its request has waited for a turn.
-const CALL_MAX: Duration = Duration::from_millis(VERDICT_MS_MAX);
+const CALL_MAX: Duration = Duration::from_millis(VERDICT_MS_MAX).saturating_add(PAUSE_MAX);
 
 /// All clones share their connections.
 #[derive(Clone)]
@@ -82,7 +84,9 @@ impl Backend {
 
     async fn ask_and_count(self, question: Question, timeout: Duration) -> Result<Verdict, NoVerdict> {
         let began = Instant::now();
-        let outcome = self.post(&question, began + timeout).await;
+
+        // After a pause that is too short to be noticed, the node still needs time to read a timely answer.
+        let outcome = self.post(&question, began + timeout + PAUSE_MAX).await;
         self.metrics.backend_seconds.observe(began.elapsed());
 
         let verdict = outcome.map_err(|failure| self.count_failure(failure))?;
@@ -94,14 +98,22 @@ impl Backend {
 
     async fn post(&self, question: &Question, deadline: Instant) -> Result<Verdict, Failure> {
         let endpoint = &self.endpoint;
+
+        // A slow read of the secret shortens the backend's time, so it counts as a pause.
+        let mut pauses = Pauses::from_now();
         let secrets = timeout_at(deadline, self.secrets.read()).await;
         let secrets = secrets.unwrap_or_else(|_| Err("timed out reading `backend_secret_file`".to_owned()));
         let secrets = secrets.map_err(|cause| Failure { end: QuestionEnd::Unsigned, kind: NoVerdict::NotAsked, cause })?;
 
         let body = question_json::question(question);
         let headers = secrets.headers(&seed::fresh(), &body);
-        let failed = |end, cause| Failure { end, kind: NoVerdict::Failed, cause };
-        let response = match timeout_at(deadline, endpoint.post_json(&headers, &body)).await {
+        let outcome = pauses.measure(timeout_at(deadline, endpoint.post_json(&headers, &body))).await;
+
+        let failed = |end, cause: String| match pauses.has_paused() {
+            true => Failure { end, kind: NoVerdict::Paused, cause: format!("{cause}, but this node paused meanwhile") },
+            false => Failure { end, kind: NoVerdict::Failed, cause },
+        };
+        let response = match outcome {
             Ok(Ok(response)) => response,
             Ok(Err(cause)) if Instant::now() < deadline => return Err(failed(QuestionEnd::Unreachable, cause)),
             _ => return Err(failed(QuestionEnd::Timeout, format!("{endpoint} does not answer in time"))),

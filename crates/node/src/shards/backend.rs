@@ -10,6 +10,7 @@ pub type PendingVerdict = Pin<Box<dyn Future<Output = Result<Verdict, NoVerdict>
 
 /// Sends questions to the backend. `ShardContext::asker` is `None` on a node that has none, whose homes then refuse.
 pub trait Asker: Send + Sync {
-    /// Asks once. The future must end within `timeout`, because the question holds one of the home's places until then.
+    /// Asks once, and gives the backend `timeout`. The future must end right after that, because the question holds one of the
+    /// home's places until then.
     fn ask(&self, question: Question, timeout: Duration) -> PendingVerdict;
 }

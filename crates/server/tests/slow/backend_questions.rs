@@ -1,9 +1,11 @@
 //! A node's questions to a backend that answers, fails, or is not set.
 
 use std::net::Shutdown;
+use std::time::Duration;
 
 use conclave_testkit::mock_backend::{MockBackend, SECRET};
-use conclave_testkit::{Execute, WITHOUT_TLS, within};
+use conclave_testkit::{Execute, WITHOUT_TLS, send_signal, within};
+use rustix::process::Signal;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
@@ -52,6 +54,42 @@ fn a_server_error_is_the_only_answer_that_is_waived() {
     user.send(MESSAGE);
     backend.receive().answer(502, "");
     user.until("stanza-id");
+}
+
+#[test]
+fn a_node_that_pauses_waives_no_verdict() {
+    let backend = MockBackend::start();
+    let secret = NamedTempFile::new().unwrap();
+    let server = guarded_server(&backend, &secret, "allow");
+    let node = server.dev.process_of(0);
+
+    let mut user = server.bind("user", "a");
+    user.send(&join("live", "Ann"));
+    backend.receive().answer(200, YES);
+    user.until("<subject");
+
+    // An answer would race with the node's timer. Without one, the timer always wins.
+    user.send(MESSAGE);
+    let _unanswered = backend.receive();
+    send_signal(node, Signal::STOP);
+    std::thread::sleep(Duration::from_millis(2300));
+    send_signal(node, Signal::CONT);
+
+    let received = user.until("id='m'") + &user.until("</message>");
+    assert!(received.contains("could not get approval"), "{received}");
+}
+
+#[test]
+fn the_question_says_that_a_join_creates_the_room() {
+    let backend = MockBackend::start();
+    let secret = NamedTempFile::new().unwrap();
+    let server = guarded_server(&backend, &secret, "refuse");
+
+    let mut user = server.bind("user", "a");
+    user.send(&join("live-7", "Ann"));
+    let question = backend.receive().answer(200, r#"{"allow": true, "role": "visitor"}"#);
+    assert_eq!(question.json()["data"]["creates_room"], true);
+    assert!(user.until("</error>").contains("<not-allowed"));
 }
 
 #[test]
