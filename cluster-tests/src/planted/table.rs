@@ -410,6 +410,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("groups_survive_failovers_old_meta_and_restores", 0, "I37")],
     },
     Planted {
+        name: "team-takes-used-room",
+        what: "A new group takes a room that has the messages of others.",
+        proofs: &[Proof::Test { promise: "no right without a grant", command: "--test quick the_model_of_rights" }],
+    },
+    Planted {
         name: "unavailable-unsent",
         what: "Contacts are not told when a session ends without an unavailable presence.",
         proofs: &[Proof::Test { promise: "I27", command: "--test quick a_dead_nodes_sessions" }],
@@ -428,6 +433,16 @@ pub const PLANTED: &[Planted] = &[
         name: "untaken-forgotten",
         what: "A message that an ended session did not take is not delivered again.",
         proofs: &[Proof::Test { promise: "I26", command: "--test quick an_untaken_message" }],
+    },
+    Planted {
+        name: "viewer-owns-room",
+        what: "Any yes of the backend lets a join create the room, and own it.",
+        proofs: &[Proof::Test { promise: "no right without a grant", command: "--test quick the_model_of_rights" }],
+    },
+    Planted {
+        name: "visitor-gains-voice",
+        what: "The backend's visitors get voice when the room stops being moderated.",
+        proofs: &[Proof::Test { promise: "no right without a grant", command: "--test quick the_model_of_rights" }],
     },
     Planted {
         name: "voters-unproven",

@@ -33,6 +33,7 @@ mod reference;
 mod refused_items;
 mod retracting;
 mod returning;
+mod rights;
 mod running;
 mod service_archive;
 mod service_commands;
