@@ -12,16 +12,9 @@ const INPUT = "converse-muc .chat-textarea";
 /** Converse asks for its sponsors' logos, which the policy is meant to block. */
 const LOGOS = "https://conversejs.org/media/logos/";
 
-// Records what each connection receives, and breaks the first attempt to resume, as an overloaded cluster would.
+// Breaks the first attempt to resume, as an overloaded cluster would.
 let resumeAttempts = 0;
 window.WebSocket = class extends WebSocket {
-  received = "";
-
-  constructor(...parameters) {
-    super(...parameters);
-    this.addEventListener("message", ({ data }) => (this.received += data));
-  }
-
   send(frame) {
     if (frame.startsWith("<resume") && ++resumeAttempts === 1) this.close();
     else super.send(frame);

@@ -1,5 +1,11 @@
 //! Converse.js as the nodes serve it, in a real browser.
 
+mod delivery;
+mod lists;
+mod logins;
+mod omemo;
+mod tab;
+
 use std::process::Command;
 
 use conclave_testkit::{Execute, send_signal};

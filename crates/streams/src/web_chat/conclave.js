@@ -1,39 +1,22 @@
 // Starts Converse.js 14 with the settings of the page. A plugin mends the faults of that version that a team would meet.
-
-/**
- * @typedef {{ name: string | null, ns?: string | null, type?: string | null }} Handler
- *
- * @typedef {object} Connection
- * @property {(run: (stanza: Element) => boolean, namespace: string | null, name: string, type?: string) => object} addHandler
- *   The handler stays while it returns true, and until the connection breaks.
- * @property {Handler[]} addHandlers The handlers that were added since the last stanza.
- * @property {() => boolean} hasResumed
- * @property {boolean} [reconnecting]
- * @property {number} [status]
- * @property {unknown} [pass] The password, or the keys that SCRAM has derived from it.
- * @property {() => void} onDisconnected Reconnects, or logs out.
- *
- * @typedef {object} Api
- * @property {Record<"on" | "once", <T extends unknown[]>(event: string, listener: (...values: T) => unknown) => void>} listen
- * @property {{ get(): Connection }} connection
- * @property {{ own: { features: { add(feature: string): void } } }} disco
- * @property {{ open(room: string, attributes: object, show: boolean): Promise<unknown> }} rooms
- * @property {(iq: Element | { tree(): Element }, ...options: unknown[]) => Promise<Element>} sendIQ
- * @property {{ set(settings: object): void }} settings
- * @property {(event: string) => Promise<void>} waitUntil
- *
- * @typedef {object} Client The part of Converse that only a plugin gets.
- * @property {Api} api
- * @property {{ get(key: string): unknown, save(key: string, value: boolean): void }} session
- * @property {{ chatboxes: { registerHandlers?: () => void, clearOccupantsCache?: () => void }[] }} state
- * @property {{ handleMessageStanza(stanza: Element): Promise<void> }} exports
- */
-
-/** @type {{ initialize(settings: object): Promise<void>, plugins: { add(name: string, plugin: object): void } }} */
-const converse = Reflect.get(window, "converse");
+// The types are in converse.d.ts. The slow tests `web_chat::` and `onboarding::` show each fault.
 
 /** After this silence Converse pings the node. Only so does it notice a machine that has lost power. */
 const PING_SECONDS = 20;
+
+/** A message without a confirmation shows as failed after this time. A slow network should not cause that. */
+const CONFIRMATION_SECONDS = 5;
+
+const UNCONFIRMED = "The server has not confirmed it. Send it again if this note stays once you are connected.";
+
+/** The pauses before the attempts to join a newly bookmarked room. Together they outlast a failover of the room's shard. */
+const JOIN_PAUSES_SECONDS = [0, 1, 2, 4, 8, 16, 32];
+
+const BOOKMARKS = "urn:xmpp:bookmarks:1";
+
+/** The tables C.1.2 and B.1 of RFC 3454. */
+const NON_ASCII_SPACES = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000]/g;
+const MAPPED_TO_NOTHING = /[\u00ad\u1806\u2060\ufeff]|\u034f|[\u180b-\u180d]|\u200c|\u200d|[\ufe00-\ufe0f]/g;
 
 /**
  * Converse would discard a session that it has resumed before, with the messages that no node has acknowledged.
@@ -42,7 +25,7 @@ const PING_SECONDS = 20;
 function resumeEveryTime(client) {
   client.api.listen.on("beforeTearDown", () => {
     // After a refused login the session has no storage, and `save` would throw.
-    if (client.session.get("smacks_resumed")) client.session.save("smacks_resumed", false);
+    if (client.session.get("smacks_resumed")) client.session.save({ smacks_resumed: false });
   });
 }
 
@@ -59,6 +42,17 @@ function keepReconnecting({ api }) {
       if (connection.reconnecting) delete connection.status;
       onDisconnected();
     };
+  });
+}
+
+/**
+ * After a ping timeout, Converse still has the handler of an earlier, refused resumption. It would resend each message twice.
+ * @param {Client} client
+ */
+function resendOnce({ api }) {
+  api.listen.on("will-reconnect", () => {
+    const connection = api.connection.get();
+    connection.handlers = connection.handlers.filter(({ name }) => name !== "resumed");
   });
 }
 
@@ -85,6 +79,109 @@ function receiveMissedMessages(client) {
 }
 
 /**
+ * Converse ignores the bounce of a direct message if it arrives right after `<resumed/>`, or before the chat is loaded.
+ * @param {Client} client
+ */
+function showMissedBounces(client) {
+  const { api } = client;
+
+  /** @param {Element} bounce */
+  async function show(bounce) {
+    const chat = await chatWith(client, bounce.getAttribute("from"));
+    if (chat?.messages.get(bounce.id)?.get("type") === "chat") chat.handleErrorMessageStanza(bounce);
+  }
+
+  api.listen.on("beforeResourceBinding", () => api.connection.get().addHandler(show, null, "message", "error"));
+}
+
+/**
+ * Converse shows a message as sent whatever becomes of it. Here it is stored as unconfirmed, which also outlasts the tab.
+ * A new session does not resend it, because it may have arrived.
+ * @param {Client} client
+ */
+function markUnconfirmedMessages(client) {
+  const { ChatBox, MUC, MUCOccupant } = client.exports;
+
+  /** @param {Message} message */
+  async function markIfLate(message) {
+    await sleep(CONFIRMATION_SECONDS);
+    if (message.collection && message.get("unconfirmed") && !message.get("error")) message.save({ error: UNCONFIRMED });
+  }
+
+  for (const { prototype } of [ChatBox, MUC, MUCOccupant]) {
+    const { createMessageStanza } = prototype;
+
+    prototype.createMessageStanza = function (message) {
+      message.save({ unconfirmed: true });
+      markIfLate(message);
+      return createMessageStanza.call(this, message);
+    };
+  }
+
+  client.api.listen.on("afterMessagesFetched", (/** @type {Chat} */ chat) => {
+    chat.messages.where({ unconfirmed: true }).forEach(markIfLate);
+  });
+}
+
+/**
+ * A copy from a room or an archive confirms a message. Nothing echoes a direct message, so there the node's acknowledgement counts.
+ * @param {Client} client
+ */
+function confirmMessages(client) {
+  const { api } = client;
+
+  /** @param {Element} stanza */
+  async function confirm(stanza) {
+    const id = stanza.querySelector(":scope > origin-id")?.getAttribute("id");
+    const type = stanza.getAttribute("type");
+    if (!id || type === "error") return;
+
+    const peer = type === "groupchat" ? stanza.getAttribute("from")?.split("/")[0] : stanza.getAttribute("to");
+    const chat = await chatWith(client, peer);
+    for (const message of chat?.messages.where({ origin_id: id, unconfirmed: true }) ?? []) {
+      message.save({ unconfirmed: false });
+      if (message.get("error") === UNCONFIRMED) message.save({ error: "" });
+    }
+  }
+
+  /** @param {Element} stanza */
+  function confirmCopied(stanza) {
+    confirm(stanza.querySelector("result > forwarded > message") ?? stanza);
+    return true;
+  }
+
+  /** @param {Session} session */
+  function confirmAcknowledged(session) {
+    // The count returns to 0 when a session ends.
+    const count = session.get("num_stanzas_handled_by_server") - session.previous("num_stanzas_handled_by_server");
+    const stanzas = count > 0 ? session.previous("unacked_stanzas").slice(0, count) : [];
+
+    for (const text of stanzas) {
+      const stanza = new DOMParser().parseFromString(text, "text/xml").documentElement;
+      if (stanza.getAttribute("type") === "chat") confirm(stanza);
+    }
+  }
+
+  api.settings.set({ smacks_max_unacked_stanzas: 1 });
+  api.listen.on("beforeResourceBinding", () => api.connection.get().addHandler(confirmCopied, null, "message"));
+  api.listen.on("userSessionInitialized", () => client.session.on("change:num_stanzas_handled_by_server", confirmAcknowledged));
+}
+
+/**
+ * Converse reads an archive from the time of the chat's last message. If that was typed in an outage, it would skip earlier ones.
+ * @param {Client} client
+ */
+function catchUpFromConfirmedMessage({ exports }) {
+  for (const { prototype } of [exports.ChatBox, exports.MUC]) {
+    const { isChatMessage } = prototype;
+
+    prototype.isChatMessage = function (message) {
+      return !message.get("unconfirmed") && isChatMessage.call(this, message);
+    };
+  }
+}
+
+/**
  * Converse rejoins its rooms after a resumption too. It would forget their occupants meanwhile, and so drop their OMEMO messages.
  * @param {Client} client
  */
@@ -101,7 +198,7 @@ function keepOccupants({ api, state }) {
  */
 function preferDecryptedCopies({ api }) {
   /**
-   * @param {{ get(key: string): unknown, isRetracted(): boolean }} stored
+   * @param {Message} stored
    * @param {object} changes
    * @param {{ from: string, plaintext?: string }} copy
    */
@@ -118,7 +215,84 @@ function preferDecryptedCopies({ api }) {
  * @param {Client} client
  */
 function subscribeToBookmarks({ api }) {
-  api.listen.on("addClientFeatures", () => api.disco.own.features.add("urn:xmpp:bookmarks:1+notify"));
+  api.listen.on("addClientFeatures", () => api.disco.own.features.add(`${BOOKMARKS}+notify`));
+}
+
+/**
+ * Converse stays out of a room that has once removed or refused it. And a group's bookmark can arrive before the membership.
+ * @param {Client} client
+ */
+function joinBookmarkedRooms({ api, state }) {
+  /** @param {Element} item */
+  async function join({ id }) {
+    for (const seconds of JOIN_PAUSES_SECONDS) {
+      await sleep(seconds);
+
+      const room = state.chatboxes.get(id);
+      const status = room?.session?.get("connection_status");
+      if (status === converse.ROOMSTATUS.ENTERED || !api.connection.authenticated()) return;
+      if (status === converse.ROOMSTATUS.DISCONNECTED && state.bookmarks?.get(id)?.get("autojoin")) room?.rejoin?.();
+    }
+  }
+
+  /** @param {Element} event */
+  function onEvent(event) {
+    const isOwn = event.getAttribute("from") === api.connection.get().authzid;
+    if (isOwn) event.querySelectorAll("items > item").forEach(join);
+    return true;
+  }
+
+  // `keepEventHandlers` carries this handler to later connections.
+  api.listen.on("connected", () => api.connection.get().addHandler(onEvent, BOOKMARKS, "message", "headline"));
+}
+
+/**
+ * Converse trusts its cached contacts and bookmarks after a reconnection or a reload, although it has missed their changes.
+ * @param {Client} client
+ */
+function refreshLists(client) {
+  const { api, state } = client;
+
+  api.listen.on("afterResourceBinding", () => client.session.save({ roster_cached: false }));
+  api.listen.on("presencesInitialized", async () => {
+    await api.waitUntil("bookmarksInitialized");
+    state.bookmarks?.fetchBookmarksFromServer();
+  });
+}
+
+/**
+ * A full roster replaces the cached one (RFC 6121 §2.6.3), but Converse only adds to it.
+ * @param {Client} client
+ */
+function dropRemovedContacts({ api, state }) {
+  api.listen.on("roster", (/** @type {Element} */ reply) => {
+    if (!reply.querySelector("iq[type=result] > query")) return;
+
+    // Converse also lists strangers who have written or asked for a subscription. They are in no roster.
+    const cached = state.roster.filter((contact) => contact.get("subscription") && !contact.get("requesting"));
+    const current = new Set(Array.from(reply.querySelectorAll("item"), (item) => item.getAttribute("jid")));
+    cached.filter((contact) => !current.has(contact.get("jid"))).forEach((contact) => contact.destroy());
+  });
+}
+
+/**
+ * Converse knows an absent member by the JID. It would add a second entry when a presence or a message brings the occupant id.
+ * @param {Client} client
+ */
+function listMembersOnce({ exports }) {
+  const { prototype } = exports.MUCOccupants;
+  const { create } = prototype;
+
+  prototype.create = function (attributes, options) {
+    const { jid, occupant_id } = attributes;
+    const [listed] = this.where({ jid }).filter((occupant) => !occupant.get("occupant_id"));
+    if (!jid || !occupant_id || !listed) return create.call(this, attributes, options);
+
+    // A message has no affiliation, and OMEMO encrypts only for members.
+    const affiliation = listed.get("affiliation");
+    listed.destroy();
+    return create.call(this, { affiliation, ...attributes }, options);
+  };
 }
 
 /**
@@ -191,20 +365,80 @@ function forgetLoginAtLogout({ api }) {
   });
 }
 
+/**
+ * Converse's SCRAM lacks SASLprep (RFC 5802 §2.2), so a password with "´" or "²" would fail. PLAIN must send it as typed.
+ * @param {Client} client
+ */
+function preparePasswords({ api }) {
+  api.listen.on("connectionInitialized", () => {
+    const mechanisms = Object.values(api.connection.get().mechanisms);
+
+    for (const scram of mechanisms.filter(({ mechname }) => mechname.startsWith("SCRAM-"))) {
+      const onChallenge = scram.onChallenge.bind(scram);
+
+      scram.onChallenge = (connection, challenge) => {
+        if (typeof connection.pass === "string") connection.pass = saslprep(connection.pass);
+        return onChallenge(connection, challenge);
+      };
+    }
+  });
+}
+
+/** @param {string} password */
+function saslprep(password) {
+  return password.replace(NON_ASCII_SPACES, " ").replace(MAPPED_TO_NOTHING, "").normalize("NFKC");
+}
+
+/**
+ * The open chat with a contact, a room or an occupant, once its stored messages are loaded.
+ * @param {Client} client
+ * @param {string | null} [jid]
+ */
+async function chatWith({ api, state }, jid) {
+  const { Strophe } = converse.env;
+  await api.waitUntil("chatBoxesFetched");
+
+  const chat = state.chatboxes.get(Strophe.getBareJidFromJid(jid));
+  await chat?.messages.fetched;
+
+  const occupant = chat?.occupants?.findOccupant({ nick: Strophe.getResourceFromJid(jid) });
+  await occupant?.messages.fetched;
+  return occupant ?? chat;
+}
+
+/** @param {number} seconds */
+function sleep(seconds) {
+  return new Promise((resolve) => setTimeout(resolve, seconds * 1000));
+}
+
+const PATCHES = [
+  resumeEveryTime,
+  keepReconnecting,
+  resendOnce,
+  receiveMissedMessages,
+  showMissedBounces,
+  markUnconfirmedMessages,
+  confirmMessages,
+  catchUpFromConfirmedMessage,
+  keepOccupants,
+  preferDecryptedCopies,
+  subscribeToBookmarks,
+  joinBookmarkedRooms,
+  refreshLists,
+  dropRemovedContacts,
+  listMembersOnce,
+  keepEventHandlers,
+  decryptRoomArchives,
+  withholdPrekeyZero,
+  openLinkedRoom,
+  forgetLoginAtLogout,
+  preparePasswords,
+];
+
 converse.plugins.add("conclave", {
   /** @this {{ _converse: Client }} */
   initialize() {
-    resumeEveryTime(this._converse);
-    keepReconnecting(this._converse);
-    receiveMissedMessages(this._converse);
-    keepOccupants(this._converse);
-    preferDecryptedCopies(this._converse);
-    subscribeToBookmarks(this._converse);
-    keepEventHandlers(this._converse);
-    decryptRoomArchives(this._converse);
-    withholdPrekeyZero(this._converse);
-    openLinkedRoom(this._converse);
-    forgetLoginAtLogout(this._converse);
+    for (const patch of PATCHES) patch(this._converse);
   },
 });
 

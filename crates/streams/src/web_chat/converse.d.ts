@@ -1,0 +1,104 @@
+// The parts of Converse.js 14 that conclave.js uses. Only the type checker reads this file.
+
+declare const converse: {
+  initialize(settings: object): Promise<void>;
+  plugins: { add(name: string, plugin: object): void };
+  env: { Strophe: Record<"getBareJidFromJid" | "getResourceFromJid", (jid?: string | null) => string | null> };
+  ROOMSTATUS: Record<"ENTERED" | "DISCONNECTED", number>;
+};
+
+/** The part of Converse that only a plugin gets. */
+interface Client {
+  api: Api;
+  /** A logout replaces it. */
+  session: Session;
+  state: {
+    chatboxes: Collection<Chat>;
+    roster: Collection<Model<{ jid: string; subscription?: string; requesting?: boolean }>>;
+    bookmarks?: Collection<Model<{ autojoin: boolean }>> & { fetchBookmarksFromServer(): void };
+  };
+  exports: Record<"ChatBox" | "MUC" | "MUCOccupant", { prototype: Chat }> & {
+    MUCOccupants: { prototype: Occupants };
+    handleMessageStanza(stanza: Element): Promise<void>;
+  };
+}
+
+interface Api {
+  listen: Record<"on" | "once", <T extends unknown[]>(event: string, listener: (...values: T) => unknown) => void>;
+  connection: { get(): Connection; authenticated(): boolean };
+  disco: { own: { features: { add(feature: string): void } } };
+  rooms: { open(room: string, attributes: object, show: boolean): Promise<unknown> };
+  settings: { set(settings: object): void };
+  sendIQ(iq: Element | { tree(): Element }, ...options: unknown[]): Promise<Element>;
+  waitUntil(event: string): Promise<void>;
+}
+
+interface Connection {
+  /** The handler stays while it returns true or a promise, and until the socket closes. */
+  addHandler(run: (stanza: Element) => boolean | Promise<void>, namespace: string | null, name: string, type?: string): Handler;
+  handlers: Handler[];
+  /** The handlers that were added since the last stanza. */
+  addHandlers: Handler[];
+  /** The user's bare JID. */
+  authzid: string;
+  /** The password, or the keys that SCRAM has derived from it. */
+  pass?: unknown;
+  mechanisms: Record<string, { mechname: string; onChallenge(connection: Connection, challenge: string): unknown }>;
+  reconnecting?: boolean;
+  status?: number;
+  hasResumed(): boolean;
+  /** Reconnects, or logs out. */
+  onDisconnected(): void;
+}
+
+interface Handler {
+  name: string | null;
+  ns?: string | null;
+  type?: string | null;
+}
+
+interface Model<Attributes = Record<string, unknown>> {
+  /** Absent once the model is destroyed. */
+  collection?: object;
+  get<Key extends keyof Attributes>(key: Key): Attributes[Key];
+  previous<Key extends keyof Attributes>(key: Key): Attributes[Key];
+  save(changes: Partial<Attributes>): void;
+  on(event: string, listener: (model: this) => void): void;
+  destroy(): void;
+}
+
+interface Collection<Item> extends Pick<Item[], "filter" | "forEach"> {
+  get(id: string | null): Item | undefined;
+  where(attributes: object): Item[];
+}
+
+type Session = Model<{
+  num_stanzas_handled_by_server: number;
+  unacked_stanzas: string[];
+  smacks_resumed: boolean;
+  roster_cached: boolean;
+}>;
+
+/** A direct chat, a room or an occupant. Only a room has the optional members. */
+interface Chat extends Model {
+  messages: Collection<Message> & { fetched: Promise<void> };
+  createMessageStanza(message: Message): Promise<unknown>;
+  handleErrorMessageStanza(stanza: Element): Promise<void>;
+  /** Whether a query to the archive may start or end at this message. */
+  isChatMessage(message: Message): boolean;
+
+  occupants?: Occupants;
+  session?: Model<{ connection_status: number }>;
+  clearOccupantsCache?(): void;
+  registerHandlers?(): void;
+  rejoin?(): void;
+}
+
+interface Occupants extends Collection<Chat> {
+  create(attributes: Record<string, unknown>, options?: object): Chat;
+  findOccupant(attributes: object): Chat | null | undefined;
+}
+
+interface Message extends Model {
+  isRetracted(): boolean;
+}
