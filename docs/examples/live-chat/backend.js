@@ -7,7 +7,7 @@ import { readFile } from "node:fs/promises";
  * @import { IncomingHttpHeaders, IncomingMessage, RequestListener } from "node:http"
  * @import { ChatRecord } from "./record.js"
  * @typedef {{room: string, websockets: string[], tokenSecret: string, backendSecret: string, record: ChatRecord}} Site
- * @typedef {{type: string, data: {jid: string, replaces?: string}}} Question
+ * @typedef {{type: string, data: {jid: string, creates_room?: boolean, replaces?: string}}} Question
  * @typedef {{allow: true, nick?: string} | {allow: false, reason: string}} Verdict
  * @typedef {{status: number, type: string, body: string | Buffer}} Reply
  */
@@ -40,6 +40,9 @@ const FILES = new Map([
 function decide({ type, data }) {
   const viewer = /^viewer-(\w+)@localhost$/.exec(data.jid)?.[1];
   if (!viewer) return { allow: false, reason: "This room is for viewers." };
+
+  // A yes would make the viewer the owner of a new room.
+  if (data.creates_room) return { allow: false, reason: "This room does not exist." };
 
   // Other clients can put text outside the body, so this searches every field.
   if (FORBIDDEN.test(JSON.stringify(data))) return { allow: false, reason: "Please do not give the ending away." };
