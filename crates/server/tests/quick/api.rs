@@ -122,7 +122,6 @@ fn calls_that_cannot_be_carried_out_say_why() {
         ("PUT /v1/accounts", &[accounts], b"", 405, "allowed methods are GET, POST, HEAD"),
         ("GET /v1/account", &[accounts], b"", 404, "/v1/openapi.json lists all endpoints"),
         ("GET /v1", &[accounts], b"", 404, "unknown path"),
-        ("GET /v1", &[accounts], b"", 404, "unknown path"),
         ("GET /v1/", &[accounts], b"", 404, "unknown path"),
         ("GET /v1/rooms/", &[accounts], b"", 404, "unknown path"),
         ("GET /v1/rooms//occupants", &[accounts], b"", 404, "unknown path"),
