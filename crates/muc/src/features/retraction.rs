@@ -266,10 +266,15 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     Ok(log_unless_repeated(iq, retraction, found))
 }
 
-/// A repeated moderation succeeds without an entry, so the occupants get no second notice.
+/// A repeated moderation succeeds without an entry. That of a moderator still notifies the occupants, because some clients may
+/// not have understood the sender's own retraction.
 pub(super) fn log_unless_repeated(iq: &RoomIq, asked: Retraction, found: Vec<Revision>) -> Outcome {
     match left_to_wipe(iq.room.jid(), iq.existing, &asked.id, found, iq.context) {
         Some(Wipe { id, revisions }) => Outcome::Log(Change::Retract(Retraction { id, revisions, ..asked })),
+        None if asked.by.is_some() => {
+            let notice = unarchived_announcement(iq.room, iq.existing, &asked);
+            Outcome::Send(vec![notice, Effect::answer(&iq.request.session, iq.stanza.result(None))])
+        }
         None => iq.result(None),
     }
 }
@@ -337,17 +342,19 @@ pub(crate) fn apply(room: &mut Room, retraction: &Retraction, entry: &Entry) -> 
 fn further_announcements(room: &Room, existing: &Existing, retraction: &Retraction) -> Vec<Effect> {
     let ids = || retraction.revisions.iter().map(|revision| &revision.stanza_id);
     let ends: BTreeSet<_> = ids().min().into_iter().chain(ids().max()).filter(|id| **id != retraction.id).collect();
-    let announce = |id: &CompactString| {
-        let content = announcement(room, existing, &Retraction { id: id.clone(), ..retraction.clone() });
-        let head = StanzaWriter::new(StanzaName::Message)
-            .attribute("from", room.jid().as_str())
-            .attribute("id", &format!("moderated-{id}"));
-        Effect::Send {
-            to: Audience::Everyone,
-            what: What::Stanza(head.attribute("type", "groupchat").fragment(&content).finish()),
-        }
-    };
+    let announce =
+        |id: &CompactString| unarchived_announcement(room, existing, &Retraction { id: id.clone(), ..retraction.clone() });
     ends.into_iter().map(announce).collect()
+}
+
+fn unarchived_announcement(room: &Room, existing: &Existing, retraction: &Retraction) -> Effect {
+    let stanza = StanzaWriter::new(StanzaName::Message)
+        .attribute("from", room.jid().as_str())
+        .attribute("id", &format!("moderated-{}", retraction.id))
+        .attribute("type", "groupchat")
+        .fragment(&announcement(room, existing, retraction))
+        .finish();
+    Effect::Send { to: Audience::Everyone, what: What::Stanza(stanza) }
 }
 
 /// The tombstones that an entry puts into the archive (XEP-0424 §4, XEP-0425 §4). `room` is the room before the entry.

@@ -76,6 +76,18 @@ fn moderators_retract_what_others_said() {
 }
 
 #[test]
+fn the_moderation_of_a_retracted_message_is_announced_but_not_logged() {
+    let (mut stage, [oops, _]) = talked();
+    stage.play(&retract("ann", "1"));
+
+    let index = stage.index;
+    let sent = stage.play(&moderate("owner", &oops));
+    assert_eq!(sent.matches(&format!("message-retract:1' id='{oops}'")).count(), 3, "{sent}");
+    assert!(sent.contains("type='result'"), "{sent}");
+    assert_eq!(stage.index, index);
+}
+
+#[test]
 fn older_clients_ask_in_their_own_way() {
     let (mut stage, [_, advertisement]) = talked();
     assert!(stage.play(&moderate_as_before("owner", &advertisement)).contains("owner < <iq from='r@c' id='m' type='result'/>"));
