@@ -15,17 +15,14 @@ const FLOAT_DIGITS_MAX: usize = 17;
 pub(super) fn parse_whole(text: &str) -> Option<Value> {
     let value: Value = serde_json::from_str(text).ok()?;
     let repeats_a_key = between_strings(text).count() != between_strings(&value.to_string()).count();
-    let is_whole = !repeats_a_key && check_numbers(text).is_ok();
+    let is_whole = !repeats_a_key && !has_rounded_number(text);
     (is_whole && !value.is_null() && is_portable(&value, 0)).then_some(value)
 }
 
-/// Refuses valid JSON with a number that parsing would round.
-pub fn check_numbers(json: &str) -> Result<(), String> {
+/// Whether valid JSON has a number that parsing would round.
+fn has_rounded_number(json: &str) -> bool {
     let mut words = between_strings(json).flat_map(|part| part.split(|c: char| c.is_whitespace() || "[]{}:,".contains(c)));
-    match words.find(|word| is_rounded(word)) {
-        Some(number) => Err(format!("the number {number:.40} is too precise for 64 bits; send it as a string")),
-        None => Ok(()),
-    }
+    words.any(is_rounded)
 }
 
 fn is_rounded(word: &str) -> bool {

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::in_time;
-use crate::admin::message_json::payload::check_numbers;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, Reason};
 use crate::http::api::calls::{Call, Verb};
@@ -72,7 +71,6 @@ impl RoomSay {
 fn json_payload(text: &str) -> Result<Value, String> {
     let value = serde_json::from_str(text).map_err(|cause| format!("not valid JSON: {cause}"))?;
     check_json(&value)?;
-    check_numbers(text)?;
     Ok(value)
 }
 

@@ -12,7 +12,6 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use super::problem::Problem;
-use crate::admin::message_json::payload::check_numbers;
 
 /// The size limit of a request body, the same as for a request on the admin socket.
 pub const BODY_BYTES_MAX: usize = crate::admin::LINE_BYTES_MAX;
@@ -53,13 +52,7 @@ fn parse(bytes: &Bytes) -> Result<Value, Problem> {
     if text.starts_with(b"\xff\xfe") || text.starts_with(b"\xfe\xff") {
         return Err(problem("the body is UTF-16; JSON must be UTF-8".to_owned()));
     }
-    let body: Value = serde_json::from_slice(text).map_err(|cause| problem(format!("the body is not valid JSON: {cause}")))?;
-
-    // A message's payload must arrive unchanged, and only the text shows what parsing has rounded.
-    if body.get("json").is_some() {
-        check_numbers(&String::from_utf8_lossy(text)).map_err(|why| Problem::new(StatusCode::UNPROCESSABLE_ENTITY, why))?;
-    }
-    Ok(body)
+    serde_json::from_slice(text).map_err(|cause| problem(format!("the body is not valid JSON: {cause}")))
 }
 
 /// Reads and discards the rest of a body, up to a size limit and a timeout.

@@ -64,7 +64,7 @@ fn a_backend_reads_searches_and_retracts() {
 }
 
 #[test]
-fn a_posted_payload_comes_back_unchanged_or_is_refused() {
+fn a_posted_payload_comes_back_unchanged() {
     let api = Api::start();
     let (token, _) = post(&api);
     let send = |body: &str| api.ask(&format!("POST {MESSAGES}"), &[&token, JSON], body.as_bytes());
@@ -73,11 +73,6 @@ fn a_posted_payload_comes_back_unchanged_or_is_refused() {
     assert_eq!(send(&format!("{{{payload}}}")).status, 204);
     let listed = api.ask(&format!("GET {MESSAGES}"), &[&token], b"").body;
     assert!(listed.contains(payload), "{listed}");
-
-    let refused = send(r#"{"json": [18446744073709551617]}"#);
-    assert!(refused.status == 422 && refused.body.contains("18446744073709551617 is too precise"), "{refused:?}");
-    let said = CONCLAVE.run(&api.node.dir, &["room", "say", "garden", "x", "--payload", "1e-400"]).failure();
-    assert!(said.contains("too precise"), "{said}");
 }
 
 /// Overwrites the first byte of `text` in the node's archive.
