@@ -7,7 +7,7 @@ const PING_SECONDS = 20;
 /** A message without a confirmation shows as failed after this time. A slow network should not cause that. */
 const CONFIRMATION_SECONDS = 5;
 
-const UNCONFIRMED = "The server has not confirmed it. Send it again if this note stays once you are connected.";
+const UNCONFIRMED = "The server has not confirmed this message or your edit of it. Try again if this note stays once you are online.";
 
 /** The pauses before the attempts to join a newly bookmarked room. Together they outlast a failover of the room's shard. */
 const JOIN_PAUSES_SECONDS = [0, 1, 2, 4, 8, 16, 32];
