@@ -45,6 +45,9 @@ pub struct Query {
     pub retention: Retention,
     /// What the client requests.
     pub asked: ArchiveRequest,
+    /// The log index of the one message that the service requests by its id. That message may be feed-only: nobody can guess the
+    /// id, and a backend must be able to fetch what a truncated event omits.
+    pub fetched: Option<u64>,
 }
 
 /// The reply to a query: the matching messages followed by the IQ result, or a single error stanza.
@@ -77,7 +80,7 @@ impl ArchiveQuery for Query {
     }
 
     fn hides(&self, kept: &ArchivedMessage) -> bool {
-        feed_only::is_archived_despite_hint(&kept.message.content)
+        self.fetched != Some(kept.index) && feed_only::is_archived_despite_hint(&kept.message.content)
     }
 
     fn write(&self, kept: &ArchivedMessage, out: &mut String) {

@@ -1,7 +1,7 @@
 //! The messages that ask not to be stored (XEP-0334), but whose text the event `message.sent` needs.
 //!
-//! Their records have an archive id of their own. So no query finds or counts them, and they push no message out of a room's limit.
-//! A retraction and the end of the room wipe them like other messages.
+//! Their records have an archive id of their own. So no user's query finds or counts them, and they push no message out of a
+//! room's limit. A retraction and the end of the room wipe them like other messages.
 
 use conclave_xmpp::{Feature, Fragment, Head, Message, MessageKind, ns, stanza_text};
 

@@ -33,7 +33,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let Some(asked) = ArchiveRequest::parse(iq.stanza.kind, payload, |id| existing.has_sealed(id))? else {
         return Ok(iq.result(Some(&form())));
     };
-    Ok(read(iq, asked))
+    Ok(read(iq, asked, None))
 }
 
 /// Decides the service's [`archive::MessageSearch`]. A room without an archive answers with an empty page.
@@ -47,11 +47,12 @@ pub(super) fn decide_search(iq: &RoomIq) -> Result<Outcome, Refusal> {
     };
 
     selection.contains = iq.payload.attribute("contains").map(searchable);
-    Ok(read(iq, ArchiveRequest::Messages(selection)))
+    let fetched = selection.ids.first().and_then(|id| place_of(id));
+    Ok(read(iq, ArchiveRequest::Messages(selection), fetched))
 }
 
 /// Answers an authorized request, or has the home's node read the archive for it.
-fn read(iq: &RoomIq, asked: ArchiveRequest) -> Outcome {
+fn read(iq: &RoomIq, asked: ArchiveRequest, fetched: Option<u64>) -> Outcome {
     let RoomIq { room, existing, request, context, .. } = *iq;
     let jid = request.session.jid.to_bare();
     let is_admin = existing.authority(&jid, &context.service) >= Affiliation::Admin;
@@ -69,6 +70,7 @@ fn read(iq: &RoomIq, asked: ArchiveRequest) -> Outcome {
         is_non_anonymous: existing.config.non_anonymous,
         retention: retention::in_force(&existing.config, context),
         asked,
+        fetched,
     };
     if existing.archive.is_some() {
         return Outcome::Archive(Box::new(query));

@@ -111,6 +111,7 @@ fn a_query_reads_few_messages_if_they_are_long() {
             iq: Iq { head: Head::default(), kind: IqKind::Set, payloads: Vec::new() },
             asker: "ann".into(),
             sees_jids: false,
+            fetched: None,
             is_non_anonymous: false,
             retention: Retention::default(),
             asked: ArchiveRequest::Messages(Box::new(Selection { with: Jid::parse(with).ok(), max, ..Selection::default() })),

@@ -37,7 +37,9 @@ use std::time::{Duration, Instant};
 use conclave_archive::{ArchiveReader, Record};
 use conclave_cluster::Shard;
 use conclave_cluster::home::{ArchiveJob, ReadResult};
-use conclave_muc::archive::{Archived, Lookup, Query, Retention, Revision, answer, both_archives, look_up};
+use conclave_muc::archive::{
+    Archived, Lookup, MessageSource, Query, Retention, Revision, answer, both_archives, feed_only_archive, look_up,
+};
 use conclave_raft::fatal::{Cause, explained};
 use conclave_raft::{Pair, SyncTimer};
 use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
@@ -272,7 +274,14 @@ impl Archives {
 }
 
 pub(super) fn answer_from(reader: ArchiveReader, query: &Query) -> Result<Vec<Encoded>, Unreadable> {
-    answer(query, &Source { reader, owner: Room(&query.room), archive: query.archive })
+    let feed_only = Source { reader, owner: Room(&query.room), archive: feed_only_archive(query.archive) };
+    if let Some(index) = query.fetched
+        && feed_only.at(index)?.is_some()
+    {
+        return answer(query, &feed_only);
+    }
+
+    answer(query, &Source { archive: query.archive, ..feed_only })
 }
 
 /// A guard that aborts the process if the archive writer thread panics. Otherwise checkpoints would wait for it forever.

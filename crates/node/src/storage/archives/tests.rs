@@ -80,6 +80,7 @@ async fn reply(archives: &Archives, selection: Selection) -> Result<String, Stan
         asker: "a".into(),
         is_non_anonymous: false,
         sees_jids: false,
+        fetched: None,
         retention: Retention::default(),
         asked: ArchiveRequest::Messages(Box::new(Selection { max: 10, ..selection })),
     };
