@@ -7,7 +7,7 @@ use conclave_testkit::Execute;
 use serde_json::json;
 
 use super::{Api, JSON};
-use crate::common::CONCLAVE;
+use crate::common::{CONCLAVE, Reach, between};
 
 const MESSAGES: &str = "/v1/rooms/garden/messages";
 
@@ -61,6 +61,33 @@ fn a_backend_reads_searches_and_retracts() {
         assert!(said.status == status && said.body.contains(part), "{request}: {said:?}");
     }
     assert_eq!(get("")["messages"].as_array().unwrap().len(), 4, "three posts and one notice");
+}
+
+#[test]
+fn only_a_backend_that_knows_its_id_reads_a_message_that_asks_not_to_be_stored() {
+    let api = Api::start();
+    let token = api.token("filter", "archive");
+    CONCLAVE.at(&api.node.dir, &["user", "add", "ann"]).env("CONCLAVE_PASSWORD", "password").execute().success();
+    CONCLAVE.at(&api.node.dir, &["settings", "set", "events", "message.sent"]).execute().success();
+
+    let mut ann = api.node.bind("ann", "desk");
+    ann.create_room("garden", "Ann");
+    let to = "to='garden@conference.localhost'";
+    ann.ask(
+        &format!("<message type='groupchat' {to}><body>hush</body><no-store xmlns='urn:xmpp:hints'/></message>"),
+        "<stanza-id",
+    );
+    let id = between(&ann.until("</message>"), " id='", "'");
+
+    let get = |rest: &str| api.ask(&format!("GET {MESSAGES}{rest}"), &[&token], b"").json();
+    assert_eq!(get(&format!("/{id}"))["body"], "hush");
+    assert_eq!(get(""), json!({"messages": [], "next": null}));
+
+    let form = format!(
+        "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field>\
+         <field var='ids'><value>{id}</value></field></x>"
+    );
+    ann.ask(&format!("<iq type='set' id='q' {to}><query xmlns='urn:xmpp:mam:2'>{form}</query></iq>"), "<item-not-found");
 }
 
 #[test]
