@@ -182,6 +182,21 @@ function catchUpFromConfirmedMessage({ exports }) {
 }
 
 /**
+ * When a room's archive repeats the user's original message, Converse would put that text in the place of its correction.
+ * @param {Client} client
+ */
+function keepCorrections({ exports }) {
+  const { prototype } = exports.MUC;
+  const { getUpdatedMessageAttributes } = prototype;
+
+  prototype.getUpdatedMessageAttributes = async function (message, copy) {
+    const changes = await getUpdatedMessageAttributes.call(this, message, copy);
+    if (message.get("edited")) delete changes.body;
+    return changes;
+  };
+}
+
+/**
  * Converse rejoins its rooms after a resumption too. It would forget their occupants meanwhile, and so drop their OMEMO messages.
  * @param {Client} client
  */
@@ -420,6 +435,7 @@ const PATCHES = [
   markUnconfirmedMessages,
   confirmMessages,
   catchUpFromConfirmedMessage,
+  keepCorrections,
   keepOccupants,
   preferDecryptedCopies,
   subscribeToBookmarks,

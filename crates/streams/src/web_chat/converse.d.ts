@@ -83,6 +83,7 @@ type Session = Model<{
 interface Chat extends Model {
   messages: Collection<Message> & { fetched: Promise<void> };
   createMessageStanza(message: Message): Promise<unknown>;
+  getUpdatedMessageAttributes(message: Message, copy: object): Promise<{ body?: string }>;
   handleErrorMessageStanza(stanza: Element): Promise<void>;
   /** Whether a query to the archive may start or end at this message. */
   isChatMessage(message: Message): boolean;

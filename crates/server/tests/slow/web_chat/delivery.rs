@@ -87,3 +87,32 @@ fn an_acknowledgement_confirms_a_direct_message_unless_it_bounces() {
     tab.reload_after(|| ());
     tab.await_failed(&["bounced"]);
 }
+
+#[test]
+fn a_lost_correction_keeps_its_text_and_can_be_repeated() {
+    let team = Team::start();
+    let mut colleague = team.colleague();
+    let mut tab = team.tab();
+    tab.say("at noon");
+    assert_next(&mut colleague, "at noon");
+
+    // The reply follows the original in the archive, so it shows that the page has read both.
+    tab.lose_received();
+    colleague.say("hall", "so early?");
+    tab.lose_sent();
+    correct(&mut tab, "at dusk");
+    tab.lose_session(&team);
+    tab.read("so early?");
+    tab.await_failed(&["at dusk"]);
+
+    correct(&mut tab, "at nightfall");
+    assert_next(&mut colleague, "at nightfall");
+    tab.await_failed(&[]);
+}
+
+fn correct(tab: &mut Tab, text: &str) {
+    tab.page.eval("one('.chat-textarea').dispatchEvent(new KeyboardEvent('keydown', { key: 'ArrowUp' }))");
+    tab.page.until("one('.chat-textarea.correcting').value");
+    tab.page.eval("one('.chat-textarea').select()");
+    tab.say(text);
+}
