@@ -42,7 +42,8 @@ impl Play {
     }
 
     pub fn strike_any(&self) {
-        self.cluster.pick(&[Play::disturb_shard, Play::crash, Play::stop, Play::cut, Play::cut, Play::declare_dead])(self);
+        let faults = [Play::disturb_shard, Play::crash, Play::stop, Play::cut, Play::cut, Play::declare_dead];
+        self.cluster.pick(&faults)(self);
     }
 
     /// Nothing passes between a node and one other, or all others.
