@@ -151,7 +151,10 @@ fn envelope(d: &mut Dice, stanza: Encoded) -> Envelope {
         0 => d.pick([Content::Probe, Content::TeamProbe, Content::Blocked, Content::Withdrawn]),
         1 => Content::ItemProbe(d.text()),
         2 => Content::Event { node: d.text(), is_explicit: d.flag(), stanza },
-        _ => d.pick([Content::Stanza, Content::Presence, Content::Unavailable])(stanza),
+        _ => {
+            let variants = [Content::Stanza, Content::Presence, Content::Unavailable];
+            d.pick(variants)(stanza)
+        }
     };
     Envelope {
         number: d.number(),
@@ -173,14 +176,20 @@ fn step(d: &mut Dice, stanzas: &[Encoded; 3]) -> AccountStep {
         1 => AccountStep::State(d.session(), d.some(|d| d.pick([i8::MIN, 0, i8::MAX])), state(d).into()),
         2 => AccountStep::Value(d.serial(), Fragment::from_stored(&d.text())),
         3 => AccountStep::Trim(account, d.text(), d.number() as u32),
-        4 => d.pick([AccountStep::Sync, AccountStep::Erase])(account),
+        4 => {
+            let variants = [AccountStep::Sync, AccountStep::Erase];
+            d.pick(variants)(account)
+        }
         5 => AccountStep::Send(receivers, d.pick([Delivery::Session, Delivery::Account, Delivery::Reply]), stanza),
         6 => AccountStep::Send(receivers, d.pick([Delivery::Archived { to, is_copy: flag }, Delivery::Refusable(from)]), stanza),
         7 => AccountStep::Message(
             FiledMessage { account, from, to, stanza, salt, waits: flag, receivers, carbons, tracking: d.some(tracking) }.into(),
         ),
         11 => AccountStep::Pending(account, pending_change(d)),
-        8 => d.pick([AccountStep::Heard, AccountStep::Delivered])(shard, d.number()),
+        8 => {
+            let variants = [AccountStep::Heard, AccountStep::Delivered];
+            d.pick(variants)(shard, d.number())
+        }
         9 | 10 => AccountStep::Post(shard, envelope(d, stanza)),
         _ => AccountStep::Data(account, record(d)),
     }
