@@ -115,7 +115,9 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("its address");
         assert!(is_listened_at(address));
-        drop(listener);
+
+        // A drop would not do: the child of another test holds a copy of the descriptor between its fork and its exec.
+        rustix::net::shutdown(&listener, rustix::net::Shutdown::Both).expect("it listens");
         assert!(!is_listened_at(address));
     }
 
