@@ -98,7 +98,7 @@ pub enum Way {
     Far,
     /// There is no stream to this server until the gateway has something to write.
     Unopened,
-    /// There is no stream to the host. All users are behind it, so nobody sees a ghost meanwhile.
+    /// The gateway has no stream to the host server. All users connect through that server, so their seats can stay.
     Blocked,
     /// The component is not connected, and the gateway cannot call it.
     Detached {

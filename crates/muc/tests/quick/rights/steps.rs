@@ -1,4 +1,4 @@
-//! What can happen at the address of one room. Any step may come at any time, so many are refused.
+//! The random steps of the property. The generator ignores the room's state, so the room refuses some steps.
 
 use conclave_muc::{Affiliation, Role};
 use proptest::prelude::*;
