@@ -127,7 +127,13 @@ impl Hub {
         vital::spawn("the task that bounces stanzas", bounce::bounce(Arc::downgrade(&hub), bounces));
         vital::spawn(
             "the task that replicates the session journal",
-            replication::run(hub.journal.clone(), hub.sessions.clone(), hub.peers.clone(), hub.own.id),
+            replication::run(
+                hub.journal.clone(),
+                hub.sessions.clone(),
+                hub.peers.clone(),
+                hub.own.id,
+                hub.metrics.journal_batches.clone(),
+            ),
         );
         vital::spawn(
             "the task that checks sessions after an absence",

@@ -158,9 +158,9 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
     let task = ShardTask {
         driver,
         reading_values: Arc::default(),
+        proposals: Proposals::of(group.clone(), shared.metrics.raft_rounds.clone()),
         shared,
         shard,
-        proposals: Proposals::of(group.clone()),
         group,
         leadership: None,
         announced: 0,
@@ -445,6 +445,7 @@ impl ShardTask {
                     self.proposed_at.push_back(Instant::now());
                 }
                 ReplicaDriverOutput::Barrier(round) => {
+                    self.shared.metrics.barriers.inc();
                     let group = self.group.clone();
                     self.barrier = Some(Box::pin(async move { (round, group::barrier(group).await) }));
                 }

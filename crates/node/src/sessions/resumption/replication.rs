@@ -18,6 +18,7 @@ use super::{JournalWriter, Marks, wire};
 use crate::locks::Locked;
 use crate::sessions::session::table::SessionTable;
 use crate::tasks;
+use crate::telemetry::metrics::Counter;
 use crate::ticks;
 
 /// How many times this node asks a former standby to drop its outdated copy of the journal. Each try gets [`PATIENCE_MAX`]. If
@@ -25,10 +26,10 @@ use crate::ticks;
 const FORGET_TRIES: usize = 20;
 
 /// Replicates the journal until it is closed. `process` identifies this process, and is unique in the cluster.
-pub(crate) async fn run(journal: Arc<JournalWriter>, sessions: Arc<SessionTable>, peers: Peers, process: u64) {
+pub(crate) async fn run(journal: Arc<JournalWriter>, sessions: Arc<SessionTable>, peers: Peers, process: u64, sent: Counter) {
     let closed = journal.closed.clone();
     let replicator =
-        Replicator { journal, sessions, peers, process, driver: HolderDriver::default(), link: None, marks: Vec::new() };
+        Replicator { journal, sessions, peers, process, sent, driver: HolderDriver::default(), link: None, marks: Vec::new() };
     closed.run_until_cancelled(replicator.run()).await;
 }
 
@@ -37,6 +38,8 @@ struct Replicator {
     sessions: Arc<SessionTable>,
     peers: Peers,
     process: u64,
+    /// Counts the batches.
+    sent: Counter,
     driver: HolderDriver,
     link: Option<Link>,
     /// The marks of the batch that the standby has just confirmed.
@@ -99,6 +102,8 @@ impl Replicator {
         let (began, incarnation) = (ticks::elapsed(), peers.me.borrow().number);
         let told = wire::Told { process: self.process, incarnation, batch: encode(&batch) };
         let patience = self.driver.sending(&batch, told.batch.len(), began);
+        self.sent.inc();
+
         let (link, standby) = (self.link.take(), next.standby.node);
         let progress = link.as_ref().map(|link| link.progress.clone()).unwrap_or_default();
         let outcome = self.during(progress.timeout(patience, send(peers, link, standby, &progress, told))).await;

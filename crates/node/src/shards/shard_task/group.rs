@@ -13,6 +13,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Sleep, sleep_until};
 use tracing::debug;
 
+use crate::telemetry::metrics::Counter;
 use crate::ticks;
 
 /// The pause before a failed barrier is reported, so that the `ReplicaDriver` does not retry in a busy loop.
@@ -31,13 +32,14 @@ pub(super) struct Proposals {
     /// The batch that is being submitted and that the log has not accepted yet.
     submitting: Option<Submitting>,
     under_way: FuturesUnordered<Outcome>,
+    rounds: Counter,
 }
 
 type Submitting = Pin<Box<dyn Future<Output = (Leadership, Result<Proposed, GroupRefusal>)> + Send>>;
 type Outcome = Pin<Box<dyn Future<Output = (Leadership, Result<u64, NotCommitted>)> + Send>>;
 
 impl Proposals {
-    pub fn of(group: Group) -> Proposals {
+    pub fn of(group: Group, rounds: Counter) -> Proposals {
         let (batch_delay, alarm) = (BatchDelay::default(), Box::pin(sleep_until(ticks::at(0))));
         Proposals {
             group,
@@ -47,6 +49,7 @@ impl Proposals {
             alarm,
             submitting: None,
             under_way: FuturesUnordered::new(),
+            rounds,
         }
     }
 
@@ -101,6 +104,8 @@ impl Proposals {
         self.released -= count;
         let mut earlier: Vec<Bytes> = self.waiting.drain(..count).map(|(_, entry)| entry).collect();
         let last = earlier.pop()?;
+
+        self.rounds.inc();
         Some(Box::pin(async move { (leadership, group.submit_batch(leadership, earlier, last).await) }))
     }
 }

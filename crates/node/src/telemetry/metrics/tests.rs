@@ -54,6 +54,12 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_deliveries counter
         # HELP conclave_commits Entries that this node proposed and that were committed.
         # TYPE conclave_commits counter
+        # HELP conclave_raft_rounds Batches of entries that the homes on this node submitted to Raft.
+        # TYPE conclave_raft_rounds counter
+        # HELP conclave_barriers Read barriers that the homes on this node began, to prove that they still lead.
+        # TYPE conclave_barriers counter
+        # HELP conclave_journal_batches Batches of the session journal sent to a standby.
+        # TYPE conclave_journal_batches counter
         # HELP conclave_login_failures Logins with a wrong password or an unknown account.
         # TYPE conclave_login_failures counter
         # HELP conclave_remote_gap_notices Seats in remote rooms that local sessions lost because of a possible gap (status 333).

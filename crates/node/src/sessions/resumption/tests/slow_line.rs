@@ -136,7 +136,7 @@ async fn a_long_session_is_mirrored_fetched_and_migrated_over_a_narrow_line() {
     };
     let (Bench { journal, table, handle, .. }, alarms) = (bench, Alarms::default());
     tokio::spawn(standby::watch_alarm(journal.clone(), alarms.clone()));
-    tokio::spawn(replication::run(journal.clone(), Arc::new(table), peers.clone(), 1));
+    tokio::spawn(replication::run(journal.clone(), Arc::new(table), peers.clone(), 1, Default::default()));
     let mirrored = async {
         for is_raised in [true, false] {
             while alarms.is_raised(Alarm::NoStandby) != is_raised {
