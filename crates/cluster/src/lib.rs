@@ -16,6 +16,7 @@
 
 #![warn(missing_docs)]
 
+pub mod beat;
 pub mod clocks;
 pub mod copy_pace;
 pub mod delivery;
