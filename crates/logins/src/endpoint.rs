@@ -48,6 +48,12 @@ pub struct HttpResponse {
     pub retry_after: Option<Duration>,
 }
 
+pub struct NoResponse {
+    pub cause: String,
+    /// Whether the server accepted the connection, and then broke it.
+    pub is_cut_off: bool,
+}
+
 impl Endpoint {
     /// Checks the settings, and connects nowhere.
     pub fn new(settings: &EndpointSettings) -> Result<Endpoint, String> {
@@ -73,11 +79,11 @@ impl Endpoint {
     pub async fn get(&self, query: &[(&str, String)], token: &str) -> Result<HttpResponse, String> {
         let mut url = self.url.clone();
         url.query_pairs_mut().extend_pairs(query);
-        self.send(|| self.client.get(url.clone()).bearer_auth(token)).await
+        self.send(|| self.client.get(url.clone()).bearer_auth(token)).await.map_err(|failure| failure.cause)
     }
 
     /// The server may get the request twice.
-    pub async fn post_json(&self, headers: &[(&str, String)], body: &str) -> Result<HttpResponse, String> {
+    pub async fn post_json(&self, headers: &[(&str, String)], body: &str) -> Result<HttpResponse, NoResponse> {
         let request = || {
             let request = self.client.post(self.url.clone()).header("content-type", "application/json").body(body.to_owned());
             headers.iter().fold(request, |request, (name, value)| request.header(*name, value.as_str()))
@@ -85,7 +91,7 @@ impl Endpoint {
         self.send(request).await
     }
 
-    async fn send(&self, request: impl Fn() -> RequestBuilder) -> Result<HttpResponse, String> {
+    async fn send(&self, request: impl Fn() -> RequestBuilder) -> Result<HttpResponse, NoResponse> {
         let exchange = async {
             let response = match request().send().await {
                 // The server may have closed an idle connection just as the request left.
@@ -98,8 +104,11 @@ impl Endpoint {
         };
 
         match tokio::time::timeout(self.timeout, exchange).await {
-            Ok(outcome) => outcome.map_err(|error| http::explain(&self.shown, &error.without_url(), self.ca_key)),
-            Err(_) => Err(format!("{self}: timed out after {:?}", self.timeout)),
+            Ok(outcome) => outcome.map_err(|error| NoResponse {
+                is_cut_off: !error.is_connect(),
+                cause: http::explain(&self.shown, &error.without_url(), self.ca_key),
+            }),
+            Err(_) => Err(NoResponse { cause: format!("{self}: timed out after {:?}", self.timeout), is_cut_off: false }),
         }
     }
 }

@@ -27,7 +27,7 @@ mod tests;
 use conclave_config::Settings;
 
 pub use claims::Bearer;
-pub use endpoint::{Endpoint, EndpointSettings, HttpResponse};
+pub use endpoint::{Endpoint, EndpointSettings, HttpResponse, NoResponse};
 pub use issuer::{Issuer, is_jwt};
 pub use ldap::Directory;
 pub use setup::{LiveFile, authorities};

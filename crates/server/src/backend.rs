@@ -74,7 +74,7 @@ impl Backend {
         let headers = self.secrets.read().await?.headers(&seed::fresh(), &body);
         let endpoint = &self.endpoint;
 
-        match endpoint.post_json(&headers, &body).await?.status {
+        match endpoint.post_json(&headers, &body).await.map_err(|failure| failure.cause)?.status {
             200..=299 => Ok(format!("{endpoint} accepts a signed request")),
             status => Err(format!(
                 "{endpoint} answers with the status {status}; check the path, the secret, and that it ignores unknown types"
@@ -115,7 +115,7 @@ impl Backend {
         };
         let response = match outcome {
             Ok(Ok(response)) => response,
-            Ok(Err(cause)) if Instant::now() < deadline => return Err(failed(QuestionEnd::Unreachable, cause)),
+            Ok(Err(failure)) if Instant::now() < deadline => return Err(failed(QuestionEnd::Unreachable, failure.cause)),
             _ => return Err(failed(QuestionEnd::Timeout, format!("{endpoint} does not answer in time"))),
         };
 

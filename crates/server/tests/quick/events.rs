@@ -125,6 +125,24 @@ fn an_event_that_is_too_large_arrives_without_its_large_fields() {
 }
 
 #[test]
+fn a_receiver_that_keeps_closing_the_connection_gets_the_event_truncated() {
+    let mocks = Mocks::start();
+    let mut feed = [event(1)];
+    feed[0]["data"]["xml"] = "x".repeat(5000).into();
+    let _forwarder = mocks.forward(&[]);
+
+    for _attempt in 0..3 {
+        mocks.serve(&feed);
+        for _connection in 0..2 {
+            let post = mocks.receiver.receive();
+            post.stream.shutdown(std::net::Shutdown::Both).unwrap();
+        }
+    }
+
+    assert_eq!(mocks.answer(204)[0]["omitted"], json!(["xml"]));
+}
+
+#[test]
 fn an_event_is_set_aside_only_with_a_record() {
     let mocks = Mocks::start();
     assert!(mocks.forwarder().arg("--set-aside=m").execute().failure().contains("the id of an event"));

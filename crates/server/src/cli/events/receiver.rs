@@ -21,10 +21,16 @@ const RESPONSE_BYTES_MAX: usize = 4096;
 /// that Express accepts by default.
 const FIELD_BYTES_MAX: usize = 4096;
 
+/// Some servers close the connection on a large request, and their 413 never arrives. After this many such attempts in a row, a
+/// single event counts as too large. One or two may be a restart.
+const CUT_OFFS_MAX: u32 = 3;
+
 pub(super) struct Receiver {
     pub endpoint: Endpoint,
     pub page_size: PageSize,
     secrets: LiveFile<Secrets>,
+    /// How many posts in a row the receiver has cut off.
+    cut_offs: u32,
 }
 
 pub(super) enum Delivery {
@@ -57,7 +63,7 @@ impl Receiver {
             body_bytes_max: RESPONSE_BYTES_MAX,
         })?;
         let secrets = LiveFile::open("--secret-file", &args.secret_file, Secrets::read)?;
-        Ok(Receiver { endpoint, page_size: PageSize::new(), secrets })
+        Ok(Receiver { endpoint, page_size: PageSize::new(), secrets, cut_offs: 0 })
     }
 
     /// `cursor` is the place before the events.
@@ -82,7 +88,7 @@ impl Receiver {
     async fn deliver_one(&mut self, event: &Value, cursor: &str) -> Result<Delivery, Failure> {
         let smaller = match self.post(std::slice::from_ref(event)).await {
             Ok(()) => return Ok(Delivery::Whole),
-            Err(failure) if failure.is_too_large => truncated(event).ok_or(failure)?,
+            Err(failure) if failure.is_too_large || self.cut_offs >= CUT_OFFS_MAX => truncated(event).ok_or(failure)?,
             Err(failure) => return Err(failure),
         };
 
@@ -100,7 +106,10 @@ impl Receiver {
         let outcome = self.endpoint.post_json(&headers, &body).await;
         self.page_size.adapt(events.len(), outcome.as_ref().ok().map(|response| response.status));
 
-        let response = outcome?;
+        let is_cut_off = outcome.as_ref().is_err_and(|failure| failure.is_cut_off);
+        self.cut_offs = if is_cut_off { self.cut_offs.saturating_add(1) } else { 0 };
+
+        let response = outcome.map_err(|failure| failure.cause)?;
         match response.status {
             200..=299 => Ok(()),
             status => Err(Failure {
