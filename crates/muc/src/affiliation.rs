@@ -65,12 +65,14 @@ pub struct Affiliate {
     pub until: Option<Expiry>,
     /// The mark of a membership that a group has granted, and may take back. Since feature level 19.
     pub is_of_team: bool,
+    /// The mark of a membership that ends with that of the account's domain. Since feature level 20.
+    pub is_of_domain: bool,
 }
 
 impl Affiliate {
     /// A record that has nothing but the affiliation.
     pub fn plain(affiliation: Affiliation) -> Affiliate {
-        Affiliate { affiliation, nick: None, reason: None, until: None, is_of_team: false }
+        Affiliate { affiliation, nick: None, reason: None, until: None, is_of_team: false, is_of_domain: false }
     }
 
     /// For a loaded record. Nearly all are of members without a nick or a reason, and those share one allocation.

@@ -119,6 +119,8 @@ pub enum Change {
         nick: Nick,
         /// The account's affiliation after the registration.
         affiliation: Affiliation,
+        /// Whether the account is a member only through its domain. Since feature level 20.
+        is_of_domain: bool,
     },
     /// §7.10: an admin or owner gives up its reserved nick. A member's unregistration is logged as [`Change::Moderate`] instead,
     /// because the member also loses its affiliation.

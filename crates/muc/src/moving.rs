@@ -123,8 +123,8 @@ impl Room {
     /// The room without its archive, if it exists. The result does not depend on the settings of the service.
     pub fn head(&self) -> Option<RoomHead> {
         let existing = self.existing.as_deref()?;
-        // After an import, no group could take its memberships back.
-        let own = existing.affiliates.iter().filter(|(_, affiliate)| !affiliate.is_of_team);
+        // After an import, no group or domain could take its memberships back.
+        let own = existing.affiliates.iter().filter(|(_, affiliate)| !affiliate.is_of_team && !affiliate.is_of_domain);
         Some(RoomHead {
             jid: self.jid().clone(),
             form: form::without_labels(existing.config.form(&Service::default())),

@@ -284,7 +284,9 @@ impl Room {
             Change::Moderate(moderation) => audit::apply(self, moderation, entry),
             Change::Reaffirm(_) => Vec::new(),
             Change::Unmute(unmute) => timed::apply(self, unmute),
-            Change::Register { jid, nick, affiliation } => register::apply(self, jid, nick, *affiliation),
+            Change::Register { jid, nick, affiliation, is_of_domain } => {
+                register::apply(self, jid, nick, *affiliation, *is_of_domain)
+            }
             Change::Unregister { jid } => register::apply_removal(self, jid),
             Change::Create(whole) => create::apply_whole(self, whole, entry),
             Change::Configure(configuration) => return configure::apply(self, configuration, entry),

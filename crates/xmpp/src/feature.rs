@@ -234,6 +234,8 @@ features! {
     AssignedVisitors = 20,
     /// Messages that are stored for the feed alone.
     FeedOnlyMessages = 20,
+    /// Registrations that end with the membership of their domain.
+    DomainMembers = 20,
 }
 
 impl Feature {

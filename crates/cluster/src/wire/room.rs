@@ -236,6 +236,7 @@ fn wire_affiliate(jid: &BareJid, affiliate: &Affiliate) -> proto::Affiliate {
         reason: affiliate.reason.clone(),
         until: affiliate.until.map(wire_end),
         is_of_team: affiliate.is_of_team,
+        is_of_domain: affiliate.is_of_domain,
     }
 }
 
@@ -258,7 +259,14 @@ fn read_affiliate(affiliate: proto::Affiliate) -> Decoded<(BareJid, Affiliate)> 
     };
     let nick = affiliate.nick.as_deref().map(Nick::from_stored);
     let until = affiliate.until.map(read_end);
-    let record = Affiliate { affiliation, nick, reason: affiliate.reason, until, is_of_team: affiliate.is_of_team };
+    let record = Affiliate {
+        affiliation,
+        nick,
+        reason: affiliate.reason,
+        until,
+        is_of_team: affiliate.is_of_team,
+        is_of_domain: affiliate.is_of_domain,
+    };
     Ok((BareJid::from_stored(&affiliate.jid), record))
 }
 

@@ -51,6 +51,7 @@ fn entries_survive_their_encoding() {
         .chain(crate::samples::changes_of_level_13())
         .chain(crate::samples::account_mutes())
         .chain(crate::samples::assigned_joins())
+        .chain([crate::samples::registration_through_domain()])
     {
         for origin in [None, Some(origin(None)), Some(origin(Some("id")))] {
             let entry = entry(ShardChange::Room { room: bare("r@c"), origin, change: change.clone() });

@@ -9,7 +9,7 @@ use crate::change::{Actor, Change, Item, Moderation};
 use crate::config::RoomConfig;
 use crate::effect::{Audience, Effect, Shown, What};
 use crate::features::admin::{self, Asker};
-use crate::features::{guard, leave, nickname, presence, role_change, timed};
+use crate::features::{domain_members, guard, leave, nickname, presence, role_change, timed};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::Service;
@@ -60,6 +60,7 @@ pub(crate) fn is_no_news(existing: &Existing, item: &Item) -> bool {
         reason: reason.clone(),
         until: *until,
         is_of_team: *is_of_team,
+        is_of_domain: false,
     };
     let is_stored = existing.affiliates.get(jid).map_or(*affiliation == Affiliation::None, |before| **before == after);
     let has_role = |(nick, role): &(Nick, Role)| existing.occupants.get(nick).is_some_and(|occupant| occupant.role == *role);
@@ -90,6 +91,7 @@ pub(crate) fn with_consequences(
     let bearer = nick.as_ref().and_then(|nick| nickname::other_bearer(existing, &jid, nick));
     let evicted = bearer.map(|bearer| bearer.nick.clone());
     let mut after = existing.clone();
+    domain_members::revoke(&mut after, &jid, affiliation);
     after.set_affiliate(&jid, Affiliate { nick: nick.clone(), ..Affiliate::plain(affiliation) });
     let role = |occupant: Arc<Occupant>| {
         let (old, new) = (existing.affiliation(&occupant.jid), after.affiliation(&occupant.jid));
@@ -98,7 +100,7 @@ pub(crate) fn with_consequences(
         let role = if service.is_run_by(&occupant.jid) { role.max(occupant.role) } else { role };
         (occupant.nick.clone(), role)
     };
-    let roles = existing.governed_by(&jid).into_iter().map(role).collect();
+    let roles = after.governed_by(&jid).into_iter().map(role).collect();
 
     // Clients resubmit whole member lists. That must not turn a group's membership into the account's own.
     let is_of_team = affiliation == Affiliation::Member && existing.is_team_member(&jid);
@@ -225,11 +227,23 @@ pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor:
     let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until, is_of_team } = item else { return Vec::new() };
     let mut effects = evicted.as_ref().map(|nick| evict(room, existing, nick)).unwrap_or_default();
     let former = existing.affiliates.get(jid).cloned();
+    let revoked = domain_members::revoke(existing, jid, *affiliation);
     let (nick, reason, until) = (nick.clone(), reason.clone(), *until);
     existing.set_affiliate(
         jid,
-        Affiliate { affiliation: *affiliation, nick, reason: reason.clone(), until, is_of_team: *is_of_team },
+        Affiliate {
+            affiliation: *affiliation,
+            nick,
+            reason: reason.clone(),
+            until,
+            is_of_team: *is_of_team,
+            is_of_domain: false,
+        },
     );
+
+    for revoked in revoked {
+        effects.extend(show_absent(room, existing, &revoked.account, Some(&revoked.former)));
+    }
     if roles.is_empty() {
         effects.push(notice(room, existing, jid, *affiliation, reason.clone()));
         effects.extend(show_absent(room, existing, jid, former.as_deref()));

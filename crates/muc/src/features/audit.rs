@@ -138,7 +138,14 @@ fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Granted) -
         }
         Item::Affiliation { jid, affiliation, nick, reason, until, is_of_team, .. } => {
             let (affiliation, nick, reason, until) = (*affiliation, nick.clone(), reason.clone(), *until);
-            let after = Affiliate { affiliation, nick: nick.clone(), reason: reason.clone(), until, is_of_team: *is_of_team };
+            let after = Affiliate {
+                affiliation,
+                nick: nick.clone(),
+                reason: reason.clone(),
+                until,
+                is_of_team: *is_of_team,
+                is_of_domain: false,
+            };
             let is_new = match existing.affiliates.get(jid) {
                 Some(before) => **before != after,
                 None => affiliation != Affiliation::None,

@@ -82,6 +82,7 @@ mod deleted_account;
 pub(crate) mod destroy;
 pub(crate) mod detached_sessions;
 pub(crate) mod disco;
+mod domain_members;
 pub(crate) mod guard;
 pub(crate) mod guests;
 pub(crate) mod hat_commands;

@@ -6,7 +6,7 @@ use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Change, Moderation};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{Effect, Shown};
-use crate::features::{admin, affiliation_change, nickname, presence};
+use crate::features::{admin, affiliation_change, domain_members, nickname, presence};
 use crate::refusal::Refusal;
 use crate::request::RoomIq;
 use crate::room::{Existing, Outcome, Room};
@@ -53,7 +53,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         admin::check_places(existing, 1)?;
     }
     let affiliation = existing.affiliation(&jid);
-    Ok(Outcome::Log(Change::Register { jid, nick, affiliation }))
+    let is_of_domain = domain_members::is_marked(existing, &jid, &iq.context.service);
+    Ok(Outcome::Log(Change::Register { jid, nick, affiliation, is_of_domain }))
 }
 
 /// The change that unregisters an account. A member loses its affiliation. Admins and owners keep theirs, and only give up the
@@ -103,13 +104,14 @@ fn check_available(existing: &Existing, jid: &BareJid, nick: &Nick) -> Result<()
     Ok(())
 }
 
-pub(crate) fn apply(room: &mut Room, jid: &BareJid, nick: &Nick, affiliation: Affiliation) -> Vec<Effect> {
+pub(crate) fn apply(room: &mut Room, jid: &BareJid, nick: &Nick, affiliation: Affiliation, is_of_domain: bool) -> Vec<Effect> {
     let address = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     let former = existing.affiliates.get(jid).cloned();
     let reason = former.as_ref().and_then(|affiliate| affiliate.reason.clone());
     let is_of_team = existing.is_team_member(jid);
-    existing.set_affiliate(jid, Affiliate { affiliation, nick: Some(nick.clone()), reason, until: None, is_of_team });
+    existing
+        .set_affiliate(jid, Affiliate { affiliation, nick: Some(nick.clone()), reason, until: None, is_of_team, is_of_domain });
     let occupants = existing.governed_by(jid);
     if occupants.is_empty() {
         return affiliation_change::show_absent(&address, existing, jid, former.as_deref());

@@ -8,7 +8,7 @@ use conclave_xmpp::{BareJid, Condition, Timestamp};
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Item, Moderation};
 use crate::config::RoomConfig;
-use crate::features::{admin, affiliation_change};
+use crate::features::{admin, affiliation_change, nickname};
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, Service};
@@ -83,7 +83,8 @@ impl Room {
 
         for &account in accounts {
             let is_due = teams.name_for(account).is_some() && !is_domain_banned(&existing, account);
-            let is_marked = spellings::record(&existing.affiliates, account).map(|record| record.is_of_team);
+            let record = spellings::record(&existing.affiliates, account).filter(|record| !record.is_of_domain);
+            let is_marked = record.map(|record| record.is_of_team);
 
             match (is_due, is_marked) {
                 (true, None) if admin::check_places(&existing, 1).is_err() => update.unfit += 1,
@@ -159,7 +160,10 @@ fn is_domain_banned(existing: &Existing, account: &BareJid) -> bool {
 /// The item that grants a marked membership, or takes it back.
 fn membership(existing: &Existing, account: &BareJid, is_granted: bool, service: &Service) -> Item {
     let affiliation = if is_granted { Affiliation::Member } else { Affiliation::None };
-    let mut item = affiliation_change::with_consequences(existing, service, existing.as_listed(account), affiliation, None, None);
+    let listed = existing.as_listed(account);
+    let nick = nickname::own_reserved(existing, &listed).filter(|_| is_granted).cloned();
+
+    let mut item = affiliation_change::with_consequences(existing, service, listed, affiliation, nick, None);
     if let Item::Affiliation { is_of_team, .. } = &mut item {
         *is_of_team = is_granted;
     }

@@ -155,7 +155,12 @@ fn each_value_passes_at_its_limit_and_is_refused_above_it_by_name() {
 #[test]
 fn longer_values_that_a_room_already_has_stay_usable() {
     let (mut stage, long, nick) = (with_ann(), text(5000), text(300));
-    stage.happen(Change::Register { jid: bare("bob@h"), nick: Nick::parse(&nick).unwrap(), affiliation: Affiliation::Member });
+    stage.happen(Change::Register {
+        jid: bare("bob@h"),
+        nick: Nick::parse(&nick).unwrap(),
+        affiliation: Affiliation::Member,
+        is_of_domain: false,
+    });
     say(&mut stage, "<subject>short</subject>");
     let mut state = stage.room.state().unwrap();
     state.subject.as_mut().unwrap().text = long.as_str().into();

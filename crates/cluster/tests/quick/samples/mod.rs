@@ -196,7 +196,7 @@ pub fn changes() -> Vec<Change> {
             is_noted: false,
         }),
         Change::Moderate(moderation.clone()),
-        Change::Register { jid: bare("a@h"), nick: nick("A"), affiliation: Affiliation::Member },
+        Change::Register { jid: bare("a@h"), nick: nick("A"), affiliation: Affiliation::Member, is_of_domain: false },
         Change::Unregister { jid: bare("a@h") },
         configure(config(), vec![nick("A"), nick("B")]),
         allow(AllowPm::Anyone),
@@ -388,4 +388,9 @@ pub fn assigned_joins() -> [Change; 2] {
     };
     [true, false]
         .map(|has_voice| Change::Join(Join { assigned_voice: Some(has_voice), is_assigned_visitor: !has_voice, ..join.clone() }))
+}
+
+/// No home decides it below feature level 20.
+pub fn registration_through_domain() -> Change {
+    Change::Register { jid: bare("a@h"), nick: nick("A"), affiliation: Affiliation::Member, is_of_domain: true }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use conclave_muc::consent::{Guard, Question, Verdict};
 use conclave_muc::service_request::{RoomOptions, ServiceRequest};
-use conclave_muc::{Change, ClockTime, Context, Outcome, RequestBody, Role, RoomRequest, RoomTeams};
+use conclave_muc::{Affiliation, Change, ClockTime, Context, Outcome, RequestBody, Role, RoomRequest, RoomTeams};
 use conclave_xmpp::{Attachment, BareJid, Session, Stanza, Timestamp};
 
 use super::steps::{Action, Answer, RoomOption, Step, USERS, User};
@@ -120,10 +120,9 @@ impl Product {
             Step::DestroyRoom => self.serve(ServiceRequest::Destroy { end: Default::default(), idle_days: None }),
             Step::Configure(option) => self.serve(ServiceRequest::Configure(form(option))),
             Step::Post => self.serve(ServiceRequest::Say { body: "news".into(), id: None, nick: None }),
-            Step::Affiliate(user, affiliation) => {
-                let affiliation = affiliation.as_str().into();
-                self.serve(ServiceRequest::Affiliate { jid: user.jid(), affiliation, reason: None, seconds: None, nick: None });
-            }
+            Step::Affiliate(user, affiliation) => self.affiliate(user.jid(), affiliation),
+            Step::AffiliateDomain(affiliation) => self.affiliate(BareJid::from_stored(User::Ann.jid().domain()), affiliation),
+            Step::Register(user) => self.register(user),
             Step::GiveRole(user, role) => {
                 let role = role.as_str().into();
                 self.serve(ServiceRequest::GiveRole { nick: user.nick().into(), role, reason: None, seconds: None });
@@ -190,6 +189,20 @@ impl Product {
         while let Some(change) = next(&self.stage) {
             self.stage.happen(change);
         }
+    }
+
+    fn affiliate(&mut self, jid: BareJid, affiliation: Affiliation) {
+        let affiliation = affiliation.as_str().into();
+        self.serve(ServiceRequest::Affiliate { jid, affiliation, reason: None, seconds: None, nick: None });
+    }
+
+    fn register(&mut self, user: User) {
+        let stanza = parse(&format!(
+            "<iq id='r' type='set' to='r@c'><query xmlns='jabber:iq:register'><x xmlns='jabber:x:data' type='submit'>\
+             <field var='muc#register_roomnick'><value>{}</value></field></x></query></iq>",
+            user.nick()
+        ));
+        self.send(user, &stanza.into(), Some(Verdict::allow(None, None).unwrap()));
     }
 
     fn create_room(&mut self, options: RoomOptions) {

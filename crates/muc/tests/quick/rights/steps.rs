@@ -13,7 +13,7 @@ pub enum User {
 
 pub const USERS: [User; 3] = [User::Ann, User::Bob, User::Guest];
 
-/// The service takes all steps but `Send` and `Answer`.
+/// The service takes all steps but `Send`, `Answer` and `Register`.
 #[derive(Clone, Copy, Debug)]
 pub enum Step {
     /// A user who waits for a verdict sends nothing.
@@ -26,6 +26,10 @@ pub enum Step {
     Configure(RoomOption),
     Post,
     Affiliate(User, Affiliation),
+    /// All users have the same domain.
+    AffiliateDomain(Affiliation),
+    /// Registering a nick gives no right, so the model ignores it.
+    Register(User),
     GiveRole(User, Role),
     Mute(User),
     ExpireMutes,
@@ -62,13 +66,14 @@ pub enum RoomOption {
     Guests(Option<Role>),
 }
 
-/// Each sequence favours voice, groups or neither. An even mix would seldom get deep into one of them.
+/// Each sequence favours voice, groups, the domain or nothing. An even mix would seldom get deep into one of them.
 pub fn sequence() -> impl Strategy<Value = Vec<Step>> {
     let live = vec![Step::GuardJoins(true), Step::CreateRoom, Step::Configure(RoomOption::Guests(Some(Role::Participant)))];
     let team = vec![Step::AddToGroup(User::Ann), Step::CreateGroup];
 
     prop_oneof![
         after(live, prop_oneof![8 => of_voice(), 1 => of_room()]),
+        after(team.clone(), prop_oneof![2 => of_voice(), 1 => of_groups(), 1 => of_room(), 4 => of_domain()]),
         after(team, prop_oneof![1 => of_voice(), 4 => of_groups(), 2 => of_room()]),
         after(Vec::new(), prop_oneof![2 => of_voice(), 1 => of_groups(), 3 => of_room()]),
     ]
@@ -120,6 +125,12 @@ fn of_groups() -> impl Strategy<Value = Step> {
         1 => account().prop_map(Step::AddToGroup),
         1 => account().prop_map(Step::RemoveFromGroup),
     ]
+}
+
+fn of_domain() -> impl Strategy<Value = Step> {
+    let affiliation = select(&[Affiliation::Member, Affiliation::Member, Affiliation::None, Affiliation::Outcast]);
+
+    prop_oneof![affiliation.prop_map(Step::AffiliateDomain), select(&USERS).prop_map(Step::Register)]
 }
 
 fn of_room() -> impl Strategy<Value = Step> {

@@ -1,5 +1,6 @@
 //! The model of a room that exists.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_muc::{Affiliation, Role};
@@ -13,6 +14,7 @@ pub(super) struct Room {
     options: Options,
     is_attached: bool,
     own_affiliations: BTreeMap<User, Affiliation>,
+    domain_affiliation: Option<Affiliation>,
     members_by_group: BTreeSet<User>,
     seats: BTreeMap<User, Seat>,
     /// Each muted user, and whether the end of the mute owes it voice.
@@ -69,8 +71,13 @@ impl Room {
     }
 
     pub fn affiliation(&self, user: User) -> Affiliation {
-        let by_group = if self.members_by_group.contains(&user) { Affiliation::Member } else { Affiliation::None };
-        self.own_affiliations.get(&user).copied().unwrap_or(by_group)
+        let by_domain = self.domain_affiliation.filter(|domain| user != User::Guest || *domain == Affiliation::Outcast);
+        self.listed_affiliation(user).or(by_domain).unwrap_or(Affiliation::None)
+    }
+
+    fn listed_affiliation(&self, user: User) -> Option<Affiliation> {
+        let by_group = self.members_by_group.contains(&user).then_some(Affiliation::Member);
+        self.own_affiliations.get(&user).copied().or(by_group)
     }
 
     pub fn role(&self, user: User) -> Role {
@@ -135,6 +142,7 @@ impl Room {
             Step::Post => self.messages += 1,
             Step::Configure(option) => self.configure(option),
             Step::Affiliate(user, affiliation) => self.affiliate(user, affiliation),
+            Step::AffiliateDomain(affiliation) => self.affiliate_domain(affiliation),
             Step::GiveRole(user, Role::None) => self.set_role(user, Role::None),
             Step::GiveRole(user, role) if !self.is_admin(user) && ![Role::None, role].contains(&self.role(user)) => {
                 self.mutes.remove(&user);
@@ -147,7 +155,7 @@ impl Room {
                 self.seats.remove(&user);
                 self.mutes.remove(&user);
             }
-            Step::CreateGroup if self.messages > 0 || !self.own_affiliations.is_empty() => {}
+            Step::CreateGroup if self.messages > 0 || !self.own_affiliations.is_empty() || self.domain_affiliation.is_some() => {}
             Step::CreateGroup | Step::AttachGroup => self.is_attached = self.options.suit_a_group(),
             Step::DeleteGroup => self.is_attached = false,
             _ => {}
@@ -156,7 +164,8 @@ impl Room {
 
     /// Updates the group's memberships, and removes all who may no longer be in the room.
     pub fn follow(&mut self, group: &BTreeSet<User>) {
-        let members = group.iter().filter(|user| self.is_attached && !self.own_affiliations.contains_key(user));
+        let grants = self.is_attached && self.domain_affiliation != Some(Affiliation::Outcast);
+        let members = group.iter().filter(|user| grants && !self.own_affiliations.contains_key(user));
         self.members_by_group = members.copied().collect();
 
         for user in USERS {
@@ -196,7 +205,7 @@ impl Room {
         let old = self.affiliation(user);
         let is_last_owner = USERS.into_iter().filter(|other| self.affiliation(*other) == Affiliation::Owner).eq([user]);
         let undoes_group = new == Affiliation::None && self.members_by_group.contains(&user);
-        if new == old || is_last_owner || undoes_group {
+        if Some(new) == self.listed_affiliation(user) || is_last_owner || undoes_group {
             return;
         }
 
@@ -204,7 +213,24 @@ impl Room {
             Affiliation::None => self.own_affiliations.remove(&user),
             _ => self.own_affiliations.insert(user, new),
         };
-        if new > old { self.raise(user) } else { self.lower(user) }
+        self.follow_affiliation(user, old);
+    }
+
+    fn affiliate_domain(&mut self, new: Affiliation) {
+        let old = USERS.map(|user| self.affiliation(user));
+        self.domain_affiliation = Some(new).filter(|new| *new != Affiliation::None);
+
+        for (user, old) in USERS.into_iter().zip(old) {
+            self.follow_affiliation(user, old);
+        }
+    }
+
+    fn follow_affiliation(&mut self, user: User, old: Affiliation) {
+        match self.affiliation(user).cmp(&old) {
+            Ordering::Greater => self.raise(user),
+            Ordering::Equal => {}
+            Ordering::Less => self.lower(user),
+        }
     }
 
     fn mute(&mut self, user: User) {
