@@ -86,6 +86,14 @@ pub struct NetSettings {
     pub said_max: usize,
 }
 
+/// What the replicas have sent to other nodes so far.
+#[derive(Default)]
+pub struct Sent {
+    pub barriers: u64,
+    pub frames: u64,
+    pub positions: u64,
+}
+
 /// The network and the agenda.
 pub struct SimulatedNet {
     /// Milliseconds since the beginning.
@@ -99,6 +107,7 @@ pub struct SimulatedNet {
     next_link: u64,
     /// Pairs of nodes. Nothing passes from the first node to the second.
     cuts: BTreeSet<(u32, u32)>,
+    pub sent: Sent,
 }
 
 /// A cut stream is given up after this time, or up to twice as late, in milliseconds.
@@ -115,6 +124,7 @@ impl SimulatedNet {
             links: BTreeMap::new(),
             next_link: 1,
             cuts: BTreeSet::new(),
+            sent: Sent::default(),
         }
     }
 
@@ -174,7 +184,13 @@ impl SimulatedNet {
         if !link.edge_open || link.said.len() >= self.settings.said_max {
             return false;
         }
+
         let node = link.edge.node;
+        if node != link.replica {
+            self.sent.frames += u64::from(matches!(said, ToEdge::Frame { .. }));
+            self.sent.positions += u64::from(matches!(said, ToEdge::Position(_)));
+        }
+
         let said = if node == link.replica { Word::Here(Box::new(said.clone())) } else { Word::There(said.encode_for(node)) };
         self.push_said(id, said);
         true

@@ -219,6 +219,7 @@ impl ReplicaTask {
             match output {
                 ReplicaDriverOutput::Propose { leadership, entry } => self.propose(entry, leadership, net, log),
                 ReplicaDriverOutput::Barrier(round) => {
+                    net.sent.barriers += 1;
                     let (delay, term) = (net.up_to(20), self.driver.leadership().unwrap_or(0));
                     net.after(delay, AgendaEvent::BarrierTest(self.node, self.first_round + round, term));
                 }

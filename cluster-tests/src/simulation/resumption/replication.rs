@@ -25,7 +25,7 @@ pub struct Writer {
     mode: Cell<Option<Mode>>,
     pub is_urgent: Rc<Cell<bool>>,
     pub is_closed: Cell<bool>,
-    made: Cell<u64>,
+    pub made: Cell<u64>,
     confirmed: Cell<u64>,
 }
 

@@ -6,6 +6,7 @@ use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::journal::counts::Begun;
+use conclave_cluster::routing::bounce::request_to_user;
 use conclave_cluster::routing::{self, Destination, RoutingContext};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Stanza, Timestamp};
@@ -30,6 +31,10 @@ impl Process {
                 held.finish(begun);
             }
             Destination::Room(room, stanza) => self.ask_room(held, room, stanza, begun).await,
+            Destination::User(to, stanza) => {
+                let shard = shard_of(&to.to_bare());
+                self.ask(held, shard, request_to_user(&self.cluster.service, &held.session.jid, to, stanza), Some(begun));
+            }
             Destination::Accounts(account, stanza) => {
                 self.ask(held, shard_of(&account), RequestKind::AccountStanza(stanza), Some(begun));
             }
@@ -49,8 +54,8 @@ impl Process {
             service_domain: &service.domains.rooms,
             service: &|| service.clone(),
             has_account_features: held.mirror.borrow().header().has_account_features,
-            // The rest matters only for chat states and for queries to the server, which no client sends.
-            has_blocklist: &|| true,
+            has_blocklist: &|| held.profile.borrow().has_blocklist,
+            // The rest matters only for queries to the server, which no client sends.
             components: &Vec::new,
             uptime: &|| 0,
             now: Timestamp::default,

@@ -29,7 +29,7 @@ pub struct HeldSession {
     pub counts: RefCell<Counts>,
     pub mirror: RefCell<Mirror>,
     questions: RefCell<Questions>,
-    profile: RefCell<Profile>,
+    pub profile: RefCell<Profile>,
     /// The shards to which the session may send requests.
     pub shards: RefCell<BTreeSet<u16>>,
     pub next_number: Cell<u64>,
