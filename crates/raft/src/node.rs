@@ -5,13 +5,16 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use tokio::net::TcpListener;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 
-use crate::consensus::{self, GroupGuard, Replicas, Service, SnapshotQueues, SnapshotReceiver, SnapshotShortage, Streams, Turns};
+use crate::consensus::{
+    self, AnswerTimes, GroupGuard, Replicas, Service, SnapshotQueues, SnapshotReceiver, SnapshotShortage, Streams, Turns,
+};
 use crate::disk::{Disk, unreadable};
 use crate::log::sync_signal;
 use crate::memory::PeerMemory;
@@ -32,6 +35,7 @@ pub(crate) struct Inner {
     pub disk: Disk,
     pub transport: Arc<Transport>,
     pub streams: Arc<Streams>,
+    pub answer_times: AnswerTimes,
     pub replicas: Replicas,
     pub turns: Turns,
     pub snapshot_receiver: Arc<SnapshotReceiver>,
@@ -85,6 +89,7 @@ impl RaftNode {
                 disk,
                 transport,
                 streams,
+                answer_times: AnswerTimes::default(),
                 replicas,
                 turns,
                 snapshot_receiver,
@@ -141,7 +146,8 @@ impl RaftNode {
         self.0.transport.set_hints(peer, addresses);
     }
 
-    /// Sets the peers whose links or disk are worse than this node's. A leader that leaves its group hands over to none of them.
+    /// Sets the peers whose links or disk are worse than this node's. A leader that leaves its group hands over to none of them,
+    /// and no leader counts them as prompt followers.
     pub fn set_low_scored(&self, peers: BTreeSet<NodeId>) {
         *held(&self.0.low_scored) = peers;
     }
@@ -282,6 +288,7 @@ impl RaftNode {
     pub fn shutdown(&self) -> Later<'_, ()> {
         Box::pin(async move {
             self.0.stop.cancel();
+            join_all(self.0.replicas.all().into_iter().map(consensus::flush)).await;
             for replica in self.0.replicas.all() {
                 self.stop(replica.group).await;
             }

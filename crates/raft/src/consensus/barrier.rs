@@ -7,6 +7,7 @@ use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::{LinearizerOption, ReadPolicy};
 use tokio::sync::{mpsc, oneshot};
 
+use super::lazy::LazyFollowers;
 use super::leases::Leases;
 use super::types::{Raft, Types};
 use crate::node::held;
@@ -26,7 +27,7 @@ pub(crate) struct Barrier(mpsc::Sender<Asked>);
 
 impl Barrier {
     /// Spawns the task that confirms barriers. The task ends when the returned `Barrier` is dropped.
-    pub fn start(raft: Raft, leases: Arc<Mutex<Leases>>, timing: Timing) -> Self {
+    pub fn start(raft: Raft, leases: Arc<Mutex<Leases>>, lazy: Arc<LazyFollowers>, timing: Timing) -> Self {
         let (asked, mut waiting) = mpsc::channel::<Asked>(WAITING_MAX);
         tasks::spawn(async move {
             let mut batch = Vec::new();
@@ -35,6 +36,7 @@ impl Barrier {
                 held(&leases).is_proving = true;
                 let outcome = round(&raft, timing).await;
                 held(&leases).is_proving = false;
+                lazy.barrier_ended.notify_waiters();
                 for asked in batch.drain(..) {
                     let _ = asked.send(outcome.clone());
                 }

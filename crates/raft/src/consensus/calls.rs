@@ -207,7 +207,8 @@ impl Service {
     async fn appended(&self, caller: &Caller, request: wire::AppendRequest) -> Result<wire::AppendReply, Status> {
         use wire::append_reply::Outcome;
         claims(request.vote.as_ref(), caller)?;
-        let reply = |outcome| Ok(wire::AppendReply { outcome: Some(outcome), synced: self.log.synced_but_notes() });
+        let reply =
+            |outcome| Ok(wire::AppendReply { outcome: Some(outcome), hint: Vec::new(), synced: self.log.synced_but_notes() });
         let Some(replica) = self.replicas.get(GroupId(request.group)) else { return reply(Outcome::UnknownGroup(wire::Done {})) };
         let (request, came) = (codec::read_append(request).map_err(malformed)?, Instant::now());
 
@@ -225,7 +226,10 @@ impl Service {
         if response == Ok(last) && replica.leases().appended(vote, committed, came) {
             pulse::switch_election_timer(&replica);
         }
-        reply(codec::write_append_reply(&response, last))
+        Ok(wire::AppendReply {
+            hint: codec::write_conflict_hint(&response),
+            ..reply(codec::write_append_reply(&response, last))?
+        })
     }
 
     /// Builds a reply that refuses a vote request, without asking openraft. The reply states this replica's stored vote and last

@@ -5,7 +5,9 @@ use std::io;
 
 use bytes::Bytes;
 use openraft::EmptyNode;
-use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest, VoteResponse};
+use openraft::raft::{
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, TransferLeaderRequest, VoteRequest, VoteResponse,
+};
 use prost::Message as _;
 
 use super::history::History;
@@ -208,6 +210,20 @@ pub(crate) fn write_append_reply(response: &AppendResult<Types>, last: Option<Lo
         Ok(None) | Err(AppendError::Conflict { .. }) => Outcome::Conflict(wire::Done {}),
         Err(AppendError::HigherVote(vote)) => Outcome::Higher(write_vote(vote)),
     }
+}
+
+pub(crate) fn write_conflict_hint(response: &AppendResult<Types>) -> Vec<wire::LogId> {
+    match response {
+        Err(AppendError::Conflict { hint: Some(hint), .. }) => hint.log_ids.iter().map(write_log_id).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Without a hint, a new leader bisects its whole log to find the end of a follower's. That would delay most failovers, because
+/// the first commit needs the lazy follower.
+pub(crate) fn read_conflict(log_id: LogId, hint: &[wire::LogId]) -> AppendError<Types> {
+    let hint = (!hint.is_empty()).then(|| ConflictHint::new(hint.iter().map(read_log_id).collect()));
+    AppendError::Conflict { log_id, hint }
 }
 
 pub(crate) fn write_vote_request(group: u32, request: &VoteRequest<Types>) -> wire::VoteRequest {

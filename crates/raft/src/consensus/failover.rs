@@ -21,15 +21,17 @@ const ROUND: Duration = Duration::from_millis(150);
 /// How many times the voters choose a candidate. If none wins, they fall back to Raft's election timeouts.
 const ROUNDS: usize = 5;
 
-/// The timeout for asking another voter for its last log id.
+/// The timeout for asking another voter for its last log id, if a majority can do without that voter.
 const ANSWER_MAX: Duration = Duration::from_millis(50);
 
 /// How long a voter waits for proof of the leader's death before it answers a candidate. The proof is a refused reconnect. The
 /// voter waits only if its connection to the leader is still up or has just broken.
 pub(crate) const OWN_PROOF_MAX: Duration = Duration::from_millis(50);
 
-/// Starts a failover if `dead` was the leader of this group.
+/// Starts a failover if `dead` was the leader of this group. A leader stops relying on its prompt followers.
 pub(crate) async fn on_death(replica: Arc<Replica>, dead: NodeId) {
+    replica.lazy.hurry();
+
     if replica.heard_leader() != Some(dead) || !replica.voters().contains(&replica.node) {
         return;
     }
@@ -79,8 +81,12 @@ async fn first_in_line(replica: &Replica, gone: NodeId, round: usize) -> NodeId 
     let survivors: Vec<NodeId> =
         replica.voters().into_iter().filter(|voter| *voter != gone && !replica.transport.is_dead(*voter)).collect();
     let turn = (replica.group.0 as usize + round) % survivors.len().max(1);
+
+    // Taking turns may waste a round on a lazy follower. Waiting is cheaper if the election needs every survivor anyway.
+    let needs_all = survivors.len() == replica.voters().len() / 2 + 1;
+    let limit = if needs_all { ROUND } else { ANSWER_MAX };
     let asked = survivors.iter().enumerate().map(|(at, survivor)| async move {
-        let last = if *survivor == replica.node { Some(replica.last()) } else { ask(replica, *survivor).await };
+        let last = if *survivor == replica.node { Some(replica.last()) } else { ask(replica, *survivor, limit).await };
         last.map(|last| (last, at == turn, *survivor))
     });
     let answers = futures_util::future::join_all(asked).await;
@@ -91,12 +97,12 @@ async fn first_in_line(replica: &Replica, gone: NodeId, round: usize) -> NodeId 
 }
 
 /// Gets the last log id of the node `survivor` by sending it a dummy pre-vote. The outer `None` means that it did not answer.
-async fn ask(replica: &Replica, survivor: NodeId) -> Option<Option<LogId>> {
+async fn ask(replica: &Replica, survivor: NodeId, limit: Duration) -> Option<Option<LogId>> {
     let mut client = replica.transport.client(survivor)?;
     let vote = replica.vote();
     let request = VoteRequest::new(Vote::new(vote.leader_id.term + 1, replica.node.0), replica.last());
     let request = codec::write_vote_request(replica.group.0, &request);
-    let reply = tokio::time::timeout(ANSWER_MAX, client.pre_vote(request)).await.ok()?.ok()?.into_inner();
+    let reply = tokio::time::timeout(limit, client.pre_vote(request)).await.ok()?.ok()?.into_inner();
     let answers = !reply.unknown_group && reply.failed.is_empty();
     answers.then(|| reply.last.as_ref().map(codec::read_log_id))
 }

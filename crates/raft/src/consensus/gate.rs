@@ -44,6 +44,8 @@ pub(super) async fn pass(replica: &Replica, future: &BTreeSet<NodeId>) -> Result
         return Ok(needs.successors);
     }
 
+    replica.lazy.hurry();
+
     // While the last attempt's entry is outstanding, a retry appends no other.
     await_stored(replica, &needs, last_index(replica)).await?;
 

@@ -13,6 +13,7 @@ mod history;
 mod idle_groups;
 #[cfg(test)]
 mod large_values;
+mod lazy;
 mod leadership;
 mod leases;
 mod log_store;
@@ -52,6 +53,7 @@ pub(crate) use calls::{Replicas, Service};
 pub(crate) use codec::{alone_at, beginning_at, decode_history, position};
 pub(crate) use failover::on_death;
 pub(crate) use history::History;
+pub(crate) use lazy::{AnswerTimes, flush};
 pub(crate) use log_store::{entries, has_forked};
 pub(crate) use membership::{add_learner, check_voters, promote, remove, replace};
 pub(crate) use network::{CHUNK_BYTES, DELIVERY_MAX, SnapshotQueues};

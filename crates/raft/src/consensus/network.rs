@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status};
 
+use super::lazy::{AnswerTimes, LazyFollowers};
 use super::leases::Leases;
 use super::log_store::GroupLog;
 use super::peer_stream::Streams;
@@ -50,6 +51,8 @@ pub(crate) struct Network {
     pub transport: Arc<Transport>,
     pub streams: Arc<Streams>,
     pub leases: Arc<Mutex<Leases>>,
+    pub lazy: Arc<LazyFollowers>,
+    pub answer_times: AnswerTimes,
     pub node: NodeId,
     pub group: u32,
     pub log: GroupLog,
@@ -186,6 +189,9 @@ impl RaftNetworkV2<Types> for Link {
         option: RPCOption,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
         use wire::append_reply::Outcome;
+        if self.is_for_heartbeats {
+            self.network.lazy.await_barrier(self.target, &self.network.leases).await;
+        }
         self.check_not_released()?;
 
         let last = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
@@ -194,6 +200,7 @@ impl RaftNetworkV2<Types> for Link {
         }
 
         let message = codec::write_append(self.network.group, &rpc);
+        let sent_at = Instant::now();
         let reply = if self.is_for_heartbeats {
             self.heartbeat(message, option.hard_ttl()).await?
         } else {
@@ -205,10 +212,15 @@ impl RaftNetworkV2<Types> for Link {
 
         let malformed = |why: &dyn std::fmt::Display| RPCError::from(self.unreachable(&why.to_string()));
         match reply.outcome {
-            Some(Outcome::Done(_)) => Ok(Ok(last)),
+            Some(Outcome::Done(_)) => {
+                if !rpc.entries.is_empty() {
+                    self.network.answer_times.record(self.target, sent_at.elapsed());
+                }
+                Ok(Ok(last))
+            }
             Some(Outcome::Partial(id)) => Ok(Ok(Some(codec::read_log_id(&id)))),
             Some(Outcome::Conflict(_)) => match rpc.prev_log_id {
-                Some(log_id) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
+                Some(log_id) => Ok(Err(codec::read_conflict(log_id, &reply.hint))),
                 None => Err(malformed(&"the peer reported a conflict before the first entry")),
             },
             Some(Outcome::Higher(vote)) => match codec::read_vote(Some(&vote)) {
@@ -225,7 +237,7 @@ impl RaftNetworkV2<Types> for Link {
     }
 
     /// While the follower's lease is valid, skips requests that only announce a commit. The follower learns of the commit from
-    /// the next append or pulse.
+    /// the next append or pulse. A [lazy](super::lazy) follower also waits for its entries.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
@@ -238,7 +250,7 @@ impl RaftNetworkV2<Types> for Link {
         // The id of the last entry sent on this stream. Later requests can assume that the follower has this entry, because any
         // failure ends the stream.
         let mut sent = None;
-        let needed = input.filter(move |request| {
+        let needed = self.network.lazy.clone().pace(target, input).filter(move |request| {
             let only_commits = request.entries.is_empty() && sent.is_some() && request.prev_log_id == sent;
             sent = request.entries.last().map(|entry| entry.log_id).or(sent);
             ready(!(only_commits && may_wait && held(&leases).holds(target, request.vote, Instant::now())))

@@ -14,7 +14,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use super::calls::Replicas;
 use super::replica::Replica;
 use super::types::{Types, Vote, instant, is_majority};
-use super::{codec, failover, leadership, transfer};
+use super::{codec, failover, lazy, leadership, transfer};
 use crate::node::{Inner, held};
 use crate::opaque::Opaque;
 use crate::tasks;
@@ -48,6 +48,7 @@ pub(crate) async fn run(node: Opaque<Inner>) {
             }
 
             check_quorum(&replica);
+            lazy::on_pulse(&replica, &node.answer_times, now);
             if lead(&replica, now, &mut pulses) && count % CORE_ASKED_EVERY == 0 {
                 ask_core(replica, now);
             }

@@ -10,6 +10,7 @@ use tokio::sync::{Mutex, Notify, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::barrier::Barrier;
+use super::lazy::LazyFollowers;
 use super::leases::Leases;
 use super::log_store::GroupLog;
 use super::progress::Progress;
@@ -35,6 +36,7 @@ pub(crate) struct Replica {
     /// Tells when one of these changes, and closes with openraft's task. `server` itself changes with each append.
     pub role_changes: watch::Receiver<()>,
     pub leases: Arc<std::sync::Mutex<Leases>>,
+    pub lazy: Arc<LazyFollowers>,
     pub timing: Timing,
     pub transport: Arc<Transport>,
     pub log: GroupLog,

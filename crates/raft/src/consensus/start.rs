@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::barrier::Barrier;
 use super::codec;
 use super::history::History;
+use super::lazy::LazyFollowers;
 use super::leases::Leases;
 use super::log_store::GroupLog;
 use super::machine::Machine;
@@ -77,11 +78,14 @@ pub(crate) async fn start(
         started: started.clone(),
     };
     let leases = Arc::new(std::sync::Mutex::new(Leases::new(node.settings.timing)));
+    let lazy = Arc::<LazyFollowers>::default();
     let (transport, streams) = (node.transport.clone(), node.streams.clone());
     let network = Network {
         transport,
         streams,
         leases: leases.clone(),
+        lazy: lazy.clone(),
+        answer_times: node.answer_times.clone(),
         node: node.id,
         group: group.0,
         outgoing: outgoing.clone(),
@@ -96,11 +100,12 @@ pub(crate) async fn start(
     let replica = Arc::new(Replica {
         node: node.id,
         group,
-        barrier: Barrier::start(raft.clone(), leases.clone(), node.settings.timing),
+        barrier: Barrier::start(raft.clone(), leases.clone(), lazy.clone(), node.settings.timing),
         metrics: raft.metrics(),
         server: raft.server_metrics(),
         role_changes,
         leases,
+        lazy,
         raft: Opaque::new(raft),
         timing: node.settings.timing,
         transport: node.transport.clone(),

@@ -137,6 +137,8 @@ struct Leaving<'a>(&'a Replica);
 impl<'a> Leaving<'a> {
     fn begin(replica: &'a Replica) -> Self {
         replica.leaving.fetch_add(1, Ordering::AcqRel);
+        // The successor needs the whole log.
+        replica.lazy.hurry();
         replica.leading_changed.notify_waiters();
         Self(replica)
     }

@@ -216,6 +216,12 @@ fn one_directory_of_three_is_enough_to_go_on() {
     owner.retract("library", &retracted);
     let salvage = ["backup", "salvage", "--accept-loss"];
     refused(&salvage, &[&backup, &server.dir().join("node1")], "a running node is using the directory ");
+
+    // Node 3 may be a lazy follower, and a salvage loses what only the other disks have.
+    within(LIMIT, "complete logs", || {
+        let groups = status(&server.dir().join("node1")).groups;
+        groups.iter().all(|group| group.leader.is_some() && group.behind.is_empty()).then_some(())
+    });
     let saved = dir.path().join("saved");
     kill_all(&server, &saved);
     drop(server);

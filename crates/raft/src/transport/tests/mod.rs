@@ -81,7 +81,7 @@ impl wire::raft_server::Raft for Echo {
     async fn append(&self, request: Request<wire::AppendRequest>) -> Result<Response<wire::AppendReply>, Status> {
         let caller = request.extensions().get::<Caller>().cloned().ok_or_else(|| Status::internal("no caller"))?;
         let outcome = Some(wire::append_reply::Outcome::Failed(format!("{}.{}", caller.node, caller.incarnation)));
-        Ok(Response::new(wire::AppendReply { outcome, synced: 0 }))
+        Ok(Response::new(wire::AppendReply { outcome, ..Default::default() }))
     }
 
     async fn vote(&self, _: Request<wire::VoteRequest>) -> Result<Response<wire::VoteReply>, Status> {
