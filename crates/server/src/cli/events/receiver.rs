@@ -29,7 +29,7 @@ pub(super) struct Receiver {
     pub endpoint: Endpoint,
     pub page_size: PageSize,
     secrets: LiveFile<Secrets>,
-    /// How many posts in a row the receiver has cut off.
+    /// How many posts of a single event in a row the receiver has cut off.
     cut_offs: u32,
 }
 
@@ -107,9 +107,10 @@ impl Receiver {
         self.page_size.adapt(events.len(), outcome.as_ref().ok().map(|response| response.status));
 
         let is_cut_off = outcome.as_ref().is_err_and(|failure| failure.is_cut_off);
-        self.cut_offs = if is_cut_off { self.cut_offs.saturating_add(1) } else { 0 };
+        self.cut_offs = if is_cut_off && events.len() == 1 { self.cut_offs.saturating_add(1) } else { 0 };
 
-        let response = outcome.map_err(|failure| failure.cause)?;
+        let is_too_large = is_cut_off && events.len() > 1;
+        let response = outcome.map_err(|failure| Failure { is_too_large, ..Failure::from(failure.cause) })?;
         match response.status {
             200..=299 => Ok(()),
             status => Err(Failure {
