@@ -17,6 +17,8 @@ pub(crate) struct AffiliateIndex {
     pub team_members: usize,
     /// The bytes of their JIDs. Nicks and reasons come from users, not from the group.
     pub team_bytes: usize,
+    /// The accounts whose membership ends with that of their domain, ordered by domain. `None` only begins a search.
+    domain_members: RedBlackTreeSetSync<(BareJid, Option<BareJid>)>,
     /// The timed bans, ordered by expiry.
     pub ban_ends: RedBlackTreeSetSync<(ClockTime, BareJid)>,
     /// The accounts and domains whose `Affiliate` record was changed by the last log entry.
@@ -31,6 +33,9 @@ impl AffiliateIndex {
             self.team_members += 1;
             self.team_bytes += jid.as_str().len();
         }
+        if affiliate.is_of_domain {
+            self.domain_members.insert_mut(by_domain(jid));
+        }
         if let Some(until) = affiliate.until {
             self.ban_ends.insert_mut((until.clock, jid.clone()));
         }
@@ -43,10 +48,23 @@ impl AffiliateIndex {
             self.team_members -= 1;
             self.team_bytes -= jid.as_str().len();
         }
+        if affiliate.is_of_domain {
+            self.domain_members.remove_mut(&by_domain(jid));
+        }
         if let Some(until) = affiliate.until {
             self.ban_ends.remove_mut(&(until.clock, jid.clone()));
         }
     }
+
+    pub fn members_through(&self, domain: &BareJid) -> Vec<BareJid> {
+        let first = (domain.clone(), None);
+        let members = self.domain_members.range(first..).take_while(|(of, _)| of == domain);
+        members.filter_map(|(_, account)| account.clone()).collect()
+    }
+}
+
+fn by_domain(account: &BareJid) -> (BareJid, Option<BareJid>) {
+    (BareJid::from_stored(account.domain()), Some(account.clone()))
 }
 
 fn bytes(jid: &BareJid, affiliate: &Affiliate) -> usize {

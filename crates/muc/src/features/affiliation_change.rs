@@ -242,7 +242,7 @@ pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor:
     );
 
     for revoked in revoked {
-        effects.extend(show_absent(room, existing, &revoked.account, Some(&revoked.former)));
+        effects.extend(show_absent(room, existing, &revoked.account, revoked.former.as_deref()));
     }
     if roles.is_empty() {
         effects.push(notice(room, existing, jid, *affiliation, reason.clone()));

@@ -13,7 +13,7 @@ use crate::room::Existing;
 
 pub(super) struct Revoked {
     pub account: BareJid,
-    pub former: Arc<Affiliate>,
+    pub former: Option<Arc<Affiliate>>,
 }
 
 /// Whether a registration of `listed`, which has an affiliation, gets the mark.
@@ -21,21 +21,19 @@ pub(super) fn is_marked(existing: &Existing, listed: &BareJid, service: &Service
     existing.affiliates.get(listed).map_or(service.has(Feature::DomainMembers), |record| record.is_of_domain)
 }
 
-/// Removes the marked records that end when `listed` gets `affiliation`. Call it before that is stored.
+/// Removes the marked records that end when `listed` gets `affiliation`.
 pub(super) fn revoke(existing: &mut Existing, listed: &BareJid, affiliation: Affiliation) -> Vec<Revoked> {
-    let ends_membership = affiliation != Affiliation::Member && existing.affiliation(listed) == Affiliation::Member;
-    if listed.local().is_some() || !ends_membership {
-        return Vec::new();
+    let mut revoked = Vec::new();
+    if listed.local().is_some() || affiliation == Affiliation::Member {
+        return revoked;
     }
 
-    let marked = existing.affiliates.iter().filter(|(_, record)| record.is_of_domain);
-    let revoked: Vec<Revoked> = marked
-        .filter(|(account, _)| BareJid::from_stored(account.domain()).is_same(listed))
-        .map(|(account, record)| Revoked { account: account.clone(), former: record.clone() })
-        .collect();
-
-    for Revoked { account, .. } in &revoked {
-        existing.set_affiliate(account, Affiliate::plain(Affiliation::None));
+    for domain in listed.spellings() {
+        for account in existing.index.members_through(&domain) {
+            let former = existing.affiliates.get(&account).cloned();
+            existing.set_affiliate(&account, Affiliate::plain(Affiliation::None));
+            revoked.push(Revoked { account, former });
+        }
     }
     revoked
 }
