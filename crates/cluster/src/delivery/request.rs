@@ -184,6 +184,11 @@ impl RequestKind {
         }
     }
 
+    /// Whether this is a message with only chat states, markers and receipts.
+    pub fn is_signal(&self) -> bool {
+        matches!(self.stanza(), Some(Stanza::Message(message)) if message.is_only_signal())
+    }
+
     /// Whether the edge retries this request until it is answered, without a timeout. These requests must not be lost. An ended
     /// session could otherwise keep its JID or seats, and a live session could become unreachable.
     pub fn is_repeated_until_answered(&self) -> bool {

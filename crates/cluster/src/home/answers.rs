@@ -23,6 +23,16 @@ impl Asking<'_> {
     pub fn answer(self, verdict: Verdict) -> (Answer, Attachment) {
         (Answer { session: self.request.session.id, number: self.request.number, verdict }, self.at)
     }
+
+    /// The output that answers the request as done, still without stanzas.
+    fn done(self) -> Unlogged {
+        Unlogged {
+            answers: vec![self.answer(Verdict::Done)],
+            asker: Some((self.request.session.clone(), self.at)),
+            is_signal: self.request.kind.is_signal(),
+            ..Unlogged::default()
+        }
+    }
 }
 
 impl HomeContext<'_> {
@@ -41,11 +51,7 @@ impl HomeContext<'_> {
     }
 
     pub fn tell_directly(&mut self, direct: Vec<(Direct, Attachment)>, asking: Asking<'_>) {
-        let Asking { request, at } = asking;
-        let answer = asking.answer(Verdict::Done);
-        let asker = Some((request.session.clone(), at));
-        let unlogged = Unlogged { direct, answers: vec![answer], asker, ..Unlogged::default() };
-        self.queue(unlogged);
+        self.queue(Unlogged { direct, ..asking.done() });
         self.begin_barrier();
     }
 
@@ -61,9 +67,7 @@ impl HomeContext<'_> {
     }
 
     pub fn answer(&mut self, room: &BareJid, effects: Vec<Effect>, asking: Asking<'_>) {
-        let Asking { request, at } = asking;
-        let answer = asking.answer(Verdict::Done);
-        self.push_soft(room.clone(), effects, vec![answer], Some((request.session.clone(), at)));
+        self.queue(Unlogged { room: Some((room.clone(), effects)), ..asking.done() });
         self.begin_barrier();
     }
 

@@ -51,9 +51,15 @@ pub struct Unlogged {
     /// A resumed session, and the log index up to which it has its stanzas. When the home releases this output, it adds the
     /// session's later stanzas to the answer.
     pub catching_up: Option<(Session, u64)>,
+    /// Whether this relays or refuses a signal, such as a chat state. It then has only stanzas and an answer.
+    pub is_signal: bool,
 }
 
 impl Unlogged {
+    fn answered_session(&self) -> Option<u64> {
+        self.answers.first().map(|(answer, _)| answer.session)
+    }
+
     fn shows_presence(&self) -> bool {
         let mut effects = self.room.iter().flat_map(|(_, effects)| effects);
         effects.any(|effect| matches!(effect, Effect::Send { what: What::Presence(_), .. }))
@@ -97,6 +103,24 @@ impl Barrier {
             return None;
         }
         self.waiting.pop_front().map(|waiting| waiting.unlogged)
+    }
+
+    /// Takes the signals that were queued before the newest committed entry was proposed. A signal passes the output for other
+    /// sessions, but no answer to its own.
+    fn take_earlier_signals(&mut self, committed: u64) -> Vec<Unlogged> {
+        let mut signals = Vec::new();
+        let mut at = 0;
+
+        while let Some(waiting) = self.waiting.get(at).filter(|waiting| waiting.after < committed) {
+            let session = waiting.unlogged.answered_session();
+            let is_of_another = |earlier: &Waiting| earlier.unlogged.answered_session() != session;
+            if waiting.unlogged.is_signal && self.waiting.range(..at).all(is_of_another) {
+                signals.extend(self.waiting.remove(at).map(|waiting| waiting.unlogged));
+            } else {
+                at += 1;
+            }
+        }
+        signals
     }
 
     /// Returns true if the caller must start a barrier, which then counts as running. Only one barrier runs at a time.
@@ -153,6 +177,16 @@ impl HomeContext<'_> {
     pub fn begin_barrier(&mut self) {
         if self.shared.barrier.begin(self.shared.ahead.proposed()) {
             self.out.push(HomeOutput::Barrier);
+        }
+    }
+
+    /// Sends the signals for which the entry that has just committed is the proof. Call this before sending the entry's frame.
+    ///
+    /// An edge releases a held chat state together with the sender's next message. If the message overtook it, the sender would
+    /// seem to type on.
+    pub fn release_earlier_signals(&mut self) {
+        for signal in self.shared.barrier.take_earlier_signals(self.shared.ahead.committed()) {
+            self.send_now(signal);
         }
     }
 
