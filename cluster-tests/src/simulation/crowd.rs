@@ -1,5 +1,7 @@
 //! Clients that enter, talk, leave and come back, and the checks at the end of a trial.
 
+use conclave_xmpp::{Element, ns};
+
 use super::stanzas::{self, ROOM};
 use super::{Chaos, World, WorldSettings};
 use crate::judge::InvariantVerdict;
@@ -14,6 +16,8 @@ pub struct SimulatedCrowd {
     said: usize,
     /// Whether members leave now and then.
     pub restless: bool,
+    /// Whether most messages are markers and chat states.
+    pub sends_signals: bool,
 }
 
 impl SimulatedCrowd {
@@ -34,7 +38,7 @@ impl SimulatedCrowd {
         }
         let entered = world.run_until(5000, |world| members.iter().all(|member| world.clients[*member].is_in(ROOM)));
         assert!(entered, "not everybody gets in");
-        SimulatedCrowd { members, said: 0, restless: false }
+        SimulatedCrowd { members, said: 0, restless: false, sends_signals: false }
     }
 
     /// Lets the members talk for this many milliseconds while faults strike.
@@ -77,6 +81,12 @@ impl SimulatedCrowd {
             let said = format!("m{}", self.said);
             match world.up_to(9) {
                 0 => world.send(member, stanzas::self_ping(ROOM, &nick, &said)),
+                1..=4 if self.sends_signals => {
+                    world.send(member, stanzas::signal(ROOM, Element::new("displayed", ns::CHAT_MARKERS).with("id", &said)))
+                }
+                5..=6 if self.sends_signals => {
+                    world.send(member, stanzas::signal(ROOM, Element::new("composing", ns::CHAT_STATES)))
+                }
                 _ => world.send(member, stanzas::say(ROOM, &said)),
             }
         }

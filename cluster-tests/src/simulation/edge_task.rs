@@ -11,9 +11,9 @@ use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput, NewHome};
 use conclave_cluster::journal::marks::Progress;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
-use conclave_cluster::{Incarnation, Sessions};
+use conclave_cluster::{Incarnation, Sessions, beat};
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{Encoded, FullJid, Jid, Session};
+use conclave_xmpp::{Encoded, FullJid, Jid, Session, Timestamp};
 
 use super::net::{AgendaEvent, SimulatedNet};
 
@@ -210,7 +210,11 @@ impl EdgeTask {
 
     /// Takes the request of a session.
     pub fn ask(&mut self, request: Request, net: &mut SimulatedNet) {
-        self.driver.ask(request, net.now);
+        if request.kind.is_signal() {
+            self.driver.hold(request, beat::next(net.now, Timestamp(net.now)), net.now);
+        } else {
+            self.driver.ask(request, net.now);
+        }
         self.carry_out(net);
     }
 

@@ -7,6 +7,7 @@ use conclave_cluster::home::{HomeOutput, HomeSettings};
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::log;
 use conclave_muc::{Change, Effect, SeatChange, What};
+use conclave_xmpp::ns;
 
 use super::log::SimulatedLog;
 use crate::judge::{Committed, CommittedMessage};
@@ -17,7 +18,7 @@ pub struct Oracle {
     pub replica: Replica,
     /// Entries that are not void.
     pub entries: Vec<(u64, ShardEntry)>,
-    /// Messages to all: the room, the index, and the message.
+    /// Messages to all: the room, the index, and the message. Clients record no markers, so these are left out.
     messages: Vec<(String, u64, CommittedMessage)>,
     /// The seats: by room and full JID, the id and the nick of the session.
     pub seats: BTreeMap<String, BTreeMap<String, (u64, String)>>,
@@ -53,7 +54,9 @@ impl Oracle {
                     if let Effect::Seat(change) = &routed.effect {
                         self.note_seat(section.room.to_string(), change);
                     }
-                    if let Effect::Send { what: What::Message { message, delayed: false }, .. } = &routed.effect {
+                    if let Effect::Send { what: What::Message { message, delayed: false }, .. } = &routed.effect
+                        && !message.content.as_str().contains(ns::CHAT_MARKERS)
+                    {
                         let send = message.id.as_ref().map(ToString::to_string);
                         let message = CommittedMessage { stanza_id: message.stanza_id.to_string(), send };
                         self.messages.push((section.room.to_string(), index, message));

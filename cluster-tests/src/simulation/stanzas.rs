@@ -29,6 +29,11 @@ pub fn say(room: &str, id: &str) -> Element {
     Element::new("message", ns::CLIENT).with("to", room).with("type", "groupchat").with("id", id).with_child(body)
 }
 
+/// A marker or a chat state to all. It has no id, and so stays out of the history of a trial.
+pub fn signal(room: &str, payload: Element) -> Element {
+    Element::new("message", ns::CLIENT).with("to", room).with("type", "groupchat").with_child(payload)
+}
+
 /// Says something to one user. The text is the id.
 pub fn whisper(id: &str) -> Element {
     let body = Element::new("body", ns::CLIENT).with_text(id);

@@ -27,6 +27,7 @@ trials! {
     a_crowd_talks_while_the_home_changes_and_streams_break
     a_crowd_talks_while_everything_goes_wrong
     a_crowd_talks_on_one_node_and_on_five
+    markers_keep_their_place_among_the_messages_of_their_sender
     replicas_agree_byte_by_byte_whatever_they_were_restored_from
     a_crowd_talks_while_a_writer_outruns_the_store
     a_crowd_talks_while_its_shard_is_packed

@@ -8,6 +8,7 @@ mod fan_out;
 mod replies;
 mod sessions;
 mod shutdown;
+pub mod signals;
 mod taken;
 
 use std::collections::BTreeMap;
@@ -25,6 +26,7 @@ use crate::planted;
 use astray::Astray;
 pub use replies::crowded;
 pub use sessions::Sessions;
+use signals::Held;
 use taken::TakenReports;
 
 /// The timeout of a request, in milliseconds. After it, the edge tells the session that the outcome is unknown.
@@ -120,6 +122,7 @@ pub struct Edge<H> {
     /// The unanswered requests, keyed by a counter that gives their order of arrival.
     waiting: BTreeMap<u64, Waiting>,
     next: u64,
+    held: Option<Held>,
     /// The keys of `waiting`, by session id and request number.
     places: BTreeMap<(u64, u64), u64>,
     /// The relayed IQs that still await a reply from another session. The key is the sender's session id and request number.
@@ -148,6 +151,7 @@ impl<H: Clone> Edge<H> {
             is_subscribed: false,
             waiting: BTreeMap::new(),
             next: 0,
+            held: None,
             places: BTreeMap::new(),
             relayed: BTreeMap::new(),
             reports: TakenReports::new(),
@@ -181,15 +185,9 @@ impl<H: Clone> Edge<H> {
             self.forget_rebinding(session, out);
         }
 
-        let key = (request.session.id, request.number);
-        let place = self.next;
-        self.next += 1;
-        self.places.insert(key, place);
-        self.waiting.insert(place, Waiting { request, since: now, has_missed_frames: false });
-
-        if self.is_subscribed {
-            self.send(place, out);
-        }
+        self.release(out);
+        let place = self.queue(request, now);
+        self.send_from(place, out);
     }
 
     /// Drops all requests of a session that has moved to another node. The client resends its stanzas to that node.
@@ -228,8 +226,8 @@ impl<H: Clone> Edge<H> {
         self.reports.repeat();
         self.reports.send(out);
 
-        let places: Vec<u64> = self.waiting.keys().copied().collect();
-        places.into_iter().for_each(|place| self.send(place, out));
+        self.held = None;
+        self.send_from(0, out);
     }
 
     /// Handles the loss of the home, which is unreachable or no longer leads. Sessions that await the reply to a relayed IQ get
@@ -322,13 +320,29 @@ impl<H: Clone> Edge<H> {
         }
     }
 
-    fn send(&mut self, place: u64, out: &mut Vec<EdgeOutput>) {
-        let Some(waiting) = self.waiting.get(&place) else { return };
-        let mut request = waiting.request.clone();
-        let session = request.session.id;
-        let lowest = self.places.range((session, 0)..=(session, u64::MAX)).next();
-        request.floor = lowest.map_or(request.number, |((_, number), _)| *number).min(request.floor);
-        out.push(EdgeOutput::Ask(request));
+    /// Adds a request to the unanswered ones, and returns its key in `waiting`.
+    fn queue(&mut self, request: Request, now: u64) -> u64 {
+        let key = (request.session.id, request.number);
+        let place = self.next;
+        self.next += 1;
+        self.places.insert(key, place);
+        self.waiting.insert(place, Waiting { request, since: now, has_missed_frames: false });
+        place
+    }
+
+    /// Sends the unanswered requests from `place` on, if the edge has a home.
+    fn send_from(&self, place: u64, out: &mut Vec<EdgeOutput>) {
+        if !self.is_subscribed {
+            return;
+        }
+
+        for (_, waiting) in self.waiting.range(place..) {
+            let mut request = waiting.request.clone();
+            let session = request.session.id;
+            let lowest = self.places.range((session, 0)..=(session, u64::MAX)).next();
+            request.floor = lowest.map_or(request.number, |((_, number), _)| *number).min(request.floor);
+            out.push(EdgeOutput::Ask(request));
+        }
     }
 
     /// Whether `frame` ends the astray state. An astray edge waits for frames that remove this node's occupants from their rooms.

@@ -25,6 +25,7 @@ use crate::peers::RemoteKind;
 /// Routes the session's next stanza. Waits while the session has too many unanswered requests.
 pub async fn route(requests: &mut Requests, stanza: Stanza, terms: &Terms) {
     requests.hub().metrics.stanzas_in.inc();
+    requests.note_client_stanza(&stanza);
     let Some(stanza) = requests.within_budget(stanza) else { return };
     deliver(requests, stanza, terms.rooms_max, Some(&terms.registrar)).await;
 }

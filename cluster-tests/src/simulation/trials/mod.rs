@@ -53,6 +53,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(talk::a_crowd_talks_while_the_home_changes_and_streams_break, 100),
     trial!(talk::a_crowd_talks_while_everything_goes_wrong, 100),
     trial!(talk::a_crowd_talks_on_one_node_and_on_five, 100),
+    trial!(talk::markers_keep_their_place_among_the_messages_of_their_sender, 30),
     trial!(talk::replicas_agree_byte_by_byte_whatever_they_were_restored_from, 100),
     trial!(backpressure::a_crowd_talks_while_a_writer_outruns_the_store, 20),
     trial!(packing::a_crowd_talks_while_its_shard_is_packed, 6),

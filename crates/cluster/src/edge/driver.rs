@@ -176,6 +176,7 @@ impl<S: Sessions> EdgeDriver<S> {
             .into_iter()
             .chain(unanswered.map(|link| link.since + ANSWER_MAX))
             .chain(self.edge.next_report_at())
+            .chain(self.edge.next_release_at())
             .chain(coarse.map(|at| at.next_multiple_of(GRID)))
             .min()
     }
@@ -197,6 +198,7 @@ impl<S: Sessions> EdgeDriver<S> {
 
     /// Notifies all occupants that the service is shutting down.
     pub fn service_ends(&mut self) {
+        self.release();
         self.edge.service_ends(&self.sessions);
     }
 
@@ -204,6 +206,17 @@ impl<S: Sessions> EdgeDriver<S> {
     pub fn ask(&mut self, request: Request, now: u64) {
         self.edge.report_before(&request, &self.sessions, &mut self.decided);
         self.edge.ask(request, now, &mut self.decided);
+        self.pass_on();
+    }
+
+    /// Queues a signal, and sends it at the monotonic time `beat`, or earlier with another request.
+    pub fn hold(&mut self, request: Request, beat: u64, now: u64) {
+        self.edge.hold(request, beat, now);
+    }
+
+    /// Sends the held signals before their beat.
+    pub fn release(&mut self) {
+        self.edge.release(&mut self.decided);
         self.pass_on();
     }
 
@@ -279,6 +292,10 @@ impl<S: Sessions> EdgeDriver<S> {
     pub fn wake(&mut self, replicas: &[u32], now: u64) {
         self.edge.report_taken(now, &self.sessions, &mut self.decided);
         self.edge.tick(now, &self.sessions, &mut self.decided);
+        if self.edge.next_release_at().is_some_and(|at| now >= at) {
+            self.release();
+        }
+
         let is_mute = |link: &Link| !link.answers && now >= link.since + ANSWER_MAX;
         if self.home.as_ref().is_some_and(is_mute) {
             self.lose_home(None, now);

@@ -46,6 +46,8 @@ pub struct PendingRequest {
 #[expect(clippy::large_enum_variant, reason = "nearly all commands are requests, and boxing each would cost more")]
 pub enum EdgeCommand {
     Request(PendingRequest),
+    /// Send the held signals before their beat.
+    Release,
     /// Drop the requests of this session, which has moved to another node.
     LetGo(u64),
     /// Notify the occupants that the service is shutting down, and then signal completion on this channel.
@@ -165,6 +167,7 @@ impl EdgeTask {
     fn execute(&mut self, command: EdgeCommand) {
         match command {
             EdgeCommand::Request(asked) => self.ask(asked),
+            EdgeCommand::Release => self.driver.release(),
             EdgeCommand::LetGo(session) => self.driver.let_go(session),
             EdgeCommand::ServiceEnds(told) => {
                 self.driver.service_ends();
@@ -177,8 +180,13 @@ impl EdgeTask {
 
     fn ask(&mut self, asked: PendingRequest) {
         let PendingRequest { request, turn, done } = asked;
+        let beat = turn.beat;
         self.waiting.insert((request.session.id, request.number), Waiting { turn, done });
-        self.driver.ask(request, ticks::now());
+
+        match beat {
+            Some(beat) => self.driver.hold(request, beat, ticks::now()),
+            None => self.driver.ask(request, ticks::now()),
+        }
     }
 
     fn hear(&mut self, link: u64, said: Option<ToEdge>) {

@@ -8,11 +8,12 @@ mod fast_tokens;
 mod feed;
 mod pushes;
 mod remote;
+mod signals;
 pub mod team_logins;
 pub mod teams;
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
@@ -74,6 +75,8 @@ pub struct Hub {
     pub(crate) rebindings: Rebindings,
     awaited_revision: team_logins::AwaitedRevision,
     began: Instant,
+    /// The last result of `next_beat`.
+    beat: AtomicU64,
     /// Held during an announcement. A retry beside its original would share that one's session ids.
     announcing: Mutex<()>,
     pub(crate) bounces: mpsc::Sender<Bounce>,
@@ -120,6 +123,7 @@ impl Hub {
             rebindings,
             awaited_revision,
             began,
+            beat: AtomicU64::default(),
             announcing: Mutex::default(),
             bounces: back,
         };

@@ -43,6 +43,7 @@ mod refused_certificate;
 mod resuming;
 mod scenarios;
 mod serve;
+mod signals;
 mod stamps;
 mod terminal;
 mod tls;

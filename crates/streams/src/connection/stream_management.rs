@@ -8,6 +8,8 @@ use conclave_node::sessions::outbound::Outflow;
 use conclave_node::sessions::resumption::parking::{Parked, Ticket, Unclaimed};
 use conclave_node::sessions::session::OpenSession;
 use conclave_node::sessions::session::ack_counter::AckCounter;
+use conclave_node::sessions::session::requests::Requests;
+use conclave_node::ticks;
 use conclave_xmpp::management::{self, Miscount};
 use conclave_xmpp::stream::{Action, Managing, count_too_high};
 use conclave_xmpp::stream_error::StreamError;
@@ -21,6 +23,9 @@ use super::{Connection, Woken};
 /// How long the answer to `<r/>` waits for stanzas that are still being committed. XEP-0198 §4 allows a delay, but requires an
 /// answer.
 const ACKNOWLEDGING_MAX: Duration = Duration::from_millis(25);
+
+/// The same for held signals, from their beat on. It is longer, because the signals of all clients commit at that moment.
+const ACKNOWLEDGING_SIGNALS_MAX: Duration = Duration::from_millis(100);
 
 /// The timeout for two steps of a resumption: answering the client's earlier stanzas, and getting their count confirmed by the
 /// standby. The stanzas have a shorter timeout of their own, so this one expires only if no standby is reachable.
@@ -37,6 +42,8 @@ pub(super) struct Managed {
     pub ahead: Ahead,
     /// How many stanzas the client had sent before its last `<r/>`; `None` once all of them are acknowledged.
     owed: Option<u64>,
+    /// The last count of handled stanzas that the client was sent.
+    told: u64,
     /// How many `<r/>` requests are unanswered, and the deadline for answering them.
     requests: Option<(usize, Instant)>,
     /// Whether the session has moved here from another node, and its client has sent nothing since.
@@ -45,14 +52,36 @@ pub(super) struct Managed {
 
 impl Managed {
     fn new(acks: Arc<AckCounter>, ticket: Option<Ticket>) -> Box<Managed> {
-        Box::new(Managed { acks, ticket, ahead: Ahead::default(), owed: None, requests: None, is_unproven: false })
+        let told = acks.begun();
+        Box::new(Managed { acks, ticket, ahead: Ahead::default(), owed: None, told, requests: None, is_unproven: false })
     }
 
     /// Records an `<r/>` from the client. `held` is the number of earlier stanzas that still wait to be routed; `acks` has not
     /// counted those yet.
     pub fn request(&mut self, held: u64) {
-        self.owed = Some(self.acks.begun() + held);
-        self.requests.get_or_insert_with(|| (0, Instant::now() + ACKNOWLEDGING_MAX)).0 += 1;
+        self.owe(self.acks.begun() + held, Instant::now() + ACKNOWLEDGING_MAX);
+    }
+
+    /// Records an `<r/>` whose earlier stanzas are all routed. If it asks only about held signals, the answer waits for their beat.
+    /// Otherwise they must not delay it.
+    fn request_after_routing(&mut self, requests: &mut Requests) {
+        let begun = self.acks.begun();
+
+        match requests.held_signals().filter(|held| self.told + held.count >= begun) {
+            Some(held) => self.owe(begun, ticks::at(held.beat) + ACKNOWLEDGING_SIGNALS_MAX),
+            None => {
+                requests.release_signals();
+                self.request(0);
+            }
+        }
+    }
+
+    fn owe(&mut self, count: u64, deadline: Instant) {
+        self.owed = Some(count);
+
+        let (requests, earliest) = self.requests.get_or_insert((0, deadline));
+        *requests += 1;
+        *earliest = deadline.min(*earliest);
     }
 }
 
@@ -85,6 +114,7 @@ impl Connection {
             (Managing::Enable { seconds }, Some(session), _) => {
                 // First wait for the answers to the client's stanzas from before `<enable/>`. Stream management does not count
                 // those stanzas, so the client would not resend them after a resumption.
+                session.requests.release_signals();
                 session.requests.all_answered().await;
                 let acks = Arc::<AckCounter>::default();
                 session.outflow.begin_counting(session.requests.handle().outbound());
@@ -93,7 +123,7 @@ impl Connection {
                 self.managed = Some(Managed::new(acks, ticket));
                 self.answer(|stream, out| stream.enabled(enabled, out));
             }
-            (Managing::Request, _, Some(managed)) => managed.request(0),
+            (Managing::Request, Some(session), Some(managed)) => managed.request_after_routing(&mut session.requests),
             // Acknowledging more stanzas than were sent is an error. A count below the previous one is tolerated: it does no
             // harm, and xmpp.js sends such counts.
             (Managing::Acknowledged(has), Some(session), Some(managed)) => {
@@ -116,6 +146,7 @@ impl Connection {
     pub(super) fn acknowledge(&mut self) {
         let (Some(session), Some(managed)) = (&mut self.session, &mut self.managed) else { return };
         let handled = managed.acks.acknowledged();
+        managed.told = handled;
         managed.owed.take_if(|owed| *owed <= handled);
         let answer = self.stream.framing().element(management::acknowledgement(handled).to_string().into_bytes());
         let requests = managed.requests.take().map_or(1, |(requests, _)| requests);
@@ -139,6 +170,8 @@ impl Connection {
             && let Some(ticket) = self.managed.take().and_then(|managed| managed.ticket)
             && let Some(mut session) = self.session.take_if(can_wait)
         {
+            // A resumption waits for the answers to all stanzas, here or at another node.
+            session.requests.release_signals();
             session.outflow = Outflow::default();
             Box::new(Parked { ticket, session, meter: self.meter.clone() }).park();
             return true;

@@ -42,6 +42,8 @@ pub struct Turn {
     /// The request number, derived from the stanza's position in the stream. `None` means that the session must take the number
     /// from its own request counter.
     pub numbered: Option<Numbered>,
+    /// The beat until which the edge may hold the request; `None` if the edge must send it at once.
+    pub beat: Option<u64>,
 }
 
 impl AckCounter {

@@ -1,6 +1,7 @@
 //! A session's requests to the homes, in the order in which its client sent the stanzas.
 
 mod park_notice;
+mod signals;
 mod vcards;
 
 use std::collections::BTreeSet;
@@ -15,6 +16,8 @@ use conclave_accounts::{SessionRequest, rooms, vcard};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::PATIENCE_MS;
+use conclave_cluster::edge::signals::HeldSignals;
+use conclave_cluster::journal::fetch::SETTLING_MAX;
 use conclave_cluster::journal::{SnapshotHeader, numbers};
 use conclave_cluster::routing::bounce;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
@@ -41,15 +44,19 @@ pub struct Requests {
     /// Points to the guard of the stanza that is being routed. Dropping the guard counts the stanza as handled (XEP-0198). Points
     /// to nothing if the session does not count stanzas.
     pub routed: Weak<Unhandled>,
+    /// Whether the stanza that is being routed may wait for a beat.
+    routes_signal: bool,
+    signals: Option<HeldSignals>,
 }
 
 impl Requests {
     pub(super) fn new(hub: Arc<Hub>, handle: Arc<SessionHandle>, shards: BTreeSet<u16>) -> Requests {
-        Requests { hub, handle, shards, entering: Vec::new(), routed: Weak::new() }
+        Requests { hub, handle, shards, entering: Vec::new(), routed: Weak::new(), routes_signal: false, signals: None }
     }
 
     /// Returns a copy of `self` for the task that ends the session. `self.shards` moves into the copy and is left empty.
     pub(super) fn take(&mut self) -> Requests {
+        self.release_signals();
         Requests::new(self.hub.clone(), self.handle.clone(), std::mem::take(&mut self.shards))
     }
 
@@ -94,7 +101,7 @@ impl Requests {
         // Acquiring cannot fail, because the semaphore is never closed.
         let permit = self.handle.unanswered.clone().acquire_many_owned(weight).await.ok();
         let stanza = self.routed.upgrade();
-        Turn { permit, reply: None, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza }
+        Turn { permit, reply: None, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza, beat: None }
     }
 
     /// Like `turn`, and reserves a part of the account's memory for a long reply.
@@ -133,7 +140,7 @@ impl Requests {
                 .reply(stanza.error_reply(&StanzaError::wait("the other nodes cannot be reached at the moment; try again")));
         }
         let turn = self.turn_for(rooms::may_get_long_reply(&stanza), rooms::weight(&stanza)).await;
-        let answer = self.hub.ask(&self.handle, shard, RequestKind::Room(room, stanza.into()), turn);
+        let answer = self.ask_or_hold(shard, RequestKind::Room(room, stanza.into()), turn);
         self.entering.extend(enters.then_some(answer));
     }
 
@@ -188,13 +195,14 @@ impl Requests {
     }
 
     /// Sends a stanza to a user of this service. The home's answer, if any, arrives in the session's queue.
-    pub async fn ask_user(&self, to: Jid, stanza: Stanza) {
+    pub async fn ask_user(&mut self, to: Jid, stanza: Stanza) {
         let shard = self.hub.shard_of(&to.to_bare());
-        drop(self.ask(shard, RequestKind::DirectStanza(to, stanza)).await);
+        let turn = self.turn().await;
+        drop(self.ask_or_hold(shard, RequestKind::DirectStanza(to, stanza), turn));
     }
 
     /// Sends a stanza to the home of `account`. The home's answer, if any, arrives in the session's queue.
-    pub async fn ask_accounts(&self, account: &BareJid, stanza: Stanza) {
+    pub async fn ask_accounts(&mut self, account: &BareJid, stanza: Stanza) {
         // The home's reply to an IQ for a bare JID can be long. But queries that wait for a shard without a home must not hold up
         // the client's messages for long, and after a join a client asks for all vCards.
         let shard = self.hub.shard_of(account);
@@ -207,7 +215,7 @@ impl Requests {
             return self.reply(stanza.error_reply(&StanzaError::wait("the account's nodes cannot be reached; try again later")));
         }
         let turn = self.turn_for(is_query, 1).await;
-        drop(self.hub.ask(&self.handle, shard, RequestKind::AccountStanza(stanza), turn));
+        drop(self.ask_or_hold(shard, RequestKind::AccountStanza(stanza), turn));
     }
 
     /// Sets the session's priority, and sends the presence to the sessions of its account (RFC 6121 §4.2.2, §4.4.2, §4.5.2).
@@ -242,6 +250,9 @@ impl Requests {
     /// `has_closed` means that the client closed its stream cleanly. Nothing bounces then, because such a client may read
     /// stanzas without acknowledging them.
     pub async fn end_in_rooms(&mut self, has_closed: bool) {
+        let had_signals = self.held_signals().is_some();
+        self.release_signals();
+
         self.stop_resumption();
         if has_closed {
             self.handle.outbound().end_counting();
@@ -249,6 +260,10 @@ impl Requests {
             self.bounce_whispers(self.handle.outbound().with(|backlog| backlog.whole()).stanzas.into());
         }
         self.leave_rooms(&[]).await;
+        if had_signals {
+            // The last `<a/>` should count them, or the client sends them again in its next session.
+            let _ = Box::pin(timeout(SETTLING_MAX, self.all_answered())).await;
+        }
         if has_closed && self.handle.outbound().has_push() {
             let session = &self.handle.session;
             Box::pin(self.hub.tell_push(&session.jid.to_bare(), PushRequest::Closed(session.clone()))).await;
