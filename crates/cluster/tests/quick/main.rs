@@ -40,6 +40,7 @@ mod resumed;
 mod room_quota;
 mod samples;
 mod searching;
+mod signals;
 mod stored_room;
 mod transcripts;
 mod undelivered;
