@@ -28,6 +28,7 @@ mod packing;
 mod proposals;
 mod refusal_counts;
 mod rooms;
+mod scan;
 mod sessions;
 mod teams;
 mod unlogged_answers;
@@ -253,7 +254,6 @@ impl Home {
 
         if is_ours {
             home.shared.ahead.land(shard, entry.number);
-            home.release_earlier_signals();
         }
 
         home.out.extend(applied.frame.clone().map(HomeOutput::Frame));

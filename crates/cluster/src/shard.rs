@@ -22,11 +22,13 @@ mod tombstones;
 pub mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use conclave_accounts::sessions::{BoundSessions, SessionChange};
 use conclave_muc::archive::{Archived, ArchivedMessage};
 use conclave_muc::events::{Event, Transition};
+use conclave_muc::steps::counted;
 use conclave_muc::{Change, Directory, Effect, Entry, Origin, Room, SeatChange, Seats};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
 
@@ -72,6 +74,8 @@ pub struct Shard {
     pub(crate) archived: u64,
     /// Whether archives are enabled. The first activation at feature level 4 or later enables them.
     pub(crate) has_archives: bool,
+    /// Whether a room may have no last-used time. Only then does an `Activate` scan the rooms.
+    may_lack_time_of_use: bool,
     packed: PackCursor,
     pub(crate) backend: events::BackendState,
     team_revision: u64,
@@ -130,6 +134,11 @@ impl Shard {
         self.rooms.get(jid)
     }
 
+    /// The rooms from `start` onwards, in the order of their JIDs.
+    pub(crate) fn rooms_from(&self, start: Bound<BareJid>) -> impl Iterator<Item = (&BareJid, &Room)> {
+        self.rooms.range::<BareJid, _>((start, Bound::Unbounded))
+    }
+
     /// The room at `jid`. If there is no such room, returns its room tombstone, or else `Room::absent`.
     pub(crate) fn at(&self, jid: &BareJid) -> Room {
         // Cloning a room is cheap: the clone shares all its memory with the original.
@@ -183,7 +192,7 @@ impl Shard {
                 if *packs {
                     self.pack_if_small();
                 }
-                if entry.notes_use {
+                if entry.notes_use && self.may_lack_time_of_use {
                     self.begin_to_note_use();
                 }
                 // Copy each room's recent history into its archive only once. A later copy could include messages that were sent
@@ -320,6 +329,7 @@ impl Shard {
             self.note_holdings(before, &room, &entry.change, &effects);
         }
         self.occupants = self.occupants + room.occupant_count() - occupants;
+        self.may_lack_time_of_use |= room.lacks_time_of_use();
         self.note_seats(jid, &effects);
         let mut seats = self.seating.remove(jid).unwrap_or_default();
         frame.add(jid.clone(), effects, (before.as_ref().map(Room::seated), &mut seats), asker);
@@ -367,13 +377,14 @@ impl Shard {
     /// Marks every room without a last-used time as used now. Rooms did not record that time before feature level 3.
     fn begin_to_note_use(&mut self) {
         let lacking: Vec<BareJid> =
-            self.rooms.values().filter(|room| room.lacks_time_of_use()).map(|room| room.jid().clone()).collect();
+            counted(self.rooms.values()).filter(|room| room.lacks_time_of_use()).map(|room| room.jid().clone()).collect();
         for jid in lacking {
             if let Some(room) = self.rooms.get_mut(&jid) {
                 self.dirty.room(&jid, room);
                 room.take_for_used(self.time);
             }
         }
+        self.may_lack_time_of_use = false;
     }
 
     /// Starts an archive for each room that was created before feature level 4. Returns the recent history of those rooms, to be
@@ -443,6 +454,7 @@ impl Shard {
     pub(crate) fn seat_all(&mut self) {
         self.directory = Directory::of(self.rooms.values().filter_map(Room::listing));
         self.occupants = self.rooms.values().map(Room::occupant_count).sum();
+        self.may_lack_time_of_use = self.rooms.values().any(Room::lacks_time_of_use);
         self.rooms_by_creator = self.rooms.values().filter_map(CreatedRoom::of).collect();
         for (jid, room) in &self.rooms {
             let mut seats = Seats::default();

@@ -8,6 +8,7 @@ pub(super) mod files;
 mod gaps;
 mod imports;
 mod inbox;
+mod inherited_timers;
 mod item_expiry;
 mod name_index;
 mod offline_messages;
@@ -24,6 +25,7 @@ use conclave_muc::ClockTime;
 
 use super::context::{Commit, HomeContext};
 use super::deadlines::{Deadlines, NEXT_TICK};
+use super::scan::Scan;
 use crate::shard::entry::ShardChange;
 use decisions::Charges;
 use deleted_accounts::DeletedAccounts;
@@ -45,6 +47,8 @@ pub(super) struct Accounts {
     pushes: Pushes,
     /// When to look for the expired PEP items of each account.
     item_expiries: Deadlines,
+    /// Finds the reviews, pushes and expiries from before this activation.
+    timer_scan: Scan,
     deleted_accounts: DeletedAccounts,
     traces: TraceSearch,
     /// The number of reads for accounts that the node has not finished.
@@ -63,6 +67,7 @@ impl Accounts {
             reviews: Deadlines::default(),
             pushes: Pushes::default(),
             item_expiries: Deadlines::default(),
+            timer_scan: Scan::default(),
             deleted_accounts: DeletedAccounts::default(),
             traces: TraceSearch::default(),
             disk_reads: 0,
@@ -77,6 +82,8 @@ impl Accounts {
     /// Continues what the former home has left unfinished.
     pub fn activated(&mut self, home: &mut HomeContext) {
         self.resume_fetches(home);
+        self.timer_scan = Scan::begin();
+        self.inherit_timers(home);
     }
 
     pub fn committed(&mut self, home: &mut HomeContext, commit: &Commit) {
@@ -95,6 +102,7 @@ impl Accounts {
 
     pub fn tick(&mut self, home: &mut HomeContext, now: u64) {
         self.tend_outbox(home, now);
+        self.inherit_timers(home);
         self.review_pending(home);
         self.tend_pushes(home);
         self.expire_items(home);
@@ -109,6 +117,7 @@ impl Accounts {
             reviews,
             pushes,
             item_expiries,
+            timer_scan,
             deleted_accounts,
             traces: _,
             charges: _,
@@ -118,7 +127,7 @@ impl Accounts {
             file_room: _,
         } = self;
 
-        if !sending.is_idle() || !deleted_accounts.is_empty() {
+        if !sending.is_idle() || !deleted_accounts.is_empty() || timer_scan.is_running() {
             return Some(NEXT_TICK);
         }
         [reviews.next(), pushes.deadlines.next(), item_expiries.next()].into_iter().flatten().min()

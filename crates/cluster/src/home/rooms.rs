@@ -21,6 +21,7 @@ use conclave_muc::{Change, ClockTime};
 
 use super::context::{Commit, HomeContext};
 use super::deadlines::{Deadlines, NEXT_TICK};
+use super::scan::Scan;
 use crate::shard::entry::ShardChange;
 use grace::Grace;
 use member_wakes::MemberWakes;
@@ -38,8 +39,11 @@ pub(super) struct Rooms {
     shared_whispers: SharedWhispers,
     /// When the home next checks the rooms' histories for expired messages, in monotonic milliseconds.
     next_trim: u64,
+    trim_scan: Scan,
     grace: Grace,
     endings: Deadlines,
+    /// Finds the bans and mutes from before this activation.
+    ending_scan: Scan,
     member_wakes: MemberWakes,
 }
 
@@ -47,7 +51,8 @@ impl Rooms {
     /// Starts the timers that the committed rooms need.
     pub fn activated(&mut self, home: &mut HomeContext, now: u64) {
         self.begin_graces(home, home.shard.seating.keys(), 0, now);
-        home.shard.rooms.values().for_each(|room| self.endings.note(room));
+        self.ending_scan = Scan::begin();
+        self.inherit_endings(home);
     }
 
     pub fn committed(&mut self, home: &mut HomeContext, commit: &Commit) {
@@ -91,8 +96,10 @@ impl Rooms {
         let Rooms {
             grace,
             endings,
+            ending_scan,
             member_wakes,
             next_trim: _,
+            trim_scan: _,
             pace: _,
             voice_pace: _,
             questions: _,
@@ -100,7 +107,7 @@ impl Rooms {
             shared_whispers: _,
         } = self;
 
-        if !grace.is_empty() {
+        if !grace.is_empty() || ending_scan.is_running() {
             return Some(NEXT_TICK);
         }
         [endings.next(), member_wakes.pauses.next()].into_iter().flatten().min()

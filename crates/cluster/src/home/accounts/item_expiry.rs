@@ -15,14 +15,8 @@ const WAIT_MS_MAX: u64 = 600_000;
 impl Accounts {
     /// Follows a committed entry of this activation.
     pub(super) fn note_items(&mut self, home: &HomeContext, change: &ShardChange) {
-        let accounts: BTreeSet<&BareJid> = match change {
-            ShardChange::Activate { .. } => {
-                let expiring = home.shard.sessions.all_data().filter(|(_, data)| data.next_item_expiry().is_some());
-                expiring.map(|(account, _)| account).collect()
-            }
-            ShardChange::Account { steps, .. } => steps.iter().filter_map(publisher).collect(),
-            _ => return,
-        };
+        let ShardChange::Account { steps, .. } = change else { return };
+        let accounts: BTreeSet<&BareJid> = steps.iter().filter_map(publisher).collect();
         accounts.into_iter().for_each(|account| self.schedule_expiry(home, account));
     }
 
@@ -36,7 +30,7 @@ impl Accounts {
     }
 
     /// The deadline always lies ahead, so one tick handles an account only once.
-    fn schedule_expiry(&mut self, home: &HomeContext, account: &BareJid) {
+    pub(super) fn schedule_expiry(&mut self, home: &HomeContext, account: &BareJid) {
         let end = home.speculative_accounts().data(account).next_item_expiry();
         let wait_ms = end.map(|end| end.0.saturating_sub(home.shared.time.0).clamp(1, WAIT_MS_MAX));
         self.item_expiries.set(account, wait_ms.map(|wait_ms| home.shared.clock.plus(wait_ms)));

@@ -14,7 +14,7 @@ use crate::shard::entry::ShardChange;
 const LAST_REPORT_MS: u64 = 250;
 
 /// How long a new home waits for the edges to repeat their reports, in milliseconds.
-const REPEATED_REPORTS_MS: u64 = 1000;
+pub(super) const REPEATED_REPORTS_MS: u64 = 1000;
 
 impl Accounts {
     /// This ignores the home's capacity. Each step ends a pending message, so the reports cannot outnumber the messages.
@@ -35,11 +35,6 @@ impl Accounts {
     pub(super) fn note_ended_holders(&mut self, home: &HomeContext, change: &ShardChange) {
         let state = &home.shard.sessions;
         match change {
-            ShardChange::Activate { .. } => {
-                for (account, _) in state.all_data().filter(|(_, data)| !data.pending.entries().is_empty()) {
-                    self.review_later(home, account, REPEATED_REPORTS_MS);
-                }
-            }
             ShardChange::Ended(attachment) => {
                 for session in state.of_attachment(*attachment) {
                     self.review_later(home, &session.jid.to_bare(), 0);
@@ -63,7 +58,7 @@ impl Accounts {
         }
     }
 
-    fn review_later(&mut self, home: &HomeContext, account: &BareJid, delay_ms: u64) {
+    pub(super) fn review_later(&mut self, home: &HomeContext, account: &BareJid, delay_ms: u64) {
         if home.shard.sessions.has_unheld(account) {
             self.reviews.set_at_latest(account, home.shared.clock.plus(delay_ms));
         }

@@ -25,11 +25,16 @@ const REGISTRATIONS_PER_MINUTE: u64 = 20;
 /// The most outcomes that wait for the node's next tick. Monitoring does not need more to see an outage.
 const OUTCOMES_MAX: usize = 4096;
 
+/// The most answers that wait for a new home's scan. A push whose answer does not fit times out, and is retried.
+const EARLY_ANSWERS_MAX: usize = 64;
+
 #[derive(Debug, Default)]
 pub(super) struct Pushes {
     pub deadlines: Deadlines,
     /// The account of each recent push.
     recent: BTreeMap<PushId, BareJid>,
+    /// Answers to the former home's pushes, for accounts that the scan for timers has yet to reach.
+    early_answers: BTreeMap<PushId, Iq>,
     /// The recent pushes whose failure is counted.
     failed: BTreeSet<PushId>,
     added: BTreeMap<BareJid, ByteRate>,
@@ -56,17 +61,12 @@ impl Accounts {
 
     /// Follows a committed entry of this activation.
     pub(super) fn note_pushes(&mut self, home: &mut HomeContext, change: &ShardChange) {
-        match change {
-            ShardChange::Activate { .. } => {
-                let registered = home.shard.sessions.all_data().filter(|(_, data)| !data.pushes.entries().is_empty());
-                registered.for_each(|(account, _)| self.schedule_pushes(home, account));
-            }
-            ShardChange::Account { steps, .. } => registrations(steps).for_each(|account| self.schedule_pushes(home, account)),
-            _ => {}
+        if let ShardChange::Account { steps, .. } = change {
+            registrations(steps).for_each(|account| self.schedule_pushes(home, account));
         }
     }
 
-    fn schedule_pushes(&mut self, home: &mut HomeContext, account: &BareJid) {
+    pub(super) fn schedule_pushes(&mut self, home: &mut HomeContext, account: &BareJid) {
         let data = home.shard.sessions.data(account);
         self.pushes.deadlines.set(account, data.next_push_deadline().map(ClockTime));
         for (target, registration) in data.pushes.entries() {
@@ -115,6 +115,14 @@ impl Accounts {
             let mut outcomes = Vec::new();
             self.decide(home, |decision| outcomes = decision.push_answered(&account, id, answer));
             self.pushes.note_outcomes(outcomes);
+        } else if self.timer_scan.is_running() && self.pushes.early_answers.len() < EARLY_ANSWERS_MAX {
+            self.pushes.early_answers.insert(id, answer.clone());
+        }
+    }
+
+    pub(super) fn retry_early_answers(&mut self, home: &mut HomeContext) {
+        for (id, answer) in std::mem::take(&mut self.pushes.early_answers) {
+            self.take_push_answer(home, id, &answer);
         }
     }
 

@@ -4,9 +4,18 @@ use super::Rooms;
 use crate::home::context::HomeContext;
 
 impl Rooms {
+    /// Starts the timers of the next page of rooms.
+    pub(super) fn inherit_endings(&mut self, home: &HomeContext) {
+        for (_, room) in self.ending_scan.next_page(home.shard.room_count(), |start| home.shard.rooms_from(start)) {
+            self.endings.note(room);
+        }
+    }
+
     /// Lifts all expired bans and mutes. A moderator may have changed an expiry since it was scheduled, so the room's current
     /// state decides what has expired.
     pub fn expire_bans_and_mutes(&mut self, home: &mut HomeContext) {
+        self.inherit_endings(home);
+
         while home.has_capacity()
             && let Some(jid) = self.endings.over(home.shared.clock)
         {

@@ -5,18 +5,22 @@ use conclave_xmpp::Feature;
 
 use super::Rooms;
 use crate::home::context::HomeContext;
+use crate::home::scan::Scan;
 
 /// Milliseconds between two scans of all rooms for expired history. Hourly is enough: retention is set in days, and a join skips
 /// expired messages even before they are deleted.
 const SEARCH_EVERY_MS: u64 = 3_600_000;
 
 impl Rooms {
-    /// Proposes to delete expired messages from the rooms' histories. `now` is the home's monotonic time in milliseconds.
+    /// Proposes to delete expired messages from the next page of rooms. `now` is the home's monotonic time in milliseconds.
     pub fn trim_histories(&mut self, home: &mut HomeContext, service: &Service, now: u64) {
         let is_due = home.serves() && home.has(Feature::HistoryExpiry) && now >= self.next_trim;
         let Some(before) = service.archives_since(home.shared.time).filter(|_| is_due) else { return };
 
-        for (jid, room) in &home.shard.rooms {
+        // The cursor moves only after a whole page. So the next tick repeats a page for which the log had no capacity.
+        let mut scan = if self.trim_scan.is_running() { self.trim_scan.clone() } else { Scan::begin() };
+        let shard = home.shard;
+        for (jid, room) in scan.next_page(shard.room_count(), |start| shard.rooms_from(start)) {
             if !home.has_capacity() {
                 return;
             }
@@ -24,6 +28,10 @@ impl Rooms {
                 self.change_room(home, jid, None, change);
             }
         }
-        self.next_trim = now + SEARCH_EVERY_MS;
+
+        if !scan.is_running() {
+            self.next_trim = now + SEARCH_EVERY_MS;
+        }
+        self.trim_scan = scan;
     }
 }

@@ -139,7 +139,7 @@ impl Parts {
     }
 
     fn find_marked_rooms(&mut self, home: &HomeContext, job: &mut Job) -> Page {
-        let rooms = first_page(home.shard.rooms.range::<BareJid, _>((job.start(), Bound::Unbounded)).map(|(jid, _)| jid));
+        let rooms = first_page(home.shard.rooms_from(job.start()).map(|(jid, _)| jid));
         for &jid in &rooms {
             if home.shared.ahead.room(jid).or_else(|| home.shard.room(jid)).is_some_and(|room| room.has_team_members()) {
                 self.teams.agenda.push(Target::Marks(jid.clone()), job.since);
