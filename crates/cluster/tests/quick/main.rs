@@ -4,6 +4,7 @@
 
 mod account_invitations;
 mod accounts;
+mod activation;
 mod archives;
 mod backpressure;
 mod bench;

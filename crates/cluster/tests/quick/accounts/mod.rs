@@ -1,5 +1,6 @@
 //! Accounts on two shards: messages, contacts and PEP, under crashes and delays.
 
+mod activation;
 mod appendix_a;
 mod blocking;
 mod codec;

@@ -121,6 +121,8 @@ fn pushes_pause_and_are_retried_until_the_service_answers() {
             "close chat! forbidden 60 chat",
             "close chat! policy-violation 60 chat",
             "close chat! ok chat crash 10! crash ok 60",
+            "close chat! crash-among-many 1 1 13!",
+            "close chat! crash-among-many ok 1 1 60",
             "close 7775000 chat! ok 1000 chat",
             "close disable chat",
             "own-password asleep! ok 60 other-password asleep",
@@ -179,6 +181,7 @@ fn play(world: &mut World, event: &str) {
             world.checkpoint(0);
             world.crash(0);
         }
+        "crash-among-many" => world.add_accounts(0, 1000),
         "ok" => world.answer_push(None),
         "busy" => world.answer_push(Some(("wait", "policy-violation"))),
         "bad-request" | "item-not-found" | "forbidden" | "policy-violation" => world.answer_push(Some(("cancel", event))),
