@@ -8,6 +8,7 @@ use rustix::process::Signal;
 use crate::common::files::{Response, bytes, on_disk, serve, uploader, web};
 use crate::common::monitor::Monitor;
 use crate::common::{Bystanders, CONCLAVE, DevServer, Reach};
+use crate::huge_pages::NO_HUGE_PAGES;
 use garage::Garage;
 
 #[test]
@@ -15,7 +16,8 @@ fn a_bucket_has_exactly_the_files_that_the_records_name() {
     let mut garage = Garage::start();
     let (url, keys) = (garage.url(), garage.keys_file());
     let settings = [("CONCLAVE_FILES_S3", &*url), ("CONCLAVE_FILES_S3_BUCKET", "files"), ("CONCLAVE_FILES_S3_KEYS_FILE", &keys)];
-    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 2, &[&settings[..], &[("CONCLAVE_SHARDS", "1")]].concat());
+    let settings = [&settings[..], &[("CONCLAVE_SHARDS", "1"), NO_HUGE_PAGES]].concat();
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 2, &settings);
     crate::files::pass_100_mib(&server, 2);
     the_second_of_two_uploads_leaves_no_object(&server, &garage);
     a_backup_warns_of_the_bucket(&server);

@@ -15,11 +15,12 @@ use rustix::process::Signal;
 use crate::common::files::{Response, bytes, on_disk, serve, uploader, web};
 use crate::common::monitor::{Monitor, WITH_METRICS};
 use crate::common::{Bystanders, CONCLAVE, DevServer};
+use crate::huge_pages::NO_HUGE_PAGES;
 
 const MIB: usize = 1024 * 1024;
 
 fn cluster(nodes: u16) -> DevServer {
-    DevServer::start_in(tempfile::tempdir().unwrap(), nodes, &[("CONCLAVE_SHARDS", "1")])
+    DevServer::start_in(tempfile::tempdir().unwrap(), nodes, &[("CONCLAVE_SHARDS", "1"), NO_HUGE_PAGES])
 }
 
 fn without_replica(server: &DevServer) -> usize {

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use conclave_testkit::poll;
 
 use crate::common::{Bystanders, DevServer, HEADER, LIMIT, RawClient};
+use crate::huge_pages::NO_HUGE_PAGES;
 
 /// How much the node may grow while it is attacked, in KiB. It must keep none of the ten megabytes that it is sent, so this is
 /// less.
@@ -51,7 +52,7 @@ fn wide(attributes: usize) -> String {
 /// What a client may send after its header and before it has logged in, and the stream error that it gets.
 #[test]
 fn strangers_get_the_right_stream_error() {
-    let server = DevServer::start();
+    let server = DevServer::start_with(&[NO_HUGE_PAGES]);
     let mut bystanders = Bystanders::of(&server);
     let before = server.resident();
     let endless = format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{}", "A".repeat(TEN_MEGABYTES));
@@ -160,7 +161,7 @@ fn wrong_headers_get_the_right_stream_error() {
 /// What ends the stream of a client that is bound.
 #[test]
 fn users_get_the_right_stream_error() {
-    let server = DevServer::start();
+    let server = DevServer::start_with(&[NO_HUGE_PAGES]);
     let mut bystanders = Bystanders::of(&server);
     let before = server.resident();
     let endless = format!("<message to='user2@localhost'><body>{}", "A".repeat(TEN_MEGABYTES));
@@ -299,7 +300,7 @@ fn hall(server: &DevServer) -> (RawClient, RawClient) {
 
 #[test]
 fn a_client_that_never_reads_is_cut_off_and_its_room_goes_on() {
-    let server = DevServer::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_BYTES_MAX", "524288")]);
+    let server = DevServer::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_BYTES_MAX", "524288"), NO_HUGE_PAGES]);
     let mut both = hall(&server);
     let before = talk_until_memory_is_flat(&server, &mut both);
     let (mut talker, mut deaf) = both;
@@ -354,7 +355,7 @@ fn a_client_that_says_nothing_is_sent_away_and_blanks_do_not_help() {
 
 #[test]
 fn a_thousand_connections_leave_nothing_behind() {
-    let server = DevServer::start();
+    let server = DevServer::start_with(&[NO_HUGE_PAGES]);
     let mut bystanders = Bystanders::of(&server);
     // The node keeps the memory that the first hundred connections need, and the others use it again.
     let open_and_drop = |n: usize| {

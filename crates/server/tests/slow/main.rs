@@ -39,6 +39,7 @@ mod guessing;
 mod guests;
 mod host;
 mod hostile;
+mod huge_pages;
 mod import;
 mod invited;
 mod join_page;
