@@ -13,7 +13,7 @@ use std::net::{IpAddr, TcpListener};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf, absolute};
 
-use clap::Args;
+use clap::{Args, value_parser};
 
 use super::prepare::domain;
 use crate::terminal;
@@ -49,6 +49,10 @@ pub struct SetupArgs {
     /// The folder with Converse.js [default: none; no web chat]
     #[arg(long, value_name = "DIR")]
     web_chat_dir: Option<PathBuf>,
+    /// The number of shards, the same on each machine. It cannot be changed later. With 3, a site that stays on three machines needs
+    /// less CPU time [default: 16]
+    #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u16).range(1..=1_024))]
+    shards: Option<u16>,
 }
 
 pub fn run(site: &SetupArgs, out: &mut impl Write) -> Result<(), Box<dyn Error>> {

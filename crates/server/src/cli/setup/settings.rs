@@ -16,6 +16,10 @@ pub(super) fn text(site: &SetupArgs, own: IpAddr) -> io::Result<String> {
         Some(dir) => format!("web_chat_dir = {}\n", quoted(dir)?),
         None => String::new(),
     };
+    let shards = match site.shards {
+        Some(number) => format!("\n# The cluster keeps this number from its creation on.\nshards = {number}\n"),
+        None => String::new(),
+    };
 
     Ok(format!(
         include_str!("conclave.toml.in"),
@@ -24,6 +28,7 @@ pub(super) fn text(site: &SetupArgs, own: IpAddr) -> io::Result<String> {
         key = quoted(&site.dir.join("key.pem"))?,
         secret = quoted(&site.dir.join("cluster-secret"))?,
         web_chat = web_chat,
+        shards = shards,
         nodes = json!(site.nodes),
         seeds = json!(seeds),
         c2s = at(port::C2S),

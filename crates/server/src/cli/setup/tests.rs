@@ -27,6 +27,21 @@ fn a_node_accepts_the_settings() {
 }
 
 #[test]
+fn the_number_of_shards_is_chosen_once() {
+    for (flag, shards) in [("", 16), (" --shards 1", 1), (" --shards 1024", 1024)] {
+        let dir = tempfile::tempdir().unwrap();
+        let run = |flag| setup(&format!("10.0.0.1,10.0.0.2,10.0.0.3 --address 10.0.0.1{flag}"), dir.path());
+        let first = run(flag);
+        assert_eq!(run(flag), first);
+        assert!(run(" --shards 3").contains("DIR/conclave.toml exists with other settings"));
+
+        let file = dir.path().join("conclave.toml");
+        let settings = Settings::load(Some(&file), std::iter::empty(), &SettingFlags::default()).unwrap();
+        assert_eq!(settings.shards, shards);
+    }
+}
+
+#[test]
 fn wrong_addresses_write_nothing() {
     let dir = tempfile::tempdir().unwrap();
     for (nodes, expected) in [
