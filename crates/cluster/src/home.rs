@@ -254,6 +254,7 @@ impl Home {
 
         if is_ours {
             home.shared.ahead.land(shard, entry.number);
+            home.release_earlier_signals();
         }
 
         home.out.extend(applied.frame.clone().map(HomeOutput::Frame));
