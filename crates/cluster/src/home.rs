@@ -284,7 +284,7 @@ impl Home {
         self.shared.acknowledged.insert(node, index);
     }
 
-    /// Logs that clients have taken pending messages.
+    /// Handles reports that clients have taken pending messages.
     pub fn taken(&mut self, shard: &Shard, reports: &[Taken], out: &mut Vec<HomeOutput>) {
         self.parts.accounts.note_taken(&mut self.shared.context(shard, out), reports);
     }

@@ -1,5 +1,6 @@
 //! The part of a home that serves accounts. The rules are in `conclave_accounts`.
 
+mod bookkeeping;
 mod decisions;
 mod deleted_accounts;
 mod direct_stanzas;
@@ -27,6 +28,7 @@ use super::context::{Commit, HomeContext};
 use super::deadlines::{Deadlines, NEXT_TICK};
 use super::scan::Scan;
 use crate::shard::entry::ShardChange;
+use bookkeeping::Bookkeeping;
 use decisions::Charges;
 use deleted_accounts::DeletedAccounts;
 use inbox::Confirmation;
@@ -40,6 +42,7 @@ use traces::TraceSearch;
 pub(super) struct Accounts {
     charges: Charges,
     sending: Sending,
+    bookkeeping: Bookkeeping,
     confirmations: VecDeque<Confirmation>,
     fetches: Fetches,
     /// When to look at the accounts whose pending messages have lost their holders.
@@ -62,6 +65,7 @@ impl Accounts {
         Accounts {
             charges: Charges::default(),
             sending: Sending::default(),
+            bookkeeping: Bookkeeping::default(),
             confirmations: VecDeque::new(),
             fetches: Fetches::default(),
             reviews: Deadlines::default(),
@@ -101,7 +105,8 @@ impl Accounts {
     }
 
     pub fn tick(&mut self, home: &mut HomeContext, now: u64) {
-        self.tend_outbox(home, now);
+        self.tend_bookkeeping(home, now);
+        self.tend_outbox(home);
         self.inherit_timers(home);
         self.review_pending(home);
         self.tend_pushes(home);
@@ -114,6 +119,7 @@ impl Accounts {
     pub fn next_deadline(&self) -> Option<ClockTime> {
         let Accounts {
             sending,
+            bookkeeping,
             reviews,
             pushes,
             item_expiries,
@@ -127,7 +133,7 @@ impl Accounts {
             file_room: _,
         } = self;
 
-        if !sending.is_idle() || !deleted_accounts.is_empty() || timer_scan.is_running() {
+        if !sending.is_idle() || bookkeeping.has_reports() || !deleted_accounts.is_empty() || timer_scan.is_running() {
             return Some(NEXT_TICK);
         }
         [reviews.next(), pushes.deadlines.next(), item_expiries.next()].into_iter().flatten().min()

@@ -114,12 +114,18 @@ impl Parts {
             RequestKind::Push(request) => self.accounts.ask_push(home, request, asking),
             RequestKind::Untaken(account, untaken) => self.accounts.keep_untaken(home, account, *untaken, asking),
             RequestKind::Unconfirmed(only) => {
+                // A backup asks this first. Without the reports, a restore would deliver taken messages again.
+                self.accounts.log_reports(home);
+
                 let unconfirmed = self.accounts.unconfirmed(home, Some(&only[..]).filter(|only| !only.is_empty()));
                 home.tell(asking, Verdict::Unconfirmed(unconfirmed));
             }
             RequestKind::FastTokens(request) => self.accounts.ask_tokens(home, request, asking, context),
             RequestKind::Resume(resume) => self.sessions.resume(home, &mut self.rooms, *resume, asking),
-            RequestKind::EdgeEnds => self.sessions.edge_ends(home, asking),
+            RequestKind::EdgeEnds => {
+                self.accounts.log_reports(home);
+                self.sessions.edge_ends(home, asking);
+            }
             RequestKind::Unreadable => home.tell(asking, Verdict::Unreadable),
             RequestKind::LegacyRoomList => home.tell(asking, Verdict::Listings(home.shard.listings())),
             RequestKind::RoomPage(query) => home.tell(asking, Verdict::RoomPage(home.shard.room_page(query))),

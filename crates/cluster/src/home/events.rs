@@ -107,6 +107,7 @@ impl Home {
     /// Stores meta's list of live incarnations, and detaches the sessions of incarnations that have ended.
     pub fn living(&mut self, shard: &Shard, living: Lives, out: &mut Vec<HomeOutput>) {
         let home = &mut self.shared.context(shard, out);
+        self.parts.accounts.log_reports(home);
         self.parts.sessions.living(home, living);
     }
 

@@ -331,7 +331,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             self.replica.pack_lists(at.now, &mut self.decided);
         }
 
-        self.say_positions();
+        self.say_positions(at.now);
         if self.is_stuck(at.now) {
             self.resign();
         }
@@ -345,7 +345,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// Whether the replica is idle, so that the next tick can be delayed by [`REST`]. Call this after a tick. If an event arrives
     /// during the delay, the caller must tick before passing it in.
     pub fn can_rest(&self) -> bool {
-        self.replica.can_rest(REST + TICK)
+        self.replica.can_rest(REST + TICK) && !self.owes_position()
     }
 
     /// Whether entries of this activation have been in flight for too long without any commit.

@@ -11,6 +11,7 @@ use conclave_muc::{Context, Origin};
 use conclave_xmpp::{BareJid, Stanza, StanzaError};
 
 use super::Accounts;
+use super::bookkeeping::Rider;
 use super::queries::Query;
 use crate::home::ENTRY_BYTES_MAX;
 use crate::home::ahead::RequestId;
@@ -80,18 +81,19 @@ impl Accounts {
         self.log_decision(home, decision, None);
     }
 
-    /// Proposes the steps of a decision. Returns false if they are too large, and nothing was proposed.
+    /// Proposes the steps of a decision, and the held bookkeeping. Returns false if the steps are too large, and none was proposed.
     pub fn log_decision(&mut self, home: &mut HomeContext, decision: Decision, origin: Option<Origin>) -> bool {
-        let Decision { state, steps, dropped, .. } = decision;
-        home.shared.refused.dropped += dropped;
-        if steps.is_empty() {
+        home.shared.refused.dropped += decision.dropped;
+        if decision.steps.is_empty() {
             return true;
         }
-        if !self.propose_steps(home, steps.clone(), origin.clone()) && !self.propose_in_parts(home, &steps, origin) {
+
+        let rider = self.take_rider(home);
+        if !self.propose_with_rider(home, &decision, &rider, origin) {
             return false;
         }
 
-        home.shared.ahead.replace_sessions(state);
+        let steps = decision.steps;
         self.traces.note_steps(&steps);
         for step in &steps {
             if let AccountStep::State(session, _, state) = step
@@ -101,6 +103,25 @@ impl Accounts {
             }
         }
         true
+    }
+
+    fn propose_with_rider(&mut self, home: &mut HomeContext, decision: &Decision, rider: &Rider, origin: Option<Origin>) -> bool {
+        let mut both = decision.clone();
+        rider.add_to(&mut both);
+        if self.propose_steps(home, both.steps, origin.clone()) {
+            home.shared.ahead.replace_sessions(both.state);
+            return true;
+        }
+
+        // Bookkeeping must not cause a refusal, so it follows in an entry of its own.
+        let fits_alone = !rider.is_empty() && self.propose_steps(home, decision.steps.clone(), origin.clone());
+        let is_proposed = fits_alone || self.propose_in_parts(home, &decision.steps, origin);
+        if is_proposed {
+            home.shared.ahead.replace_sessions(decision.state.clone());
+        }
+
+        self.decide(home, |decision| rider.add_to(decision));
+        is_proposed
     }
 
     fn propose_steps(&mut self, home: &mut HomeContext, steps: Vec<AccountStep>, origin: Option<Origin>) -> bool {
@@ -268,6 +289,10 @@ impl Accounts {
             let mut decision = self.decision(home, false);
             decision.change_binding(change, None);
             return self.log_decision(home, decision, origin);
+        }
+
+        if home.speculative_accounts().ended_by(&change).is_some() {
+            self.log_reports(home);
         }
 
         let request = origin.as_ref().map(RequestId::of_origin);

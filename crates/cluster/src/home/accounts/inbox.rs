@@ -55,9 +55,6 @@ impl Accounts {
             && let Some(first) = rest.first().filter(|first| !self.must_wait(home, first))
         {
             let mut decision = self.decision(home, context.disk_full);
-            let delivered = self.sending.take_waiting_confirmations(home);
-            delivered.iter().for_each(|step| decision.push(step.clone()));
-
             let mut taken = 1;
             open(&mut decision, first);
 
@@ -75,7 +72,6 @@ impl Accounts {
             if !self.log_decision(home, decision, None) {
                 home.shared.refused.size += 1;
                 self.decide(home, |decision| {
-                    delivered.into_iter().for_each(|step| decision.push(step));
                     decision.refuse(first, &too_large());
                     decision.push(step);
                 });

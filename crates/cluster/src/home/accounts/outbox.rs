@@ -1,4 +1,4 @@
-//! Sends the committed envelopes of this shard's outbox, and logs the receivers' confirmations.
+//! Sends the committed envelopes of this shard's outbox, and collects the receivers' confirmations.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +11,7 @@ use crate::home::context::HomeContext;
 
 /// A batch has up to this many bytes, or one larger envelope.
 const BATCH_BYTES_MAX: usize = 256 * 1024;
-/// Confirmations get an entry of their own after this time, or when they cover this many bytes. Until they are logged, a new home
-/// would send the same envelopes again, and the receivers would skip them.
-const UNLOGGED_MS_MAX: u64 = 1000;
+/// The home logs confirmations at once when they cover this many bytes, because the envelopes count against the outbox until then.
 const UNLOGGED_BYTES_MAX: usize = 1024 * 1024;
 
 /// The progress of sending, which is not logged.
@@ -23,8 +21,6 @@ pub(super) struct Sending {
     lanes: BTreeMap<u16, Lane>,
     /// The size of the envelopes whose confirmation is not logged.
     unlogged_bytes: usize,
-    /// When a tick first saw such a confirmation, in monotonic milliseconds.
-    unlogged_since: Option<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -78,22 +74,14 @@ impl Accounts {
 
         // A number that this shard has not used means that it has lost entries. It must skip ahead before it posts again.
         if self.sending.unlogged_bytes >= UNLOGGED_BYTES_MAX || heard > outbox.with(to).posted {
-            self.log_confirmations(home);
+            self.log_bookkeeping(home);
         }
         self.send_envelopes(home);
     }
 
-    pub(super) fn tend_outbox(&mut self, home: &mut HomeContext, now: u64) {
-        if self.sending.unlogged_bytes > 0 && now >= *self.sending.unlogged_since.get_or_insert(now) + UNLOGGED_MS_MAX {
-            self.log_confirmations(home);
-        }
+    pub(super) fn tend_outbox(&mut self, home: &mut HomeContext) {
         self.sending.lanes.values_mut().for_each(|lane| lane.is_paused = false);
         self.send_envelopes(home);
-    }
-
-    fn log_confirmations(&mut self, home: &mut HomeContext) {
-        let steps = self.sending.take_confirmations(home);
-        self.decide(home, |decision| steps.into_iter().for_each(|step| decision.push(step)));
     }
 
     /// Each shard that has yet to confirm envelopes, with the number of the last one. With `only`, an earlier result, this
@@ -111,19 +99,17 @@ impl Accounts {
 impl Sending {
     /// Whether nothing waits for a tick.
     pub fn is_idle(&self) -> bool {
-        self.unlogged_bytes == 0 && self.lanes.values().all(|lane| !lane.is_paused && !lane.is_under_way)
+        !self.has_unlogged() && self.lanes.values().all(|lane| !lane.is_paused && !lane.is_under_way)
     }
 
-    /// The confirmations for an entry that is logged anyway. Only one entry between two ticks gets any, because every replica
-    /// must apply each step.
-    pub fn take_waiting_confirmations(&mut self, home: &HomeContext) -> Vec<AccountStep> {
-        if self.unlogged_since.is_some() { self.take_confirmations(home) } else { Vec::new() }
+    /// Whether a confirmation is not logged.
+    pub fn has_unlogged(&self) -> bool {
+        self.unlogged_bytes > 0
     }
 
     /// The caller must log the steps.
-    fn take_confirmations(&mut self, home: &HomeContext) -> Vec<AccountStep> {
+    pub fn take_confirmations(&mut self, home: &HomeContext) -> Vec<AccountStep> {
         self.unlogged_bytes = 0;
-        self.unlogged_since = None;
 
         let outbox = home.speculative_accounts().outbox();
         let news = self.lanes.iter().filter(|(to, lane)| lane.confirmed > outbox.with(**to).delivered);

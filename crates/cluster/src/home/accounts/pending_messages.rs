@@ -1,8 +1,8 @@
 //! Logs what clients have taken, and finds the pending messages whose holders have ended.
 
-use conclave_accounts::features::pending::Taken;
-use conclave_accounts::{AccountStep, SessionChange};
-use conclave_xmpp::BareJid;
+use conclave_accounts::features::pending::{Pending, Taken};
+use conclave_accounts::{AccountStep, BoundSessions, SessionChange};
+use conclave_xmpp::{BareJid, Session};
 
 use super::Accounts;
 use super::decisions::BATCH_BYTES;
@@ -23,7 +23,17 @@ impl Accounts {
             return;
         }
 
-        self.decide(home, |decision| reports.iter().for_each(|taken| decision.note_taken(taken)));
+        let state = home.speculative_accounts();
+        let mut is_urgent = false;
+        for taken in reports.iter().filter(|taken| state.holds_pending(&taken.session)) {
+            self.bookkeeping.hold(taken);
+            is_urgent |= !report_can_wait(state, &taken.session);
+        }
+
+        if is_urgent || self.bookkeeping.is_full() {
+            self.log_bookkeeping(home);
+        }
+
         for Taken { session, .. } in reports {
             if home.speculative_accounts().awaits_next_page(session) {
                 self.fetch_offline(home, session.jid.to_bare());
@@ -87,4 +97,14 @@ impl Accounts {
             }
         }
     }
+}
+
+/// Whether no rule can tell that a report of `session` is not logged yet (I34). The rules ask only for messages without a living
+/// holder, for the page of a fetching session, and for the unarchived messages, which count against quotas.
+fn report_can_wait(state: &BoundSessions, session: &Session) -> bool {
+    let account = session.jid.to_bare();
+    let is_living = state.get(session).is_some_and(|bound| !bound.is_detached());
+    let is_plain = |(_, pending): &(u64, Pending)| pending.resent.is_none() && pending.tracking.unarchived.is_none();
+
+    is_living && !state.awaits_offline(&account) && state.data(&account).pending.entries().iter().all(is_plain)
 }

@@ -8,12 +8,19 @@ use crate::planted::{self, Bug};
 use crate::replica::Subscription;
 use crate::wire::delivery::{Subscribe, ToEdge};
 
+/// How long the home waits before it tells an idle edge the log index, in milliseconds. Usually a frame tells it sooner.
+const POSITION_DELAY_MS: u64 = 1000;
+/// An edge that is this many entries behind is told at the next tick. The smallest ring holds twice as many of the largest entries.
+const POSITION_LAG_ENTRIES: u64 = 8;
+
 #[derive(Debug)]
 pub(super) struct Subscriber {
     edge: Incarnation,
     pub stream_id: u64,
     /// The index up to which all frames were sent to the edge.
     last: u64,
+    /// When a tick first saw entries after `last`, in monotonic milliseconds.
+    behind_since: Option<u64>,
     /// True if the edge uses this replica as the home; false if the edge only receives frames from it.
     pub at_home: bool,
 }
@@ -30,7 +37,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             Subscription::Joined { epoch, from, reset, frames } => {
                 self.out.push_back(ReplicaDriverOutput::Say { stream_id, said: ToEdge::Joined { epoch, from, reset } });
                 let last = if planted::is(Bug::MissedFramesSkipped) { self.replica.shard().applied() } else { from };
-                let mut subscriber = Subscriber { edge, stream_id, last, at_home };
+                let mut subscriber = Subscriber { edge, stream_id, last, behind_since: None, at_home };
                 for frame in frames {
                     let prepared = SharedFrame::new(EncodedFrame::of(&frame));
                     self.out.extend(subscriber.takes(&frame).map(|previous| say(&subscriber, previous, &prepared)));
@@ -77,12 +84,20 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 
     /// Tells idle edges the applied log index, so that they know they have missed nothing. An edge is idle if the latest entries
     /// had no frame for it.
-    pub(super) fn say_positions(&mut self) {
+    pub(super) fn say_positions(&mut self, now: u64) {
         let applied = self.replica.shard().applied();
         for subscriber in self.subscribers.iter_mut().filter(|subscriber| subscriber.last < applied) {
-            subscriber.last = applied;
-            self.out.push_back(ReplicaDriverOutput::Say { stream_id: subscriber.stream_id, said: ToEdge::Position(applied) });
+            let is_due = now >= *subscriber.behind_since.get_or_insert(now) + POSITION_DELAY_MS;
+            // An edge that is away from the home may need the index before the home accepts it.
+            if is_due || applied - subscriber.last >= POSITION_LAG_ENTRIES || !subscriber.at_home {
+                subscriber.advance(applied);
+                self.out.push_back(ReplicaDriverOutput::Say { stream_id: subscriber.stream_id, said: ToEdge::Position(applied) });
+            }
         }
+    }
+
+    pub(super) fn owes_position(&self) -> bool {
+        self.subscribers.iter().any(|subscriber| subscriber.behind_since.is_some())
     }
 
     /// Disconnects the edges that use this replica as the home, so that they look for the new home. Other edges stay connected
@@ -103,6 +118,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 }
 
 impl Subscriber {
+    fn advance(&mut self, index: u64) {
+        self.last = index;
+        self.behind_since = None;
+    }
+
     /// Records that the edge gets `frame`, and returns the index of the edge's previous frame.
     ///
     /// Returns `None` if the edge already has `frame`. Also returns `None` for an unlogged frame, unless the edge uses this
@@ -112,7 +132,7 @@ impl Subscriber {
         match frame.index {
             Some(index) if index <= previous => None,
             Some(index) => {
-                self.last = index;
+                self.advance(index);
                 Some(previous)
             }
             None => self.at_home.then_some(previous),

@@ -3,6 +3,7 @@
 mod activation;
 mod appendix_a;
 mod blocking;
+mod bookkeeping;
 mod codec;
 mod deletion;
 mod import;

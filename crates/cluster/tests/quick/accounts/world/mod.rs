@@ -167,8 +167,8 @@ impl World {
 pub fn after_each_step(begin: impl Fn() -> World, fault: impl Fn(&mut World), check: impl Fn(&mut World)) {
     for steps in 0.. {
         let mut world = begin();
-        // Two ticks make the homes log their confirmations.
-        let mut ticks = 0..2;
+        // Three ticks make the homes log their confirmations.
+        let mut ticks = 0..3;
         let is_over = !(0..steps).all(|_| world.step(0) || ticks.next().inspect(|_| world.tick(1000)).is_some());
         println!("a fault after {steps} steps");
         fault(&mut world);
