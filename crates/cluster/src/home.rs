@@ -78,6 +78,8 @@ pub enum HomeOutput {
     Propose(Vec<u8>),
     /// Start a barrier, to confirm that this replica is still the home.
     Barrier,
+    /// Call [`Home::beat`] at the next [beat](crate::beat).
+    AwaitBeat,
     /// Send a frame to the edges that it concerns.
     Frame(Arc<Frame>),
     /// Return an undeliverable user-to-user stanza to its sender.

@@ -314,6 +314,13 @@ impl Replica {
         }
     }
 
+    /// Answers [`HomeOutput::AwaitBeat`].
+    pub fn beat(&mut self, out: &mut Vec<HomeOutput>) {
+        if let Some(home) = &mut self.home {
+            home.beat(&self.shard, out);
+        }
+    }
+
     /// Runs the timers. `now` is this node's monotonic time in milliseconds, and `time` is the wall-clock time.
     pub fn tick(&mut self, now: u64, time: Timestamp, out: &mut Vec<HomeOutput>) {
         let clock = self.clock.at(now);

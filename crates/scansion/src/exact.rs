@@ -41,8 +41,9 @@ pub(crate) async fn drain(player: &mut Player<'_>) -> Result<(), FailureReason> 
 async fn ask(player: &mut Player<'_>, client: usize, round: usize) -> BTreeMap<String, String> {
     let deadline = player.deadline();
     let mut open = BTreeMap::new();
+    let contacts = unbound_resources(player);
     let Seat::Online(connection) = &mut player.seats[client] else { return open };
-    for (number, to) in entities(player.script, connection.jid().domain()).into_iter().enumerate() {
+    for (number, to) in entities(player.script, connection.jid().domain()).into_iter().chain(contacts).enumerate() {
         let id = format!("{PING_ID}-{round}-{number}");
         let ping = Element::new("iq", ns::CLIENT).with("type", "get").with("id", &id).with("to", &to);
         let ping = ping.with_child(Element::new("ping", ns::PING));
@@ -55,13 +56,31 @@ async fn ask(player: &mut Player<'_>, client: usize, round: usize) -> BTreeMap<S
     open
 }
 
-/// The server itself, and the bare addresses on this server or at renamed domains to which the script sends.
-fn entities(script: &Script, domain: &str) -> BTreeSet<String> {
+/// An unbound resource of each online account, if the script approves a subscription. A server may delay presences to contacts,
+/// but a ping to such a resource must not overtake them (RFC 6120 §10.1).
+fn unbound_resources(player: &Player<'_>) -> BTreeSet<String> {
+    if !sent_by(player.script).any(|stanza| stanza.attribute("type") == Some("subscribed")) {
+        return BTreeSet::new();
+    }
+
+    let accounts = player.seats.iter().filter_map(|seat| match seat {
+        Seat::Online(connection) => Some(connection.jid().to_bare()),
+        _ => None,
+    });
+    accounts.map(|account| format!("{account}/{PING_ID}")).collect()
+}
+
+fn sent_by(script: &Script) -> impl Iterator<Item = &Element> {
     let sent = script.steps.iter().filter_map(|step| match &step.act {
         StepAction::Send(stanzas) => Some(stanzas),
         _ => None,
     });
-    let addresses = sent.flatten().filter_map(|stanza| Jid::parse(stanza.attribute("to")?).ok());
+    sent.flatten()
+}
+
+/// The server itself, and the bare addresses on this server or at renamed domains to which the script sends.
+fn entities(script: &Script, domain: &str) -> BTreeSet<String> {
+    let addresses = sent_by(script).filter_map(|stanza| Jid::parse(stanza.attribute("to")?).ok());
     let is_renamed = |jid: &Jid| script.renames.iter().any(|rename| rename.new == jid.domain());
     let ours = |jid: &Jid| is_renamed(jid) || jid.domain() == domain || jid.domain().ends_with(&format!(".{domain}"));
     let mut entities: BTreeSet<String> = addresses.filter(ours).map(|jid| jid.to_bare().as_str().to_owned()).collect();

@@ -98,6 +98,12 @@ impl Home {
         self.parts.accounts.account_was_read(home, read, result);
     }
 
+    /// Sends what has waited for the beat.
+    pub fn beat(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
+        let home = &mut self.shared.context(shard, out);
+        self.parts.accounts.beat(home);
+    }
+
     /// Handles the answer of the shard `to` to a batch; `None` if there was no answer.
     pub fn envelopes_heard(&mut self, shard: &Shard, to: u16, heard: Option<u64>, out: &mut Vec<HomeOutput>) {
         let home = &mut self.shared.context(shard, out);

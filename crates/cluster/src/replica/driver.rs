@@ -2,7 +2,7 @@
 //! the frames of committed entries to the edges.
 //!
 //! The driver has no clock, log or socket. Its caller passes in events and the time, executes its outputs, and ticks it every
-//! [`TICK`] unless it is idle.
+//! [`TICK`] unless it is idle, and at [`ReplicaDriver::beat_at`].
 
 mod outputs;
 mod subscriptions;
@@ -92,6 +92,7 @@ pub struct ReplicaDriver<O> {
     progress: u64,
     /// The time since which the home has had entries in flight; `None` if it has none.
     waits_since: Option<u64>,
+    beat_at: Option<u64>,
     decided: Vec<home::HomeOutput>,
     out: VecDeque<ReplicaDriverOutput<O>>,
 }
@@ -114,6 +115,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             barriers: 0,
             progress: now,
             waits_since: None,
+            beat_at: None,
             decided: Vec::new(),
             out: VecDeque::new(),
         }
@@ -342,6 +344,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.work(at);
     }
 
+    /// The monotonic time of the beat for which the home waits, if any. Any event can set it. The caller must tick by then.
+    pub fn beat_at(&self) -> Option<u64> {
+        self.beat_at
+    }
+
     /// Whether the replica is idle, so that the next tick can be delayed by [`REST`]. Call this after a tick. If an event arrives
     /// during the delay, the caller must tick before passing it in.
     pub fn can_rest(&self) -> bool {
@@ -373,8 +380,12 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// Forwards the home's outputs, and decides requests while the log has capacity.
     fn work(&mut self, at: Moment) {
         self.replica.note_disk_full(at.disk_full);
+        if self.beat_at.take_if(|beat| *beat <= at.now).is_some() {
+            self.replica.beat(&mut self.decided);
+        }
+
         loop {
-            self.pass_on(at.now);
+            self.pass_on(at);
             if !self.replica.has_capacity() || self.requests.is_empty() {
                 return;
             }

@@ -274,6 +274,9 @@ impl ShardTask {
                 self.rests = self.driver.can_rest() && self.bounced.is_empty();
                 alarm.as_mut().reset(ticks::next(if self.rests { REST } else { TICK }));
             }
+            if let Some(beat) = self.driver.beat_at().map(ticks::at).filter(|beat| *beat < alarm.deadline()) {
+                alarm.as_mut().reset(beat);
+            }
         }
         self.publish(None);
         self.shared.files.note_replica(self.shard, None);

@@ -1,8 +1,10 @@
 //! Sends the committed envelopes of this shard's outbox, and collects the receivers' confirmations.
+//!
+//! Changes of presence wait for the [beat](crate::beat). Any other envelope to the same shard takes them along, so the order stays.
 
 use std::collections::BTreeMap;
 
-use conclave_accounts::{AccountStep, Envelope, remote};
+use conclave_accounts::{AccountStep, Content, Envelope, remote};
 
 use super::Accounts;
 use crate::delivery::request::RequestKind;
@@ -13,6 +15,8 @@ use crate::home::context::HomeContext;
 const BATCH_BYTES_MAX: usize = 256 * 1024;
 /// The home logs confirmations at once when they cover this many bytes, because the envelopes count against the outbox until then.
 const UNLOGGED_BYTES_MAX: usize = 1024 * 1024;
+/// At most this many envelopes to one shard wait for the beat. More are worth a Raft round of their own.
+const HELD_MAX: usize = 32;
 
 /// The progress of sending, which is not logged.
 #[derive(Debug, Default)]
@@ -21,11 +25,15 @@ pub(super) struct Sending {
     lanes: BTreeMap<u16, Lane>,
     /// The size of the envelopes whose confirmation is not logged.
     unlogged_bytes: usize,
+    /// Whether the driver will call `beat`.
+    awaits_beat: bool,
 }
 
 #[derive(Debug, Default)]
 struct Lane {
     confirmed: u64,
+    /// The envelopes up to this number wait for no further beat.
+    released: u64,
     is_under_way: bool,
     /// Whether the last batch made no progress. The next tick retries.
     is_paused: bool,
@@ -45,6 +53,14 @@ impl Accounts {
                 continue;
             }
 
+            // A presence to another server may be the leave of a room, and the client waits for that.
+            if to != remote::LANE && can_wait(outbox.after(to, lane.confirmed), lane.released) {
+                if !std::mem::replace(&mut self.sending.awaits_beat, true) {
+                    home.out.push(HomeOutput::AwaitBeat);
+                }
+                continue;
+            }
+
             let mut bytes = 0;
             let fits = |envelope: &&Envelope| {
                 let is_first = bytes == 0;
@@ -53,12 +69,23 @@ impl Accounts {
             };
             let envelopes = outbox.after(to, lane.confirmed).take_while(fits).cloned().collect();
 
+            lane.released = last;
             lane.is_under_way = true;
             home.out.push(HomeOutput::Envelopes(
                 to,
                 Box::new(RequestKind::Envelopes(home.shared.directory.shard | (to & remote::LANE), envelopes)),
             ));
         }
+    }
+
+    /// Sends the envelopes that have waited for the beat.
+    pub fn beat(&mut self, home: &mut HomeContext) {
+        self.sending.awaits_beat = false;
+        for (to, lane) in &mut self.sending.lanes {
+            lane.released = home.shard.sessions.outbox().with(*to).posted;
+        }
+
+        self.send_envelopes(home);
     }
 
     /// Handles the answer of the shard `to` to a batch; `None` if there was no answer.
@@ -69,7 +96,7 @@ impl Accounts {
         let confirmed = outbox.after(to, lane.confirmed).take_while(|envelope| envelope.number <= heard);
         let bytes: usize = confirmed.map(Envelope::bytes).sum();
 
-        *lane = Lane { confirmed: lane.confirmed.max(heard), is_under_way: false, is_paused: bytes == 0 };
+        *lane = Lane { confirmed: lane.confirmed.max(heard), is_under_way: false, is_paused: bytes == 0, ..*lane };
         self.sending.unlogged_bytes += bytes;
 
         // A number that this shard has not used means that it has lost entries. It must skip ahead before it posts again.
@@ -115,4 +142,15 @@ impl Sending {
         let news = self.lanes.iter().filter(|(to, lane)| lane.confirmed > outbox.with(**to).delivered);
         news.map(|(to, lane)| AccountStep::Delivered(*to, lane.confirmed)).collect()
     }
+}
+
+/// Whether all unconfirmed envelopes to a shard can wait for the next beat.
+fn can_wait<'a>(unconfirmed: impl Iterator<Item = &'a Envelope>, released: u64) -> bool {
+    unconfirmed.enumerate().all(|(place, envelope)| place < HELD_MAX && envelope.number > released && is_broadcast(envelope))
+}
+
+/// Whether the envelope tells contacts of a change of presence. The answer to a probe names the session that waits for it.
+fn is_broadcast(envelope: &Envelope) -> bool {
+    let is_presence = matches!(envelope.content, Content::Presence(_) | Content::Unavailable(_));
+    is_presence && envelope.to.iter().all(|to| to.resource().is_none())
 }

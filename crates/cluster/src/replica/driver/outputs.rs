@@ -7,6 +7,7 @@ use conclave_muc::{BackendSettings, Letter};
 use conclave_xmpp::{BareJid, Encoded, StanzaError};
 
 use super::{Moment, ReplicaDriver};
+use crate::beat;
 use crate::delivery::request::RequestKind;
 use crate::edge::Bounce;
 use crate::feed::ShardPage;
@@ -130,7 +131,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.work(at);
     }
 
-    pub(super) fn pass_on(&mut self, now: u64) {
+    pub(super) fn pass_on(&mut self, at: Moment) {
         if self.leadership.is_some() && !self.replica.is_home() {
             // Another replica has become the home.
             self.resign();
@@ -148,6 +149,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                     self.out.push_back(ReplicaDriverOutput::Barrier(self.barriers));
                 }
                 (home::HomeOutput::Propose(_) | home::HomeOutput::Barrier, None) => {}
+                (home::HomeOutput::AwaitBeat, _) => self.beat_at = Some(beat::next(at.now, at.time)),
                 (home::HomeOutput::Frame(frame), _) => self.send(&frame),
                 (home::HomeOutput::Bounce(bounce), _) => self.out.push_back(ReplicaDriverOutput::Bounce(bounce)),
                 (home::HomeOutput::Letter(letter), _) => self.out.push_back(ReplicaDriverOutput::Letter(letter)),
@@ -170,6 +172,6 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
 
         self.decided = decided;
-        self.waits_since = (self.replica.in_flight() > 0).then(|| self.waits_since.unwrap_or(now));
+        self.waits_since = (self.replica.in_flight() > 0).then(|| self.waits_since.unwrap_or(at.now));
     }
 }

@@ -14,6 +14,7 @@ mod pending;
 mod pep;
 mod pep_options;
 mod pep_readers;
+mod presence_beat;
 mod privacy;
 mod promises;
 mod push;

@@ -243,7 +243,7 @@ impl Bench {
                     delivered.extend(request.accounts().iter().map(|member| format!("woken: {member}")))
                 }
                 HomeOutput::Bounce(bounce) => delivered.push(format!("returned: {}", String::from_utf8_lossy(&bounce.stanza))),
-                HomeOutput::ReadAccount(_) | HomeOutput::Envelopes(..) => {
+                HomeOutput::ReadAccount(_) | HomeOutput::Envelopes(..) | HomeOutput::AwaitBeat => {
                     panic!("this bench has one shard, and no archives of accounts")
                 }
                 HomeOutput::Barrier => delivered.extend(self.run(|replica, out| replica.barrier_ended(true, out))),

@@ -92,6 +92,7 @@ impl World {
             HomeOutput::Propose(entry) => self.later(shard, Lane::Log, move |world| world.commit(shard, entry.clone())),
             HomeOutput::Barrier => self
                 .later(shard, Lane::Barrier, move |world| world.at_home(shard, |replica, out| replica.barrier_ended(true, out))),
+            HomeOutput::AwaitBeat => self.later(shard, Lane::Beat, move |world| world.at_home(shard, Replica::beat)),
             HomeOutput::Frame(frame) => frame.nodes.iter().for_each(|node| self.send_frame(shard, *node, &frame)),
             HomeOutput::ReadAccount(read) => self.later(shard, Lane::Disk, move |world| {
                 let result = world.homes[shard].read(&read);

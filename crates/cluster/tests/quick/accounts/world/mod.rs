@@ -29,6 +29,7 @@ const TASKS_MAX: usize = 100_000;
 pub enum Lane {
     Log,
     Barrier,
+    Beat,
     Disk,
     Meta,
     Requests,
