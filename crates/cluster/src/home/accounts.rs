@@ -7,6 +7,7 @@ mod direct_stanzas;
 mod fast_tokens;
 pub(super) mod files;
 mod gaps;
+mod gathering;
 mod imports;
 mod inbox;
 mod inherited_timers;
@@ -31,6 +32,7 @@ use crate::shard::entry::ShardChange;
 use bookkeeping::Bookkeeping;
 use decisions::Charges;
 use deleted_accounts::DeletedAccounts;
+use gathering::Gathering;
 use inbox::Confirmation;
 use offline_messages::Fetches;
 use outbox::Sending;
@@ -44,6 +46,7 @@ pub(super) struct Accounts {
     sending: Sending,
     bookkeeping: Bookkeeping,
     confirmations: VecDeque<Confirmation>,
+    gathering: Gathering,
     fetches: Fetches,
     /// When to look at the accounts whose pending messages have lost their holders.
     reviews: Deadlines,
@@ -67,6 +70,7 @@ impl Accounts {
             sending: Sending::default(),
             bookkeeping: Bookkeeping::default(),
             confirmations: VecDeque::new(),
+            gathering: Gathering::default(),
             fetches: Fetches::default(),
             reviews: Deadlines::default(),
             pushes: Pushes::default(),
@@ -98,6 +102,7 @@ impl Accounts {
             self.note_ended_holders(home, commit.change);
         }
 
+        self.open_gathered(home);
         self.confirm_envelopes(home);
         if matches!(commit.change, ShardChange::Account { .. } | ShardChange::Activate { .. }) {
             self.send_envelopes(home);
@@ -128,6 +133,7 @@ impl Accounts {
             traces: _,
             charges: _,
             confirmations: _,
+            gathering: _,
             fetches: _,
             disk_reads: _,
             file_room: _,

@@ -2,7 +2,7 @@
 //!
 //! A home takes envelopes even if its own outbox is full. Otherwise two full shards would wait for each other.
 
-use conclave_accounts::{AccountStep, Content, Decision, Envelope, remote};
+use conclave_accounts::{AccountStep, BoundSessions, Content, Decision, Envelope, remote};
 use conclave_muc::Context;
 use conclave_xmpp::{Attachment, Condition, Session, StanzaError};
 
@@ -34,18 +34,35 @@ impl Accounts {
         context: &Context,
     ) {
         home.advance_time(context.now);
-        let heard = |home: &HomeContext| home.speculative_accounts().outbox().with(from).heard;
-        let is_known = |envelope: &Envelope| envelope.number <= heard(home) && !planted::is(Bug::HeardIgnored);
-        let mut rest = &envelopes[envelopes.partition_point(is_known)..];
+        if self.gathering.keeps(home, from, envelopes, asking) {
+            return;
+        }
+
         let is_remote = from & remote::LANE != 0;
         let gateway = if is_remote { self.gateway(home) } else { None };
 
-        if is_remote && gateway.is_none() && context.service.domains.has_gateway {
-            // The envelopes wait in their outbox for the next gateway.
-            rest = &[];
+        // Such envelopes wait in their outbox for the next gateway.
+        let lacks_gateway = is_remote && gateway.is_none() && context.service.domains.has_gateway;
+        if !lacks_gateway {
+            self.open_envelopes(home, from, envelopes, gateway.as_ref(), context.disk_full);
         }
 
-        let open = |decision: &mut Decision, envelope| match &gateway {
+        self.confirm_later(home, asking.answer(Verdict::Heard(heard(home.speculative_accounts(), from))));
+        self.confirm_envelopes(home);
+    }
+
+    /// Logs the new envelopes of a batch, as far as the home has capacity.
+    pub(super) fn open_envelopes(
+        &mut self,
+        home: &mut HomeContext,
+        from: u16,
+        envelopes: &[Envelope],
+        gateway: Option<&Session>,
+        disk_full: bool,
+    ) {
+        let mut rest = unheard(home.speculative_accounts(), from, envelopes);
+        let is_remote = from & remote::LANE != 0;
+        let open = |decision: &mut Decision, envelope| match gateway {
             Some(gateway) => decision.pass_to_gateway(envelope, gateway),
             None if is_remote => decision.refuse(envelope, &StanzaError::new(Condition::RemoteServerNotFound)),
             None => decision.open(envelope),
@@ -54,7 +71,7 @@ impl Accounts {
         while home.has_capacity()
             && let Some(first) = rest.first().filter(|first| !self.must_wait(home, first))
         {
-            let mut decision = self.decision(home, context.disk_full);
+            let mut decision = self.decision(home, disk_full);
             let mut taken = 1;
             open(&mut decision, first);
 
@@ -76,12 +93,17 @@ impl Accounts {
                     decision.push(step);
                 });
             }
+
+            if !is_stanza(first) {
+                self.gathering.begin(home);
+            }
             rest = &rest[taken..];
         }
+    }
 
-        let answer = asking.answer(Verdict::Heard(heard(home)));
+    /// Queues the answer to a batch behind the entries in flight.
+    pub(super) fn confirm_later(&mut self, home: &HomeContext, answer: (Answer, Attachment)) {
         self.confirmations.push_back(Confirmation { after: home.shared.ahead.proposed(), answer });
-        self.confirm_envelopes(home);
     }
 
     /// The gateway's session, if it belongs to this shard and its node runs.
@@ -111,6 +133,16 @@ impl Accounts {
     }
 }
 
-fn is_stanza(envelope: &Envelope) -> bool {
+/// The number of the last envelope from the shard `from` that `state` has handled.
+pub(super) fn heard(state: &BoundSessions, from: u16) -> u64 {
+    state.outbox().with(from).heard
+}
+
+pub(super) fn unheard<'a>(state: &BoundSessions, from: u16, envelopes: &'a [Envelope]) -> &'a [Envelope] {
+    let is_known = |envelope: &Envelope| envelope.number <= heard(state, from) && !planted::is(Bug::HeardIgnored);
+    &envelopes[envelopes.partition_point(is_known)..]
+}
+
+pub(super) fn is_stanza(envelope: &Envelope) -> bool {
     matches!(envelope.content, Content::Stanza(_))
 }

@@ -6,6 +6,7 @@ mod blocking;
 mod bookkeeping;
 mod codec;
 mod deletion;
+mod gathering;
 mod import;
 mod limits;
 mod offline;
