@@ -58,6 +58,7 @@ pub struct MeasuredNode {
     pub node: usize,
     pub pid: i32,
     pub c2s: SocketAddr,
+    pub peer: Option<SocketAddr>,
     http: Option<SocketAddr>,
     pub api: Option<SocketAddr>,
 }
@@ -82,14 +83,21 @@ struct ShownRoom {
 impl MeasuredNode {
     /// The values of metrics that have no labels.
     pub async fn metrics<const N: usize>(&self, names: [&str; N]) -> Result<[f64; N]> {
-        let mut tcp = TcpStream::connect(self.http.ok_or("the node serves no metrics")?).await?;
-        let (mut page, mut values) = (String::new(), [0.0; N]);
-        tcp.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n").await?;
-        timeout(ANSWER_MAX, tcp.read_to_string(&mut page)).await??;
+        let page = self.metrics_page().await?;
+        let mut values = [0.0; N];
         for (value, name) in values.iter_mut().zip(names) {
             *value = between(&page, &format!("\n{name} "), "\n")?.parse()?;
         }
         Ok(values)
+    }
+
+    pub async fn metrics_page(&self) -> Result<String> {
+        let mut tcp = TcpStream::connect(self.http.ok_or("the node serves no metrics")?).await?;
+        tcp.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n").await?;
+
+        let mut page = String::new();
+        timeout(ANSWER_MAX, tcp.read_to_string(&mut page)).await??;
+        Ok(page)
     }
 }
 

@@ -29,7 +29,7 @@ pub enum Column {
 
 impl Column {
     /// Whether the ratio of this column to `other` is shown.
-    fn is_compared_to(self, other: Column) -> bool {
+    pub fn is_compared_to(self, other: Column) -> bool {
         match other {
             Column::Conclave3 => false,
             Column::Other | Column::Etcd => self == Column::Conclave,
@@ -56,14 +56,17 @@ impl fmt::Display for Column {
     }
 }
 
-pub fn print_heading(columns: &[Column]) {
-    println!("{:58}{}", "", columns.iter().map(|column| format!("{column:>14}")).collect::<Vec<_>>().concat());
+pub fn print_heading(columns: &[impl fmt::Display]) {
+    println!("{:58}{}", "", columns.iter().map(|column| format!(" {column:>13}")).collect::<Vec<_>>().concat());
 }
 
-/// Prints the median of each column.
+/// Prints the median of each column. NaN stands for a figure that the server does not have.
 pub fn print_figures(what: &str, rounds: &[Vec<f64>]) {
     let figure = |column: usize| {
         let value = Distribution::new(rounds.iter().map(|round| round[column]), "").median();
+        if value.is_nan() {
+            return format!("{:>14}", "-");
+        }
         format!("{value:14.*}", if value < 100.0 { 2 } else { 0 })
     };
     println!("{what:58}{}", (0..rounds.first().map_or(0, Vec::len)).map(figure).collect::<String>());

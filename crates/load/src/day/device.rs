@@ -4,8 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use conclave_xmpp::{Element, FullJid, ns};
+use futures_util::stream::{FuturesUnordered, iter};
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+use super::clock::Clock;
 use super::inbox::{Arrival, Inbox};
 use super::schedule::{Action, Chat, DevicePlan, Schedule, Step};
 use super::server::Server;
@@ -13,6 +16,7 @@ use super::session::Session;
 use super::stanzas;
 use super::tally::{Event, Tally};
 use crate::Result;
+use crate::accounts::CLIENTS_AT_ONCE;
 use crate::client::entering;
 
 /// A message or an answer that takes longer counts as lost.
@@ -40,9 +44,19 @@ pub struct Device<'a> {
     ids_used: usize,
 }
 
+pub async fn log_in_all<'a>(schedule: &'a Schedule, server: &'a Server, tally: &'a Tally) -> Result<Vec<Device<'a>>> {
+    let logins = iter(&schedule.devices).map(|plan| Device::new(plan, schedule, server, tally));
+    logins.buffer_unordered(CLIENTS_AT_ONCE).try_collect().await
+}
+
+pub async fn play_all(devices: &mut [Device<'_>], clock: Clock<'_>) -> Result<()> {
+    let playing: FuturesUnordered<_> = devices.iter_mut().map(|device| device.play(clock)).collect();
+    playing.try_collect().await
+}
+
 impl<'a> Device<'a> {
     /// Returns a device that is logged in and has joined its rooms.
-    pub async fn new(plan: &'a DevicePlan, schedule: &'a Schedule, server: &'a Server, tally: &'a Tally) -> Result<Device<'a>> {
+    async fn new(plan: &'a DevicePlan, schedule: &'a Schedule, server: &'a Server, tally: &'a Tally) -> Result<Device<'a>> {
         let jid = FullJid::parse(&format!("{}/{}", stanzas::account(plan.person), plan.resource))?;
         let mut device = Device {
             plan,
@@ -62,16 +76,16 @@ impl<'a> Device<'a> {
         Ok(device)
     }
 
-    pub async fn play(&mut self, began: Instant) -> Result<()> {
-        self.follow_plan(began).await.map_err(|error| format!("{}: {error}", self.session.jid).into())
+    async fn play(&mut self, clock: Clock<'_>) -> Result<()> {
+        self.follow_plan(clock).await.map_err(|error| format!("{}: {error}", self.session.jid).into())
     }
 
-    async fn follow_plan(&mut self, began: Instant) -> Result<()> {
+    async fn follow_plan(&mut self, clock: Clock<'_>) -> Result<()> {
         for step in &self.plan.steps {
-            while self.receive(began + step.at).await? {}
-            self.act(step, began).await?;
+            while self.receive(clock.instant(step.at)).await? {}
+            self.act(step, clock).await?;
         }
-        while self.receive(began + self.schedule.end() + LINGER).await? {}
+        while self.receive(clock.instant(self.schedule.end()) + LINGER).await? {}
 
         let deadline = Instant::now() + WAIT_MAX;
         while let Some(number) = self.inbox.first_missing() {
@@ -82,7 +96,7 @@ impl<'a> Device<'a> {
         Ok(())
     }
 
-    async fn act(&mut self, step: &Step, began: Instant) -> Result<()> {
+    async fn act(&mut self, step: &Step, clock: Clock<'_>) -> Result<()> {
         match step.action {
             Action::Type(number) => {
                 let state = stanzas::composing(self.schedule.messages[number].to, &self.next_id());
@@ -91,7 +105,7 @@ impl<'a> Device<'a> {
             Action::Send(number) => {
                 let message = &self.schedule.messages[number];
                 let event = if matches!(message.to, Chat::Room(_)) { Event::RoomMessage } else { Event::DirectMessage };
-                self.tally.record_send(number, began + step.at);
+                self.tally.record_send(number, clock.instant(step.at));
                 self.send(event, stanzas::text(number, message)).await
             }
             Action::Read(number) => self.mark_displayed(number).await,
@@ -101,7 +115,7 @@ impl<'a> Device<'a> {
             }
             Action::LogOut { until } => {
                 self.log_out().await?;
-                sleep_until(began + until).await;
+                sleep_until(clock.instant(until)).await;
 
                 self.tally.count(Event::Login);
                 self.session.reopen().await?;
@@ -109,7 +123,8 @@ impl<'a> Device<'a> {
             }
             Action::Disconnect { until } => {
                 self.session.disconnect().await?;
-                sleep_until(began + until).await;
+                // The phone returns even during a pause, which could outlast its session.
+                sleep_until(clock.instant(step.at) + (until - step.at)).await;
 
                 self.tally.count(Event::Resumption);
                 self.session.resume().await

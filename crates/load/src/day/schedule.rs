@@ -31,12 +31,12 @@ const LOGGED_OUT_MS: Range<usize> = 5000..10_000;
 /// After an absence, a device has this long to connect before its next action.
 const CONNECTING: Duration = Duration::from_millis(500);
 
-/// Actions that would come later than this after the window are brought forward.
+/// Actions that would come later than this after the last window are brought forward.
 const OVERTIME: Duration = Duration::from_secs(1);
 
 pub struct Schedule {
-    pub warm_up: Duration,
-    pub window: Duration,
+    /// Each begins where the previous one ends.
+    pub periods: Vec<Period>,
     pub people: Ring,
     /// The members of each room. The first is the owner.
     pub rooms: Vec<Vec<usize>>,
@@ -44,6 +44,26 @@ pub struct Schedule {
     /// The desktop and the phone of the first person, then those of the second, and so on.
     pub devices: Vec<DevicePlan>,
     dice: Dice,
+}
+
+/// A part of the day with a constant rate: a warm-up, and then a measured window.
+#[derive(Clone, Copy)]
+pub struct Period {
+    /// Messages with a body per second.
+    pub rate: u16,
+    pub start: Duration,
+    pub window_start: Duration,
+    pub end: Duration,
+}
+
+impl Period {
+    pub fn length(self) -> Duration {
+        self.end - self.start
+    }
+
+    fn messages(self) -> usize {
+        usize::from(self.rate) * self.length().as_secs() as usize
+    }
 }
 
 pub struct Message {
@@ -100,11 +120,10 @@ impl DeviceKind {
 }
 
 impl Schedule {
-    pub fn new(day: &Day) -> Schedule {
+    pub fn new(day: &Day, periods: &[Period]) -> Schedule {
         let people = usize::from(day.people);
         let mut schedule = Schedule {
-            warm_up: Duration::from_secs(day.warm_up.into()),
-            window: Duration::from_secs(day.seconds.into()),
+            periods: periods.to_vec(),
             people: Ring { accounts: people, contacts: CONTACTS.min((people - 1) / 2 * 2) },
             rooms: Vec::new(),
             messages: Vec::new(),
@@ -115,18 +134,21 @@ impl Schedule {
         (0..people / 2).for_each(|_| schedule.add_room());
 
         // Absences come first, because the other actions avoid them.
-        let messages = usize::from(day.rate) * (usize::from(day.warm_up) + usize::from(day.seconds));
-        (0..messages / MESSAGES_PER_LOGIN).for_each(|_| schedule.add_absence(DeviceKind::Desktop));
-        (0..messages / MESSAGES_PER_RESUMPTION).for_each(|_| schedule.add_absence(DeviceKind::Phone));
-        (0..messages / MESSAGES_PER_STATUS).for_each(|_| schedule.add_status());
-        (0..messages).for_each(|_| schedule.add_message());
+        for &period in periods {
+            (0..period.messages() / MESSAGES_PER_LOGIN).for_each(|_| schedule.add_absence(period, DeviceKind::Desktop));
+            (0..period.messages() / MESSAGES_PER_RESUMPTION).for_each(|_| schedule.add_absence(period, DeviceKind::Phone));
+        }
+        for &period in periods {
+            (0..period.messages() / MESSAGES_PER_STATUS).for_each(|_| schedule.add_status(period));
+            (0..period.messages()).for_each(|_| schedule.add_message(period));
+        }
 
         schedule.devices.iter_mut().for_each(|device| device.steps.sort_by_key(|step| step.at));
         schedule
     }
 
     pub fn end(&self) -> Duration {
-        self.warm_up + self.window + OVERTIME
+        self.periods.last().map_or(Duration::ZERO, |last| last.end) + OVERTIME
     }
 
     fn add_devices(&mut self, person: usize) {
@@ -153,8 +175,8 @@ impl Schedule {
     }
 
     /// A desktop logs out, and a phone loses its connection. Adds nothing if the device is already absent at that time.
-    fn add_absence(&mut self, kind: DeviceKind) {
-        let at = self.draw_time();
+    fn add_absence(&mut self, period: Period, kind: DeviceKind) {
+        let at = self.draw_time(period);
         let length = self.draw_duration(match kind {
             DeviceKind::Desktop => LOGGED_OUT_MS,
             DeviceKind::Phone => DISCONNECTED_MS,
@@ -173,18 +195,18 @@ impl Schedule {
         }
     }
 
-    fn add_status(&mut self) {
-        let at = self.draw_time();
+    fn add_status(&mut self, period: Period) {
+        let at = self.draw_time(period);
         let person = self.dice.below(self.people.accounts);
         let device = self.draw_device(person, at);
         self.add_step(device, at, Action::ChangeStatus);
     }
 
     /// Half of the messages go to a room, and half to a contact.
-    fn add_message(&mut self) {
+    fn add_message(&mut self, period: Period) {
         let number = self.messages.len();
         let message = if number.is_multiple_of(2) { self.draw_room_message() } else { self.draw_direct_message() };
-        let at = self.draw_time();
+        let at = self.draw_time(period);
         let sender = self.draw_device(message.author, at);
         let typing = self.draw_duration(TYPING_MS);
         self.add_step(sender, at.saturating_sub(typing), Action::Type(number));
@@ -236,8 +258,8 @@ impl Schedule {
     }
 
     /// Times are independent of each other, so bursts and pauses occur.
-    fn draw_time(&mut self) -> Duration {
-        self.draw_duration(0..(self.warm_up + self.window).as_millis() as usize)
+    fn draw_time(&mut self, period: Period) -> Duration {
+        period.start + self.draw_duration(0..period.length().as_millis() as usize)
     }
 
     fn draw_duration(&mut self, milliseconds: Range<usize>) -> Duration {

@@ -9,16 +9,43 @@ use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 
+use super::counters::Counters;
 use super::schedule::Schedule;
 use super::stanzas;
 use crate::Result;
 use crate::accounts::{self, CLIENTS_AT_ONCE, name};
 use crate::client::{LoadClient, entering};
 use crate::cluster::{Clusters, MeasuredCluster};
+use crate::columns::Column;
 use crate::compare::SETTINGS;
 use crate::peers::{self, Modules, Peer};
 use crate::processes::Processes;
 use crate::sasl::{Authenticator, Mechanism};
+
+/// A server that is to be measured.
+pub struct Candidate<'a> {
+    pub name: String,
+    pub column: Column,
+    /// The build of Conclave.
+    pub clusters: &'a Clusters,
+}
+
+impl Candidate<'_> {
+    /// Returns a new server with the accounts, contacts and rooms of the schedule.
+    pub async fn start(&self, schedule: &Schedule) -> Result<Server> {
+        let server = match self.column {
+            Column::Conclave | Column::Other => Server::conclave(self.clusters, 1).await?,
+            Column::Conclave3 | Column::Other3 => Server::conclave(self.clusters, 3).await?,
+            _ => Server::ejabberd().await?,
+        };
+        self.name_error(server.fill(schedule).await)?;
+        Ok(server)
+    }
+
+    pub fn name_error<T>(&self, result: Result<T>) -> Result<T> {
+        result.map_err(|error| format!("{}: {error}", self.name).into())
+    }
+}
 
 pub struct Server {
     program: Program,
@@ -33,12 +60,12 @@ enum Program {
 }
 
 impl Server {
-    pub async fn conclave(clusters: &Clusters, nodes: usize) -> Result<Server> {
+    async fn conclave(clusters: &Clusters, nodes: usize) -> Result<Server> {
         let cluster = clusters.start_with(nodes, &SETTINGS).await?;
         Server::new(cluster.doors(), &cluster.ca_file(), Program::Conclave(cluster))
     }
 
-    pub async fn ejabberd() -> Result<Server> {
+    async fn ejabberd() -> Result<Server> {
         let peer = peers::ejabberd(Modules::Day).await?;
         Server::new(vec![peer.address], &peer.ca_file(), Program::Ejabberd(peer))
     }
@@ -54,7 +81,7 @@ impl Server {
         self.doors[number % self.doors.len()]
     }
 
-    pub async fn fill(&self, schedule: &Schedule) -> Result<()> {
+    async fn fill(&self, schedule: &Schedule) -> Result<()> {
         let people = 0..schedule.people.accounts;
         match &self.program {
             Program::Conclave(cluster) => accounts::create(cluster, people).await?,
@@ -89,6 +116,13 @@ impl Server {
 
     pub fn seconds_by_node(&self) -> Result<Vec<f64>> {
         self.processes().0.into_iter().map(|pid| Processes(vec![pid]).seconds()).collect()
+    }
+
+    pub async fn counters(&self) -> Result<Counters> {
+        match &self.program {
+            Program::Conclave(cluster) => Counters::read(cluster).await,
+            Program::Ejabberd(_) => Ok(Counters::default()),
+        }
     }
 
     pub fn kill(self) {
