@@ -16,6 +16,8 @@ mod client_stream;
 mod cluster;
 mod connection;
 mod contacts;
+#[cfg(test)]
+mod counts;
 mod device;
 mod dispatch;
 mod faults;
