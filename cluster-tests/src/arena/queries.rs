@@ -68,18 +68,23 @@ pub(super) fn gauge(http: SocketAddr, name: &str) -> Result<Option<u64>, String>
     Ok(page.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()))
 }
 
-/// What the cluster lacks, as the node with this directory sees it.
+/// What the cluster lacks, as the node with this directory sees it. Unlike `cluster wait --balanced`, this counts alarms, and
+/// does not wait for the end of a hold-down, which follows many faults.
 pub(super) fn complaint(dir: &Path) -> Option<String> {
     let status = match cluster(dir) {
         Ok(status) => status,
         Err(error) => return Some(error),
     };
-    let late = status.groups.iter().flat_map(|group| &group.behind).any(|replica| replica.entries > BEHIND_MAX);
+
+    if status.groups.iter().flat_map(|group| &group.behind).any(|replica| replica.entries > BEHIND_MAX) {
+        return Some("a replica lags".to_owned());
+    }
+    if let Some(misplacement) = status.misplacement() {
+        return Some(misplacement);
+    }
+
     let two = status.nodes.len() == 2;
     match status.health {
-        _ if late => Some("a replica lags".to_owned()),
-        _ if !status.are_replicas_placed() => Some("a replica has yet to move".to_owned()),
-        _ if !status.misplaced_homes().is_empty() => Some("a shard has not come to the node that should lead it".to_owned()),
         ClusterHealth::Healthy => None,
         // Two nodes are less safe than three, so a cluster of two always gives this one reason.
         ClusterHealth::Degraded if two && status.reasons.len() == 1 => None,

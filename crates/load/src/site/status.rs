@@ -37,8 +37,6 @@ struct Member {
 struct Group {
     /// `None` for meta.
     shard: Option<usize>,
-    leader: Option<u32>,
-    preferred: Option<u32>,
     voters: Vec<u32>,
 }
 
@@ -69,23 +67,19 @@ impl Status {
     }
 
     pub fn shard_count(&self) -> usize {
-        self.shards().count()
-    }
-
-    fn shards(&self) -> impl Iterator<Item = &Group> {
-        self.groups.iter().filter(|group| group.shard.is_some())
-    }
-
-    fn is_balanced(&self) -> bool {
-        let leaders: BTreeSet<u32> = self.shards().filter_map(|group| group.leader).collect();
-        leaders.len() == NODES.len() && self.shards().all(|group| group.leader == group.preferred)
+        self.groups.iter().filter(|group| group.shard.is_some()).count()
     }
 }
 
 /// Runs all nodes, and waits until each has its share of the homes.
 pub async fn ensure_balanced(cluster: &mut SiteCluster) -> Result<()> {
     cluster.ensure_running(&NODES, &[]).await?;
-    Status::wait_until(cluster, "each node has its homes", Status::is_balanced).await
+
+    // A program before 0.21.0 lacks the flag. That must fail now, and not after the timeout.
+    cluster.ask(1, &["cluster", "wait", "--balanced", "--help"]).await?;
+
+    let wait = ["cluster", "wait", "--balanced", "--timeout", "5"];
+    cluster.wait_until("the cluster is balanced", async |cluster| cluster.ask(1, &wait).await.is_ok()).await
 }
 
 /// Waits until each group has begun its checkpoint, and the disks are idle again.

@@ -105,7 +105,7 @@ impl ClusterStatus {
         }
 
         if texts.is_empty() && awaited == AwaitedMoves::All {
-            texts.extend(self.imbalance());
+            texts.extend(self.misplacement().or_else(|| self.held_down_homes()));
         }
         texts
     }
@@ -144,10 +144,15 @@ impl ClusterStatus {
         self.moves_pending == 0 && !self.groups.iter().any(GroupLine::is_moving)
     }
 
-    /// The shards whose home is not on their preferred node.
-    pub fn misplaced_homes(&self) -> Vec<Option<u16>> {
+    /// Says which replicas or homes are not yet on their nodes. A home whose preferred node is held down does not count.
+    pub fn misplacement(&self) -> Option<String> {
+        if !self.are_replicas_placed() {
+            return Some("replicas have yet to move".to_owned());
+        }
+
         let misplaced = self.groups.iter().filter(|group| group.preferred.is_some_and(|node| group.leader != Some(node)));
-        misplaced.map(|group| group.shard).collect()
+        let shards: Vec<Option<u16>> = misplaced.map(|group| group.shard).collect();
+        (!shards.is_empty()).then(|| format!("the homes of {} have yet to move", named(&shards)))
     }
 
     /// Whether `group` waits for its turn to get the replica with which it would survive a stop.
@@ -162,16 +167,7 @@ impl ClusterStatus {
         self.moves.iter().filter(move |line| line.needed || awaited == AwaitedMoves::All)
     }
 
-    fn imbalance(&self) -> Option<String> {
-        if !self.are_replicas_placed() {
-            return Some("replicas have yet to move".to_owned());
-        }
-
-        let shards = self.misplaced_homes();
-        if !shards.is_empty() {
-            return Some(format!("the homes of {} have yet to move", named(&shards)));
-        }
-
+    fn held_down_homes(&self) -> Option<String> {
         // The status hides the preferred node while the leader holds it down.
         let held_down = self.groups.iter().filter(|group| group.shard.is_some() && group.preferred.is_none());
         let shards: Vec<Option<u16>> = held_down.map(|group| group.shard).collect();
