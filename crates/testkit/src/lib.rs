@@ -6,6 +6,7 @@
 
 mod admin;
 pub mod authority;
+mod clock;
 mod cluster;
 mod dev;
 pub mod fixtures;
@@ -24,6 +25,7 @@ mod serve;
 mod wait;
 
 pub use admin::Admin;
+pub use clock::ignore_stalls;
 pub use cluster::{Cluster, Machine};
 pub use dev::{Dev, EndedDev};
 pub use isolation::in_own_process;

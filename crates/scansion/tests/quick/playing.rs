@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::command::Folder;
 use crate::fake::{Fake, Lines};
 use conclave_scansion::{FailureReason, Hook, Options, PlayOutcome, Script, play};
+use conclave_testkit::ignore_stalls;
 use expect_test::expect;
 
 const HEAD: &str = "# Mara asks\n\n[Client] Mara\n\tjid: mara@one.example/desk\n\tpassword: secret\n\
@@ -23,7 +24,7 @@ fn options(fake: &Fake) -> Options {
     Options { targets: fake.targets.clone(), timeout: Duration::from_secs(20), silence, ..Options::default() }
 }
 
-/// Where something is waited for that never comes.
+/// For a wait that must time out. The timeout also limits the other steps, so the test needs [`ignore_stalls`].
 fn impatient(fake: &Fake) -> Options {
     Options { timeout: Duration::from_secs(1), ..options(fake) }
 }
@@ -54,6 +55,7 @@ async fn what_a_step_passes_over_is_no_failure() {
 
 #[tokio::test]
 async fn several_stanzas_of_one_step_are_taken_in_order() {
+    ignore_stalls();
     assert_passes(THREE, &format!("{ASK}Mara receives:\n\t<message id='1'/>\n\t<message id='3'/>")).await;
     let wrong = timed_out(THREE, &format!("{ASK}Mara receives:\n\t<message id='3'/>\n\t<message id='1'/>")).await;
     let failure = wrong.failure.expect("a failure");
@@ -62,6 +64,7 @@ async fn several_stanzas_of_one_step_are_taken_in_order() {
 
 #[tokio::test]
 async fn a_stanza_that_does_not_come_fails_with_a_report() {
+    ignore_stalls();
     let steps = format!("{ASK}Mara receives:\n\t<message id='3' type='chat'><body>No</body></message>\n");
     expect![[r#"
             FAIL  t.scs (Mara asks)
@@ -86,6 +89,7 @@ async fn a_stanza_that_does_not_come_fails_with_a_report() {
 
 #[tokio::test]
 async fn nothing_at_all_fails_too() {
+    ignore_stalls();
     expect![[r#"
             FAIL  t.scs (Mara asks)
             t.scs:12: step 2: `Mara receives:`
@@ -100,6 +104,7 @@ async fn nothing_at_all_fails_too() {
 
 #[tokio::test]
 async fn the_wrong_order_passes_only_if_order_is_given_up() {
+    ignore_stalls();
     let fake = Fake::start(THREE).await;
     let script = script(&format!("{ASK}Mara receives:\n\t<message id='3'/>\nMara receives:\n\t<message id='1'/>\n"));
     let ordered = play(&script, &impatient(&fake)).await.expect("played");
@@ -110,6 +115,7 @@ async fn the_wrong_order_passes_only_if_order_is_given_up() {
 
 #[tokio::test]
 async fn one_stanza_satisfies_one_step() {
+    ignore_stalls();
     for unordered in [false, true] {
         let fake = Fake::start(THREE).await;
         let script = script(&format!("{ASK}Mara receives:\n\t<presence/>\nMara receives:\n\t<presence/>\n"));
@@ -120,6 +126,7 @@ async fn one_stanza_satisfies_one_step() {
 
 #[tokio::test]
 async fn nothing_means_nothing() {
+    ignore_stalls();
     assert_passes(&[], "Mara receives: nothing").await;
     let noisy = played(THREE, &format!("{ASK}Mara receives: nothing")).await;
     assert!(matches!(noisy.failure.expect("a failure").reason, FailureReason::NotSilent));
@@ -136,6 +143,7 @@ async fn sending_after_leaving_is_ignored_and_before_coming_is_not() {
 
 #[tokio::test]
 async fn every_client_closes_its_stream_in_the_end() {
+    ignore_stalls();
     for steps in ["Oren connects\n", "Oren connects\nMara receives:\n\t<message/>\n"] {
         let fake = Fake::start(&[]).await;
         play(&script(steps), &impatient(&fake)).await.expect("played");
@@ -145,6 +153,7 @@ async fn every_client_closes_its_stream_in_the_end() {
 
 #[tokio::test]
 async fn a_server_that_does_not_close_its_stream_fails() {
+    ignore_stalls();
     for steps in ["Mara disconnects", ""] {
         let outcome = timed_out(&[("CLOSE", " ")], steps).await.to_string();
         assert!(outcome.contains("the server did not close its stream in time"), "{outcome}");
@@ -292,6 +301,7 @@ async fn exact_sees_what_comes_after_the_last_step() {
 
 #[tokio::test]
 async fn exact_fails_if_pings_are_not_answered() {
+    ignore_stalls();
     let fake = Fake::start(&[("NO PINGS", "")]).await;
     let outcome = play(&script(ASK), &Options { exact: true, ..impatient(&fake) }).await.expect("played").to_string();
     assert!(outcome.contains("Mara pinged hall@conference.one.example to flush"), "{outcome}");

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use conclave_config::{SettingFlags, Settings};
 use conclave_node::locks::Locked;
+use conclave_testkit::ignore_stalls;
 use tempfile::TempDir;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use conclave_config::Network;
+use conclave_testkit::ignore_stalls;
 use conclave_testkit::name_server::{A, AAAA, Flaw, NameServer};
 use conclave_xmpp::peer::End;
 use hickory_resolver::proto::rr::Name;
@@ -47,6 +48,7 @@ async fn noted(servers: &[SocketAddr], domain: &str) -> Vec<String> {
 
 #[tokio::test]
 async fn the_connector_gets_only_permitted_addresses_in_the_order_of_both_kinds_of_records() {
+    ignore_stalls();
     let server = NameServer::start();
     for name in ["plain.example", "srv.example", "none.example", "xn--bcher-kva.example"] {
         ["10.0.0.1", "192.0.2.1", "::1"].iter().for_each(|ip| server.add_address(name, ip.parse().unwrap()));
@@ -68,6 +70,7 @@ async fn the_connector_gets_only_permitted_addresses_in_the_order_of_both_kinds_
 
 #[tokio::test]
 async fn a_refusal_or_a_dropped_query_does_not_hide_the_other_answers() {
+    ignore_stalls();
     let [v4, v6] = ["192.0.2.1:1", "[2001:db8::1]:1"];
     let slow = Flaw::Delays(Duration::from_millis(30));
 
@@ -91,6 +94,7 @@ async fn a_refusal_or_a_dropped_query_does_not_hide_the_other_answers() {
 
 #[tokio::test]
 async fn a_quick_spare_server_does_not_hide_an_internal_name() {
+    ignore_stalls();
     let internal = NameServer::start_with(Some(Flaw::Delays(Duration::from_millis(10))));
     internal.point("xmpp-server", "b.example", "192.0.2.1:1".parse().unwrap());
     let spare = NameServer::start();

@@ -22,12 +22,14 @@ async fn connected() -> [(Site, RemoteStream); 2] {
 
 #[tokio::test]
 async fn a_refusal_of_the_host_says_what_to_check() {
+    ignore_stalls();
     sites(&format!("{BOT} another")).await.1.fails("a.example", "`host_secret_file`").await;
     sites("other.example open sesame").await.1.fails("a.example", "`service_domain`").await;
 }
 
 #[tokio::test]
 async fn a_long_stanza_costs_an_error_and_a_forged_one_the_stream() {
+    ignore_stalls();
     let [(mut host, to_bot), (_bot, mut to_host)] = connected().await;
     for (from, id) in [(BOT, &*"&apos;".repeat(60_000)), (BOT, "next"), ("a.example", "forged"), (BOT, "late")] {
         send(&mut to_host, from, "a.example", id).await;
@@ -43,6 +45,7 @@ async fn a_long_stanza_costs_an_error_and_a_forged_one_the_stream() {
 
 #[tokio::test]
 async fn a_closing_stream_is_read_until_the_remote_closes_too() {
+    ignore_stalls();
     let [(mut host, to_bot), (_bot, mut to_host)] = connected().await;
     tokio::spawn(to_bot.close(Some(StreamError::new(StreamCondition::Conflict))));
     assert!(soon(to_host.ended()).await.to_string().contains("conflict"));
@@ -52,6 +55,7 @@ async fn a_closing_stream_is_read_until_the_remote_closes_too() {
 
 #[tokio::test]
 async fn a_blocked_writer_holds_up_no_reading_and_an_abort_frees_it() {
+    ignore_stalls();
     let [(mut host, mut to_bot), (_bot, mut to_host)] = connected().await;
     // After a closing tag, the remote reads no more.
     to_bot.write_all(b"</stream:stream>").await.unwrap();
@@ -67,6 +71,7 @@ async fn a_blocked_writer_holds_up_no_reading_and_an_abort_frees_it() {
 
 #[tokio::test]
 async fn an_abort_closes_a_connection_whose_stream_is_still_held() {
+    ignore_stalls();
     let [(_host, to_bot), (bot, _to_host)] = connected().await;
     bot.streams.abort();
     assert_eq!(soon(to_bot.ended()).await.to_string(), "the peer closed the connection");
@@ -75,6 +80,7 @@ async fn an_abort_closes_a_connection_whose_stream_is_still_held() {
 
 #[tokio::test]
 async fn a_new_secret_ends_the_old_stream_and_needs_no_restart() {
+    ignore_stalls();
     let [(host, to_bot), (bot, _to_host)] = connected().await;
     std::fs::write(host.dir.path().join("secret"), format!("{BOT} new")).unwrap();
     assert!(soon(to_bot.ended()).await.to_string().contains("no longer allow"));

@@ -43,6 +43,7 @@ impl World {
 /// No dialback can succeed here, because the sender has no records.
 #[tokio::test]
 async fn a_certificate_for_servers_only_proves_a_domain_over_both_kinds_of_tls() {
+    ignore_stalls();
     for (service, listener) in [("xmpp-server", Listener::Server), ("xmpps-server", Listener::ServerTls)] {
         let world = World::new();
         let [a, mut b] = [A, B].map(|domain| world.unlisted(domain, Issued::ServerOnly, ""));
@@ -56,6 +57,7 @@ async fn a_certificate_for_servers_only_proves_a_domain_over_both_kinds_of_tls()
 
 #[tokio::test]
 async fn a_bad_certificate_gives_no_stream_in_either_direction_until_it_is_renewed() {
+    ignore_stalls();
     for (kind, words) in
         [(Issued::Expired, "expired"), (Issued::ForAnotherName, "not valid for"), (Issued::SelfSigned, "s2s_ca_file")]
     {
@@ -71,6 +73,7 @@ async fn a_bad_certificate_gives_no_stream_in_either_direction_until_it_is_renew
 
 #[tokio::test]
 async fn dialback_proves_the_server_with_the_domains_secret_and_ten_failures_use_it_up() {
+    ignore_stalls();
     let world = World::new();
     let (a, mut b) = (world.listed(A, Issued::Valid, "").await, world.listed(B, Issued::Valid, "").await);
     let stranger = world.unlisted(A, Issued::SelfSigned, "");
@@ -90,6 +93,7 @@ async fn dialback_proves_the_server_with_the_domains_secret_and_ten_failures_use
 
 #[tokio::test]
 async fn a_denied_domain_gets_no_stream_in_either_direction() {
+    ignore_stalls();
     let world = World::new();
     let (a, b) = (world.listed(A, Issued::Valid, "").await, world.listed(B, Issued::Valid, "s2s_deny = ['a.example']").await);
     a.fails(B, "does not federate with a.example").await;
@@ -98,6 +102,7 @@ async fn a_denied_domain_gets_no_stream_in_either_direction() {
 
 #[tokio::test]
 async fn only_handled_stanzas_are_acknowledged_and_a_close_acknowledges_the_rest() {
+    ignore_stalls();
     let world = World::new();
     let a = world.unlisted(A, Issued::Valid, "");
     let mut b = world.listed(B, Issued::Valid, "").await;
@@ -129,6 +134,7 @@ async fn only_handled_stanzas_are_acknowledged_and_a_close_acknowledges_the_rest
 
 #[tokio::test]
 async fn streams_are_limited_in_each_direction() {
+    ignore_stalls();
     let world = World::new();
     let (a, b) = (world.listed(A, Issued::Valid, "").await, world.listed(B, Issued::Valid, "limits.s2s_streams_max = 1").await);
     let _open = tokio::try_join!(a.connect(B), b.connect(A)).unwrap();
@@ -138,6 +144,7 @@ async fn streams_are_limited_in_each_direction() {
 
 #[tokio::test]
 async fn a_silent_stranger_is_disconnected_at_every_listener() {
+    ignore_stalls();
     let b = World::new().unlisted(B, Issued::Valid, "limits.unauthenticated_seconds_max = 1");
     let told = async |listener| {
         let mut told = String::new();
@@ -149,6 +156,7 @@ async fn a_silent_stranger_is_disconnected_at_every_listener() {
 
 #[tokio::test]
 async fn the_streams_of_a_domain_share_one_pace_and_a_close_takes_what_is_under_way() {
+    ignore_stalls();
     let world = World::new();
     let (a, mut b) = (world.unlisted(A, Issued::Valid, ""), world.listed(B, Issued::Valid, "").await);
     let (mut streams, start) = ([a.connect(B).await.unwrap(), a.connect(B).await.unwrap()], Instant::now());
