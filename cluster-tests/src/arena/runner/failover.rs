@@ -7,6 +7,7 @@ use std::time::Duration;
 use conclave_scansion::{FailureReason, Hook, Options, Script, StepAction, Targets, files};
 use conclave_xmpp::Jid;
 use tokio::runtime::Runtime;
+use tokio::signal::ctrl_c;
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 
@@ -56,6 +57,10 @@ pub fn kill_halfway(program: &Path, paths: &[PathBuf]) -> Result<bool, String> {
     let scripts = read_scripts(paths)?;
     let ground = Ground::new(&program.to_string_lossy(), 3);
 
+    // Ctrl-C also stops the nodes, which ends the play. This process must outlive them to remove their directories.
+    let runtime = Runtime::new().map_err(|error| error.to_string())?;
+    let interrupt = runtime.spawn(async { ctrl_c().await.inspect(|()| eprintln!("waiting for the nodes to stop")) });
+
     let mut failed = 0;
     for script in &scripts {
         let name = script.path.file_stem().unwrap_or_default().display();
@@ -63,7 +68,12 @@ pub fn kill_halfway(program: &Path, paths: &[PathBuf]) -> Result<bool, String> {
         let step = steps.div_ceil(2);
         let case = Case { script: script.path.clone(), step, fault: Fault::Kill };
 
-        match case.play(&ground) {
+        let played = case.play(&ground);
+        if interrupt.is_finished() {
+            return Err("interrupted".to_owned());
+        }
+
+        match played {
             Ok(home) => println!("{name}: killed node {home} after step {step} of {steps}: passed"),
             Err(report) => {
                 println!("{name}: FAILED with a kill planned after step {step} of {steps}: {report}");
