@@ -29,6 +29,7 @@ mod fast;
 mod faulty_disk;
 mod federation;
 mod feed;
+mod fetching;
 mod files;
 mod full_disk;
 mod gaps;
