@@ -31,7 +31,7 @@ const EXPECTED: [(Kind, Counts); 11] = [
     (Kind::DirectChatState, [48, 0, 24, 67, 37, 0]),
     (Kind::Presence, [192, 65, 0, 158, 98, 2]),
     (Kind::LogoutAndLogin, [1464, 386, 96, 723, 520, 6]),
-    (Kind::Resumption, [0, 48, 72, 102, 112, 2]),
+    (Kind::Resumption, [0, 48, 24, 102, 112, 2]),
 ];
 
 const ACTIONS: usize = 24;

@@ -1,8 +1,8 @@
 //! The queue for output that is not logged, such as refusals and answers. Each item waits for proof that this replica is still
 //! the home.
 //!
-//! A passed barrier or a committed entry is such a proof. The barrier or proposal must have started after the item was queued.
-//! One proof can release many items.
+//! A passed barrier or a committed entry is such a proof. The barrier or proposal must have started after the item's request
+//! arrived. One proof can release many items.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -91,6 +91,11 @@ impl Barrier {
         let after = proposed + u64::from(planted::is(Bug::ProbeOvertaken) && unlogged.shows_presence());
         self.waiting.push_back(Waiting { after, barrier: self.next.max(1), unlogged });
         self.next = self.next.max(1);
+    }
+
+    /// Like `push`, for a request that has just caused the newest proposal. The commit of that entry is the proof.
+    pub fn push_after_own_entry(&mut self, unlogged: Unlogged, proposed: u64) {
+        self.waiting.push_back(Waiting { after: proposed, barrier: self.passed, unlogged });
     }
 
     /// Takes the oldest waiting item, if all earlier proposals have committed and the home's leadership is confirmed. `committed`
@@ -279,6 +284,19 @@ mod tests {
         barrier.ended(true);
         assert!(barrier.pop(0).is_some());
         assert!(!barrier.begin(0));
+    }
+
+    #[test]
+    fn an_answer_behind_the_entry_of_its_own_request_needs_only_the_commit() {
+        let mut barrier = Barrier::default();
+        barrier.push(unlogged(), 5);
+        barrier.push_after_own_entry(unlogged(), 6);
+
+        assert!(!barrier.begin(6));
+        assert!(barrier.pop(5).is_none());
+        assert!(barrier.pop(6).is_some());
+        assert!(barrier.pop(5).is_none());
+        assert!(barrier.pop(6).is_some());
     }
 
     #[test]

@@ -11,6 +11,7 @@ use super::Rooms;
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::RequestKind;
 use crate::home::answers::Asking;
+use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
 
 const NS: &str = "urn:conclave:parked:1";
@@ -42,7 +43,9 @@ impl Rooms {
         }
 
         self.parked.insert(session.id, asking.at.node());
-        home.done(asking);
+
+        // This needs no barrier: if this home is deposed, the node tells the next one anyway.
+        home.send_now(Unlogged { answers: vec![asking.answer(Verdict::Done)], ..Unlogged::default() });
     }
 
     /// Lets the session with this id get its IQs again.

@@ -50,7 +50,8 @@ impl Sessions {
             (holder, holder.is_none_or(|holder| holder.moves < next.moves))
         };
 
-        if may_move && home.has(Feature::SessionMoves) {
+        let is_moving = may_move && home.has(Feature::SessionMoves);
+        if is_moving {
             self.propose_move(home, asking, next);
         } else if holder != Some(next) {
             return home.tell(asking, Verdict::Moved);
@@ -59,7 +60,11 @@ impl Sessions {
         let answer = asking.answer(Verdict::Missed);
         let unlogged =
             Unlogged { answers: vec![answer], catching_up: Some((session.clone(), resume.after)), ..Unlogged::default() };
-        home.queue(unlogged);
+        if is_moving {
+            home.shared.barrier.push_after_own_entry(unlogged, home.shared.ahead.proposed());
+        } else {
+            home.queue(unlogged);
+        }
 
         // Fail the open IQs that were relayed to this session, because they may have been lost on its former node.
         rooms.fail_iqs_to(home, session);
@@ -102,7 +107,7 @@ impl Sessions {
 }
 
 /// Builds the answer to [`RequestKind::Resume`]. It holds the stanzas sent to the session after log index `after`. The home calls
-/// this once the request's barrier has passed.
+/// this once it has proof that it still leads.
 pub(in crate::home) fn caught_up(shard: &Shard, session: &Session, after: u64, domains: &OwnDomains) -> Verdict {
     // Bots ignore a delayed message as history, and a takeover lasts only seconds.
     let is_dated = !domains.is_remote(&session.jid) && !gateway::is_own(&session.jid);
