@@ -6,6 +6,7 @@
 mod channel;
 mod complaints;
 mod connection;
+mod cork;
 mod dialler;
 mod handshake;
 mod hello;
