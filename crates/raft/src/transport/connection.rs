@@ -52,7 +52,6 @@ async fn secure(local: &Local, peer: &Peer, socket: Socket) -> Result<(Remembere
     let mut stream = connector.connect(name, socket).await?;
     let shown = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec).unwrap_or_default();
     let met = greet(local, peer, &mut stream, &shown).await?;
-    stream.get_mut().0.cork();
     Ok((met, stream))
 }
 

@@ -98,7 +98,6 @@ impl Door {
         let mut stream = acceptor.accept(socket).await?;
         let shown = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec).unwrap_or_default();
         let (peer, met) = answer(&self.local, &self.peers, &mut stream, &shown).await?;
-        stream.get_mut().0.cork();
         let caller = Caller { node: peer.node, incarnation: met.incarnation };
         let life = met.life;
         peer.arrived(met, from.ip(), accepted, cut.clone());

@@ -6,7 +6,6 @@
 mod channel;
 mod complaints;
 mod connection;
-mod cork;
 mod dialler;
 mod handshake;
 mod hello;

@@ -13,7 +13,6 @@ use tokio::sync::oneshot;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use super::TransportLimits;
-use super::cork::Cork;
 
 /// How a connection ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,7 +30,6 @@ pub(super) enum End {
 /// A TCP stream that reports how its connection ended. It sits below TLS, so TLS errors do not affect the report.
 pub(super) struct Socket {
     tcp: TcpStream,
-    cork: Option<Cork>,
     cut: Pin<Box<WaitForCancellationFutureOwned>>,
     end: Option<oneshot::Sender<End>>,
 }
@@ -48,12 +46,7 @@ impl Socket {
         #[cfg(target_os = "linux")]
         socket.set_tcp_notsent_lowat(limits.unsent_bytes_max)?;
         let (end, ended) = oneshot::channel();
-        Ok((Self { tcp, cork: None, cut: Box::pin(cut.cancelled_owned()), end: Some(end) }, ended))
-    }
-
-    /// Lets later writes share packets. Call this after the handshakes, because TLS tries only once to write an alert.
-    pub fn cork(&mut self) {
-        self.cork = Some(Cork::default());
+        Ok((Self { tcp, cut: Box::pin(cut.cancelled_owned()), end: Some(end) }, ended))
     }
 
     fn ended(&mut self, end: End) {
@@ -92,8 +85,9 @@ impl AsyncRead for Socket {
 }
 
 impl AsyncWrite for Socket {
-    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.poll_write_vectored(context, &[io::IoSlice::new(bytes)])
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        let result = ready!(Pin::new(&mut self.tcp).poll_write(context, bytes));
+        Poll::Ready(result.inspect_err(|error| self.failed(error)))
     }
 
     fn poll_write_vectored(
@@ -101,14 +95,7 @@ impl AsyncWrite for Socket {
         context: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        if let Some(cork) = &mut self.cork {
-            ready!(cork.poll_open(context, slices.iter().map(|slice| slice.len()).sum()));
-        }
-
         let result = ready!(Pin::new(&mut self.tcp).poll_write_vectored(context, slices));
-        if let Some(cork) = &mut self.cork {
-            cork.close();
-        }
         Poll::Ready(result.inspect_err(|error| self.failed(error)))
     }
 
