@@ -71,7 +71,9 @@ impl Room {
     }
 
     pub fn affiliation(&self, user: User) -> Affiliation {
-        let by_domain = self.domain_affiliation.filter(|domain| user != User::Guest || *domain == Affiliation::Outcast);
+        // A room without guests refuses them, whatever their affiliation.
+        let is_admitted_guest = user == User::Guest && self.options.guests.is_some();
+        let by_domain = self.domain_affiliation.filter(|domain| !is_admitted_guest || *domain == Affiliation::Outcast);
         self.listed_affiliation(user).or(by_domain).unwrap_or(Affiliation::None)
     }
 
