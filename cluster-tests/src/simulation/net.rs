@@ -107,11 +107,16 @@ pub struct SimulatedNet {
     next_link: u64,
     /// Pairs of nodes. Nothing passes from the first node to the second.
     cuts: BTreeSet<(u32, u32)>,
+    /// A dead node whose new streams end after `ACCEPT_MAX`. Streams to other dead nodes stay mute, as if those had accepted them.
+    pub unreachable: Option<u32>,
     pub sent: Sent,
 }
 
 /// A cut stream is given up after this time, or up to twice as late, in milliseconds.
 const PING_MAX: u64 = 2000;
+
+/// How long a real edge waits for a node to accept a stream, in milliseconds.
+const ACCEPT_MAX: u64 = 1000;
 
 impl SimulatedNet {
     pub fn new(seed: u64, settings: NetSettings) -> SimulatedNet {
@@ -124,6 +129,7 @@ impl SimulatedNet {
             links: BTreeMap::new(),
             next_link: 1,
             cuts: BTreeSet::new(),
+            unreachable: None,
             sent: Sent::default(),
         }
     }
@@ -169,6 +175,10 @@ impl SimulatedNet {
         };
         self.links.insert(id, link);
         self.say_to_replica(id, subscribe);
+
+        if self.unreachable == Some(replica) {
+            self.after(ACCEPT_MAX, AgendaEvent::EndAtEdge(id));
+        }
         id
     }
 

@@ -53,7 +53,9 @@ impl Play {
         }
     }
 
+    /// The node accepts no more streams. A mute stream would hold an edge for longer than a gray node defers to the others.
     pub fn crash(&mut self, node: u32) {
+        self.world.net.unreachable = Some(node);
         self.outage = Some(Outage { node, kind: OutageKind::Crash });
         self.detector.fail_over_from(node, &self.world);
         self.kill(node);
@@ -65,6 +67,7 @@ impl Play {
             OutageKind::Freeze | OutageKind::Isolation => self.set_isolated(node, false),
             OutageKind::Crash | OutageKind::Drain => {
                 self.kill(node);
+                self.world.net.unreachable = None;
                 self.world.restart(node);
                 self.start_process(node);
             }
