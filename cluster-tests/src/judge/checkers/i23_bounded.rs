@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::judge::evidence::Evidence;
 use crate::judge::{Breach, Findings, InvariantVerdict, PhoneEvent, Sample};
 
-/// The bound for the memory of a node, in bytes. Runs with a dozen clients and four nodes take up to 93 MiB. The rest is for the
+/// The bound for the memory of a node, in bytes. With huge pages, a node of an aged run takes about 160 MiB. The rest is for the
 /// queues of all clients of a node when they are full, which is 4 MiB each, for the history of rooms in longer runs, and for half
 /// of all that on top.
 const MEMORY_MAX: u64 = 256 * MIB;
