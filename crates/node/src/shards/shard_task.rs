@@ -20,7 +20,7 @@ use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::feed::ShardPage;
 use conclave_cluster::home::{AccountRead, Counting, Directory, FeedRead, LookingUp, QuestionId, ReadResult, Reading};
-use conclave_cluster::meta::{Meta, Placement, last_change};
+use conclave_cluster::meta::{Meta, last_change};
 use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::room_quota::ReplicaCount;
 use conclave_cluster::wire::delivery::{Announcement, ToHome};
@@ -43,7 +43,7 @@ use crate::shards::probes::Probes;
 use crate::storage::archives::Archives;
 use crate::storage::files::{Files, ReplicaFiles};
 use crate::telemetry::metrics::{Metrics, Refused};
-use crate::{ticks, vital};
+use crate::{tasks, ticks, vital};
 use commits::AfterBatch;
 use group::Proposals;
 use replay::Replay;
@@ -280,11 +280,13 @@ impl ShardTask {
         }
         self.publish(None);
         self.shared.files.note_replica(self.shard, None);
-        let (me, meta) = (self.shared.me.borrow().node, self.shared.meta.borrow());
-        let is_of_this_node = |placement: &Placement| placement.target.contains(&me) || placement.voters.contains(&me);
-        if !meta.placement(self.shard).is_some_and(is_of_this_node) {
-            self.shared.archives.release(self.shard);
-        }
+
+        // Meta may still name this node for a moment: a leader announces a new voter even if the move was just withdrawn.
+        let ShardTask { shard, shared: ShardContext { me, mut meta, archives, .. }, .. } = self;
+        let me = me.borrow().node;
+        tasks::spawn(archives.release_after(shard, async move {
+            meta.wait_for(|meta| meta.placement(shard).is_none_or(|placement| !placement.has(me))).await.is_ok()
+        }));
     }
 
     fn take(&mut self, event: Event, applied: &mut Applied) -> ControlFlow<(), Option<AfterBatch>> {

@@ -206,9 +206,9 @@ impl Archives {
         self.run(move |files| files.sync_then(shard, Box::new(then)));
     }
 
-    /// Call when a replica has moved to another node. [`Archives::delete_leftovers`] may then delete its archive.
-    pub fn release(&self, shard: u16) {
-        self.gaps.forget(shard);
+    /// Call when a replica has stopped. Once it `has_moved` to another node, [`Archives::delete_leftovers`] may delete its archive.
+    pub fn release_after<F: Future<Output = bool>>(&self, shard: u16, has_moved: F) -> impl Future<Output = ()> + use<F> {
+        self.gaps.clone().forget_after(shard, has_moved)
     }
 
     /// Answers an archive query. Fails if the archive cannot be read.

@@ -79,9 +79,20 @@ impl Gaps {
         slot
     }
 
-    pub fn forget(&self, shard: u16) {
-        self.readers.locked().remove(&shard);
-        self.conflicts.locked().remove(&shard);
+    /// Forgets the shard if `has_moved` says so, unless another replica has opened its archive meanwhile.
+    pub fn forget_after(self: Arc<Self>, shard: u16, has_moved: impl Future<Output = bool>) -> impl Future<Output = ()> {
+        let own = self.readers.locked().get(&shard).map(Arc::downgrade).unwrap_or_default();
+
+        async move {
+            if !has_moved.await {
+                return;
+            }
+
+            self.readers.locked().retain(|_, slot| Arc::as_ptr(slot) != own.as_ptr());
+            if !self.is_in_use(shard) {
+                self.conflicts.locked().remove(&shard);
+            }
+        }
     }
 
     /// Whether a replica on this node writes the shard's archive.
@@ -149,5 +160,22 @@ impl super::Archives {
     /// Why a repair that can still succeed has failed so far.
     pub(crate) fn fetch_failure(&self) -> Option<String> {
         self.gaps.repairs.locked().values().filter(|repair| repair.lost.is_none()).find_map(|repair| repair.failure.clone())
+    }
+}
+
+#[cfg(test)]
+#[tokio::test]
+async fn a_late_release_frees_the_archive_unless_a_new_replica_has_opened_it() {
+    for is_reopened in [false, true] {
+        let gaps = Arc::<Gaps>::default();
+        gaps.reopen(2);
+        let release = gaps.clone().forget_after(2, async { true });
+
+        if is_reopened {
+            gaps.reopen(2);
+        }
+        release.await;
+
+        assert_eq!(gaps.is_in_use(2), is_reopened);
     }
 }
