@@ -6,8 +6,8 @@ use crate::judge::evidence::Evidence;
 use crate::judge::{Breach, Findings, InvariantVerdict, PhoneEvent, Sample};
 
 /// The bound for the memory of a node, in bytes. With huge pages, a node of an aged run takes about 160 MiB. The rest is for the
-/// queues of all clients of a node when they are full, which is 4 MiB each, for the history of rooms in longer runs, and for half
-/// of all that on top.
+/// queues of all clients of a node when they are full, which is 4 MiB each, for the history of rooms in longer runs, and for a
+/// margin.
 const MEMORY_MAX: u64 = 256 * MIB;
 
 /// The bound for the directory of a node before any request, in bytes. Empty stores take 17 MiB, and a store is there twice while
