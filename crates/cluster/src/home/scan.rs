@@ -11,7 +11,7 @@ const PAGE_ITEMS: usize = 500;
 /// A larger shard gets larger pages, so that no timer waits for more than 5 s.
 const PAGES_MAX: usize = 50;
 
-/// The cursor of a scan. It misses what is added behind it, so its owner must also follow the committed entries.
+/// The cursor of a scan. A scan skips JIDs that are inserted before its cursor, so the home must also follow new commits.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Scan {
     /// Where the next page begins; `None` unless the scan is running.

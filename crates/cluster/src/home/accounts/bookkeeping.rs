@@ -12,8 +12,8 @@ use conclave_accounts::{AccountStep, Decision};
 use super::Accounts;
 use crate::home::context::HomeContext;
 
-/// Bookkeeping gets an entry of its own after this many milliseconds. If a home and an edge crash together, a client that logs in
-/// anew gets the messages of this time again.
+/// Bookkeeping gets an entry of its own after this many milliseconds. If a home and an edge crash together, a new session
+/// gets the messages with unlogged reports a second time.
 const UNLOGGED_MS_MAX: u64 = 2000;
 /// The home logs its reports when it holds this many. With the longest JIDs, twice as many still fit into an entry.
 const REPORTS_MAX: usize = 100;

@@ -1,4 +1,4 @@
-//! Changes of presence wait for the beat, and nothing waits behind them.
+//! A home holds changes of presence until the beat. Any other envelope to the same shard releases them.
 
 use super::stanzas::*;
 use super::world::{Lane, World};
