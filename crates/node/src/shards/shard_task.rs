@@ -1,7 +1,8 @@
-//! One task for each replica of a shard on this node. It executes the outputs of the replica's driver.
+//! One task for each replica of a shard on this node. It passes events to the replica's driver.
 
 mod commits;
 mod group;
+mod outputs;
 mod reads;
 mod replay;
 mod replicas;
@@ -21,14 +22,13 @@ use conclave_cluster::edge::Bounce;
 use conclave_cluster::feed::ShardPage;
 use conclave_cluster::home::{AccountRead, Counting, Directory, FeedRead, LookingUp, QuestionId, ReadResult, Reading};
 use conclave_cluster::meta::{Meta, last_change};
-use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver, ReplicaDriverOutput};
+use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver};
 use conclave_cluster::room_quota::ReplicaCount;
-use conclave_cluster::wire::delivery::{Announcement, ToHome};
+use conclave_cluster::wire::delivery::ToHome;
 use conclave_muc::BackendSettings;
 use conclave_muc::archive::Revision;
 use conclave_raft::{Applied, Group, Leader, Leadership, RaftNode, Step};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
-use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Mutex, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
@@ -36,7 +36,6 @@ use tracing::{info, warn};
 
 use crate::membership::Cluster;
 use crate::shards::backend::{Asker, NoVerdict, Verdict};
-use crate::shards::delivery::announcements;
 use crate::shards::home_terms::{HomeTerms, backend_settings_of};
 use crate::shards::letters;
 use crate::shards::probes::Probes;
@@ -352,6 +351,16 @@ impl ShardTask {
         }
     }
 
+    fn note_leadership(&mut self) {
+        if self.leadership != self.driver.leadership() {
+            self.leadership = self.driver.leadership();
+            self.proposed_at.clear();
+            if let Some(leadership) = self.leadership {
+                info!(name: "home_taken", shard = self.shard, %leadership, "this node is becoming the shard's home");
+            }
+        }
+    }
+
     fn note_directory(&mut self) {
         let domains = self.shared.terms.borrow().service.domains.clone();
         self.driver.note_directory(Directory::of(&self.shared.meta.borrow_and_update(), self.shard, domains));
@@ -432,81 +441,6 @@ impl ShardTask {
         let (former, now) = (at_home(self.shared.replicas.note(self.shard, figures)), at_home(figures));
         self.shared.metrics.rooms.inc_by(now.rooms as i64 - former.rooms as i64);
         self.shared.metrics.occupants.inc_by(now.occupants as i64 - former.occupants as i64);
-    }
-
-    fn carry_out(&mut self) {
-        if self.leadership != self.driver.leadership() {
-            self.leadership = self.driver.leadership();
-            self.proposed_at.clear();
-            if let Some(leadership) = self.leadership {
-                info!(name: "home_taken", shard = self.shard, %leadership, "this node is becoming the shard's home");
-            }
-        }
-        while let Some(output) = self.driver.next_output() {
-            match output {
-                ReplicaDriverOutput::Propose { leadership, entry } => {
-                    // This only queues the entry. `run` polls `submit_until_refused`, which submits it to Raft.
-                    self.proposals.push(leadership, entry.into(), self.driver.replica().in_flight());
-                    self.proposed_at.push_back(Instant::now());
-                }
-                ReplicaDriverOutput::Barrier(round) => {
-                    self.shared.metrics.barriers.inc();
-                    let group = self.group.clone();
-                    self.barrier = Some(Box::pin(async move { (round, group::barrier(group).await) }));
-                }
-                ReplicaDriverOutput::Say { stream_id, said } => {
-                    if !self.streams.say(stream_id, said) {
-                        self.driver.left(stream_id);
-                    }
-                }
-                ReplicaDriverOutput::Close(stream_id) => self.streams.close(stream_id),
-                ReplicaDriverOutput::Bounce(bounce) => self.bounced.push_back(bounce),
-                ReplicaDriverOutput::Letter(letter) => letters::post(&self.shared.letters, *letter),
-                ReplicaDriverOutput::Cleared(account, number) => {
-                    // This tells meta that the shard has removed a deleted account. If the queue is full, the driver repeats the
-                    // report later.
-                    let _ = self.shared.cleared.try_send((account, number, self.shard));
-                }
-                ReplicaDriverOutput::AskMeta(request) => self.ask_meta(*request),
-                ReplicaDriverOutput::Read(reading) => self.read(reading),
-                ReplicaDriverOutput::ReadFeed(read) => self.read_feed(read),
-                ReplicaDriverOutput::ConfirmSettings { epoch } => self.confirm_settings(epoch),
-                ReplicaDriverOutput::ReadAccount(read) => self.read_account(read),
-                // The send fails only if the process is exiting.
-                ReplicaDriverOutput::Envelopes(to, batch) => {
-                    _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch })
-                }
-                ReplicaDriverOutput::Push(to, request) => {
-                    _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch: Box::new(RequestKind::Push(request)) })
-                }
-                ReplicaDriverOutput::LookUp(asked) => self.look_up(asked),
-                ReplicaDriverOutput::Consult(asked) => self.consult(*asked),
-                ReplicaDriverOutput::Count(asked) => self.count_rooms(asked),
-            }
-        }
-        self.announce();
-        self.give_back();
-    }
-
-    /// Tells the edges of all nodes if this replica has begun to serve as the home.
-    fn announce(&mut self) {
-        let Some(epoch) = self.driver.replica().serves().filter(|epoch| *epoch != self.announced) else { return };
-        self.announced = epoch;
-
-        let announcement = Announcement { shard: self.shard, epoch };
-        let me = self.shared.me.borrow().node;
-        let meta = self.shared.meta.borrow().clone();
-        self.shared.replicas.announced.note(me, announcement);
-        announcements::announce(&self.shared.raft, meta.nodes().keys().copied().filter(|node| *node != me), announcement);
-    }
-
-    /// Passes undelivered stanzas to the task that bounces them, until that task's queue is full. The next tick retries the rest.
-    fn give_back(&mut self) {
-        while let Some(bounce) = self.bounced.pop_front() {
-            if let Err(TrySendError::Full(bounce)) = self.shared.bounces.try_send(bounce) {
-                return self.bounced.push_front(bounce);
-            }
-        }
     }
 }
 

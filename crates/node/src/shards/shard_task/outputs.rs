@@ -1,0 +1,82 @@
+//! Executes the outputs of the replica's driver.
+
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::replica::driver::ReplicaDriverOutput;
+use conclave_cluster::wire::delivery::Announcement;
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::time::Instant;
+
+use super::{Dispatch, ShardTask, group};
+use crate::shards::delivery::announcements;
+use crate::shards::letters;
+
+impl ShardTask {
+    pub(super) fn carry_out(&mut self) {
+        self.note_leadership();
+        while let Some(output) = self.driver.next_output() {
+            match output {
+                ReplicaDriverOutput::Propose { leadership, entry } => {
+                    // This only queues the entry. `run` polls `submit_until_refused`, which submits it to Raft.
+                    self.proposals.push(leadership, entry.into(), self.driver.replica().in_flight());
+                    self.proposed_at.push_back(Instant::now());
+                }
+                ReplicaDriverOutput::Barrier(round) => {
+                    self.shared.metrics.barriers.inc();
+                    let group = self.group.clone();
+                    self.barrier = Some(Box::pin(async move { (round, group::barrier(group).await) }));
+                }
+                ReplicaDriverOutput::Say { stream_id, said } => {
+                    if !self.streams.say(stream_id, said) {
+                        self.driver.left(stream_id);
+                    }
+                }
+                ReplicaDriverOutput::Close(stream_id) => self.streams.close(stream_id),
+                ReplicaDriverOutput::Bounce(bounce) => self.bounced.push_back(bounce),
+                ReplicaDriverOutput::Letter(letter) => letters::post(&self.shared.letters, *letter),
+                ReplicaDriverOutput::Cleared(account, number) => {
+                    // This tells meta that the shard has removed a deleted account. If the queue is full, the driver repeats the
+                    // report later.
+                    let _ = self.shared.cleared.try_send((account, number, self.shard));
+                }
+                ReplicaDriverOutput::AskMeta(request) => self.ask_meta(*request),
+                ReplicaDriverOutput::Read(reading) => self.read(reading),
+                ReplicaDriverOutput::ReadFeed(read) => self.read_feed(read),
+                ReplicaDriverOutput::ConfirmSettings { epoch } => self.confirm_settings(epoch),
+                ReplicaDriverOutput::ReadAccount(read) => self.read_account(read),
+                // The send fails only if the process is exiting.
+                ReplicaDriverOutput::Envelopes(to, batch) => {
+                    _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch })
+                }
+                ReplicaDriverOutput::Push(to, request) => {
+                    _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch: Box::new(RequestKind::Push(request)) })
+                }
+                ReplicaDriverOutput::LookUp(asked) => self.look_up(asked),
+                ReplicaDriverOutput::Consult(asked) => self.consult(*asked),
+                ReplicaDriverOutput::Count(asked) => self.count_rooms(asked),
+            }
+        }
+        self.announce();
+        self.give_back();
+    }
+
+    /// Tells the edges of all nodes if this replica has begun to serve as the home.
+    fn announce(&mut self) {
+        let Some(epoch) = self.driver.replica().serves().filter(|epoch| *epoch != self.announced) else { return };
+        self.announced = epoch;
+
+        let announcement = Announcement { shard: self.shard, epoch };
+        let me = self.shared.me.borrow().node;
+        let meta = self.shared.meta.borrow().clone();
+        self.shared.replicas.announced.note(me, announcement);
+        announcements::announce(&self.shared.raft, meta.nodes().keys().copied().filter(|node| *node != me), announcement);
+    }
+
+    /// Passes undelivered stanzas to the task that bounces them, until that task's queue is full. The next tick retries the rest.
+    fn give_back(&mut self) {
+        while let Some(bounce) = self.bounced.pop_front() {
+            if let Err(TrySendError::Full(bounce)) = self.shared.bounces.try_send(bounce) {
+                return self.bounced.push_front(bounce);
+            }
+        }
+    }
+}
