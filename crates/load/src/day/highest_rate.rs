@@ -103,6 +103,7 @@ async fn climb(clock: Clock<'_>, tally: &Tally, steps: &mut Vec<Step>) -> Result
     Ok(())
 }
 
+/// Clients that fall behind their schedule do not offer the step's rate, so such a step proves nothing.
 fn is_in_time(window: &Window) -> bool {
-    window.latencies().percentile(99.0) <= LATENCY_MAX_MS
+    window.latencies().percentile(99.0) <= LATENCY_MAX_MS && window.lags().percentile(99.0) <= LATENCY_MAX_MS
 }

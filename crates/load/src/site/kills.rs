@@ -19,6 +19,10 @@ const BEFORE: Duration = Duration::from_secs(1);
 /// Long enough for meta to declare the node dead, which gives each home work.
 const AFTER: Duration = Duration::from_secs(4);
 
+/// A virtual machine may stall its disk 2 s after the kill, while it returns the freed memory to its host. The messages of this
+/// first period show the failover without that stall.
+const FAILOVER: Duration = Duration::from_millis(1900);
+
 pub async fn measure(cluster: &mut SiteCluster, table: &mut Table) -> Result<()> {
     ensure_balanced(cluster).await?;
     let talk = Talk::in_each_shard(cluster, EVERY).await?;
@@ -30,7 +34,10 @@ pub async fn measure(cluster: &mut SiteCluster, table: &mut Table) -> Result<()>
     table.add("kill: time until the process is gone", Figure::delay(killed.elapsed()));
 
     sleep(AFTER).await;
-    talk.end().await?.report("kill", table);
+    let outcome = talk.end().await?;
+    let failover = outcome.longest_delay_before(killed + FAILOVER);
+    table.add(&format!("kill: longest delay in the first {FAILOVER:?}"), Figure::delay(failover));
+    outcome.report("kill", table);
     Ok(())
 }
 

@@ -123,7 +123,7 @@ impl Speaker {
         for (number, heard_at) in heard.messages {
             let said_at =
                 said.get(number as usize).ok_or_else(|| format!("the talk heard message {number}, which it never sent"))?;
-            outcome.delays.push(heard_at - *said_at);
+            outcome.deliveries.push(Delivery { said_at: *said_at, delay: heard_at - *said_at });
             outcome.duplicated += usize::from(!seen.insert(number));
             outcome.heard.push(number);
         }
@@ -141,14 +141,25 @@ pub struct Outcome {
     refused: usize,
     lost: usize,
     duplicated: usize,
-    delays: Vec<Duration>,
+    deliveries: Vec<Delivery>,
+}
+
+struct Delivery {
+    said_at: Instant,
+    delay: Duration,
 }
 
 impl Outcome {
     /// Zero if no message came back.
     pub fn delay_percentile(&self, percent: f64) -> Duration {
-        let seconds = Distribution::new(self.delays.iter().map(Duration::as_secs_f64), "s");
+        let seconds = Distribution::new(self.deliveries.iter().map(|delivery| delivery.delay.as_secs_f64()), "s");
         Duration::try_from_secs_f64(seconds.percentile(percent)).unwrap_or_default()
+    }
+
+    /// The longest delay of the messages that were sent before `end`.
+    pub fn longest_delay_before(&self, end: Instant) -> Duration {
+        let early = self.deliveries.iter().filter(|delivery| delivery.said_at < end);
+        early.map(|delivery| delivery.delay).max().unwrap_or_default()
     }
 
     pub fn report(&self, part: &str, table: &mut Table) {
