@@ -28,7 +28,7 @@ pub use admin::Admin;
 pub use clock::ignore_stalls;
 pub use cluster::{Cluster, Machine};
 pub use dev::{Dev, EndedDev};
-pub use isolation::in_own_process;
+pub use isolation::{in_own_network, in_own_process};
 pub use panics::assert_fails_with;
 pub use process::{KillOnDrop, is_gone, send_signal};
 pub use program::{Execute, Finished, Program};
