@@ -44,6 +44,9 @@ impl Settings {
         for domain in terms.s2s_allow.iter().filter(|domain| !terms.allows_server(domain.domain())) {
             found.push(format!("`s2s_allow` has {domain}, but `s2s_deny` denies it"));
         }
+        for domain in self.s2s_push_only.iter().filter(|domain| !terms.allows_server(domain.domain())) {
+            found.push(format!("`s2s_push_only` has {domain}, but `s2s_allow` or `s2s_deny` excludes it"));
+        }
         found
     }
 }

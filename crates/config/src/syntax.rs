@@ -18,6 +18,14 @@ pub(super) fn domain(text: &str) -> Parsed<BareJid> {
     if jid.local().is_some() { Err("this is an account, not a domain".to_owned()) } else { Ok(jid) }
 }
 
+/// Parses one item of a list of domains that stand only for themselves.
+pub(super) fn exact_domain(text: &str) -> Parsed<BareJid> {
+    if text.contains(['*', ',']) || text.starts_with('.') {
+        return Err(format!("\"{text}\" is not one domain; list each domain in full"));
+    }
+    domain(text)
+}
+
 /// Parses one item of a list of domains that stand for their subdomains too.
 pub(super) fn parent_domain(text: &str) -> Parsed<BareJid> {
     if text.contains('*') || text.starts_with('.') {

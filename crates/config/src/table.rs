@@ -30,8 +30,8 @@ use crate::parser::{
 };
 use crate::proxy_protocol::ProxiedListener;
 use crate::syntax::{
-    address, domain, host_and_port, ldap_url, log_filter, mechanisms, network, one_address, origin, parent_domain, room_defaults,
-    seed, web_chat, web_url, websocket_url, word,
+    address, domain, exact_domain, host_and_port, ldap_url, log_filter, mechanisms, network, one_address, origin, parent_domain,
+    room_defaults, seed, web_chat, web_url, websocket_url, word,
 };
 use crate::{
     AccountsAt, AdminsInRooms, BackendUnreachable, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network,
@@ -159,6 +159,9 @@ settings! {
     pub s2s_allow: Vec<BareJid> = vec![], list(parent_domain, DOMAINS), Service, Federation;
     /// Domains not to federate with, including their subdomains. Takes precedence over `s2s_allow` [default: none]
     pub s2s_deny: Vec<BareJid> = vec![], list(parent_domain, DOMAINS), Service, Federation;
+    /// The domains of push services. If there are any, the node federates only with them, and not with their subdomains. They can
+    /// answer requests, but cannot write, join or read. Give all nodes the same list [default: none; ordinary federation]
+    pub s2s_push_only: Vec<BareJid> = vec![], list(exact_domain, DOMAINS), Node, Federation;
     /// Private, loopback or other special networks in which the node may connect to other XMPP servers. Anyone who controls a
     /// domain can point it at any port in these networks [default: none; public addresses only]
     pub s2s_networks: Vec<Network> = vec![], list(network, NETWORKS), Node, Federation;

@@ -43,6 +43,10 @@ fn gateway_settings_without_effect_are_contradictions_but_remote_admins_are_not(
         found(MINIMAL, &[("s2s", "[::]:5269"), ("s2s_allow", "b.a,ba"), ("s2s_deny", "a")]),
         ["`s2s_allow` has b.a, but `s2s_deny` denies it"]
     );
+    assert_eq!(
+        found(MINIMAL, &[("s2s", "[::]:5269"), ("s2s_push_only", "push.a,push.b"), ("s2s_allow", "a")]),
+        ["`s2s_push_only` has push.b, but `s2s_allow` or `s2s_deny` excludes it"]
+    );
 }
 
 #[test]

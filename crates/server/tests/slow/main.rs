@@ -59,6 +59,7 @@ mod peer_listeners;
 mod permissions;
 mod proxies;
 mod push;
+mod push_only;
 mod released;
 mod removals;
 mod restores;

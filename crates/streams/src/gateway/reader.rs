@@ -13,7 +13,7 @@ use conclave_node::locks::Locked;
 use conclave_node::telemetry::metrics::Refused;
 use conclave_node::ticks;
 use conclave_xmpp::peer::End;
-use conclave_xmpp::{BareJid, Encoded, Jid, Stanza, StanzaError, ns};
+use conclave_xmpp::{BareJid, Condition, Encoded, Jid, Stanza, StanzaError, ns};
 use futures_util::future::BoxFuture;
 
 use super::addresses::{Address, Inbound};
@@ -25,19 +25,31 @@ const BYTES_PER_MINUTE_MAX: u64 = 1 << 40;
 
 pub(super) struct Reader(pub Arc<Gateway>);
 
+impl Reader {
+    fn refuse(&self, remote: &RemoteStanza, error: &StanzaError, guard: AckGuard) {
+        if let Some(reply) = remote.stanza.error_reply(error) {
+            self.refused(&remote.from, &remote.to, reply, guard);
+        }
+    }
+}
+
 impl Receiver for Reader {
     fn stanza(&self, stanza: Stanza, guard: AckGuard) {
         let Some(remote) = RemoteStanza::of(stanza) else { return };
         if let Err(error) = check_remote(&remote, &|| self.0.hub.service()) {
-            if let Some(reply) = remote.stanza.error_reply(&error) {
-                self.refused(&remote.from, &remote.to, reply, guard);
-            }
-            return;
+            return self.refuse(&remote, &error, guard);
         }
 
         if PushId::answered_by(&remote).is_none() && self.0.intercept_ping(&remote) {
             return;
         }
+
+        let is_answer = matches!(&remote.stanza, Stanza::Iq(iq) if !iq.is_request());
+        if !is_answer && self.0.transport.is_push_only(remote.from.domain()) {
+            let error = StanzaError::new(Condition::Forbidden).text("this server federates only for push (`s2s_push_only`)");
+            return self.refuse(&remote, &error, guard);
+        }
+
         if self.0.is_for_rooms(&remote) && self.0.intercept_probe(&remote) {
             return;
         }

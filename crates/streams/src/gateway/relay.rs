@@ -12,8 +12,8 @@ use conclave_cluster::edge::{Bounce, PATIENCE_MS, Undelivered};
 use conclave_cluster::gateway::domain_session;
 use conclave_cluster::gateway::writing::KEEP_ALL;
 use conclave_node::locks::Locked;
-use conclave_xmpp::BareJid;
 use conclave_xmpp::backlog::{Backlog, Outgoing};
+use conclave_xmpp::{BareJid, Stanza};
 use futures_util::future::join_all;
 use tokio::time::timeout;
 
@@ -75,6 +75,11 @@ impl Gateway {
         let RemoteStanza { from, to, stanza } = RemoteStanza::from_text(stanza).ok_or(Undelivered::NoServer)?;
         // After a change of the setting `accounts`, the host would end the stream for a sender of its own domain.
         let kind = self.transport.kind_of(to.domain()).filter(|_| !self.domains.is_remote(&from)).ok_or(Undelivered::NoServer)?;
+        if !matches!(stanza, Stanza::Iq(_)) && self.transport.is_push_only(to.domain()) {
+            // Neither an answer nor an error could come back.
+            return Err(Undelivered::NoServer);
+        }
+
         let can_bounce = can_bounce(&stanza);
         if kind == RemoteKind::Component && can_bounce && self.link(&from, &to).is_absent() {
             return Err(Undelivered::Crowded);

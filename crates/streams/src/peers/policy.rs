@@ -13,6 +13,7 @@ pub(super) struct Policy {
     terms: ServiceTerms,
     ours: [BareJid; 2],
     has_s2s: bool,
+    push_only: Vec<BareJid>,
     /// The content of `components_file`.
     pub secrets: Secrets,
 }
@@ -21,10 +22,11 @@ impl Policy {
     pub fn new(settings: &Settings, service: &ServiceSettings, secrets: Secrets) -> Policy {
         let (mut terms, _) = ServiceTerms::read(service, &settings.of_the_service());
         let mut ours = [settings.domain.clone(), settings.service_domain.clone()];
-        for domain in terms.s2s_allow.iter_mut().chain(&mut terms.s2s_deny).chain(&mut ours) {
+        let mut push_only = settings.s2s_push_only.clone();
+        for domain in terms.s2s_allow.iter_mut().chain(&mut terms.s2s_deny).chain(&mut ours).chain(&mut push_only) {
             *domain = BareJid::from_stored(&a_labels(domain.as_str()));
         }
-        Policy { terms, ours, has_s2s: settings.has_s2s(), secrets }
+        Policy { terms, ours, has_s2s: settings.has_s2s(), push_only, secrets }
     }
 
     pub fn kind_of(&self, domain: &str) -> Option<RemoteKind> {
@@ -37,7 +39,17 @@ impl Policy {
         }
         let is_ours = self.ours.iter().any(|ours| ours.as_str() == name);
         // Preparation turns some Unicode dots into a final one, with which DNS would still find the denied domain.
-        (self.has_s2s && !is_ours && !name.ends_with('.') && self.terms.allows_server(&name)).then_some(RemoteKind::Server)
+        (self.has_s2s && !is_ours && !name.ends_with('.') && self.allows_server(&name)).then_some(RemoteKind::Server)
+    }
+
+    fn allows_server(&self, name: &str) -> bool {
+        let is_listed = self.push_only.is_empty() || self.push_only.iter().any(|service| service.as_str() == name);
+        is_listed && self.terms.allows_server(name)
+    }
+
+    pub fn is_push_only(&self, domain: &str) -> bool {
+        // A server that was denied a moment ago has no kind, but its last stanza may still be under way.
+        !self.push_only.is_empty() && matches!(self.kind_of(domain), Some(RemoteKind::Server) | None)
     }
 
     /// The components that may connect now.

@@ -120,6 +120,9 @@ impl Streams {
                 Ok(self.start(to_server::connect(&self.transport, route).await?, route, kind, permits))
             }
             Some(RemoteKind::Component) => Err(format!("the component {remote} is not connected; check that it runs")),
+            None if self.transport.is_push_only(remote.as_str()) => {
+                Err(format!("this cluster does not federate with {remote}; see `s2s_push_only`"))
+            }
             None => Err(format!("this cluster does not federate with {remote}; see `s2s`, `s2s_allow` and `s2s_deny`")),
         }
     }

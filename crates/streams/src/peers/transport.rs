@@ -81,6 +81,11 @@ impl Transport {
         self.policy.borrow().kind_of(domain)
     }
 
+    /// Whether `s2s_push_only` limits the stanzas to and from `domain`. It does not apply to the host or to components.
+    pub fn is_push_only(&self, domain: &str) -> bool {
+        self.policy.borrow().is_push_only(domain)
+    }
+
     /// Probes the name servers, but only after a failed lookup: a node that is not the gateway does not need them.
     pub async fn probe_dns(&self, occasion: Occasion) -> Result<(), String> {
         match &self.federation {

@@ -57,3 +57,24 @@ fn no_spelling_makes_a_server_of_our_own_a_components_or_a_denied_domain() {
     }
     assert!(policy("host").components().is_empty());
 }
+
+#[test]
+fn push_only_admits_exact_domains_that_are_not_denied_and_spares_components() {
+    let dir = with_secret("bot.example secret");
+    let toml = "certificate = 'c'\nkey = 'k'\ns2s = ['127.0.0.1:0']\ns2s_push_only = ['bücher.example', 'bad.example']";
+    let settings = load(&dir, &[LISTS_COMPONENTS, toml].concat());
+    let service = [("s2s_deny".to_owned(), "bad.example".to_owned())].into();
+    let policy = policy::Policy::new(&settings, &service, files::components(&settings).unwrap());
+
+    for (domain, kind) in [
+        ("bücher.example", Some(RemoteKind::Server)),
+        ("xn--bcher-kva.example", Some(RemoteKind::Server)),
+        ("bot.example", Some(RemoteKind::Component)),
+        ("sub.bücher.example", None),
+        ("bad.example", None),
+        ("b.example", None),
+    ] {
+        assert_eq!(policy.kind_of(domain), kind, "{domain}");
+        assert_eq!(policy.is_push_only(domain), domain != "bot.example", "{domain}");
+    }
+}
