@@ -127,6 +127,10 @@ settings! {
     /// component connects to it from a load balancer's address [default: all listeners]
     pub proxy_protocol_listeners: Vec<ProxiedListener> = ProxiedListener::ALL.to_vec(),
         list(ProxiedListener::parse, "a list of c2s, c2s_tls, websocket, s2s, s2s_tls and component_listen"), Node, Listeners;
+    /// Close the ports for clients and other servers while /readyz fails, so that they try the next address in DNS. After 15
+    /// seconds, also disconnect the clients, which may then resume; but not for a drain or a bad certificate. For sites without a
+    /// load balancer
+    pub close_when_unready: bool = false, switch(), Node, Listeners;
     /// Which server has the accounts of `domain`: here or host. With host, the cluster serves only rooms, as a component
     /// (XEP-0114) of your XMPP server. Nobody logs in here then, and there are no components and no federation of its own
     /// [default: here]

@@ -31,6 +31,7 @@ use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::{Node, listeners, vital};
 use conclave_streams::connection::Entrance;
 use conclave_streams::peers::{Listener, Setup, Transport};
+use conclave_streams::port::{Admission, Port};
 use conclave_streams::tls::{Renewal, Tls};
 use conclave_streams::web_chat::WebChat;
 use conclave_streams::{clients, gateway};
@@ -161,19 +162,20 @@ impl Running {
         setup.warnings.iter().for_each(|warning| warn!("{warning}"));
         root_certificates::findings(&settings, &sources).into_iter().filter_map(Result::err).for_each(|text| warn!("{text}"));
         let web_chat = WebChat::load(&settings).map_err(StartError::WebChat)?.map(Arc::new);
-        let c2s = listen(&settings.c2s).await?;
-        let c2s_tls = listen(&settings.c2s_tls).await?;
-        let websocket = listen(&settings.websocket.addresses).await?;
+        let admission = settings.close_when_unready.then(watch::Sender::<Admission>::default);
+        let c2s = bind(&settings.c2s, admission.as_ref()).await?;
+        let c2s_tls = bind(&settings.c2s_tls, admission.as_ref()).await?;
+        let websocket = bind(&settings.websocket.addresses, admission.as_ref()).await?;
         let http = listen(&settings.http).await?;
         let of = |listeners: &[TcpListener]| listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
         let mut addresses = Addresses {
-            c2s: of(&c2s),
-            c2s_tls: of(&c2s_tls),
-            websocket: of(&websocket),
+            c2s: c2s.iter().map(Port::address).collect(),
+            c2s_tls: c2s_tls.iter().map(Port::address).collect(),
+            websocket: websocket.iter().map(Port::address).collect(),
             http: of(&http),
             ..Addresses::default()
         };
-        let for_peers = listen_for_peers(&settings, &mut addresses).await?;
+        let for_peers = listen_for_peers(&settings, admission.as_ref(), &mut addresses).await?;
         let settings = Arc::new(settings);
         let (shutdown, ended, connections) = (CancellationToken::new(), CancellationToken::new(), TaskTracker::new());
         // If the start fails or is cancelled, dropping this guard stops the listeners that are already running.
@@ -270,6 +272,10 @@ impl Running {
         gateway::start(&running.node, transport);
         clients::take(&running.node, tls.as_ref(), web_chat, &logins, entrances);
         health.serves(&running.node);
+        if let Some(admission) = admission {
+            let following = health::admission::follow(health, running.node.clone(), admission);
+            tasks::spawn(running.node.shutdown.clone().run_until_cancelled_owned(following));
+        }
         given_up.disarm();
         running.say_where();
         Ok(running)
@@ -348,17 +354,31 @@ async fn listen(addresses: &[SocketAddr]) -> Result<Vec<TcpListener>, StartError
     Ok(listeners)
 }
 
+async fn bind(addresses: &[SocketAddr], admission: Option<&watch::Sender<Admission>>) -> Result<Vec<Port>, StartError> {
+    let mut ports = Vec::new();
+    for address in addresses {
+        let binding = Port::bind(*address, admission.map(watch::Sender::subscribe));
+        ports.push(binding.await.map_err(|cause| StartError::Listen(*address, cause))?);
+    }
+    Ok(ports)
+}
+
 /// Listens for components and other servers, and notes where in `bound`.
-async fn listen_for_peers(settings: &Settings, bound: &mut Addresses) -> Result<Vec<(TcpListener, Listener)>, StartError> {
+async fn listen_for_peers(
+    settings: &Settings,
+    admission: Option<&watch::Sender<Admission>>,
+    bound: &mut Addresses,
+) -> Result<Vec<(Port, Listener)>, StartError> {
     let mut listeners = Vec::new();
     for (wanted, bound, kind) in [
         (&settings.component_listen, &mut bound.component, Listener::Component),
         (&settings.s2s, &mut bound.s2s, Listener::Server),
         (&settings.s2s_tls, &mut bound.s2s_tls, Listener::ServerTls),
     ] {
-        for listener in listen(wanted).await? {
-            bound.extend(listener.local_addr());
-            listeners.push((listener, kind));
+        // A component usually knows only one address.
+        for port in bind(wanted, admission.filter(|_| kind != Listener::Component)).await? {
+            bound.push(port.address());
+            listeners.push((port, kind));
         }
     }
     Ok(listeners)

@@ -19,13 +19,13 @@ use conclave_xmpp::BareJid;
 use conclave_xmpp::backlog::Amount;
 use conclave_xmpp::parser::{NAMESPACES_MAX, ParserLimits};
 use conclave_xmpp::stream::{StreamSettings, TlsPolicy};
-use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use crate::connection::silence::{BLANK_AFTER, Pings, WEB_BLANK_AFTER};
 use crate::connection::{Entrance, Terms};
 use crate::listener;
 use crate::logins::Logins;
+use crate::port::Port;
 use crate::slots::ConnectionSlots;
 use crate::tls::Tls;
 use crate::turned_away::Farewells;
@@ -98,7 +98,7 @@ pub fn take(
     tls: Option<&watch::Receiver<Tls>>,
     web_chat: Option<Arc<WebChat>>,
     logins: &Arc<Logins>,
-    listeners: impl Iterator<Item = (TcpListener, Entrance)>,
+    listeners: impl Iterator<Item = (Port, Entrance)>,
 ) {
     let Limits { connections_max, connections_per_address_max, .. } = node.settings.limits;
     let places = ConnectionSlots::for_clients(connections_max, connections_per_address_max);
@@ -113,12 +113,13 @@ pub fn take(
         node.metrics.register_certificate(move || tls.borrow().expiry());
     }
     for (listener, entrance) in listeners {
-        let loopback = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
+        let loopback = listener.address().ip().is_loopback();
         let terms = Arc::new(Terms {
             farewells: farewells.clone(),
             logins: logins.clone(),
             registrar: registrar.clone(),
             web_chat: web_chat.clone(),
+            admission: listener.admission(),
             ..terms(node, tls, entrance, loopback, parking.clone())
         });
         node.connections.spawn(listener::accept(listener, terms, places.clone(), farewells.clone(), node.connections.clone()));
@@ -173,6 +174,7 @@ pub fn terms(
         hub: node.hub.clone(),
         transfers: node.transfers.clone(),
         web_chat: None,
+        admission: None,
         shutdown: node.shutdown.clone(),
     }
 }

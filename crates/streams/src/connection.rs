@@ -37,6 +37,7 @@ use tokio_util::either::Either;
 use tracing::debug;
 
 use crate::client::RemoteEnd;
+use crate::port::disconnection;
 use crate::router;
 use crate::slots::ConnectionSlot;
 use handshake::accept_tls;
@@ -159,6 +160,8 @@ enum Woken {
     Acknowledgement,
     /// Another connection resumes the session, here or at another node.
     Claimed,
+    /// The node has been unready for too long. It drops the connection without a stream error, so that the client resumes.
+    Unready,
     End(StreamError),
 }
 
@@ -166,9 +169,10 @@ impl Connection {
     async fn serve_stream(&mut self) -> io::Result<Done> {
         // The timer outlives the iterations. Starting and cancelling one for each delivery would lock the runtime's timers twice.
         let mut silence_timer = pin!(sleep_until(self.deadline));
+        let mut unready = disconnection(self.terms.admission.clone());
         loop {
-            match self.woken(silence_timer.as_mut()).await? {
-                Woken::Read(0) => {
+            match self.woken(silence_timer.as_mut(), &mut unready).await? {
+                Woken::Read(0) | Woken::Unready => {
                     self.farewell = SessionEnd::Lost;
                     return Ok(Done::Closed);
                 }
@@ -225,7 +229,7 @@ impl Connection {
     }
 
     /// Waits for the next event. The connection does not read from a client that is over its rate limit.
-    async fn woken(&mut self, mut silence_timer: Pin<&mut Sleep>) -> io::Result<Woken> {
+    async fn woken(&mut self, mut silence_timer: Pin<&mut Sleep>, unready: impl Future<Output = ()>) -> io::Result<Woken> {
         let is_held = !self.actions.is_empty();
         // Call `paced_until()` before `is_held()`, because the rate limit's pause may end between the two calls. In the other
         // order, a stanza could stay held back with no timer to wake the connection.
@@ -291,6 +295,7 @@ impl Connection {
             woken = stream_management::woken(self.managed.as_deref_mut()) => woken,
             woken = read, if reads => woken?,
             () = freed => Woken::Ready,
+            () = unready => Woken::Unready,
         };
         if let (Woken::Read(bytes), Some(managed), true) = (&woken, &mut self.managed, is_held) {
             managed.ahead.count(*bytes);

@@ -13,6 +13,7 @@ pub mod gateway;
 pub mod listener;
 pub mod logins;
 pub mod peers;
+pub mod port;
 pub mod proxy_protocol;
 pub mod router;
 pub mod slots;

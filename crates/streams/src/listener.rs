@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use conclave_config::Network;
 use conclave_node::telemetry::metrics::TurnedAway;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -15,6 +15,7 @@ use tracing::{debug, warn};
 
 use crate::client::RemoteEnd;
 use crate::connection::{self, Entrance, Terms};
+use crate::port::Port;
 use crate::proxy_protocol;
 use crate::slots::{ConnectionSlot, ConnectionSlots, OfAll};
 use crate::turned_away::Farewells;
@@ -57,7 +58,7 @@ struct Door<S> {
 
 /// Accepts connections until the node stops. `connections` tracks them, so that the node can wait for their last writes.
 pub async fn accept(
-    listener: TcpListener,
+    mut port: Port,
     service: Arc<impl Service>,
     places: ConnectionSlots,
     farewells: Farewells,
@@ -67,7 +68,7 @@ pub async fn accept(
     loop {
         let accepted = tokio::select! {
             () = door.service.stopped().cancelled() => return,
-            accepted = listener.accept() => accepted,
+            accepted = port.accept() => accepted,
         };
         match accepted {
             Ok((tcp, peer)) => admit(tcp, peer, &door, &connections),

@@ -1,5 +1,6 @@
 //! A node's metrics and health checks, for monitoring.
 
+pub(super) mod admission;
 mod catch_up;
 mod certificate;
 mod overview;

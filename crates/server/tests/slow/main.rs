@@ -71,6 +71,7 @@ mod stopping;
 mod team;
 mod transfers;
 mod two_devices;
+mod unready;
 mod upkeep;
 mod watching;
 mod web_chat;

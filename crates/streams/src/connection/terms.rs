@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::silence::Pings;
 use crate::logins::Logins;
+use crate::port::Admission;
 use crate::tls::Tls;
 use crate::turned_away::Farewells;
 use crate::web_chat::WebChat;
@@ -65,6 +66,8 @@ pub struct Terms {
     pub hub: Arc<Hub>,
     pub transfers: Arc<Transfers>,
     pub web_chat: Option<Arc<WebChat>>,
+    /// `None` without `close_when_unready`.
+    pub admission: Option<watch::Receiver<Admission>>,
     /// Cancelled when the node is drained or stops.
     pub shutdown: CancellationToken,
 }

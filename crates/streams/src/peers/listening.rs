@@ -10,7 +10,7 @@ use conclave_node::listeners::forwarding::{Call, Forwarding};
 use conclave_node::membership::Cluster;
 use conclave_node::tasks;
 use conclave_node::telemetry::metrics::TurnedAway;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -19,6 +19,7 @@ use super::connection::{Accepted, tuned};
 use super::{Listener, Streams, Transport};
 use crate::client::RemoteEnd;
 use crate::listener::{self, Service};
+use crate::port::Port;
 use crate::slots::{ConnectionSlot, ConnectionSlots};
 use crate::turned_away::Farewells;
 
@@ -35,7 +36,7 @@ enum Gateway<'a> {
     At(u32, Box<Call<'a>>),
 }
 
-struct Port {
+struct Acceptor {
     listener: Listener,
     transport: Arc<Transport>,
     forwarding: Forwarding,
@@ -49,22 +50,22 @@ struct Port {
     forwarded: TaskTracker,
 }
 
-pub(super) fn start(node: &Node, transport: &Arc<Transport>, forwarding: &Forwarding, listeners: Vec<(TcpListener, Listener)>) {
+pub(super) fn start(node: &Node, transport: &Arc<Transport>, forwarding: &Forwarding, listeners: Vec<(Port, Listener)>) {
     let limits = &node.settings.limits;
     let [components, servers] =
         [COMPONENTS_MAX, limits.s2s_streams_max].map(|max| ConnectionSlots::for_clients(max, limits.connections_per_address_max));
     let farewells = Farewells::new(node.metrics.clone());
-    for (socket, listener) in listeners {
+    for (port, listener) in listeners {
         let slots = if listener == Listener::Component { &components } else { &servers };
         let (transport, forwarding) = (transport.clone(), forwarding.clone());
         let (leaving, shutdown) = (node.hub.gateway.leaving.clone(), node.shutdown.clone());
         let forwarded = node.hub.gateway.task.clone();
-        let port = Port { listener, transport, forwarding, cluster: node.cluster.clone(), leaving, shutdown, forwarded };
-        tasks::spawn(listener::accept(socket, Arc::new(port), slots.clone(), farewells.clone(), TaskTracker::new()));
+        let acceptor = Acceptor { listener, transport, forwarding, cluster: node.cluster.clone(), leaving, shutdown, forwarded };
+        tasks::spawn(listener::accept(port, Arc::new(acceptor), slots.clone(), farewells.clone(), TaskTracker::new()));
     }
 }
 
-impl Service for Port {
+impl Service for Acceptor {
     fn stopped(&self) -> &CancellationToken {
         &self.leaving
     }
@@ -101,7 +102,7 @@ impl Service for Port {
     }
 }
 
-impl Port {
+impl Acceptor {
     async fn await_gateway(&self, address: SocketAddr) -> Result<Gateway<'_>, String> {
         let mut cause = "the gateway does not answer".to_owned();
         let retrying = async {

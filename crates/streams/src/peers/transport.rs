@@ -14,7 +14,6 @@ use conclave_node::telemetry::dependencies::Occasion;
 use conclave_node::telemetry::logging::Seldom;
 use conclave_xmpp::peer::{End, PeerLimits};
 use conclave_xmpp::{BareJid, StreamCondition};
-use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tracing::{debug, warn};
 
@@ -23,6 +22,7 @@ use super::policy::Policy;
 use super::setup::Federation;
 use super::{Listener, Receiver, RemoteKind, Setup, Streams, files, listening};
 use crate::clients::parser_limits;
+use crate::port::Port;
 
 pub struct Transport {
     pub(super) settings: Arc<Settings>,
@@ -39,12 +39,7 @@ pub struct Transport {
 
 impl Transport {
     /// Starts accepting remotes on `listeners` and from other nodes, and follows the settings and their files.
-    pub fn start(
-        node: &Node,
-        mut setup: Setup,
-        forwarding: &Forwarding,
-        listeners: Vec<(TcpListener, Listener)>,
-    ) -> Arc<Transport> {
+    pub fn start(node: &Node, mut setup: Setup, forwarding: &Forwarding, listeners: Vec<(Port, Listener)>) -> Arc<Transport> {
         if let Some(federation) = &mut setup.federation {
             federation.names.failures = node.metrics.dependency_failures.clone();
         }

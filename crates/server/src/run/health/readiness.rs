@@ -128,13 +128,13 @@ impl Health {
     }
 
     /// The certificate comes last, because a load balancer keeps a node's connections if that is its only fault.
-    fn is_ready(&self) -> Result<String, String> {
+    pub(super) fn is_ready(&self) -> Result<String, String> {
         let serves = self.can_serve()?;
         self.certificate.get().map_or(Ok(()), CertificateCheck::judge)?;
         Ok(serves)
     }
 
-    fn can_serve(&self) -> Result<String, String> {
+    pub(super) fn can_serve(&self) -> Result<String, String> {
         match &*self.stage.borrow() {
             StartStage::Opens => return Err("this node is opening its data files".to_owned()),
             StartStage::Waits(why) => return Err(format!("this node waits {why}")),
@@ -143,8 +143,7 @@ impl Health {
         let Some(node) = self.node.get().and_then(Weak::upgrade).filter(|node| !node.shutdown.is_cancelled()) else {
             return Err("this node is shutting down or drained".to_owned());
         };
-        let me = node.cluster.me().borrow().node;
-        if node.cluster.meta().borrow().nodes().get(&me).is_some_and(|entry| entry.draining) {
+        if is_draining(&node) {
             return Err("this node is being drained".to_owned());
         }
         if node.cluster.is_lone_twin(&node.metrics.alarms) {
@@ -171,6 +170,11 @@ impl Health {
             _ => Err(missing),
         })
     }
+}
+
+pub(super) fn is_draining(node: &Node) -> bool {
+    let me = node.cluster.me().borrow().node;
+    node.cluster.meta().borrow().nodes().get(&me).is_some_and(|entry| entry.draining)
 }
 
 /// A fault in which no other node does better. If all failed for it, a load balancer could drop every client.

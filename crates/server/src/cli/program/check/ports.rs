@@ -15,6 +15,9 @@ use crate::run::{LOW_PORTS_ADVICE, StartError};
 /// Root may listen on these ports, but the user of a service may not.
 const LOW_PORTS: Range<u16> = 1..1024;
 
+/// The listeners that `close_when_unready` closes.
+const CLOSING: [&str; 5] = ["c2s", "c2s_tls", "websocket", "s2s", "s2s_tls"];
+
 pub(super) fn check(
     settings: &Settings,
     member: Option<&Member>,
@@ -35,7 +38,13 @@ pub(super) fn check(
             findings.fail(key, format!("{address} overlaps {taken} of `{other}`; give each its own port"));
             continue;
         }
-        let is_own = running.map_or((!may_wait).then_some(false), |running| running.listens_on(address.port()));
+
+        // A node keeps its closed ports bound, and /proc does not list those.
+        let may_be_closed = settings.close_when_unready && CLOSING.contains(&key);
+        let is_own = match running {
+            Some(running) => running.listens_on(address.port()).filter(|listens| *listens || !may_be_closed),
+            None => (!may_wait).then_some(false),
+        };
         match judge(address, bind(address), is_own) {
             Ok(finding) => findings.ok_or_warn(key, finding),
             Err(cause) => findings.fail(key, StartError::Listen(address, cause)),
