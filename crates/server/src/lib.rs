@@ -5,6 +5,7 @@ pub mod args;
 mod backend;
 pub mod cli;
 mod complaint;
+pub mod coturn;
 pub mod dev;
 pub mod http;
 mod restart;
