@@ -42,7 +42,7 @@ pub enum Command {
     Demo,
     /// Create a cluster secret and a self-signed certificate for a trial. Never replaces a file.
     Prepare(super::prepare::PrepareArgs),
-    /// Write the settings of a new site, for the node and the HAProxy of this machine. Never replaces an edited file.
+    /// Set up this machine: start a site, join one, or write the files for a site with HAProxy. Never replaces an edited file.
     Setup(super::setup::SetupArgs),
     /// Create a cluster, show its status, and add, drain, upgrade or remove nodes.
     #[command(after_help = CLUSTER_HELP)]

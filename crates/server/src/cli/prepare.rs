@@ -92,7 +92,7 @@ fn create_missing(dir: &Path, domain: &str, old: Option<&Path>) -> io::Result<(b
     Ok((is_new_secret, is_new_pair))
 }
 
-fn new_secret() -> io::Result<String> {
+pub(super) fn new_secret() -> io::Result<String> {
     let mut bytes = [0; SECRET_BYTES];
     conclave_raft::crypto_provider()
         .secure_random

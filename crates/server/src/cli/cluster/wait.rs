@@ -70,6 +70,19 @@ fn await_rest(asked: &ClusterWait, which: &WhichNode, out: &mut impl Write) -> R
     })?
 }
 
+/// Waits until the local node has the replicas that the cluster needs of it, and these are whole.
+pub(in crate::cli) fn await_local_node(
+    which: &WhichNode,
+    timeout: Option<u64>,
+    out: &mut impl Write,
+) -> Result<ClusterStatus, CliError> {
+    until(Timeout::of(timeout), which, out, |status| {
+        caught_up(status, status.told_by)?;
+        let moves = status.moves_left(AwaitedMoves::Needed);
+        if moves.is_empty() { Ok(()) } else { Err(moves.join("; ")) }
+    })
+}
+
 pub(super) fn caught_up(status: &ClusterStatus, number: u32) -> Result<(), String> {
     let shortfalls = status.shortfalls(number);
     Err(match status.lag_of(number) {
