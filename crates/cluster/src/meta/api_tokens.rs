@@ -45,6 +45,10 @@ pub enum ApiRight {
     Settings,
     /// Allows sending announcements to accounts.
     Announce,
+    /// Allows reading and setting the full names of accounts.
+    Names,
+    /// Allows reading the audit trail.
+    Audit,
 }
 
 /// An API token as meta stores it, without its secret.
@@ -60,7 +64,7 @@ pub struct ApiToken {
 
 impl ApiRight {
     /// All permissions, each with its name.
-    pub const ALL: [(&'static str, ApiRight); 11] = [
+    pub const ALL: [(&'static str, ApiRight); 13] = [
         ("rooms", ApiRight::Rooms),
         ("messages", ApiRight::Messages),
         ("accounts", ApiRight::Accounts),
@@ -72,6 +76,8 @@ impl ApiRight {
         ("operate", ApiRight::Operate),
         ("settings", ApiRight::Settings),
         ("announce", ApiRight::Announce),
+        ("names", ApiRight::Names),
+        ("audit", ApiRight::Audit),
     ];
 
     /// The name of this permission, such as `rooms`.
@@ -85,6 +91,7 @@ impl ApiRight {
             ApiRight::Rooms | ApiRight::Messages | ApiRight::Accounts | ApiRight::Cluster => Feature::ApiTokens,
             ApiRight::Archive | ApiRight::Moderate | ApiRight::Events => Feature::ApplicationRights,
             ApiRight::Groups | ApiRight::Operate | ApiRight::Settings | ApiRight::Announce => Feature::ConsoleRights,
+            ApiRight::Names | ApiRight::Audit => Feature::PeopleRights,
         }
     }
 }
@@ -270,12 +277,12 @@ mod tests {
         assert_eq!(
             new(&["rooms", "all"], 1),
             "unknown permission \"all\"; valid permissions are rooms, messages, accounts, cluster, archive, moderate, events, \
-             groups, operate, settings, announce"
+             groups, operate, settings, announce, names, audit"
         );
         assert_eq!(
             new(&[], 1),
             "a token needs at least one of these permissions: rooms, messages, accounts, cluster, archive, moderate, events, \
-             groups, operate, settings, announce"
+             groups, operate, settings, announce, names, audit"
         );
         assert_eq!(new(&["rooms"], 0), "a token must be valid for 1 to 3650 days, not 0");
         assert_eq!(new(&["rooms"], 3_651), "a token must be valid for 1 to 3650 days, not 3651");

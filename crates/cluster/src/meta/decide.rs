@@ -47,6 +47,7 @@ impl Meta {
             MetaRequest::Cleared { account, cleared } => return Ok((self.cleared(account, cleared), MetaDone::Done)),
             MetaRequest::AddApiToken { name, token } => return self.add_api_token(name, token),
             MetaRequest::DeleteApiToken { name } => return self.delete_api_token(name),
+            MetaRequest::AddAuditRows(rows) => return self.add_audit_rows(rows),
             MetaRequest::Console(request) => return self.decide_console(request),
             MetaRequest::BackedUp { seconds } => {
                 // Record the backup's time only from this feature level on, because older nodes cannot decode

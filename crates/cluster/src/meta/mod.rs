@@ -9,6 +9,7 @@ mod account_invitations;
 mod account_requests;
 mod actor;
 mod api_tokens;
+mod audit;
 mod balance;
 mod console_admins;
 mod console_logins;
@@ -58,6 +59,7 @@ pub use account_invitations::{
 };
 pub use actor::Actor;
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
+pub use audit::{ActorKind, AuditOutcome, AuditRow, AuditTrail};
 pub use console_admins::ConsoleRequest;
 pub use console_logins::{CheckedLogin, ConsoleLogin, LoginDigest};
 pub use deleted_accounts::{Deletion, OpenDeletions};
@@ -102,6 +104,7 @@ pub struct Meta {
     pub(crate) deleted_accounts: OpenDeletions,
     pub(crate) token_deletions: TokenDeletions,
     pub(crate) teams: Teams,
+    pub(crate) audit_trail: AuditTrail,
     pub(crate) service: ServiceSettings,
     /// The logins of console admins.
     pub(crate) console_logins: Arc<BTreeMap<LoginDigest, ConsoleLogin>>,
@@ -184,6 +187,8 @@ pub enum MetaChange {
     TokenDeletion(BareJid, Option<u64>),
     /// A change of the teams. Since feature level 19.
     Team(TeamChange),
+    /// Sets the row of the audit trail with this number; `None` evicts it. Since feature level 20.
+    AuditRow(u64, Option<AuditRow>),
 }
 
 impl Meta {
@@ -286,6 +291,8 @@ impl Meta {
             MetaChange::ApiToken(name, Some(token)) => drop(self.api_tokens.insert(name.clone(), token.clone())),
             MetaChange::ApiToken(name, None) => drop(self.api_tokens.remove(name)),
             MetaChange::ConsoleLogin(digest, login) => self.set_console_login(digest, login.as_ref()),
+            MetaChange::AuditRow(number, Some(row)) => self.audit_trail.put(*number, row),
+            MetaChange::AuditRow(number, None) => self.audit_trail.remove(*number),
             MetaChange::BackedUp(seconds) => self.last_backup = *seconds,
             MetaChange::TokenDeletion(account, time) => self.token_deletions.set(account, *time),
             MetaChange::Invitation(digest, Some(new)) => drop(Arc::make_mut(&mut self.invitations).insert(*digest, new.clone())),

@@ -6,8 +6,8 @@ use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::BareJid;
 
 use super::{
-    AccountInvitation, ApiToken, Authority, ConsoleRequest, Deletion, FirstLogin, InvitationDigest, InvitationId, InvitationUse,
-    Location, Move, OwnChange, ServiceSettings, TeamRefusal, TeamRequest,
+    AccountInvitation, ApiToken, AuditRow, Authority, ConsoleRequest, Deletion, FirstLogin, InvitationDigest, InvitationId,
+    InvitationUse, Location, Move, OwnChange, ServiceSettings, TeamRefusal, TeamRequest,
 };
 use crate::incarnation::Incarnation;
 
@@ -186,6 +186,8 @@ pub enum MetaRequest {
     },
     /// A request that concerns console admins.
     Console(Box<ConsoleRequest>),
+    /// Adds rows to the audit trail, or outcomes to its rows.
+    AddAuditRows(Vec<AuditRow>),
     /// A backup of the cluster was made.
     BackedUp {
         /// When the backup was made, in seconds since 1970.

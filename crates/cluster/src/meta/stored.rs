@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use conclave_accounts::AccountChange;
 use conclave_xmpp::BareJid;
 
-use super::{ApiToken, Deletion, Meta, MetaChange, Team, TeamChange};
+use super::{ApiToken, AuditRow, Deletion, Meta, MetaChange, Team, TeamChange};
 use crate::shard::stored::{RecordChange, StoredPair};
 use crate::wire::{self, Undecodable, accounts};
 
@@ -20,6 +20,7 @@ const API_TOKEN: &[u8] = b"token/";
 const INVITATION: &[u8] = b"invitation/";
 const TOKEN_DELETION: &[u8] = b"token-deletion/";
 const TEAM: &[u8] = b"team/";
+const AUDIT: &[u8] = b"audit/";
 
 impl Meta {
     /// The whole state, as key-value pairs for a checkpoint.
@@ -29,6 +30,7 @@ impl Meta {
         records.extend(of_accounts.map(|change| account_record(&change)));
         records.extend(self.token_deletions.accounts().filter_map(|account| self.token_deletion_record(account)));
         records.extend(self.teams.iter().map(team_record));
+        records.extend(self.audit_trail.newest_first(None).map(|(number, row)| audit_record(number, row)));
         records
     }
 
@@ -92,6 +94,8 @@ impl Meta {
                 meta.apply(&MetaChange::Invitation(digest, Some(invitation)));
             } else if key.starts_with(TOKEN_DELETION) {
                 meta.apply(&wire::meta::decode_token_deletion_record(value)?);
+            } else if key.starts_with(AUDIT) {
+                meta.apply(&wire::meta::decode_audit_record(value)?);
             } else if key.starts_with(TEAM) {
                 meta.teams.apply(&TeamChange::Create(wire::meta::decode_team_record(value)?));
             } else if key == SECRET || key.starts_with(ACCOUNT) {
@@ -111,12 +115,14 @@ pub struct StoredMeta {
     stored: Meta,
     /// The accounts changed since the last checkpoint, so that a checkpoint need not scan all accounts.
     accounts: BTreeSet<BareJid>,
+    /// Likewise the numbers of the changed rows of the audit trail.
+    audit_rows: BTreeSet<u64>,
 }
 
 impl StoredMeta {
     /// Starts tracking changes to `meta`, which must equal what the state store already holds.
     pub fn of(meta: Meta) -> StoredMeta {
-        StoredMeta { stored: meta.clone(), meta, accounts: BTreeSet::new() }
+        StoredMeta { stored: meta.clone(), meta, accounts: BTreeSet::new(), audit_rows: BTreeSet::new() }
     }
 
     /// Meta's current state, including the changes since the last checkpoint.
@@ -131,19 +137,24 @@ impl StoredMeta {
         {
             self.accounts.insert(account.clone());
         }
+        if let MetaChange::AuditRow(number, _) = change {
+            self.audit_rows.insert(*number);
+        }
         self.meta.apply(change);
     }
 
     /// The records of meta that have changed since the last call, for the next checkpoint.
     pub fn changes(&mut self) -> Vec<RecordChange> {
         let (stored, accounts) = (std::mem::replace(&mut self.stored, self.meta.clone()), std::mem::take(&mut self.accounts));
+        let audit_rows = std::mem::take(&mut self.audit_rows);
         let team_ids = self.meta.teams.changed_since(&stored.teams);
         let records = |meta: &Meta| -> BTreeMap<_, _> {
             let put = |jid: &BareJid| Some(AccountChange::Put(jid.clone(), meta.accounts.get(jid)?.clone()));
             let existing = accounts.iter().filter_map(put).map(|put| account_record(&put));
             let deleted = accounts.iter().filter_map(|account| meta.token_deletion_record(account));
+            let audited = audit_rows.iter().filter_map(|&number| Some(audit_record(number, meta.audit_trail.get(number)?)));
             let teams = team_ids.iter().filter_map(|id| meta.teams.get(*id)).map(team_record);
-            existing.chain(deleted).chain(teams).chain(meta.records_but_accounts()).collect()
+            existing.chain(deleted).chain(teams).chain(audited).chain(meta.records_but_accounts()).collect()
         };
         let (before, after) = (records(&stored), records(&self.meta));
         let gone = before.keys().filter(|key| !after.contains_key(*key)).map(|key| (key.clone(), None)).collect::<Vec<_>>();
@@ -158,6 +169,10 @@ fn account_record(change: &AccountChange) -> StoredPair {
         AccountChange::Put(jid, _) | AccountChange::Delete(jid) => key(ACCOUNT, jid.as_str().as_bytes()),
     };
     (key, accounts::encode_change(change))
+}
+
+fn audit_record(number: u64, row: &AuditRow) -> StoredPair {
+    (key(AUDIT, &number.to_be_bytes()), wire::meta::encode_audit_record(number, row))
 }
 
 fn team_record(team: &Team) -> StoredPair {

@@ -1,3 +1,4 @@
+mod audit;
 mod decisions;
 mod deleted_accounts;
 mod feature_levels;

@@ -1,5 +1,6 @@
 //! The log entries and stored records of the meta group as bytes (`proto/meta.proto`). The generated types never leave this module.
 
+mod audit;
 mod console;
 mod logins;
 mod requests;
@@ -14,6 +15,7 @@ use crate::meta::{
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
+pub(crate) use audit::{decode_audit_record, encode_audit_record};
 pub(crate) use console::{decode_console_login_record, encode_console_login_record};
 pub(crate) use logins::{
     decode_invitation_record, decode_token_deletion_record, encode_invitation_record, encode_token_deletion_record,
@@ -57,6 +59,8 @@ fn encode_change(change: &MetaChange) -> proto::change::Change {
         MetaChange::ApiToken(name, None) => To::ApiTokenGone(name.clone()),
         MetaChange::ConsoleLogin(digest, Some(login)) => To::ConsoleLogin(console::encode_login(digest, login)),
         MetaChange::ConsoleLogin(digest, None) => To::ConsoleLoginGone(digest.to_vec()),
+        MetaChange::AuditRow(number, Some(row)) => To::AuditRow(audit::encode_change(*number, row)),
+        MetaChange::AuditRow(number, None) => To::AuditRowGone(*number),
         MetaChange::BackedUp(seconds) => To::BackedUp(*seconds),
         MetaChange::TokenDeletion(account, time) => To::TokenDeletion(logins::encode_token_deletion(account, *time)),
         MetaChange::Invitation(digest, Some(invitation)) => To::AccountInvitation(logins::encode_invitation(digest, invitation)),
@@ -96,6 +100,8 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         From::ApiTokenGone(name) => MetaChange::ApiToken(name, None),
         From::ConsoleLogin(login) => console::decode_login(login)?,
         From::ConsoleLoginGone(digest) => MetaChange::ConsoleLogin(decode_digest(digest)?, None),
+        From::AuditRow(row) => audit::decode_change(row)?,
+        From::AuditRowGone(number) => MetaChange::AuditRow(number, None),
         From::BackedUp(seconds) => MetaChange::BackedUp(seconds),
         From::TokenDeletion(deletion) => logins::decode_token_deletion(deletion),
         From::AccountInvitation(invitation) => {
@@ -253,6 +259,8 @@ fn encode_right(right: ApiRight) -> proto::ApiRight {
         ApiRight::Operate => proto::ApiRight::Operate,
         ApiRight::Settings => proto::ApiRight::Settings,
         ApiRight::Announce => proto::ApiRight::Announce,
+        ApiRight::Names => proto::ApiRight::Names,
+        ApiRight::Audit => proto::ApiRight::Audit,
     }
 }
 
@@ -269,6 +277,8 @@ fn decode_right(right: i32) -> Decoded<ApiRight> {
         Ok(proto::ApiRight::Operate) => Ok(ApiRight::Operate),
         Ok(proto::ApiRight::Settings) => Ok(ApiRight::Settings),
         Ok(proto::ApiRight::Announce) => Ok(ApiRight::Announce),
+        Ok(proto::ApiRight::Names) => Ok(ApiRight::Names),
+        Ok(proto::ApiRight::Audit) => Ok(ApiRight::Audit),
         Ok(proto::ApiRight::Unspecified) | Err(_) => Err(Undecodable::lacks("a known right")),
     }
 }

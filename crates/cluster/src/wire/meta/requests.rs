@@ -5,8 +5,8 @@ use conclave_xmpp::BareJid;
 use prost::Message;
 
 use super::{
-    console, decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token, encode_begin, encode_deletion,
-    encode_node, encode_service, logins, proto, shard, teams,
+    audit, console, decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token, encode_begin,
+    encode_deletion, encode_node, encode_service, logins, proto, shard, teams,
 };
 use crate::incarnation::Incarnation;
 use crate::meta::{
@@ -61,6 +61,9 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::AddApiToken { name, token } => To::AddApiToken(encode_api_token(name, token)),
         MetaRequest::DeleteApiToken { name } => To::DeleteApiToken(name.clone()),
         MetaRequest::Console(request) => To::Console(console::encode_request(request)),
+        MetaRequest::AddAuditRows(rows) => {
+            To::AddAuditRows(proto::AuditRows { rows: rows.iter().map(audit::encode_row).collect() })
+        }
         MetaRequest::BackedUp { seconds } => To::BackedUp(*seconds),
         MetaRequest::Team(request) => teams::encode_request(request),
         MetaRequest::Remove { node } => To::Remove(*node),
@@ -137,6 +140,9 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         }
         From::DeleteApiToken(name) => MetaRequest::DeleteApiToken { name },
         From::Console(request) => console::decode_request(request)?.into(),
+        From::AddAuditRows(batch) => {
+            MetaRequest::AddAuditRows(batch.rows.into_iter().map(audit::decode_row).collect::<Decoded<_>>()?)
+        }
         From::BackedUp(seconds) => MetaRequest::BackedUp { seconds },
         From::CreateTeam(team) => MetaRequest::Team(TeamRequest::Create(teams::decode_team(team))),
         From::EditTeam(edit) => MetaRequest::Team(TeamRequest::Edit(edit.id, teams::decode_edit(edit))),
