@@ -3,6 +3,7 @@
 use crate::Settings;
 use crate::parser::{FieldParser, Kind};
 use crate::table::KEYS;
+use crate::topic::Topic;
 use crate::value::Value;
 
 pub(super) struct Key {
@@ -12,9 +13,10 @@ pub(super) struct Key {
     pub table: Option<&'static str>,
     pub help: &'static str,
     pub scope: Scope,
-    /// The key's section in `docs/configuration.md`, and its sort position in that section.
+    pub topic: Topic,
+    /// The key's sort position in its section of `docs/configuration.md`.
     #[cfg(test)]
-    pub topic: (crate::reference::Topic, u8),
+    pub rank: u8,
     pub parser: FieldParser,
 }
 

@@ -32,6 +32,7 @@ mod syntax;
 mod table;
 #[cfg(test)]
 mod tests;
+mod topic;
 mod value;
 
 use std::ffi::OsString;

@@ -75,8 +75,9 @@ macro_rules! key {
             table: $table,
             help: concat!($($help),+).trim(),
             scope: Scope::$scope,
+            topic: crate::topic::Topic::$topic,
             #[cfg(test)]
-            topic: (crate::reference::Topic::$topic, [$($rank,)? 0][0]),
+            rank: [$($rank,)? 0][0],
             parser: $parser.into_field(|settings| &settings.$($field).+, |settings| &mut settings.$($field).+),
         }
     };

@@ -8,48 +8,12 @@ use expect_test::expect_file;
 use super::Settings;
 use super::key::{Key, Scope};
 use super::parser::Kind;
+use super::topic::TOPICS;
 
 /// The hand-written introduction ends with this line.
 const MARKER: &str = "<!-- Generated below this line. Update: UPDATE_EXPECT=1 cargo test -p conclave-config reference -->\n";
 
 const COLUMNS_MAX: usize = 100;
-
-macro_rules! topics {
-    ($($topic:ident: $title:literal,)+) => {
-        /// A section of the reference.
-        #[derive(Clone, Copy, PartialEq, Eq)]
-        pub(super) enum Topic { $($topic,)+ }
-
-        const TOPICS: &[(Topic, &str)] = &[$((Topic::$topic, $title),)+];
-    };
-}
-
-topics! {
-    Domains: "Domains and data directory",
-    Tls: "TLS and passwords",
-    Logins: "LDAP, tokens and other logins",
-    Listeners: "Client listeners",
-    Web: "WebSocket",
-    Files: "Uploaded files",
-    Components: "Component mode and components",
-    Federation: "Federation",
-    Remote: "Limits for remote users",
-    Phones: "Push and calls",
-    Monitoring: "Monitoring, logging and the HTTP API",
-    Applications: "Applications",
-    Forming: "Forming a cluster",
-    Failover: "Failover and replication",
-    Permissions: "Admins and permissions",
-    Information: "Service information",
-    Rooms: "Rooms and archives",
-    Disk: "Disk space",
-    Budgets: "Budgets of an account",
-    Connections: "Connections and sessions",
-    Timeouts: "Timeouts",
-    Sizes: "Stanza sizes",
-    Rates: "Rate limits",
-    Queues: "Outbound queues",
-}
 
 #[test]
 fn the_page_describes_every_setting_as_the_program_has_it() {
@@ -67,8 +31,8 @@ fn reference() -> String {
     }
     for (topic, title) in TOPICS {
         text += &format!("\n### {title}\n");
-        let mut keys: Vec<&Key> = Key::all().filter(|key| key.topic.0 == *topic).collect();
-        keys.sort_by_key(|key| key.topic.1);
+        let mut keys: Vec<&Key> = Key::all().filter(|key| key.topic == *topic).collect();
+        keys.sort_by_key(|key| key.rank);
         text.extend(keys.into_iter().map(entry));
     }
     text

@@ -2,6 +2,7 @@
 
 use super::Settings;
 use super::key::{Key, Scope};
+use super::parser::Kind;
 
 /// The settings outside `[limits]` that the API may change. All others need the admin socket, and so does a new one until it is
 /// listed here. List none that decides who gets in or moderates, what a backend sees or guards, or where clients send their data.
@@ -28,6 +29,11 @@ pub struct SettingDescription {
     pub allowed: String,
     /// Whether the HTTP API may change it.
     pub is_writable: bool,
+    pub topic: &'static str,
+    /// What a number counts.
+    pub unit: Option<&'static str>,
+    /// What 0 stands for, if it is special.
+    pub zero_means: Option<&'static str>,
 }
 
 /// Describes the service settings, in the order in which `--help` lists them.
@@ -40,7 +46,18 @@ pub fn describe_service_settings() -> impl Iterator<Item = SettingDescription> {
         help: key.help,
         allowed: key.parser.allowed.clone(),
         is_writable: key.table == Some("limits") || WRITABLE.contains(&key.name),
+        topic: key.topic.title(),
+        unit: unit_text(key).and_then(|text| text.split(';').next()),
+        zero_means: unit_text(key).and_then(|text| text.split("; 0 for ").nth(1)),
     })
+}
+
+/// Such as "bytes", or "days; 0 for no expiry".
+fn unit_text(key: &Key) -> Option<&'static str> {
+    match key.parser.kind {
+        Kind::Number { unit } => Some(unit),
+        _ => None,
+    }
 }
 
 #[test]

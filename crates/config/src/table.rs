@@ -8,7 +8,7 @@
 //! - The field's name is the key, unless `as "key"` follows it. Other crates read the `pub(crate)` fields through the structs
 //!   that `draft.rs` builds from them. That file also fills in the defaults that depend on other settings.
 //! - The help ends with `[default: ...]`, except for numbers and switches. If a number may be 0, its unit says what 0 means.
-//! - The parsers are in `parser.rs`, the scopes in `key.rs`, and the topics of the reference in `reference.rs`.
+//! - The parsers are in `parser.rs`, the scopes in `key.rs`, and the topics in `topic.rs`.
 //! - `--help` and each topic list the settings in the order of the rows. `+ 1` moves a setting to the end of its topic.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -25,25 +25,33 @@ pub struct SettingList {
 #[schemars(title = "Setting")]
 struct DescribedSetting {
     /// The name of the setting
-    key: String,
+    key: &'static str,
     /// Its value. Spaces separate the items of a list
     value: String,
     /// Its default value
     default: String,
     /// What it does
-    help: String,
+    help: &'static str,
     /// Its valid values, in words
     allowed: String,
     /// False if this API cannot change it
     writable: bool,
+    /// The heading under which the manual lists it
+    topic: &'static str,
+    /// What a number counts, such as `bytes` or `days`
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<&'static str>,
+    /// What 0 stands for, such as `no limit`
+    #[serde(skip_serializing_if = "Option::is_none")]
+    zero_means: Option<&'static str>,
 }
 
 impl SettingList {
     /// Leaves out the settings of newer versions, because this one cannot tell whether they are secret.
     pub(crate) fn of(lines: &[SettingLine]) -> SettingList {
-        let describe = |SettingDescription { key, default, help, allowed, is_writable }| {
+        let describe = |SettingDescription { key, default, help, allowed, is_writable: writable, topic, unit, zero_means }| {
             let value = lines.iter().find(|line| line.key == key)?.value.clone();
-            Some(DescribedSetting { key: key.to_owned(), value, default, help: help.to_owned(), allowed, writable: is_writable })
+            Some(DescribedSetting { key, value, default, help, allowed, writable, topic, unit, zero_means })
         };
         SettingList { settings: describe_service_settings().filter_map(describe).collect() }
     }
@@ -100,7 +108,7 @@ pub(crate) fn calls() -> Vec<Call> {
             .named("list_settings", "settings list", "List the settings that all nodes share")
             .gives::<SettingList>(json!({"settings": [{
                 "key": "rooms_max", "value": "10000", "default": "10000", "help": "Maximum number of rooms in the service.",
-                "allowed": "a number of rooms", "writable": true,
+                "allowed": "a number of rooms", "writable": true, "topic": "Rooms and archives", "unit": "rooms",
             }]}))
             .fails(&[]),
         Call::new(Verb::Put, "/settings/{key}", ApiRight::Settings, AdminRequest::CompareAndSet)
