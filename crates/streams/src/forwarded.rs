@@ -6,19 +6,14 @@
 use std::net::SocketAddr;
 
 use conclave_config::WebSocket;
-use httparse::{EMPTY_HEADER, Request};
+use hyper::HeaderMap;
 
-use crate::web::FIELDS_MAX;
+const FIELD: &str = "x-forwarded-for";
 
-/// The client of the HTTP request in `head`, which a listed proxy has sent. `None` if the proxies name none.
-pub(crate) fn client(head: &[u8], settings: &WebSocket) -> Option<SocketAddr> {
-    let mut fields = [EMPTY_HEADER; FIELDS_MAX];
-    let mut request = Request::new(&mut fields);
-    request.parse(head).ok()?;
-
+/// The client of a request with these `fields`, which a listed proxy has sent. `None` if the proxies name none.
+pub(crate) fn client(fields: &HeaderMap, settings: &WebSocket) -> Option<SocketAddr> {
     // Split before decoding. Otherwise a client could hide its address by sending invalid UTF-8.
-    let fields = request.headers.iter().filter(|field| field.name.eq_ignore_ascii_case("X-Forwarded-For"));
-    let hops = fields.flat_map(|field| field.value.split(|byte| *byte == b','));
+    let hops = fields.get_all(FIELD).into_iter().flat_map(|field| field.as_bytes().split(|byte| *byte == b','));
     hops.rev().map_while(address).find(|hop| !settings.is_listed_proxy(hop.ip()))
 }
 
@@ -33,10 +28,14 @@ fn address(hop: &[u8]) -> Option<SocketAddr> {
 mod tests {
     use super::*;
 
+    /// Each line of `value` is a field.
     fn client_of(value: &[u8]) -> Option<String> {
         let settings = WebSocket { forwarded_from: vec!["10.0.0.0/24".parse().unwrap()], ..WebSocket::default() };
-        let head = [b"GET / HTTP/1.1\r\nx-forwarded-for: ".as_slice(), value, b"\r\n\r\n"].concat();
-        client(&head, &settings).map(|client| client.ip().to_string())
+        let mut fields = HeaderMap::new();
+        for line in value.split(|byte| *byte == b'\n') {
+            fields.append(FIELD, line.try_into().unwrap());
+        }
+        client(&fields, &settings).map(|client| client.ip().to_string())
     }
 
     #[test]
@@ -44,7 +43,7 @@ mod tests {
         for (value, expected) in [
             ("192.0.2.1", Some("192.0.2.1")),
             ("192.0.2.9, 192.0.2.1,10.0.0.1 , ::ffff:10.0.0.2", Some("192.0.2.1")),
-            ("192.0.2.9\r\nX-Forwarded-For: 192.0.2.1\r\nX-Forwarded-For: 10.0.0.1", Some("192.0.2.1")),
+            ("192.0.2.9\n192.0.2.1\n10.0.0.1", Some("192.0.2.1")),
             ("192.0.2.1:4000", Some("192.0.2.1")),
             ("2001:db8::1", Some("2001:db8::1")),
             ("[2001:db8::1]", Some("2001:db8::1")),

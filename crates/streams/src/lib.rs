@@ -10,6 +10,7 @@ pub mod connection;
 mod files;
 mod forwarded;
 pub mod gateway;
+mod http;
 pub mod listener;
 pub mod logins;
 pub mod peers;

@@ -104,7 +104,7 @@ fn a_connection_serves_a_hundred_requests_or_becomes_a_web_socket() {
     let first = Response::after(connect(web(&node)), preflight.repeat(101).as_bytes());
     let others = String::from_utf8(first.body).unwrap();
     assert_eq!(others.matches("204 No Content").count(), 99);
-    assert!(others.ends_with("Connection: close\r\n\r\n"));
+    assert!(others.rsplit_once("204 No Content").unwrap().1.contains("Connection: close\r\n"));
 }
 
 #[test]

@@ -34,7 +34,7 @@ fn a_node_serves_the_chat_from_memory_and_links_rooms_to_it() {
 
     let head = ask("HEAD /chat/", "");
     assert!(head.ends_with("\r\n\r\n"), "{head}");
-    let cached = ask("GET /chat/", &format!("If-None-Match: {}\r\n", between(&head, "ETag: ", "\r")));
+    let cached = ask("GET /chat/", &format!("If-None-Match: {}\r\n", between(&head, "Etag: ", "\r")));
     assert!(cached.starts_with("HTTP/1.1 304 ") && cached.contains("script-src") && cached.ends_with("\r\n\r\n"), "{cached}");
 
     let mut user = files::uploader(&node);

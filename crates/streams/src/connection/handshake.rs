@@ -2,8 +2,8 @@
 
 use std::io;
 use std::ops::ControlFlow;
+use std::pin::pin;
 
-use bytes::BytesMut;
 use conclave_cluster::routing;
 use conclave_config::WebSocket;
 use conclave_node::membership::links::web_url;
@@ -11,13 +11,16 @@ use conclave_node::seed;
 use conclave_node::telemetry::metrics::TurnedAway;
 use conclave_xmpp::sasl::ChannelBinding;
 use conclave_xmpp::stream::{Action, Stream};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use hyper::http::request::Parts;
+use hyper::{StatusCode, header};
+use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::{Entrance, Io, Terms};
 use crate::client::RemoteEnd;
 use crate::files::{FileCall, FileRequest};
+use crate::http::{self, HttpConnection, Reply};
 use crate::slots::ConnectionSlot;
 use crate::tls::Acceptor;
 use crate::web::WebConnection;
@@ -26,8 +29,12 @@ use crate::{forwarded, proxy_protocol, turned_away, web};
 /// The first byte of a TLS handshake. No HTTP request begins with it.
 const TLS_HANDSHAKE: u8 = 22;
 
+/// hyper would refuse a PROXY header as an invalid request, and not name the setting.
+const PROXY_HEADER_REFUSAL: &[u8] =
+    b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nunexpected PROXY header; check `proxy_protocol_from`\n";
+
 /// A connection goes on with an XML stream, unless it asks for a file.
-pub(crate) type Begun = ControlFlow<FileCall, (Io, Stream)>;
+pub(crate) type Begun = ControlFlow<Box<FileCall>, (Io, Stream)>;
 
 /// Warns if the connection begins with a PROXY header. The handshake or the stream then fails, without knowing why.
 pub(super) async fn warn_of_proxy_header(tcp: &TcpStream, client: RemoteEnd, deadline: Instant, terms: &Terms) {
@@ -81,18 +88,23 @@ pub(crate) async fn begin(
 }
 
 /// Serves files until the connection closes, or becomes a WebSocket. A proxy uses one connection for requests of any kind.
-pub(super) async fn serve_files(mut call: FileCall, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Option<(Io, Stream)>> {
+pub(super) async fn serve_files(
+    mut call: Box<FileCall>,
+    terms: &Terms,
+    out: &mut Vec<Action>,
+) -> io::Result<Option<(Io, Stream)>> {
     let Entrance::Web(web) = &terms.entrance else { return Ok(None) };
 
-    while let Some(connection) = call.serve(terms).await? {
-        let next = timeout(terms.unauthenticated_max, next_request(connection, web, terms, out));
-        let next = terms.shutdown.run_until_cancelled(next).await.ok_or(io::ErrorKind::ConnectionAborted)?;
-        call = match next?? {
-            ControlFlow::Break(call) => call,
-            ControlFlow::Continue(upgraded) => return Ok(Some(upgraded)),
-        };
-    }
-    Ok(None)
+    let served = pin!(async {
+        while let Some((connection, request)) = call.serve(terms).await? {
+            call = match timeout(terms.unauthenticated_max, answer(connection, request, web, terms, out)).await?? {
+                ControlFlow::Break(call) => call,
+                ControlFlow::Continue(upgraded) => return Ok(Some(upgraded)),
+            };
+        }
+        Ok(None)
+    });
+    terms.shutdown.run_until_cancelled(served).await.ok_or(io::ErrorKind::ConnectionAborted)?
 }
 
 fn configured(stream: Stream, terms: &Terms) -> Stream {
@@ -102,16 +114,20 @@ fn configured(stream: Stream, terms: &Terms) -> Stream {
 }
 
 async fn upgrade(
-    tcp: TcpStream,
+    mut tcp: TcpStream,
     client: &mut RemoteEnd,
     web: &WebSocket,
     deadline: Instant,
     terms: &Terms,
     out: &mut Vec<Action>,
 ) -> io::Result<Begun> {
+    if proxy_protocol::is_next(&tcp).await {
+        tcp.write_all(PROXY_HEADER_REFUSAL).await?;
+        return http::close(tcp).await.and(Err(io::Error::other("unexpected PROXY header")));
+    }
+
     let mut first = [0];
     tcp.peek(&mut first).await?;
-    let has_proxy_header = proxy_protocol::is_next(&tcp).await;
     let acceptor = terms.tls.as_ref().filter(|_| first == [TLS_HANDSHAKE]).map(|tls| tls.borrow().starttls.clone());
     let (io, binding) = match acceptor {
         Some(acceptor) => accept_tls(tcp, &acceptor, deadline, terms).await.map(|(io, binding)| (io, Some(binding)))?,
@@ -122,80 +138,58 @@ async fn upgrade(
     let binding = if web.is_behind_proxy { Some(ChannelBinding::default()) } else { binding };
     let is_forwarded = web.is_listed_proxy(client.peer());
     let is_of_proxy = web.is_behind_proxy || is_forwarded;
-    let mut connection = WebConnection { io, input: BytesMut::with_capacity(1024), binding, requests: 0, is_of_proxy };
 
-    if has_proxy_header {
-        connection.io.read_buf(&mut connection.input).await?;
-        let refusal = web::refusal("400 Bad Request", "", "unexpected PROXY header; check `proxy_protocol_from`");
-        return send_last(connection, refusal, terms, out).await;
-    }
+    let mut http = Box::new(HttpConnection::new(io));
+    let request = match http.next_request().await {
+        Ok(request) => request,
+        Err(cause) => return http.close().await.and(Err(cause)),
+    };
 
     // A proxy's connection serves only one request, so it has only one client.
-    let response = read_head(&mut connection, web, terms).await?;
-    if is_forwarded && let Some(named) = forwarded::client(&connection.input, web) {
+    if is_forwarded && let Some(named) = forwarded::client(&request.headers, web) {
         *client = RemoteEnd::At(named);
     }
-    answer(connection, response, terms, out).await
-}
-
-async fn next_request(mut connection: WebConnection, web: &WebSocket, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Begun> {
-    let response = read_head(&mut connection, web, terms).await?;
-    answer(connection, response, terms, out).await
-}
-
-/// Reads until the input has the head of a request, and returns the response to it.
-async fn read_head(connection: &mut WebConnection, web: &WebSocket, terms: &Terms) -> io::Result<web::Response> {
-    let url = web_url(&terms.hub.peers.meta.borrow()).map(str::to_owned);
-    let site = web::Site { url: url.as_deref(), domain: &terms.stream.domain, has_chat: terms.web_chat.is_some() };
-
-    loop {
-        if let Some(response) = web::respond(&connection.input, web, &site, connection.binding.is_some()) {
-            connection.requests += 1;
-            return Ok(response);
-        }
-        if connection.io.read_buf(&mut connection.input).await? == 0 {
-            return Err(io::ErrorKind::UnexpectedEof.into());
-        }
-    }
+    answer(WebConnection { http, binding, requests: 0, is_of_proxy }, request, web, terms, out).await
 }
 
 /// Sends the response, unless the request is for a file.
 async fn answer(
     mut connection: WebConnection,
-    response: web::Response,
+    request: Parts,
+    web: &WebSocket,
     terms: &Terms,
     out: &mut Vec<Action>,
 ) -> io::Result<Begun> {
+    connection.requests += 1;
+
     let is_secure = connection.binding.is_some();
     if !is_secure && !terms.stream.plain_without_tls {
-        let refusal = web::refusal("400 Bad Request", "", "this port needs TLS: use wss://, or set `websocket_behind_proxy`");
+        let refusal = Reply::text(StatusCode::BAD_REQUEST, "this port needs TLS: use wss://, or set `websocket_behind_proxy`");
         return send_last(connection, refusal, terms, out).await;
     }
-    match FileRequest::take(&mut connection.input) {
-        Some(request) => Ok(ControlFlow::Break(FileCall { connection, request })),
-        None => send_last(connection, response, terms, out).await,
+    if let Some(request) = FileRequest::of(&request) {
+        return Ok(ControlFlow::Break(Box::new(FileCall::new(connection, request))));
     }
+
+    let url = web_url(&terms.hub.peers.meta.borrow()).map(str::to_owned);
+    let site = web::Site { url: url.as_deref(), domain: &terms.stream.domain, has_chat: terms.web_chat.is_some() };
+    send_last(connection, web::respond(&request, web, &site, is_secure), terms, out).await
 }
 
 /// Sends a response after which the connection closes, or is a WebSocket.
-async fn send_last(
-    connection: WebConnection,
-    response: web::Response,
-    terms: &Terms,
-    out: &mut Vec<Action>,
-) -> io::Result<Begun> {
-    let WebConnection { mut io, input, binding, .. } = connection;
-    io.write_all(response.text.as_bytes()).await?;
-    io.flush().await?;
-    let Some(frames_at) = response.frames_at else {
-        io.shutdown().await?;
-        return Err(io::Error::other(format!(
-            "no WebSocket upgrade; responded with {}",
-            response.text.lines().next().unwrap_or_default()
-        )));
-    };
+async fn send_last(connection: WebConnection, reply: Reply, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Begun> {
+    let WebConnection { mut http, binding, .. } = connection;
+    let status = reply.status;
+    if status != StatusCode::SWITCHING_PROTOCOLS {
+        http.respond(reply.with(header::CONNECTION, "close")).await?;
+        http.close().await?;
+        return Err(io::Error::other(format!("no WebSocket upgrade; responded with {status}")));
+    }
+
+    http.respond(reply).await?;
+    let (io, frames) = http.into_socket();
     let mut stream = configured(Stream::over_web(terms.stream.clone(), seed::fresh(), binding), terms);
-    stream.received(&input[frames_at..], out);
+    stream.received(&frames, out);
     Ok(ControlFlow::Continue((io, stream)))
 }
 

@@ -2,20 +2,20 @@
 
 use std::ops::Range;
 
-use bytes::{Buf, BytesMut};
-use httparse::{EMPTY_HEADER, Request, Status};
+use hyper::header::{self, HeaderName};
+use hyper::http::request::Parts;
+use hyper::{HeaderMap, Method, Version};
 
 use super::Failure;
-use super::body::Body;
-use crate::web::FIELDS_MAX;
+use crate::http::{has_value, values};
 
 pub(crate) struct FileRequest {
-    pub(super) method: String,
+    pub(super) method: Method,
     pub(super) area: Area,
     /// What follows `/files/` or `/chat`.
     pub(super) path: String,
-    fields: Vec<(String, String)>,
-    is_http_1_1: bool,
+    fields: HeaderMap,
+    version: Version,
 }
 
 #[derive(PartialEq, Eq)]
@@ -35,59 +35,45 @@ pub(super) enum Wanted {
 }
 
 impl FileRequest {
-    /// Takes the head of a request from `input`; `None` if it is incomplete or invalid, or if it is not for a file.
-    pub fn take(input: &mut BytesMut) -> Option<FileRequest> {
-        let mut fields = [EMPTY_HEADER; FIELDS_MAX];
-        let mut request = Request::new(&mut fields);
-        let Ok(Status::Complete(length)) = request.parse(input) else { return None };
-        let (area, path) = locate(request.path?)?;
-        let fields =
-            request.headers.iter().map(|field| (field.name.to_owned(), String::from_utf8_lossy(field.value).into_owned()));
-        let is_http_1_1 = request.version == Some(1);
-        let taken = FileRequest { method: request.method?.to_owned(), area, path, fields: fields.collect(), is_http_1_1 };
-
-        input.advance(length);
-        Some(taken)
+    /// `None` if the request is not for a file.
+    pub fn of(head: &Parts) -> Option<FileRequest> {
+        let (area, path) = locate(head.uri.path())?;
+        Some(FileRequest { method: head.method.clone(), area, path, fields: head.headers.clone(), version: head.version })
     }
 
-    pub(super) fn field(&self, name: &'static str) -> Option<&str> {
-        self.values(name).next()
+    pub(super) fn field(&self, name: HeaderName) -> Option<&str> {
+        self.fields.get(name).map(|value| value.to_str().unwrap_or_default())
     }
 
-    fn values(&self, name: &'static str) -> impl Iterator<Item = &str> {
-        self.fields.iter().filter(move |(other, _)| other.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim_ascii())
+    /// The fields point into hyper's read buffer. While they exist, a body needs a second one.
+    pub(super) fn drop_fields(&mut self) {
+        self.fields = HeaderMap::new();
     }
 
-    /// How the body is framed (RFC 9112 §6.3).
-    pub(super) fn body(&self) -> Result<Body, Failure> {
-        let codings: Vec<&str> = self.values("Transfer-Encoding").collect();
-        match (self.field("Content-Length"), &codings[..]) {
-            (Some(given), []) => {
-                let is_unambiguous = self.values("Content-Length").all(|other| other == given);
-                let length = number(given).filter(|_| is_unambiguous);
-                length.map(Body::Rest).ok_or_else(|| Failure::bad_request("Content-Length must be one number"))
-            }
-            (None, [coding]) if self.is_http_1_1 && coding.eq_ignore_ascii_case("chunked") => Ok(Body::ChunkSize),
-            (None, []) if self.method != "PUT" => Ok(Body::ENDED),
+    /// `None` for a body in chunks. hyper has checked the framing (RFC 9112 §6.3), but allows further codings, such as gzip.
+    pub(super) fn body_length(&self) -> Result<Option<u64>, Failure> {
+        let codings = values(&self.fields, header::TRANSFER_ENCODING).count();
+        match (self.field(header::CONTENT_LENGTH).and_then(number), codings) {
+            (Some(length), 0) => Ok(Some(length)),
+            (None, 1) => Ok(None),
+            (None, 0) if self.method != Method::PUT => Ok(Some(0)),
             _ => Err(Failure::without_length()),
         }
     }
 
     /// Whether another request may follow on the connection (RFC 9112 §9.3). The node reads only the body of an upload.
     pub(super) fn allows_another(&self) -> bool {
-        let mut options = self.values("Connection").flat_map(|value| value.split(','));
-        let asks_to_close = options.any(|option| option.trim().eq_ignore_ascii_case("close"));
-        let is_read_whole = self.method == "PUT" || matches!(self.body(), Ok(Body::ENDED));
-        self.is_http_1_1 && is_read_whole && !asks_to_close
+        let is_read_whole = self.method == Method::PUT || matches!(self.body_length(), Ok(Some(0)));
+        self.version == Version::HTTP_11 && is_read_whole && !has_value(&self.fields, header::CONNECTION, "close")
     }
 
     /// What to send of a file with this size and entity tag (RFC 9110 §13.2.2).
     pub(super) fn wanted(&self, size: u64, tag: &str) -> Wanted {
-        if self.values("If-None-Match").any(|known| known == "*" || known.contains(tag)) {
+        if values(&self.fields, header::IF_NONE_MATCH).any(|known| known == "*" || known.contains(tag)) {
             return Wanted::Nothing;
         }
-        let applies = self.method == "GET" && self.field("If-Range").is_none_or(|known| known == tag);
-        match self.field("Range").filter(|_| applies).and_then(|text| range(text, size)) {
+        let applies = self.method == Method::GET && self.field(header::IF_RANGE).is_none_or(|known| known == tag);
+        match self.field(header::RANGE).filter(|_| applies).and_then(|text| range(text, size)) {
             None => Wanted::Whole,
             Some(range) if range.is_empty() => Wanted::Beyond,
             Some(range) => Wanted::Part(range),
@@ -100,7 +86,7 @@ fn locate(target: &str) -> Option<(Area, String)> {
         return Some((Area::Uploads, path.to_owned()));
     }
 
-    let path = target.split('?').next()?.strip_prefix("/chat")?;
+    let path = target.strip_prefix("/chat")?;
     (path.is_empty() || path.starts_with('/')).then(|| (Area::WebChat, path.to_owned()))
 }
 

@@ -1,103 +1,76 @@
-//! The heads of the responses about files. None repeats anything of the request, but for the checked host in the
-//! web chat's policy.
+//! The responses about files. None repeats anything of the request, but for the checked host in the web chat's policy.
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::ops::Range;
-use std::time::SystemTime;
 
+use bytes::Bytes;
 use conclave_accounts::files::FileRecord;
 use conclave_node::sessions::transfers::TransferError;
+use hyper::StatusCode;
+use hyper::header::{self, HeaderName};
 
 use super::IDLE_MAX;
+use crate::http::Reply;
 use crate::web_chat::Asset;
-
-/// Pages of any origin may use the files, but no file may run as a page (XEP-0363 §8 and §9). A browser's player fetches
-/// its file again, under this policy.
-const SANDBOX: &str = "Access-Control-Allow-Origin: *\r\n\
-                      Access-Control-Expose-Headers: Accept-Ranges, Content-Disposition, Content-Range, ETag\r\n\
-                      X-Content-Type-Options: nosniff\r\n\
-                      Content-Security-Policy: default-src 'none'; media-src 'self'; sandbox\r\n";
 
 pub(super) const METHODS: &str = "GET, HEAD, PUT, OPTIONS";
 
-/// A shared cache would go on serving a deleted file.
-const CACHING: &str = "Cache-Control: private, max-age=86400\r\n";
-
-/// The head of a response, without the fields that all responses have.
-pub(super) struct Head(String);
-
-/// What becomes of a connection after a response.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Persistence {
-    KeepAlive,
-    Close,
-}
-
-impl Head {
-    pub fn text(&self, persistence: Persistence) -> String {
-        let date = httpdate::fmt_http_date(SystemTime::now());
-        let connection = match persistence {
-            Persistence::KeepAlive => format!("keep-alive\r\nKeep-Alive: timeout={}", IDLE_MAX.as_secs()),
-            Persistence::Close => "close".to_owned(),
-        };
-        format!("{}Date: {date}\r\nConnection: {connection}\r\n\r\n", self.0)
-    }
-}
-
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// A status, further header lines, and a text.
-    Refused(&'static str, String, String),
+    Refused(Reply),
     /// The connection is broken, or the response has begun.
     Broken(io::Error),
 }
 
 impl Failure {
-    fn new(status: &'static str, text: &str) -> Failure {
-        Failure::Refused(status, String::new(), text.to_owned())
+    fn new(status: StatusCode, text: &str) -> Failure {
+        Failure::Refused(Reply::text(status, text))
     }
 
     pub fn unavailable(text: &str) -> Failure {
-        Failure::Refused("503 Service Unavailable", "Retry-After: 5\r\n".to_owned(), text.to_owned())
-    }
-
-    pub(super) fn bad_request(text: &str) -> Failure {
-        Failure::new("400 Bad Request", text)
+        Failure::Refused(Reply::text(StatusCode::SERVICE_UNAVAILABLE, text).with(header::RETRY_AFTER, "5"))
     }
 
     pub(super) fn not_found(text: &str) -> Failure {
-        Failure::new("404 Not Found", text)
+        Failure::new(StatusCode::NOT_FOUND, text)
     }
 
     pub(super) fn too_slow() -> Failure {
-        Failure::new("408 Request Timeout", "the upload has stalled or outlasted its slot")
+        Failure::new(StatusCode::REQUEST_TIMEOUT, "the upload has stalled or outlasted its slot")
     }
 
     pub(super) fn without_length() -> Failure {
-        Failure::new("411 Length Required", "an upload must have either a Content-Length or the Transfer-Encoding chunked")
+        Failure::new(StatusCode::LENGTH_REQUIRED, "an upload must have either a Content-Length or the Transfer-Encoding chunked")
+    }
+
+    /// The node could not read the body of an upload.
+    pub(super) fn of_body(cause: io::Error) -> Failure {
+        let flaw = match cause.kind() {
+            ErrorKind::UnexpectedEof => "is shorter than its Content-Length, or lacks its last chunk",
+            ErrorKind::InvalidData | ErrorKind::InvalidInput => "has an invalid chunk (RFC 9112, section 7.1)",
+            ErrorKind::TimedOut => return Failure::too_slow(),
+            _ => return Failure::Broken(cause),
+        };
+        Failure::new(StatusCode::BAD_REQUEST, &format!("the body {flaw}; nothing was stored"))
     }
 
     pub(super) fn wrong_method(allowed: &str) -> Failure {
-        Failure::Refused("405 Method Not Allowed", format!("Allow: {allowed}\r\n"), format!("only {allowed} are allowed"))
+        let reply = Reply::text(StatusCode::METHOD_NOT_ALLOWED, &format!("only {allowed} are allowed"));
+        Failure::Refused(reply.with(header::ALLOW, allowed))
     }
 
     pub(super) fn beyond(size: u64) -> Failure {
-        Failure::Refused(
-            "416 Range Not Satisfiable",
-            format!("Content-Range: bytes */{size}\r\n"),
-            format!("the file has {size} bytes"),
-        )
+        let reply = Reply::text(StatusCode::RANGE_NOT_SATISFIABLE, &format!("the file has {size} bytes"));
+        Failure::Refused(reply.with(header::CONTENT_RANGE, format!("bytes */{size}")))
     }
 
-    pub(super) fn into_response(self, has_body: bool) -> io::Result<String> {
-        let (status, fields, body) = match self {
-            Failure::Refused(status, fields, text) => (status, fields, text + "\n"),
-            Failure::Broken(cause) => return Err(cause),
-        };
-        let length = body.len();
-        let fields =
-            format!("{fields}Cache-Control: no-store\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: {length}\r\n");
-        Ok(head(status, &fields).text(Persistence::Close) + if has_body { body.as_str() } else { "" })
+    pub(super) fn into_reply(self) -> io::Result<Reply> {
+        match self {
+            Failure::Refused(reply) => {
+                Ok(sandboxed(reply).with(header::CACHE_CONTROL, "no-store").with(header::CONNECTION, "close"))
+            }
+            Failure::Broken(cause) => Err(cause),
+        }
     }
 }
 
@@ -111,55 +84,78 @@ impl From<TransferError> for Failure {
     fn from(error: TransferError) -> Failure {
         let text = &error.to_string();
         match error {
-            TransferError::TooShort(_) => Failure::bad_request(text),
-            TransferError::Forbidden | TransferError::Suspended => Failure::new("403 Forbidden", text),
+            TransferError::TooShort(_) => Failure::new(StatusCode::BAD_REQUEST, text),
+            TransferError::Forbidden | TransferError::Suspended => Failure::new(StatusCode::FORBIDDEN, text),
             TransferError::Absent => Failure::not_found(text),
-            TransferError::Conflict(_) => Failure::new("409 Conflict", text),
-            TransferError::TooLong(_) => Failure::new("413 Content Too Large", text),
+            TransferError::Conflict(_) => Failure::new(StatusCode::CONFLICT, text),
+            TransferError::TooLong(_) => Failure::new(StatusCode::PAYLOAD_TOO_LARGE, text),
             TransferError::Unavailable(_) => Failure::unavailable(text),
-            TransferError::Full => Failure::new("507 Insufficient Storage", text),
+            TransferError::Full => Failure::new(StatusCode::INSUFFICIENT_STORAGE, text),
         }
     }
 }
 
-pub(super) fn preflight() -> Head {
-    let headers = "Authorization, Content-Type, If-Range, Range";
-    head("204 No Content", &format!("Access-Control-Allow-Methods: {METHODS}\r\nAccess-Control-Allow-Headers: {headers}\r\n"))
+pub(super) fn preflight() -> Reply {
+    sandboxed(Reply::new(StatusCode::NO_CONTENT))
+        .with(header::ACCESS_CONTROL_ALLOW_METHODS, METHODS)
+        .with(header::ACCESS_CONTROL_ALLOW_HEADERS, "Authorization, Content-Type, If-Range, Range")
 }
 
-pub(super) fn created() -> Head {
-    head("201 Created", "Content-Length: 0\r\n")
+pub(super) fn created() -> Reply {
+    sandboxed(Reply::new(StatusCode::CREATED))
 }
 
-pub(super) fn not_modified(tag: &str) -> Head {
-    head("304 Not Modified", &format!("ETag: {tag}\r\n{CACHING}"))
+pub(super) fn not_modified(tag: &str) -> Reply {
+    cacheable(StatusCode::NOT_MODIFIED, tag)
 }
 
-/// The head for a whole file, or for a `part` of it.
-pub(super) fn file(record: &FileRecord, tag: &str, part: Option<Range<u64>>) -> Head {
-    let ((media_type, disposition), size) = (record.presentation(), record.size);
-    let fields = format!(
-        "Content-Type: {media_type}\r\nContent-Disposition: {disposition}\r\nETag: {tag}\r\nAccept-Ranges: bytes\r\n{CACHING}"
-    );
-    let Some(Range { start, end }) = part else { return head("200 OK", &format!("{fields}Content-Length: {size}\r\n")) };
-    let (last, length) = (end - 1, end - start);
-    head("206 Partial Content", &format!("{fields}Content-Range: bytes {start}-{last}/{size}\r\nContent-Length: {length}\r\n"))
+/// The response with a whole file, or with a `part` of it.
+pub(super) fn file(record: &FileRecord, tag: &str, part: Option<Range<u64>>, first_piece: Bytes) -> Reply {
+    let status = if part.is_some() { StatusCode::PARTIAL_CONTENT } else { StatusCode::OK };
+    let (media_type, disposition) = record.presentation();
+    let reply = cacheable(status, tag)
+        .with_body(media_type, first_piece)
+        .with(header::CONTENT_DISPOSITION, disposition)
+        .with(header::ACCEPT_RANGES, "bytes");
+
+    let Some(Range { start, end }) = part else { return reply.with(header::CONTENT_LENGTH, record.size.to_string()) };
+    reply
+        .with(header::CONTENT_RANGE, format!("bytes {start}-{}/{}", end - 1, record.size))
+        .with(header::CONTENT_LENGTH, (end - start).to_string())
 }
 
-pub(super) fn redirect(location: &str) -> Head {
-    head("302 Found", &format!("Location: {location}\r\nContent-Length: 0\r\n"))
+pub(super) fn redirect(location: &str) -> Reply {
+    sandboxed(Reply::new(StatusCode::FOUND)).with(header::LOCATION, location)
 }
 
-/// The head for a file of the web chat. The names have no version, so browsers must revalidate. A 304 has the same fields, and so
-/// updates the policy of a cached page.
-pub(super) fn asset(status: &str, Asset { media_type, tag, body }: &Asset, policy: &str) -> Head {
-    let length = body.len();
-    Head(format!(
-        "HTTP/1.1 {status}\r\nContent-Type: {media_type}\r\nContent-Length: {length}\r\nETag: {tag}\r\nCache-Control: no-cache\r\n\
-         X-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\nContent-Security-Policy: {policy}\r\n"
-    ))
+/// A file of the web chat. The names have no version, so browsers must revalidate. A 304 has the same fields, and so updates the
+/// policy of a cached page.
+pub(super) fn asset(status: StatusCode, Asset { media_type, tag, body }: &Asset, policy: &str) -> Reply {
+    Reply::new(status)
+        .with_body(media_type, body.clone())
+        .with(header::ETAG, tag)
+        .with(header::CACHE_CONTROL, "no-cache")
+        .with(header::X_CONTENT_TYPE_OPTIONS, "nosniff")
+        .with(header::REFERRER_POLICY, "no-referrer")
+        .with(header::CONTENT_SECURITY_POLICY, policy)
 }
 
-fn head(status: &str, fields: &str) -> Head {
-    Head(format!("HTTP/1.1 {status}\r\n{fields}{SANDBOX}"))
+pub(super) fn keeping_alive(reply: Reply) -> Reply {
+    let timeout = format!("timeout={}", IDLE_MAX.as_secs());
+    reply.with(header::CONNECTION, "keep-alive").with(HeaderName::from_static("keep-alive"), timeout)
+}
+
+/// A shared cache would go on serving a deleted file.
+fn cacheable(status: StatusCode, tag: &str) -> Reply {
+    sandboxed(Reply::new(status)).with(header::ETAG, tag).with(header::CACHE_CONTROL, "private, max-age=86400")
+}
+
+/// Pages of any origin may use the files, but no file may run as a page (XEP-0363 §8 and §9). A browser's player fetches
+/// its file again, under this policy.
+fn sandboxed(reply: Reply) -> Reply {
+    reply
+        .with(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")
+        .with(header::ACCESS_CONTROL_EXPOSE_HEADERS, "Accept-Ranges, Content-Disposition, Content-Range, ETag")
+        .with(header::X_CONTENT_TYPE_OPTIONS, "nosniff")
+        .with(header::CONTENT_SECURITY_POLICY, "default-src 'none'; media-src 'self'; sandbox")
 }

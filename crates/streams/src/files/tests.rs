@@ -1,8 +1,10 @@
+use hyper::StatusCode;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use tokio::time::Instant;
 
 use super::*;
+use crate::http::tests::{exchange, parse};
 
 fn request(fields: &str) -> FileRequest {
     request_of("GET", "1.1", fields)
@@ -10,11 +12,7 @@ fn request(fields: &str) -> FileRequest {
 
 fn request_of(method: &str, version: &str, fields: &str) -> FileRequest {
     let head = format!("{method} /files/a/b HTTP/{version}\r\n{fields}\r\n\r\n");
-    FileRequest::take(&mut head.as_str().into()).unwrap()
-}
-
-fn status(failure: Failure) -> String {
-    failure.into_response(true).unwrap()[9..12].to_owned()
+    FileRequest::of(&parse(&head)).unwrap()
 }
 
 #[test]
@@ -42,17 +40,24 @@ fn a_range_is_served_refused_or_ignored() {
 #[test]
 fn a_body_needs_one_unambiguous_length() {
     for (fields, expected) in [
-        ("content-length: 7", Ok(Body::Rest(7))),
-        ("Transfer-Encoding: Chunked", Ok(Body::ChunkSize)),
-        ("Transfer-Encoding: gzip, chunked", Err("411")),
-        ("Transfer-Encoding: chunked\u{a0}", Err("411")),
-        ("Transfer-Encoding: chunked\r\nTransfer-Encoding: gzip", Err("411")),
-        ("Host: h", Err("411")),
-        ("Content-Length: 7\r\nTransfer-Encoding: chunked", Err("411")),
-        ("Content-Length: 7\r\nContent-Length: 8", Err("400")),
-        ("Content-Length: +7", Err("400")),
+        ("content-length: 7", "Some(7)"),
+        ("Transfer-Encoding: Chunked", "None"),
+        ("Transfer-Encoding: gzip, chunked", " 411 "),
+        ("Transfer-Encoding: gzip\r\nTransfer-Encoding: chunked", " 411 "),
+        ("Transfer-Encoding: chunked\u{a0}", " 400 "),
+        ("Transfer-Encoding: chunked\r\nTransfer-Encoding: gzip", " 400 "),
+        ("Host: h", " 411 "),
+        ("Content-Length: 7\r\nContent-Length: 8", " 400 "),
+        ("Content-Length: +7", " 400 "),
     ] {
-        assert_eq!(request_of("PUT", "1.1", fields).body().map_err(status), expected.map_err(str::to_owned), "{fields}");
+        let respond = |head| match FileRequest::of(&head).unwrap().body_length() {
+            Ok(length) => Reply::text(StatusCode::OK, &format!("{length:?}")),
+            Err(failure) => failure.into_reply().unwrap(),
+        };
+        let response = exchange(&format!("PUT /files/a/b HTTP/1.1\r\n{fields}\r\n\r\n"), respond);
+
+        assert!(response.contains(expected), "{fields}: {response}");
+        assert!(response.starts_with("HTTP/1.1 200 ") || response.contains("Connection: close"), "{fields}: {response}");
     }
 }
 
@@ -65,7 +70,6 @@ fn no_request_follows_an_unread_body_or_a_wish_to_close() {
         ("GET", "1.0", "Host: h", false),
         ("GET", "1.1", "Connection: TE, Close", false),
         ("GET", "1.1", "Content-Length: 7", false),
-        ("GET", "1.1", "Content-Length: 0\r\nContent-Length: 7", false),
         ("OPTIONS", "1.1", "Transfer-Encoding: chunked", false),
     ] {
         assert_eq!(request_of(method, version, fields).allows_another(), expected, "{method} {version} {fields}");
@@ -73,29 +77,11 @@ fn no_request_follows_an_unread_body_or_a_wish_to_close() {
 }
 
 #[test]
-fn chunks_give_the_same_content_however_they_arrive() {
-    let sent = b"2\r\nab\r\n0A;name=value\r\n0\r\n\r\n56789\r\n0\r\nTrailer: t\r\n\r\nGET";
-    for step in 1..=sent.len() {
-        let mut body = Body::ChunkSize;
-        let mut input = BytesMut::new();
-        let mut content = BytesMut::new();
-        for arrived in sent.chunks(step) {
-            input.extend_from_slice(arrived);
-            body.decode(&mut input, &mut content).unwrap();
-        }
-
-        assert_eq!(body, Body::ENDED);
-        assert_eq!(content, "ab0\r\n\r\n56789");
-        assert_eq!(input, "GET");
-    }
-}
-
-#[test]
-fn an_invalid_chunk_is_refused() {
-    let endless = format!("1;{}", "a".repeat(5000));
-    for sent in ["\r\n", "+1\r\n", "1\n", "1;a\nb\r\n", "1\r\nab\r\n", "10000000000000000\r\n", "0\r\nGET /\r\n", &endless] {
-        let decoded = Body::ChunkSize.decode(&mut sent.into(), &mut BytesMut::new());
-        assert_eq!(decoded.map_err(status), Err("400".to_owned()), "{sent:?}");
+fn a_stalled_or_invalid_body_gets_its_status() {
+    for (kind, expected) in
+        [(io::ErrorKind::TimedOut, 408), (io::ErrorKind::InvalidData, 400), (io::ErrorKind::InvalidInput, 400)]
+    {
+        assert_eq!(Failure::of_body(kind.into()).into_reply().unwrap().status.as_u16(), expected);
     }
 }
 
@@ -111,27 +97,9 @@ proptest! {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_transfer_goes_on_and_a_stalled_one_ends() {
-    let (mut node, mut client) = tokio::io::duplex(4);
-    let mut input = BytesMut::new();
-    let mut body = Body::Rest(5);
-    let trickle = async {
-        for byte in *b"slow" {
-            tokio::time::sleep(STALL_MAX / 2).await;
-            client.write_u8(byte).await.unwrap();
-        }
-    };
-    assert_eq!(tokio::join!(receive(&mut node, &mut input, &mut body, 4), trickle).0.unwrap(), "slow");
-    let began = Instant::now();
-    assert_eq!(status(receive(&mut node, &mut input, &mut body, 1).await.unwrap_err()), "408");
-    assert_eq!(send(&mut node, b"never read").await.unwrap_err().kind(), io::ErrorKind::TimedOut);
-    assert_eq!(began.elapsed().as_secs(), 2 * STALL_MAX.as_secs());
-}
-
-#[tokio::test(start_paused = true)]
 async fn an_idle_connection_ends() {
-    let (mut node, _client) = tokio::io::duplex(4);
+    let (node, _client) = tokio::io::duplex(4);
     let began = Instant::now();
-    assert!(!has_next_request(&mut node, &mut BytesMut::new()).await);
+    assert!(next_request(&mut HttpConnection::new(node)).await.is_none());
     assert_eq!(began.elapsed().as_secs(), IDLE_MAX.as_secs());
 }

@@ -4,25 +4,26 @@ use std::sync::LazyLock;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use conclave_xmpp::element::escape_text;
+use hyper::{StatusCode, header};
 use sha2::{Digest, Sha256};
 
-use super::{Response, Site, last};
+use super::Site;
+use crate::http::Reply;
 
 const HTML: &str = include_str!("join.html");
 const STYLE: &str = include_str!("join.css");
 const SCRIPT: &str = include_str!("join.js");
 
 /// The policy allows only the page's own script and styles, and the WebSocket of its origin.
-static FIELDS: LazyLock<String> = LazyLock::new(|| {
+static POLICY: LazyLock<String> = LazyLock::new(|| {
     let [style, script] = [STYLE, SCRIPT].map(|text| BASE64_STANDARD.encode(Sha256::digest(text)));
     format!(
-        "Content-Security-Policy: default-src 'none'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
-         frame-ancestors 'none'; style-src 'sha256-{style}'; script-src 'sha256-{script}'\r\n\
-         Referrer-Policy: no-referrer\r\nX-Content-Type-Options: nosniff\r\nCache-Control: no-store\r\n"
+        "default-src 'none'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
+         frame-ancestors 'none'; style-src 'sha256-{style}'; script-src 'sha256-{script}'"
     )
 });
 
-pub(super) fn page(site: &Site) -> Response {
+pub(super) fn page(site: &Site) -> Reply {
     let mut domain = String::new();
     escape_text(&mut domain, site.domain);
 
@@ -32,7 +33,13 @@ pub(super) fn page(site: &Site) -> Response {
         .replace("{has_chat}", &site.has_chat.to_string())
         .replace("{style}", STYLE)
         .replace("{script}", SCRIPT);
-    last("200 OK", &FIELDS, "text/html; charset=utf-8", &html)
+
+    Reply::new(StatusCode::OK)
+        .with(header::CONTENT_SECURITY_POLICY, POLICY.as_str())
+        .with(header::REFERRER_POLICY, "no-referrer")
+        .with(header::X_CONTENT_TYPE_OPTIONS, "nosniff")
+        .with(header::CACHE_CONTROL, "no-store")
+        .with_body("text/html; charset=utf-8", html)
 }
 
 #[cfg(test)]
@@ -41,7 +48,8 @@ mod tests {
 
     #[test]
     fn the_page_has_what_its_policy_allows_and_parses_no_text_as_html() {
-        let text = page(&Site { domain: "<b>", has_chat: true, url: None }).text;
+        let body = page(&Site { domain: "<b>", has_chat: true, url: None }).body;
+        let text = str::from_utf8(&body).unwrap();
 
         assert!(text.contains(&format!(">{STYLE}</style>")) && text.contains(&format!(">{SCRIPT}</script>")));
         assert!(text.contains("data-has-chat=\"true\""));
