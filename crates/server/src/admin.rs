@@ -6,6 +6,7 @@ pub mod addresses;
 pub mod after_drain;
 pub mod backup;
 pub mod call;
+mod changes;
 pub mod client;
 pub mod cluster;
 mod cluster_of_node;

@@ -2,6 +2,7 @@
 
 pub mod announce;
 pub mod args;
+pub mod audit;
 pub mod backup;
 pub mod cluster;
 pub mod disk;

@@ -11,7 +11,10 @@ use super::{Plan, shrink};
 
 /// Commands, or groups of them, that no plan has.
 const EXCUSED: [(&str, &[&str]); 5] = [
-    ("only reads", &["cluster status", "cluster events", "settings list", "backup extract", "export", "events", "health"]),
+    (
+        "only reads",
+        &["cluster status", "cluster events", "settings list", "backup extract", "export", "events", "audit", "health"],
+    ),
     ("touches no cluster", &["dev", "demo", "prepare", "setup", "generate"]),
     ("changes nothing that is stored", &["reload", "log", "session", "announce"]),
     ("is an ordinary write, like a message", &["room", "user", "group", "token", "file"]),

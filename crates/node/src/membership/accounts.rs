@@ -27,7 +27,7 @@ const FORGET_MAX: Duration = Duration::from_secs(5);
 pub struct AccountStore {
     pub(super) domain: BareJid,
     iterations: u32,
-    pub(super) cluster: Cluster,
+    pub(crate) cluster: Cluster,
     meta: watch::Receiver<Arc<Meta>>,
     /// Requests about invitations take turns, because clients cause them before a login, and meta decides one request at a time.
     pub(super) invitation_turn: Semaphore,

@@ -13,11 +13,13 @@
 //! moves                             plans the moves of replicas, and begins them at the leader of meta
 //! scoreboard, step_down             how a node with a bad link or disk gives up its groups
 //! accounts, account_invitations     the accounts in meta, and the tokens that create them
+//! audit                             takes this node's rows of the audit trail to meta
 //! outside_logins                    logins that a directory or an issuer of tokens verifies
 //! ```
 
 pub mod account_invitations;
 pub mod accounts;
+pub mod audit;
 pub(crate) mod authority;
 mod balance;
 mod calls;
@@ -154,6 +156,7 @@ struct Inner {
     liveness: Mutex<Liveness>,
     /// The nodes that have asked for permission to stop. Used only while this node leads meta.
     stop_wishes: Mutex<StopWishes>,
+    audit_queue: watch::Sender<audit::AuditQueue>,
     preferred_homes: balance::PreferredHomes,
     scoreboard: scoreboard::Scoreboard,
     began: Instant,
@@ -267,6 +270,8 @@ impl Cluster {
 
     /// Ends this incarnation in meta, and stops the node. It does not transfer leadership: call [`Cluster::hand_over`] first.
     pub async fn end(&self) {
+        audit::flush_before_stop(&self.0).await;
+
         self.0.stop.cancel();
         let incarnation = *self.0.me.borrow();
         let request = MetaRequest::End { incarnation, why: EndReason::Stopped };

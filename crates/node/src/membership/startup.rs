@@ -25,8 +25,8 @@ use super::meta_task::{self, Published};
 use super::requests::decided;
 use super::scoreboard::Scoreboard;
 use super::{
-    ASK_MAX, Cluster, ClusterSettings, Inner, META, OnReplica, OnWait, introductions, invitations, leader_duties, liveness,
-    peers, raft_id, registration, replicas, step_down, succession, watches,
+    ASK_MAX, Cluster, ClusterSettings, Inner, META, OnReplica, OnWait, audit, introductions, invitations, leader_duties,
+    liveness, peers, raft_id, registration, replicas, step_down, succession, watches,
 };
 use crate::seed;
 use conclave_config::Entering;
@@ -129,6 +129,7 @@ async fn open(
         confirmed_at: tokio::sync::Mutex::new(None),
         liveness: Mutex::new(Liveness::default()),
         stop_wishes: Mutex::default(),
+        audit_queue: watch::Sender::default(),
         preferred_homes: PreferredHomes::default(),
         began: Instant::now(),
         transfers: Semaphore::new(1),
@@ -261,6 +262,7 @@ async fn registered(inner: &Arc<Inner>, founding: Option<Founding>, waits: OnWai
     inner.spawn(registration::report_location(inner.clone()));
     inner.spawn(replicas::follow(inner.clone()));
     inner.spawn(step_down::follow(inner.clone()));
+    inner.spawn(audit::send_batches(inner.clone()));
     Ok(())
 }
 

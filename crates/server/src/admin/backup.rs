@@ -24,7 +24,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::listener::{read_line, say};
-use super::{AdminError, AdminResponse};
+use super::{AdminError, AdminResponse, changes};
 
 /// The line with which the client confirms that the backup is stored.
 pub const KEPT: &str = "kept";
@@ -91,6 +91,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads
         }
     };
     if next.is_some() {
+        changes::record(node, "begin a backup").await;
         say(&mut stream, &AdminResponse::BackupFollows).await?;
     }
     let has_begun = next.is_some();

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_cluster::meta::Actor;
 use conclave_node::Node;
 use conclave_node::tasks;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -118,19 +119,27 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
             Ok(AdminRequest::BackupWithFiles) => return backup::send(stream, node, Uploads::Always).await,
             Ok(AdminRequest::BackupWithin(space)) => return backup::send(stream, node, Uploads::Within(space)).await,
             // The request runs without a timeout, because cancelling it could leave a change half done.
-            Ok(ask) => {
-                let change = ask.change();
-                let answer = ask.answer(node).await;
-                if let Some(change) = change {
-                    let outcome = if let AdminResponse::Refused { text, .. } = &answer { text } else { "done" };
-                    info!("admin request: {}: {}", terminal::escaped(&change), terminal::escaped(outcome));
-                }
-                answer
-            }
+            Ok(ask) => carry_out(ask, node).await,
             Err(cause) => malformed(&cause),
         };
         say(&mut stream, &answer).await?;
     }
+}
+
+async fn carry_out(request: AdminRequest, node: &Node) -> AdminResponse {
+    let Some(change) = request.change() else { return request.answer(node).await };
+
+    let audited = node.cluster.audit(&Actor::Socket, &change, "").await;
+    let answer = request.answer(node).await;
+    // Nothing has changed, and the command repeats its request with a password.
+    if answer == AdminResponse::PasswordNeeded {
+        return answer;
+    }
+    audited.finish(answer.outcome());
+
+    let outcome = if let AdminResponse::Refused { text, .. } = &answer { text } else { "done" };
+    info!("admin request: {}: {}", terminal::escaped(&change), terminal::escaped(outcome));
+    answer
 }
 
 /// Reads the next line, without its line feed. `None`: the peer has closed the connection.

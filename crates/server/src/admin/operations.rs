@@ -12,6 +12,7 @@ pub mod admins;
 pub mod affiliations;
 pub mod announcements;
 pub mod archive;
+pub mod audit;
 pub mod cluster;
 pub mod feed;
 pub mod files;

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::operations::audit::AuditLine;
 use super::operations::invitations::InvitationLine;
 use super::operations::sessions::SessionLine;
 use super::operations::suspensions::AccountLine;
@@ -51,6 +52,7 @@ rows! {
     SessionLine.jid in Sessions.sessions,
     AccountLine.account in AccountLines.accounts,
     InvitationLine.id in Invitations.invitations,
+    AuditLine.id in AuditRows.rows,
     String in Accounts.accounts,
 }
 

@@ -1,4 +1,4 @@
-//! The protocol of the admin socket: all requests and responses, with the handler and the log message of each request.
+//! The protocol of the admin socket: all requests and responses, with the handler of each request.
 
 use conclave_cluster::meta::Actor;
 use conclave_config::Addresses;
@@ -11,6 +11,7 @@ use super::events::NodeEvent;
 use super::message_json::MessageJson;
 use super::operations::admins::{AdminGranted, GrantAdmin, RevokeAdmin};
 use super::operations::announcements::{AnnouncementReport, SendAnnouncement};
+use super::operations::audit::{AuditLine, AuditList};
 use super::operations::feed::{FeedPage, FeedRead};
 use super::operations::files::FileDelete;
 use super::operations::remote_settings::CompareAndSet;
@@ -115,6 +116,7 @@ pub enum AdminRequest {
     SessionList(sessions::SessionList),
     SessionEnd(sessions::SessionEnd),
     Announce(SendAnnouncement),
+    AuditList(AuditList),
     TokenAdd(tokens::TokenAdd),
     TokenList,
     TokenDel(tokens::TokenDel),
@@ -246,6 +248,8 @@ pub enum AdminResponse {
     SessionsEnded { sessions: u64 },
     /// The response to `Announce`.
     Announced(AnnouncementReport),
+    /// A page of the audit trail, newest first.
+    AuditRows { rows: Vec<AuditLine>, more: bool },
     /// The secret of a new API token. Only this response reveals the secret.
     TokenMade { token: String },
     /// All API tokens, sorted by name.
@@ -384,6 +388,7 @@ impl AdminRequest {
             Self::GroupDetach(request) => request.detach(target.node()).await,
             Self::SessionList(request) => request.run(target.node()).await,
             Self::SessionEnd(request) => request.run(target.node()).await,
+            Self::AuditList(request) => request.run(target.node()).await,
             Self::TokenAdd(request) => request.run(target.node()).await,
             Self::TokenList => Ok(tokens::list(target.node())),
             Self::TokenDel(request) => request.run(target.node()).await,
@@ -393,66 +398,5 @@ impl AdminRequest {
             Self::ExportRoom(request) => request.run(target.node()).await,
             Self::RoomDestroy(request) => request.run(target.rooms()).await,
         }
-    }
-
-    /// Describes a change, an export or a read of an archive for the log, without passwords and message texts. `None` for other
-    /// requests and for those that are logged elsewhere.
-    pub(super) fn change(&self) -> Option<String> {
-        Some(match self {
-            Self::Invite(invite) => format!("invite a node at {}", invite.peer),
-            Self::Drain(cluster::DrainNode { node }) => format!("drain node {node}"),
-            Self::DrainIfSafe(cluster::DrainNode { node }) => format!("drain node {node} if that is safe"),
-            Self::Undrain(undrain) => format!("undrain node {}", undrain.node),
-            Self::Remove(cluster::RemoveNode { node }) => format!("remove node {node}"),
-            Self::RemoveAcceptingLoss(cluster::RemoveNode { node }) => format!("remove node {node}, accepting a loss"),
-            Self::CancelRemoval(cluster::RemoveNode { node }) => format!("cancel the removal of node {node}"),
-            // The URL is a secret, and can carry the key of an encrypted file.
-            Self::FileDelete(_) => "delete a file".to_owned(),
-            Self::Upgrade => "raise the feature level".to_owned(),
-            Self::Verify(verify) if verify.tickets.is_empty() => "verify all archives and files".to_owned(),
-            Self::RepairTime(repair) if repair.accept_clocks => "accept the system clocks".to_owned(),
-            Self::RepairTime(_) => "repair the time of the shards".to_owned(),
-            Self::Set(settings::SetSetting { key, value }) => format!("set {key} to {value:?}"),
-            Self::CompareAndSet(CompareAndSet { key, value, old }) => format!("set {key} from {old:?} to {value:?}"),
-            Self::RoomCreate(create) => format!("create the room {}", create.room),
-            Self::RoomSet(set) => {
-                format!("set {} of the room {}", set.options.keys().map(String::as_str).collect::<Vec<_>>().join(", "), set.room)
-            }
-            Self::RoomAffiliate(set) => {
-                format!("set the affiliation of {} to {} in the room {}", set.jid, set.affiliation, set.room)
-            }
-            Self::RoomMute(mute) => format!("mute {:?} in the room {}", mute.jid, mute.room),
-            Self::RoomUnmute(unmute) => format!("unmute {:?} in the room {}", unmute.jid, unmute.room),
-            Self::RoomRole(set) => format!("set the role of {:?} to {} in the room {}", set.nick, set.role, set.room),
-            Self::RoomKick(kick) => format!("kick {:?} from the room {}", kick.nick, kick.room),
-            Self::RoomSay(say) => format!("send a message to the room {}", say.room),
-            Self::RoomInvite(invite) => format!("invite {} into the room {}", invite.jid, invite.room),
-            Self::RoomMessages(read) => format!("read the archive of the room {}", read.room),
-            Self::RoomMessage(read) => format!("read the message {:?} in the room {}", read.id, read.room),
-            Self::RoomRetract(retract) => format!("retract the message {:?} in the room {}", retract.id, retract.room),
-            Self::RoomDestroy(destroy) => format!("destroy the room {}", destroy.room),
-            Self::ImportRoom(import) if import.step == room_moves::ImportStep::Finish => {
-                format!("import the room {}", import.room)
-            }
-            Self::ExportRoom(export) if export.page.is_none() => format!("export the room {}", export.room),
-            Self::UserSuspend(user) => format!("suspend the account {:?}", user.name),
-            Self::UserUnsuspend(user) => format!("unsuspend the account {:?}", user.name),
-            Self::ImportAccount(import) if !import.dry_run => format!("import the account {:?}", import.name),
-            Self::ExportAccount(export) => format!("export the keys of the account {:?}", export.name),
-            Self::Announce(_) => "send an announcement".to_owned(),
-            Self::GroupCreate(new) => {
-                format!("create the group {:?} with {:?} and the rooms {:?}", new.name, new.members, new.rooms)
-            }
-            Self::GroupSet(set) => format!("set the name or options of the group {}", set.group),
-            Self::GroupDelete(delete) => format!("delete the group {}", delete.group),
-            Self::GroupAdd(add) => format!("add {:?} to the group {}", add.accounts, add.group),
-            Self::GroupRemove(remove) => format!("remove {:?} from the group {}", remove.account, remove.group),
-            Self::GroupAttach(attach) => format!("attach the room {:?} to the group {}", attach.room, attach.group),
-            Self::GroupDetach(detach) => format!("detach the room {:?} from the group {}", detach.room, detach.group),
-            Self::SessionEnd(end) => format!("close the sessions of {}", end.jid),
-            Self::TokenAdd(add) => format!("add the token {:?} for {}", add.name, add.may.join(", ")),
-            Self::TokenDel(delete) => format!("delete the token {:?}", delete.name),
-            _ => return None,
-        })
     }
 }

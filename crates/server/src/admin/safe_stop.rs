@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeStands, named};
 use super::cluster_of_node::cluster_status_now;
 use super::node_states::witness;
-use super::{AdminError, AdminResponse};
+use super::{AdminError, AdminResponse, changes};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -121,7 +121,15 @@ impl DrainWhenSafe {
             (false, true) => MetaRequest::Drain { node: number },
             (false, false) => return AdminResponse::Drains { waits: reasons, is_done },
         };
-        match node.cluster.ask(request).await {
+
+        // The command repeats its request until the drain is over.
+        let is_repeat = node.cluster.meta().borrow().nodes().get(&number).is_some_and(|entry| entry.draining);
+        let decided = node.cluster.ask(request).await;
+        if decided.is_ok() && !is_repeat {
+            changes::record(node, &format!("drain node {number} when that is safe")).await;
+        }
+
+        match decided {
             Err(MetaError::Late { .. }) if is_us && cannot_drain => AdminResponse::Drains { waits: Vec::new(), is_done: true },
             Ok(_) => AdminResponse::Drains { waits: Vec::new(), is_done: cannot_drain },
             Err(MetaError::Refused(refusal @ MetaRefusal::Away { .. })) => {

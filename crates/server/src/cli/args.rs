@@ -74,6 +74,9 @@ pub enum Command {
     /// Create, list and delete HTTP API tokens.
     #[command(after_help = NODE_HELP)]
     Token(TokenArgs),
+    /// Print what admins, commands and API tokens have done, oldest first.
+    #[command(after_help = NODE_HELP)]
+    Audit(super::audit::AuditArgs),
     /// Create and verify backups, and restore a backup into a new cluster.
     Backup(Backup),
     /// Import the accounts, rooms and archives of another server, or of an export.

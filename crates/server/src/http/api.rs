@@ -2,6 +2,7 @@
 //!
 //! Each call is translated into an `AdminRequest`. Loopback addresses are served without TLS.
 
+mod audit;
 mod bearer;
 mod body;
 mod caller;

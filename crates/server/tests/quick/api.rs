@@ -3,6 +3,7 @@
 mod admins;
 mod announcements;
 mod archive;
+mod audit;
 mod groups;
 mod operating;
 mod posts;

@@ -1,5 +1,6 @@
 //! The HTTP API at several nodes, at a frozen one, and over IPv6.
 
+mod audit;
 mod operating;
 mod posts;
 

@@ -4,8 +4,8 @@ use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::administration::{self, AdminAction, AdminCommand, AdminPlan, note};
 use conclave_accounts::features::announcement::Announcement;
 use conclave_accounts::features::push::PushRequest;
-use conclave_cluster::meta::Actor;
-use conclave_xmpp::{BareJid, Condition, Element, FullJid, Jid, StanzaError, ns};
+use conclave_cluster::meta::{Actor, AuditOutcome};
+use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, FullJid, Jid, StanzaError, ns};
 use futures_util::future::join_all;
 use tracing::info;
 
@@ -34,12 +34,22 @@ impl Registrar {
 
     /// Returns the note for the admin.
     async fn act(&self, admin: &FullJid, action: AdminAction) -> Result<Element, StanzaError> {
-        match action {
+        let actor = Actor::Admin(admin.to_bare());
+        let audited = self.accounts.cluster.audit(&actor, name_of(&action), &arguments_of(&action)).await;
+
+        let result = match action {
             AdminAction::Suspend(jids) => self.set_suspended(&admin.to_bare(), &jids, true).await,
             AdminAction::Unsuspend(jids) => self.set_suspended(&admin.to_bare(), &jids, false).await,
             AdminAction::EndSessions(jids) => self.close_sessions(admin, &jids).await,
             AdminAction::Announce(announcement) => self.announce(&admin.to_bare(), &announcement).await,
-        }
+        };
+
+        audited.finish(match &result {
+            Ok(_) => AuditOutcome::Done { link: None },
+            Err(error) if error.kind == ErrorKind::Wait => AuditOutcome::Unknown,
+            Err(_) => AuditOutcome::Refused,
+        });
+        result
     }
 
     async fn set_suspended(&self, admin: &BareJid, jids: &[Jid], is_suspended: bool) -> Result<Element, StanzaError> {
@@ -109,5 +119,24 @@ impl Registrar {
             Some(jid.to_bare()).filter(|account| self.accounts.exists(account)).ok_or_else(absent)
         };
         jids.iter().map(find).collect()
+    }
+}
+
+/// The name of the same action in the HTTP API, so that one search of the audit trail finds both.
+fn name_of(action: &AdminAction) -> &'static str {
+    match action {
+        AdminAction::Suspend(_) => "suspend_account",
+        AdminAction::Unsuspend(_) => "unsuspend_account",
+        AdminAction::EndSessions(_) => "end_sessions",
+        AdminAction::Announce(_) => "announce",
+    }
+}
+
+fn arguments_of(action: &AdminAction) -> String {
+    match action {
+        AdminAction::Suspend(jids) | AdminAction::Unsuspend(jids) | AdminAction::EndSessions(jids) => {
+            format!("jids={:?}", Vec::from_iter(jids.iter().map(Jid::to_string)))
+        }
+        AdminAction::Announce(_) => String::new(),
     }
 }

@@ -203,6 +203,7 @@ pub(crate) fn calls() -> Vec<Call> {
             .rename("name", "account"),
         // The password check answers `fits: false` for an unknown account. It answers 404 only if `{account}` is empty.
         Call::new(Verb::Post, "/accounts/{account}/check", ApiRight::Accounts, AdminRequest::UserCheck)
+            .changes_nothing()
             .named("check_password", "user check", "Check the password of an account")
             .rename("name", "account")
             .gives::<Checked>(json!({"fits": true})),

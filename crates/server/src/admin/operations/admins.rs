@@ -26,6 +26,8 @@ pub struct AdminGranted {
     pub account: String,
     /// The link at which the admin chooses a password.
     pub url: Option<String>,
+    /// The id of that link.
+    pub link_id: Option<String>,
 }
 
 impl GrantAdmin {
@@ -58,8 +60,10 @@ impl GrantAdmin {
             node.hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
         }
 
-        let url = if needs_link { node.accounts.offer_reset(account.as_str(), &Actor::Socket).await?.url } else { None };
-        Ok(AdminResponse::AdminGranted(AdminGranted { account: account.to_string(), url }))
+        let link = if needs_link { Some(node.accounts.offer_reset(account.as_str(), &Actor::Socket).await?) } else { None };
+        let link_id = link.as_ref().map(|link| link.id.to_string());
+        let url = link.and_then(|link| link.url);
+        Ok(AdminResponse::AdminGranted(AdminGranted { account: account.to_string(), url, link_id }))
     }
 
     fn password_for(&self, found: Option<&Account>) -> AdminPassword<'_> {

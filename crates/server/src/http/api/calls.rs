@@ -15,7 +15,7 @@ use super::schema::{CallField, fields_of, schema_of};
 use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{
-    accounts, affiliations, announcements, archive, cluster, feed, invitations, logins, messages, mutes, occupants,
+    accounts, affiliations, announcements, archive, audit, cluster, feed, invitations, logins, messages, mutes, occupants,
     remote_settings, resets, rooms, sessions, suspensions, teams,
 };
 
@@ -40,8 +40,8 @@ pub struct Call {
     restricted: Vec<(&'static str, ApiRight)>,
     /// Optional fields of the body, of which a request needs at least one.
     pub alternatives: &'static [&'static str],
-    /// Whether the call reads users' messages, and is therefore logged like a change.
-    pub is_logged_read: bool,
+    /// Whether the node logs the call, because it changes something or reads users' messages.
+    pub is_logged: bool,
     fields: Vec<CallField>,
     pub gives: Gives,
     /// Whether the same body can come with status 202, because some shards have yet to follow the change.
@@ -115,6 +115,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             cluster::calls,
             remote_settings::calls,
             announcements::calls,
+            audit::calls,
             feed::calls,
         ];
         lists.into_iter().flat_map(|calls| calls()).collect()
@@ -165,7 +166,7 @@ impl Call {
             access: access.into(),
             restricted: Vec::new(),
             alternatives: &[],
-            is_logged_read: false,
+            is_logged: verb != Verb::Get,
             work,
             fields,
             gives: Gives::Nothing,
@@ -206,7 +207,11 @@ impl Call {
     }
 
     pub fn logs_reads(self) -> Call {
-        Call { is_logged_read: true, ..self }
+        Call { is_logged: true, ..self }
+    }
+
+    pub fn changes_nothing(self) -> Call {
+        Call { is_logged: false, ..self }
     }
 
     pub fn locates(self) -> Call {
@@ -258,9 +263,17 @@ impl Call {
         (self.work)(fields.filter_map(|field| Some((field.key.as_str(), arguments.get(&field.name)?.clone()))).collect())
     }
 
-    /// Formats those arguments that may appear in the node's log, for example `room="garden"`.
+    /// Formats those arguments that may appear in the log and the audit trail, for example `room="garden"`.
     pub fn loggable(&self, arguments: &CallArgs) -> String {
         let logged = self.fields.iter().filter(|field| field.is_logged);
-        logged.filter_map(|field| Some(format!("{}={}", field.name, arguments.get(&field.name)?))).collect::<Vec<_>>().join(" ")
+        let describe = |field: &CallField| {
+            let value = match arguments.get(&field.name)? {
+                // One of a room's options is its password.
+                Value::Object(map) => map.keys().cloned().collect(),
+                value => value.clone(),
+            };
+            Some(format!("{}={value}", field.name))
+        };
+        logged.filter_map(describe).collect::<Vec<_>>().join(" ")
     }
 }

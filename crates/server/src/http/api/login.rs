@@ -2,7 +2,7 @@
 
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::push::PushRequest;
-use conclave_cluster::meta::{ApiToken, CheckedLogin, ConsoleRequest, LoginDigest};
+use conclave_cluster::meta::{Actor, ApiToken, CheckedLogin, ConsoleRequest, LoginDigest};
 use conclave_node::Node;
 use conclave_node::membership::accounts::AccountError;
 use conclave_node::membership::outside_logins::Verified;
@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tracing::{field, info};
 
+use super::audit;
 use super::bearer::{self, Bearer};
 use super::calls::{Access, Call, Verb};
 use super::problem::Problem;
@@ -84,8 +85,12 @@ impl LoginCall {
         match (self, bearer) {
             (LoginCall::LogIn(request), _) => request.run(api, client).await,
             (LoginCall::Show, Some(bearer)) => Ok(show(&api.node, &bearer)),
-            (LoginCall::LogOut, Some(bearer)) => log_out(&api.node, &bearer).await,
-            (LoginCall::ChangePassword(request), Some(bearer)) => request.run(api, client, &bearer).await,
+            (LoginCall::LogOut, Some(bearer)) => {
+                audited(&api.node, &bearer.actor, "log_out", "", log_out(&api.node, &bearer)).await
+            }
+            (LoginCall::ChangePassword(request), Some(bearer)) => {
+                audited(&api.node, &bearer.actor, "change_own_password", "", request.run(api, client, &bearer)).await
+            }
             (_, None) => Err(Problem::strange()),
         }
     }
@@ -96,14 +101,10 @@ impl LogIn {
         let verified = api.passwords.check(&api.node, client, &self.name, &self.password).await;
         let verified = verified.map_err(|denial| if denial == Denial::TryLater { directory_down() } else { refused() })?;
 
-        let token = new_secret();
-        let login = checked(verified, ApiToken::digest_of(&token));
-        let logged_in = LoggedIn { token, account: login.account.to_string(), expires: login.until() };
-        api.node.accounts.ask_console(ConsoleRequest::LogIn(login)).await.map_err(failure)?;
-
-        let address = client.address().map(field::display);
-        info!(name: "console_login", address, account = logged_in.account, "console admin logged in");
-        Ok(Reply::json(json!(logged_in)))
+        // A failed login gets no row, because any stranger could then flood the trail.
+        let actor = Actor::Admin(verified.jid.clone());
+        let arguments = client.address().map(|address| format!("address={address}")).unwrap_or_default();
+        audited(&api.node, &actor, "log_in", &arguments, log_in(&api.node, client, verified)).await
     }
 }
 
@@ -124,6 +125,30 @@ impl ChangePassword {
         api.node.hub.tell_push(account, PushRequest::Revoke(account.clone(), None)).await;
         Ok(Reply::nothing())
     }
+}
+
+async fn audited(
+    node: &Node,
+    actor: &Actor,
+    action: &str,
+    arguments: &str,
+    work: impl Future<Output = Result<Reply, Problem>>,
+) -> Result<Reply, Problem> {
+    let audited = node.cluster.audit(actor, action, arguments).await;
+    let result = work.await;
+    audited.finish(audit::outcome(&result));
+    result
+}
+
+async fn log_in(node: &Node, client: RemoteEnd, verified: Verified) -> Result<Reply, Problem> {
+    let token = new_secret();
+    let login = checked(verified, ApiToken::digest_of(&token));
+    let logged_in = LoggedIn { token, account: login.account.to_string(), expires: login.until() };
+    node.accounts.ask_console(ConsoleRequest::LogIn(login)).await.map_err(failure)?;
+
+    let address = client.address().map(field::display);
+    info!(name: "console_login", address, account = logged_in.account, "console admin logged in");
+    Ok(Reply::json(json!(logged_in)))
 }
 
 fn show(node: &Node, bearer: &Bearer) -> Reply {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use axum::body::Body;
+use conclave_cluster::meta::InvitationId;
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{Response, StatusCode};
 use schemars::JsonSchema;
@@ -113,11 +114,13 @@ pub struct Reply {
     pub kind: &'static str,
     pub body: Option<Value>,
     pub headers: Vec<(&'static str, String)>,
+    /// The link that the call has created or withdrawn, for the audit trail.
+    pub link: Option<InvitationId>,
 }
 
 impl Reply {
     pub fn json(body: Value) -> Reply {
-        Reply { status: StatusCode::OK, kind: "application/json", body: Some(body), headers: Vec::new() }
+        Reply { status: StatusCode::OK, kind: "application/json", body: Some(body), headers: Vec::new(), link: None }
     }
 
     pub fn nothing() -> Reply {
@@ -160,6 +163,7 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
             Ok(Reply { status: StatusCode::ACCEPTED, ..Reply::json(json!(group)) })
         }
         AdminResponse::Group(group) | AdminResponse::GroupChanged(group) => Ok(Reply::json(json!(group))),
+        AdminResponse::AuditRows { rows, more } => page("rows", rows, more, limit),
         AdminResponse::Sessions { sessions, more } => page("sessions", sessions, more, limit),
         AdminResponse::Done { account } => Ok(done("accounts", &account, AccountCreated { account: account.clone() }, gives)),
         AdminResponse::RoomChanged { room, stanza_id: Some(id) } => {

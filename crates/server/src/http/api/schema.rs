@@ -31,7 +31,7 @@ const WAIT_SECONDS_MAX: u64 = 25;
 /// A regular expression for the characters that XML allows (XML 1.0 §2.2), because every string ends up in a stanza.
 const PATTERN: &str = r"^[^\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]*$";
 
-/// The schema keyword that marks a string field as safe to log. The OpenAPI document does not show this keyword.
+/// The schema keyword that marks a string, or the keys of a map, as safe to log. The OpenAPI document does not show it.
 const LOGGED: &str = "x-logged";
 
 /// Defines marker types that only provide a JSON Schema. Each schema is a base schema plus additional keywords.
@@ -90,6 +90,8 @@ schemas! {
     /// It is logged, because no service setting is secret.
     SettingValue = address(), {"minLength": 0, "maxLength": SETTING_CHARS_MAX};
     Health = one_of(&["healthy", "degraded", "unavailable"]), {};
+    ActorKindName = one_of(&["admin", "command", "token"]), {};
+    OutcomeName = one_of(&["done", "refused", "unknown"]), {};
     Affiliation = affiliation(), {};
     Affiliations = map_of(affiliation()), {"example": {"juliet@example.org": "member"}};
     FormOptions = map_of(option_value()), {
@@ -117,7 +119,7 @@ fn affiliation() -> Schema {
 }
 
 fn map_of(value: Schema) -> Schema {
-    json_schema!({"type": "object", "propertyNames": text(JID_CHARS_MAX), "additionalProperties": value})
+    json_schema!({"type": "object", "propertyNames": text(JID_CHARS_MAX), "additionalProperties": value, LOGGED: true})
 }
 
 /// Any JSON value whose strings XML allows. Each keyword applies only to values of its own type.
@@ -145,7 +147,7 @@ pub struct CallField {
     pub key: String,
     pub schema: Value,
     pub is_required: bool,
-    /// Whether the value may be logged: true for JIDs, nicks, enums and numbers; false for passwords, messages and reasons.
+    /// Whether the value may be logged: true for JIDs, nicks, enums, flags and numbers; false for passwords, messages and reasons.
     pub is_logged: bool,
     pub example: Option<Value>,
 }
@@ -157,8 +159,8 @@ pub fn fields_of<T: JsonSchema>() -> Vec<CallField> {
         let mut schema = schema.clone();
         let (example, logged) = (remove(&mut schema, "example"), remove(&mut schema, LOGGED));
         let logged = logged.or(schema.get_mut("items").and_then(|items| remove(items, LOGGED)));
-        let is_number = type_of(schema.get("items").unwrap_or(&schema)) == "integer";
-        let is_logged = logged.is_some() || schema.get("enum").is_some() || is_number;
+        let has_no_text = matches!(type_of(schema.get("items").unwrap_or(&schema)), "integer" | "boolean");
+        let is_logged = logged.is_some() || schema.get("enum").is_some() || has_no_text;
         let name = if key == "behind" { "after" } else { key }.to_owned();
         CallField { name, key: key.clone(), schema, is_required: position(&object, key).is_some(), is_logged, example }
     };

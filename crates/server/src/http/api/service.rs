@@ -31,7 +31,7 @@ use super::slot::ApiSlot;
 use super::status::SharedStatus;
 use super::validate::{self, CallArgs};
 use super::work::Work;
-use super::{bearer, body, percent, work};
+use super::{audit, bearer, body, percent, work};
 use crate::admin::AdminRequest;
 use crate::admin::operations::tokens::now;
 
@@ -174,14 +174,20 @@ fn check_caller(call: &Call, head: &Parts) -> Result<(), Problem> {
 }
 
 async fn carry_out(call: &'static Call, work: Work, arguments: &CallArgs, actor: &Actor, node: &Node) -> Result<Reply, Problem> {
-    let is_change = call.verb != Verb::Get && !matches!(work, Work::Request(AdminRequest::UserCheck(_)));
+    let loggable = call.loggable(arguments);
+    let audited = if audit::is_audited(call, actor) { Some(node.cluster.audit(actor, call.id, &loggable).await) } else { None };
+
     let done = work::carry_out(work, &call.gives, limit(arguments), actor, node).await;
-    if is_change || call.is_logged_read {
+
+    if let Some(audited) = audited {
+        audited.finish(audit::outcome(&done));
+    }
+    if call.is_logged {
         let status = match &done {
             Ok(reply) => reply.status,
             Err(problem) => problem.status,
         };
-        info!(token = actor.to_string(), call = call.id, status = status.as_u16(), "HTTP API: {}", call.loggable(arguments));
+        info!(token = actor.to_string(), call = call.id, status = status.as_u16(), "HTTP API: {loggable}");
     }
     done
 }

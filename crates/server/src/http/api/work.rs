@@ -73,7 +73,11 @@ pub struct DestroyIdle {
 /// Executes `work`. `limit` is the page size.
 pub async fn carry_out(work: Work, gives: &Gives, limit: usize, actor: &Actor, node: &Node) -> Result<Reply, Problem> {
     match work {
-        Work::Request(request) => reply(request.run(node, actor).await?, gives, limit),
+        Work::Request(request) => {
+            let answer = request.run(node, actor).await?;
+            let link = answer.link();
+            Ok(Reply { link, ..reply(answer, gives, limit)? })
+        }
         Work::Login(_) => Err(Problem::strange()),
         Work::ListMessages(request) => reply(RoomMessages { limit, ..request }.run(node).await?, gives, limit),
         Work::ShowRoom(request) => show_room(request, node).await,

@@ -94,4 +94,8 @@ fn only_a_console_admin_administers_from_a_client() {
     bob.until("</stream:stream>");
     submit(&mut ann, "reenable-user", &["bob@localhost"], "Accounts unsuspended: 1<");
     api.node.bind("bob", "again");
+
+    let trail = run(&api, &["audit", "--actor", "ann@"]);
+    assert_eq!([": refused", ": done", "still here"].map(|text| trail.matches(text).count()), [4, 4, 0], "{trail}");
+    assert!(trail.ends_with("unsuspend_account jids=[\"bob@localhost\"]: done\n"), "{trail}");
 }

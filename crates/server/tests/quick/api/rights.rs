@@ -9,7 +9,7 @@ use conclave_cluster::meta::ApiRight;
 use super::{Api, JSON, ask};
 
 /// The node delays each refusal, so each caller uses several connections. All together stay below the limit of one address.
-const CONNECTIONS_PER_CALLER: usize = 5;
+const CONNECTIONS_PER_CALLER: usize = 4;
 
 /// A request, its body, the permissions that it needs, and its status with them.
 type Call = (&'static str, &'static str, &'static str, u16);
@@ -28,6 +28,7 @@ const CALLS: &[Call] = &[
     ("PUT /v1/settings/rooms_max", r#"{"old": "1", "value": "2"}"#, "settings", 409),
     ("POST /v1/announcements", r#"{"text": "a"}"#, "announce", 200),
     ("POST /v1/rooms/garden/messages", r#"{"body": "a", "from": "romeo"}"#, "messages rooms", 404),
+    ("GET /v1/audit", "", "audit", 200),
     ("GET /v1/login", "", "", 200),
     ("POST /v1/accounts/romeo/reset", "", "accounts", 404),
     ("POST /v1/invitations", r#"{"groups": [9]}"#, "accounts groups", 404),

@@ -1,0 +1,129 @@
+//! Lists the audit trail.
+
+use clap::Args;
+use conclave_cluster::meta::{ActorKind, ApiRight, AuditOutcome, AuditRow};
+use conclave_node::Node;
+use conclave_xmpp::Feature;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::unix_seconds;
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::{ActorKindName, After, OutcomeName, SearchText};
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct AuditLine {
+    /// Names the row
+    pub id: String,
+    /// When the action began, in Unix seconds
+    pub time: u64,
+    /// The node that took the request
+    pub node: u32,
+    /// The kind of actor
+    #[schemars(with = "ActorKindName")]
+    pub kind: String,
+    /// The bare JID of the admin, the name of the token, or `admin socket` for a command
+    pub actor: String,
+    /// The operation id of the call, or a description of the command
+    pub action: String,
+    /// The arguments of the call that are not secret. A text that was cut ends in an ellipsis
+    pub arguments: String,
+    /// `unknown` if the action still runs, its node has crashed, or the cluster has not confirmed it
+    #[schemars(with = "OutcomeName")]
+    pub outcome: String,
+    /// The id of the invitation or reset link that was created or withdrawn
+    pub link: Option<String>,
+}
+
+impl AuditLine {
+    fn new(number: u64, row: &AuditRow) -> AuditLine {
+        let kind = match row.kind {
+            ActorKind::Admin => "admin",
+            ActorKind::Command => "command",
+            ActorKind::Token => "token",
+        };
+        let (outcome, link) = match row.outcome {
+            AuditOutcome::Unknown => ("unknown", None),
+            AuditOutcome::Done { link } => ("done", link),
+            AuditOutcome::Refused => ("refused", None),
+        };
+
+        AuditLine {
+            id: number.to_string(),
+            time: unix_seconds(row.time),
+            node: row.node,
+            kind: kind.to_owned(),
+            actor: row.actor.clone(),
+            action: row.action.clone(),
+            arguments: row.arguments.clone(),
+            outcome: outcome.to_owned(),
+            link: link.map(|id| id.to_string()),
+        }
+    }
+
+    /// The action and its outcome, as the command prints them.
+    pub(crate) fn text(&self) -> String {
+        let request = format!("{} {}", self.action, self.arguments);
+        let outcome = if self.outcome == "unknown" { "outcome unknown" } else { &self.outcome };
+        let link = self.link.as_ref().map(|id| format!(", link {id}")).unwrap_or_default();
+        format!("{}: {outcome}{link}", request.trim_end())
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AuditList {
+    #[arg(skip)]
+    #[schemars(with = "Option<After>")]
+    pub after: Option<String>,
+    /// Only rows whose actor begins with this text, ignoring case
+    #[arg(long, value_name = "TEXT")]
+    #[schemars(with = "Option<SearchText>", extend("example" = "juliet@"))]
+    pub actor: Option<String>,
+    /// Only rows with this text in the action, its arguments, its outcome or the id of its link, ignoring case
+    #[arg(long, value_name = "TEXT")]
+    #[schemars(with = "Option<SearchText>", extend("example" = "romeo"))]
+    pub contains: Option<String>,
+}
+
+impl AuditList {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let below = self.after.as_deref().map(parse_cursor).transpose()?;
+        if below.is_none() {
+            // The caller expects to see what it has just done.
+            node.cluster.flush_audit_rows().await;
+        }
+
+        let meta = node.cluster.meta().borrow().clone();
+        meta.check_level(Feature::AuditTrail).map_err(|refusal| AdminError::invalid(refusal.to_string()))?;
+
+        let actor = self.actor.unwrap_or_default().to_lowercase();
+        let text = self.contains.unwrap_or_default().to_lowercase();
+        let of_actor = meta.audit_trail().newest_first(below).filter(|(_, row)| row.actor.to_lowercase().starts_with(&actor));
+        let lines = of_actor.map(|(number, row)| AuditLine::new(number, row));
+        let mut matches = lines.filter(|line| line.text().to_lowercase().contains(&text));
+
+        let rows = matches.by_ref().take(LIST_MAX).collect();
+        let more = matches.next().is_some();
+        Ok(AdminResponse::AuditRows { rows, more })
+    }
+}
+
+fn parse_cursor(after: &str) -> Result<u64, AdminError> {
+    after.parse().map_err(|_| AdminError::invalid(format!("`after` must be the `next` of the previous page, not {after:?}")))
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    let line = json!({
+        "id": "42", "time": 1_800_000_000, "node": 1, "kind": "admin", "actor": "juliet@example.org",
+        "action": "reset_password", "arguments": "account=\"romeo\"", "outcome": "done", "link": "5f1c0a7be2d94e63",
+    });
+    vec![
+        Call::new(Verb::Get, "/audit", ApiRight::Audit, AdminRequest::AuditList)
+            .named("list_audit_trail", "audit", "List what admins, commands and tokens have done, newest first")
+            .lists::<AuditLine>("rows", line)
+            .fails(&[422]),
+    ]
+}
