@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use crate::Result;
 
 /// Accounts of `conclave dev`; clients take them in turn.
-const ACCOUNTS: [&str; 4] = ["user", "user2", "user3", "admin"];
+pub const ACCOUNTS: [&str; 4] = ["user", "user2", "user3", "admin"];
 
 /// How long an answer may take before the measurement is given up.
 pub const ANSWER_MAX: Duration = Duration::from_secs(120);

@@ -61,6 +61,8 @@ pub struct MeasuredNode {
     pub peer: Option<SocketAddr>,
     http: Option<SocketAddr>,
     pub api: Option<SocketAddr>,
+    /// The URL.
+    pub websocket: Option<String>,
 }
 
 /// Where a Raft group is, from `conclave cluster status`.

@@ -34,9 +34,11 @@ mod resumed;
 mod room;
 mod sasl;
 mod site;
+mod slot;
 mod spectator;
 mod spread;
 mod teams;
+mod web;
 
 use std::error::Error;
 use std::num::NonZeroUsize;
@@ -63,7 +65,7 @@ struct Arguments {
     /// Append the nodes' logs to this file; CONCLAVE_LOG sets the log level
     #[arg(long, global = true, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// The number of rounds [default: 5; compare and logins 3, kills and freezes 30, drains 10, day and site 1]
+    /// The number of rounds [default: 5; compare, logins and web 3, kills and freezes 30, drains 10, day and site 1]
     #[arg(long, global = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     rounds: Option<u16>,
     /// Enable stream resumption (XEP-0198) for the clients of `idle` and `chat`, and of the first program in `against`
@@ -120,6 +122,12 @@ enum What {
     Teams(teams::Teams),
     /// Memory per idle session
     Idle,
+    /// CPU time and memory of uploads, downloads and idle WebSockets, with TLS, on one node. Takes 700 MB in TMPDIR for each program
+    Web {
+        /// Also measure this program, built with the same profile
+        #[arg(long, value_name = "FILE")]
+        against: Option<PathBuf>,
+    },
     /// CPU time per delivery, 100 occupants, 10 senders with 4 messages in flight each: one node and three in turn
     Chat,
     /// Like `chat`, as a ratio to another program. Both keep running and take turns, so changes in machine speed cancel out
@@ -173,6 +181,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Backend(backend) => backend.measure(&clusters).await,
             What::Teams(teams) => teams.measure(&clusters).await,
             What::Idle => idle::measure(&clusters, arguments.resumable).await,
+            What::Web { against } => web::measure(&clusters, clusters.of_other(against)?, rounds(3)).await,
             What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
             What::Against { other } => {
                 chat::against([&clusters, &Clusters::new(Some(other), None)?], arguments.resumable, rounds(5)).await

@@ -16,7 +16,8 @@ use super::nodes::{NODES, POLL_PAUSE, SiteCluster};
 use super::table::{Figure, Table};
 use super::talk::Talk;
 use crate::Result;
-use crate::client::{ANSWER_MAX, LoadClient, between};
+use crate::client::{ANSWER_MAX, LoadClient};
+use crate::slot::Slot;
 
 const ORIGIN: &str = "http://localhost";
 
@@ -149,20 +150,14 @@ async fn upload_all_sizes(cluster: &SiteCluster, account: usize) -> Result<Vec<S
 }
 
 async fn upload(cluster: &SiteCluster, client: &mut LoadClient, size: usize) -> Result<String> {
-    let request = format!("<request xmlns='urn:xmpp:http:upload:0' filename='file' size='{size}'/>");
-    let slot = client.request(&format!("<iq type='get' id='slot' to='upload.localhost'>{request}</iq>"), "<put ").await?;
-    let url = between(&slot, "<get url='", "'")?;
-    let authorization = between(&slot, "'Authorization'>", "<")?;
-
-    let path = url.trim_start_matches(ORIGIN);
-    let fields = format!("Host: localhost\r\nConnection: close\r\nAuthorization: {authorization}\r\nContent-Length: {size}\r\n");
+    let slot = Slot::request(client, size).await?;
     let mut tcp = TcpStream::connect(cluster.web(1)).await?;
-    tcp.write_all(format!("PUT {path} HTTP/1.1\r\n{fields}\r\n{}", "x".repeat(size)).as_bytes()).await?;
+    tcp.write_all((slot.put_head() + &"x".repeat(size)).as_bytes()).await?;
 
     let mut response = String::new();
     tcp.read_to_string(&mut response).await?;
     if !response.starts_with("HTTP/1.1 201") {
         return Err(format!("the node refused an upload: {response}").into());
     }
-    Ok(url.to_owned())
+    Ok(slot.url)
 }

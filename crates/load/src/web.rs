@@ -1,0 +1,186 @@
+//! The cost of the `websocket` port, with TLS: idle WebSockets, uploads and downloads on one node.
+//!
+//! Two programs do each step at the same time, so that changes in the machine's speed cancel out.
+
+mod client;
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use tokio::time::sleep;
+
+use crate::Result;
+use crate::cluster::{Clusters, MeasuredCluster, QUIET};
+use crate::figures::Distribution;
+use crate::processes::{Processes, require_connections};
+use client::{Connection, Port, RECORD_BYTES};
+
+/// With huge pages, memory would grow in steps of 2 MiB.
+const SETTINGS: [(&str, &str); 1] = [("MIMALLOC_ALLOW_THP", "0")];
+
+const SOCKETS: usize = 5000;
+
+/// These sessions pay the one-time costs.
+const WARM_UP_SOCKETS: usize = 500;
+
+/// The node pings each idle WebSocket once in this time.
+const IDLE: Duration = Duration::from_secs(45);
+
+/// The four accounts may have 256.
+const OPEN_UPLOADS: usize = 200;
+
+/// Enough for the node to read what the open uploads have sent.
+const SETTLE: Duration = Duration::from_secs(2);
+
+const MIB: usize = 1 << 20;
+
+#[derive(Clone, Copy)]
+enum Step {
+    OpenUploads,
+    Uploads { count: usize, bytes: usize, pause: Option<Duration> },
+    Downloads { count: usize, bytes: usize },
+    Logins,
+    Idling,
+    IdleMemory,
+}
+
+/// Each list gets new nodes, because memory that one has freed would hide the growth of the next.
+const STEPS: [&[(&str, Step)]; 2] = [
+    &[
+        ("upload under way: KiB", Step::OpenUploads),
+        ("upload of 64 KiB: us", Step::Uploads { count: 600, bytes: 64 << 10, pause: None }),
+        ("upload of 4 MiB: us", Step::Uploads { count: 80, bytes: 4 * MIB, pause: None }),
+        ("slow upload of 4 MiB: us", Step::Uploads { count: 20, bytes: 4 * MIB, pause: Some(Duration::from_millis(1)) }),
+        ("download of 4 MiB: us", Step::Downloads { count: 100, bytes: 4 * MIB }),
+    ],
+    &[
+        ("login by WebSocket: us", Step::Logins),
+        ("idle WebSocket: KiB", Step::IdleMemory),
+        ("idle WebSocket, with its share of the node: us in 45 s", Step::Idling),
+    ],
+];
+
+/// One program's node, and its clients.
+struct Side {
+    cluster: MeasuredCluster,
+    node: Processes,
+    port: Port,
+    sockets: Vec<Connection>,
+    /// The node's memory in KiB, after the warm-up sessions.
+    warm_memory: u64,
+}
+
+pub async fn measure(clusters: &Clusters, other: Option<Clusters>, rounds: usize) -> Result<()> {
+    let programs: Vec<&Clusters> = std::iter::once(clusters).chain(&other).collect();
+    require_connections(programs.len() * (WARM_UP_SOCKETS + SOCKETS))?;
+    println!("Medians of {rounds} rounds, with the lowest and the highest. The other program is in the second column.");
+
+    for steps in STEPS {
+        let mut rows = vec![Vec::new(); steps.len()];
+        for _ in 0..rounds {
+            let mut sides = try_join_all(programs.iter().copied().map(Side::start)).await?;
+            for (row, (_, step)) in rows.iter_mut().zip(steps) {
+                row.push(try_join_all(sides.iter_mut().map(|side| side.measure(*step))).await?);
+            }
+            sides.into_iter().for_each(|side| side.cluster.kill());
+        }
+
+        for (row, (name, _)) in rows.iter().zip(steps) {
+            let cells: String = (0..programs.len()).map(|side| cell(row.iter().map(|round| round[side]))).collect();
+            println!("{name:56}{cells}");
+        }
+    }
+    Ok(())
+}
+
+fn cell(rounds: impl Iterator<Item = f64>) -> String {
+    let rounds = Distribution::new(rounds, "");
+    let range = format!("({:.1} to {:.1})", rounds.lowest(), rounds.percentile(100.0));
+    format!("{:10.1} {range:22}", rounds.median())
+}
+
+impl Side {
+    async fn start(clusters: &Clusters) -> Result<Side> {
+        let cluster = clusters.start_with(1, &SETTINGS).await?;
+        Ok(Side { node: cluster.processes(), port: Port::of(&cluster)?, cluster, sockets: Vec::new(), warm_memory: 0 })
+    }
+
+    async fn measure(&mut self, step: Step) -> Result<f64> {
+        match step {
+            Step::OpenUploads => self.open_uploads().await,
+            Step::Uploads { count, bytes, pause } => self.uploads(count, bytes, pause).await,
+            Step::Downloads { count, bytes } => self.downloads(count, bytes).await,
+            Step::Logins => {
+                self.log_in(WARM_UP_SOCKETS).await?;
+                self.warm_memory = self.node.resident()?;
+                self.node.clone().spent_on(self.log_in(SOCKETS)).await
+            }
+            Step::IdleMemory => self.growth_since(self.warm_memory, SOCKETS),
+            Step::Idling => {
+                let idling = async {
+                    sleep(IDLE).await;
+                    Ok(self.sockets.len())
+                };
+                self.node.spent_on(idling).await
+            }
+        }
+    }
+
+    /// Each upload stops just before its end, when its buffers are full.
+    async fn open_uploads(&self) -> Result<f64> {
+        self.uploads(1, MIB, None).await?;
+        let slots = self.port.slots(OPEN_UPLOADS, MIB).await?;
+        sleep(QUIET).await;
+        let before = self.node.resident()?;
+
+        let mut uploads = Vec::new();
+        for slot in &slots {
+            let mut upload = self.port.begin_upload(slot).await?;
+            upload.send_body(MIB - RECORD_BYTES, None).await?;
+            uploads.push(upload);
+        }
+        sleep(SETTLE).await;
+        let growth = self.growth_since(before, OPEN_UPLOADS)?;
+
+        for upload in uploads {
+            upload.finish_upload(RECORD_BYTES, None).await?;
+        }
+        Ok(growth)
+    }
+
+    async fn uploads(&self, count: usize, bytes: usize, pause: Option<Duration>) -> Result<f64> {
+        let slots = self.port.slots(count, bytes).await?;
+        let uploads = async {
+            for slot in &slots {
+                self.port.begin_upload(slot).await?.finish_upload(bytes, pause).await?;
+            }
+            Ok(count)
+        };
+        self.node.spent_on(uploads).await
+    }
+
+    async fn downloads(&self, count: usize, bytes: usize) -> Result<f64> {
+        let slot = self.port.slots(1, bytes).await?.remove(0);
+        self.port.begin_upload(&slot).await?.finish_upload(bytes, None).await?;
+
+        let downloads = async {
+            for _ in 0..count {
+                self.port.download(&slot).await?;
+            }
+            Ok(count)
+        };
+        self.node.spent_on(downloads).await
+    }
+
+    async fn log_in(&mut self, count: usize) -> Result<usize> {
+        for _ in 0..count {
+            self.sockets.push(self.port.log_in(self.sockets.len()).await?);
+        }
+        sleep(QUIET).await;
+        Ok(count)
+    }
+
+    fn growth_since(&self, before: u64, connections: usize) -> Result<f64> {
+        Ok((self.node.resident()? as f64 - before as f64) / connections as f64)
+    }
+}
