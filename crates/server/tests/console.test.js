@@ -7,6 +7,7 @@ import { call, isTransient, path, query } from "./console/api.js";
 import { STALE_MS, monitor, serves } from "./console/cluster/monitor.js";
 import { linesOf } from "./console/cluster/series.js";
 import { isLowered } from "./console/ui/format.js";
+import { readQuantity, showQuantity } from "./console/ui/quantity.js";
 
 /** Answers calls with these statuses in turn; 0 breaks the connection. Returns what happened. */
 async function callWith(context, method, statuses) {
@@ -51,6 +52,45 @@ test("a name is one segment of a path, or is refused", () => {
 test("a limit is lowered if it keeps less, and 0 keeps all", () => {
   for (const change of ["90 30", "0 36500", "100 99", "90 1_0"]) assert.ok(isLowered(...change.split(" ")), change);
   for (const change of ["90 0", "90 90", "99 100", "0 0"]) assert.ok(!isLowered(...change.split(" ")), change);
+});
+
+const BYTES = { unit: "bytes per minute", zero_means: "no limit" };
+const DAYS = { unit: "days", zero_means: "no expiry" };
+const MILLISECONDS = { unit: "milliseconds" };
+const ROOMS = { unit: "rooms" };
+
+test("a quantity is shown in its largest exact unit", () => {
+  for (const [measure, expected] of [
+    [BYTES, { 0: "no limit", 1: "1 byte", 1536: "1.5 KiB", 65537: "65,537 bytes", 104857600: "100 MiB", 2000000000: "2 GB" }],
+    [DAYS, { 0: "forever", 1: "1 day", 90: "90 days", 730: "2 years" }],
+    [MILLISECONDS, { 0: "0", 250: "250 milliseconds", 1800000: "30 minutes" }],
+    [ROOMS, { 10000: "10,000" }],
+    [{}, { 10000: "10000", anyone: "anyone" }],
+  ]) {
+    for (const [stored, text] of Object.entries(expected)) assert.equal(showQuantity(stored, measure), text);
+  }
+});
+
+test("saving a quantity as it is shown changes nothing", () => {
+  const powers = Array.from({ length: 51 }, (_, exponent) => 2 ** exponent);
+  const counts = [...Array(800).keys(), ...powers, ...powers.map((power) => power - 1)];
+
+  for (const measure of [BYTES, DAYS, MILLISECONDS, ROOMS]) {
+    const valid = counts.filter((count) => measure !== DAYS || count <= 36_500).map(String);
+    for (const stored of valid) assert.equal(readQuantity(showQuantity(stored, measure), measure), stored);
+  }
+});
+
+test("a quantity is read as people write it, and never guessed", () => {
+  assert.equal(readQuantity("1.1gb", BYTES), "1100000000");
+  assert.equal(readQuantity("6 Months", DAYS), "180");
+  assert.equal(readQuantity("2 min", MILLISECONDS), "120000");
+
+  for (const typed of ["", "200", "1,5 GB", "0,500 GB", "-1 GB", "1e3 MB", "3 days", "GB", "forever"]) {
+    assert.throws(() => readQuantity(typed, BYTES), /not a number with a unit/, typed);
+  }
+  for (const typed of ["", "1.5", "10.000", "10k", "no limit"]) assert.throws(() => readQuantity(typed, ROOMS), /whole/, typed);
+  assert.throws(() => readQuantity("1 hour", DAYS), /less than 1 day/);
 });
 
 test("silence, a restart and a sleeping tab each leave a gap in a chart", () => {

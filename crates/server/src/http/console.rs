@@ -64,6 +64,7 @@ const FILES: &[File] = embed![
     "ui/link.js",
     "ui/loader.js",
     "ui/notice.js",
+    "ui/quantity.js",
     "ui/widgets.js",
 ];
 

@@ -65,6 +65,25 @@ const inConsole = {
     await audit();
   },
 
+  async changeRetention() {
+    await visit("Settings");
+    await find("h2", "Uploaded files");
+    await find(".retention", "Messages are kept for 90 days.");
+    await find(".retention", "at most 2 GiB or 5,000 files");
+
+    await press("Change the retention of messages");
+    await audit();
+    await submit("Save", { value: "forever" });
+    await find(".retention", "Messages are kept forever.");
+
+    await press("Edit files_days");
+    const saved = submit("Save", { value: "2 weeks" });
+    await find("dialog h2", "Lower files_days to 14 days?");
+    await press("Lower and delete");
+    await saved;
+    await find(".retention", "Uploaded files are kept for 14 days.");
+  },
+
   async watchCluster() {
     await visit("Cluster");
     await find(".totals", "3 of 3");

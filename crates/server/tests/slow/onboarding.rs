@@ -31,6 +31,7 @@ fn an_admin_invites_two_people_who_talk_while_a_node_dies() {
     admin.does("createGroup", &[GROUP, &room]);
     let links = ["ann", "bob"].map(|name| admin.does("invite", &[name]));
     admin.does("auditSections", &[]);
+    admin.does("changeRetention", &[]);
 
     let mut ann = Person::follows(&browser, &links[0], "ann");
     let mut bob = Person::follows(&browser, &links[1], "bob");

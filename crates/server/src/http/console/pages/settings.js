@@ -1,4 +1,4 @@
-// The page "Settings": those that all nodes share.
+// The page "Settings": those that all nodes share, by topic.
 
 import { call, get, hasStatus, path } from "../api.js";
 import { ask, confirmLoss } from "../ui/dialog.js";
@@ -6,9 +6,22 @@ import { el } from "../ui/dom.js";
 import { field, input, searchBox, select, text } from "../ui/fields.js";
 import { isLowered, messageOf, prose } from "../ui/format.js";
 import { loader } from "../ui/loader.js";
+import { readQuantity, showQuantity } from "../ui/quantity.js";
 import { button, card, empty, heading, small, table } from "../ui/widgets.js";
 
-/** @typedef {{ key: string, value: string, default: string, help: string, writable: boolean }} Setting */
+/**
+ * During an upgrade, an older node may answer without topics and units.
+ * @typedef {object} Setting
+ * @property {string} key
+ * @property {string} value
+ * @property {string} default
+ * @property {string} help
+ * @property {string} allowed
+ * @property {boolean} writable
+ * @property {string} [topic]
+ * @property {string} [unit]
+ * @property {string} [zero_means]
+ */
 
 /** @type {Record<string, string>} What is deleted when a setting is lowered. */
 const RETENTION = {
@@ -24,48 +37,113 @@ export function settingsPage() {
     /** @type {{ settings: Setting[] }} */
     const { settings } = await get("/settings");
     const wanted = search.value.trim().toLowerCase();
-    const matches = settings.filter(({ key, help }) => `${key} ${help}`.toLowerCase().includes(wanted));
-    matches.sort((a, b) => Number(b.writable) - Number(a.writable) || a.key.localeCompare(b.key));
+    const matches = settings.filter(({ key, help, topic }) => [key, help, topic].join(" ").toLowerCase().includes(wanted));
 
     if (!matches.length) return empty("No setting matches", "Addresses, certificates and secrets are in each node's own file.");
-    return table(["Setting", "Value", "Actions"], matches.map(settingCells));
+    return el("div", { class: "stack settings" }, !wanted && retentionCard(settings), topicCards(matches));
   });
 
-  return [heading("Settings", "A change applies to all nodes."), card("Cluster-wide settings", list.element, search)];
+  return [heading("Settings", "A change applies to all nodes.", search), list.element];
+}
+
+/** @param {Setting[]} settings */
+function retentionCard(settings) {
+  const named = (/** @type {string} */ key) => settings.find((setting) => setting.key === key);
+  const limit = (/** @type {string} */ key) => {
+    const setting = named(key);
+    return setting && setting.value !== "0" && shown(setting);
+  };
+
+  const archives = limit("archive_bytes_max");
+  const files = limit("account_files_max");
+  const quota = [limit("account_files_bytes_max"), files && `${files} files`].filter(Boolean).join(" or ");
+  const notes = [
+    "Shortening a time deletes what is older, for good.",
+    archives && `A node also deletes its oldest messages when they exceed ${archives}.`,
+    `Even with "forever", a full disk stops new messages and files.${quota && ` An account can keep at most ${quota}.`}`,
+    "Deleting a person deletes their uploads. Suspending them keeps the uploads.",
+  ];
+
+  const periods = [period("Messages", named("archive_days")), period("Uploaded files", named("files_days"))];
+  const items = notes.map((note) => note && el("li", {}, note));
+  return card("Retention", el("div", { class: "stack retention" }, periods, el("ul", { class: "muted" }, items)));
+}
+
+/** @param {string} things @param {Setting} [setting] */
+function period(things, setting) {
+  if (!setting) return undefined;
+
+  const time = setting.value === "0" ? "forever" : `for ${showQuantity(setting.value, { unit: "days" })}`;
+  const change = button("Change", () => edit(setting), { subject: `the retention of ${things.toLowerCase()}` });
+  return el("p", { class: "row" }, el("span", {}, `${things} are kept `, el("b", {}, time), "."), change);
+}
+
+/**
+ * What the console can edit comes first, among the topics and within each.
+ * @param {Setting[]} settings
+ */
+function topicCards(settings) {
+  const topicOf = (/** @type {Setting} */ setting) => setting.topic ?? "Cluster-wide settings";
+  const sorted = [...settings].sort((a, b) => Number(b.writable) - Number(a.writable) || topicOf(a).localeCompare(topicOf(b)));
+
+  return [...new Set(sorted.map(topicOf))].map((topic) => {
+    const rows = sorted.filter((setting) => topicOf(setting) === topic).map(settingCells);
+    return card(topic, table(["Setting", "Value", "Actions"], rows));
+  });
 }
 
 /** @param {Setting} setting */
 function settingCells(setting) {
-  const { key, value, help, writable } = setting;
+  const { key, value, unit, writable } = setting;
+  const isLiteral = value && !unit;
   const isChanged = value !== setting.default;
 
   return [
-    [el("b", {}, key), small(prose(help))],
-    [value ? el("code", {}, value) : "Not set", isChanged && small(`Default: ${setting.default || "not set"}`)],
+    [el("b", {}, key), small(prose(setting.help))],
+    [isLiteral ? el("code", {}, value) : shown(setting), isChanged && small(`Default: ${shown(setting, setting.default)}`)],
     writable ? button("Edit", () => edit(setting), { subject: key }) : small("Read-only here"),
   ];
 }
 
 /** @param {Setting} setting */
+function shown(setting, value = setting.value) {
+  return showQuantity(value, setting) || "not set";
+}
+
+/**
+ * The server's words for the valid values, with a range in people's units.
+ * @param {Setting} setting
+ */
+function allowedValues(setting) {
+  const range = setting.unit && setting.allowed.match(/from (\d+) to (\d+)/);
+  if (!range) return setting.allowed;
+
+  const [lowest, highest] = range.slice(1).map((end) => shown(setting, end));
+  return setting.zero_means ? `up to ${highest}, or "${shown(setting, "0")}"` : `${lowest} to ${highest}`;
+}
+
+/** @param {Setting} setting */
 function edit(setting) {
-  const { key, value, help } = setting;
+  const value = showQuantity(setting.value, setting);
   const isFlag = ["true", "false"].includes(setting.default);
   const control = isFlag ? select("value", { true: "true", false: "false" }, value) : input("value", { value });
 
   ask({
-    title: `Edit ${key}`,
-    text: help,
-    fields: field("Value", control, `Default: ${setting.default || "not set"}`),
+    title: `Edit ${setting.key}`,
+    text: setting.help,
+    fields: field("Value", control, `Allowed: ${allowedValues(setting)}. Default: ${shown(setting, setting.default)}.`),
     verb: "Save",
-    submit: (form) => save(setting, text(form, "value")),
-    done: `Saved ${key}.`,
+    submit: (form) => save(setting, readQuantity(text(form, "value"), setting)),
+    done: `Saved ${setting.key}.`,
   });
 }
 
 /** @param {Setting} setting @param {string} value */
-async function save({ key, value: old }, value) {
+async function save(setting, value) {
+  const { key, value: old } = setting;
   if (key in RETENTION && isLowered(old, value)) {
-    await confirmLoss(`Lower ${key} to ${value}?`, `This deletes ${RETENTION[key]}. It cannot be undone.`, "Lower and delete");
+    const title = `Lower ${key} to ${shown(setting, value)}?`;
+    await confirmLoss(title, `This deletes ${RETENTION[key]}. It cannot be undone.`, "Lower and delete");
   }
 
   try {
