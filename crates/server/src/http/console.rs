@@ -40,6 +40,7 @@ const FILES: &[File] = embed![
     "index.html",
     "main.js",
     "pages/account_actions.js",
+    "pages/audit.js",
     "pages/group.js",
     "pages/group_actions.js",
     "pages/groups.js",

@@ -115,6 +115,19 @@ const inConsole = {
     await find(".heading", "1 member.");
   },
 
+  async findInTrail(actor, text) {
+    await visit("Audit");
+    for (const [label, value] of Object.entries({ Actor: actor, Action: text })) {
+      const box = await find(`input[aria-label^=${label}]`);
+      box.value = value;
+      box.dispatchEvent(new Event("input"));
+    }
+
+    await until("one row", () => all("tbody tr").length === 1);
+    await find("[data-column=Action]", text);
+    await audit();
+  },
+
   async seeOccupants(room, ...nicks) {
     await visit("Rooms", room);
     await until(`only ${nicks}`, () => String(all("[data-column=Nick]").map((cell) => cell.textContent)) === String(nicks));

@@ -63,6 +63,9 @@ fn an_admin_invites_two_people_who_talk_while_a_node_dies() {
     admin.does("seeOccupants", &[&room, "ann"]);
     RawClient::after(server.dev.address(1, "c2s"), 4, "bob", "phone").ask(&join(&room, "bob"), "<registration-required");
 
+    // The dead node took this request.
+    admin.does("findInTrail", &["admin@", GROUP]);
+
     assert!(admin.0.exceptions.is_empty(), "{:?}", admin.0.exceptions);
 }
 

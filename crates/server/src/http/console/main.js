@@ -3,6 +3,7 @@
 import { callOnce, hasStatus, storedToken } from "./api.js";
 import { healthBadge, liveView, startMonitor, stopMonitor } from "./cluster/monitor.js";
 import { clusterPage } from "./cluster/page.js";
+import { auditPage } from "./pages/audit.js";
 import { groupPage } from "./pages/group.js";
 import { groupsPage } from "./pages/groups.js";
 import { invitationsPage } from "./pages/invitations.js";
@@ -38,6 +39,7 @@ const SECTIONS = [
   { title: "Rooms", permissions: ["rooms"], page: roomsPage, item: roomPage },
   { title: "Moderation", permissions: ["archive", "moderate", "rooms"], page: roomChoicePage, item: moderationPage },
   { title: "Settings", permissions: ["settings"], page: settingsPage },
+  { title: "Audit", permissions: ["audit"], page: auditPage },
 ];
 
 function start() {
