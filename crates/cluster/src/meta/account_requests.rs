@@ -63,7 +63,7 @@ impl Meta {
     }
 
     /// Fails unless a new account can have this name.
-    pub(super) fn check_free(&self, jid: &BareJid) -> Result<(), AccountRefusal> {
+    pub fn check_free(&self, jid: &BareJid) -> Result<(), AccountRefusal> {
         if self.accounts.get(jid).is_some() {
             Err(AccountRefusal::Exists(jid.clone()))
         } else if self.is_being_deleted(jid) {
@@ -75,7 +75,8 @@ impl Meta {
         }
     }
 
-    pub(super) fn is_admin(&self, jid: &BareJid) -> bool {
+    /// Whether the setting `admins` lists this JID.
+    pub fn is_admin(&self, jid: &BareJid) -> bool {
         let names_it = |admin: &str| {
             admin == jid.as_str() || (self.has(Feature::WiderAddresses) && BareJid::from_stored(admin).is_same(jid))
         };

@@ -142,6 +142,7 @@ fn may_change_admins(request: &MetaRequest) -> bool {
         MetaRequest::AdmitAll { .. } | MetaRequest::Account(AccountRequest::Admit(..)) => true,
         // Only the admin socket creates a reset for an admin.
         MetaRequest::UseInvitation(_) => true,
+        MetaRequest::LockOut(lockout) => lockout.reset.issuer.is_none(),
         _ => false,
     }
 }

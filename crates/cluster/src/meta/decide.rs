@@ -63,6 +63,7 @@ impl Meta {
             MetaRequest::UseInvitation(used) => return self.use_invitation(used),
             MetaRequest::WithdrawInvitation(id) => return self.withdraw_invitation(*id),
             MetaRequest::ChangeOwnAccount(change) => return self.change_own_account(change),
+            MetaRequest::LockOut(lockout) => return self.lock_out(lockout),
         };
         self.follow_up(&mut changes);
         Ok((changes, MetaDone::Done))

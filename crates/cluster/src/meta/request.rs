@@ -7,7 +7,7 @@ use conclave_xmpp::BareJid;
 
 use super::{
     AccountInvitation, ApiToken, AuditRow, Authority, ConsoleRequest, Deletion, FirstLogin, InvitationDigest, InvitationId,
-    InvitationUse, Location, Move, OwnChange, ServiceSettings, TeamRefusal, TeamRequest,
+    InvitationUse, Location, Lockout, Move, OwnChange, ServiceSettings, TeamRefusal, TeamRequest,
 };
 use crate::incarnation::Incarnation;
 
@@ -148,6 +148,8 @@ pub enum MetaRequest {
     WithdrawInvitation(InvitationId),
     /// Changes the password of a session's account, or deletes it, unless it was reset since the login.
     ChangeOwnAccount(OwnChange),
+    /// Locks all devices out of an account.
+    LockOut(Box<Lockout>),
     /// Reports that shards have removed a deleted account from all their rooms.
     Cleared {
         /// The deleted account.

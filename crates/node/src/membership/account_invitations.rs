@@ -78,14 +78,7 @@ impl AccountStore {
 
     /// Creates the link that sets a new password, in place of the account's last one. The old password works until its use.
     pub async fn offer_reset(&self, name: &str, actor: &Actor) -> Result<NewInvitation, AccountError> {
-        let reset = AccountInvitation {
-            created: now(),
-            account: Some(self.account(name)?),
-            kind: InvitationKind::Reset,
-            issuer: Issuer::of(actor),
-            ..AccountInvitation::default()
-        };
-        self.add_invitation(reset).await
+        self.add_invitation(new_reset(self.account(name)?, actor)).await
     }
 
     async fn add_invitation(&self, invitation: AccountInvitation) -> Result<NewInvitation, AccountError> {
@@ -93,7 +86,7 @@ impl AccountStore {
         self.meta().check_level_of_invitation(&invitation).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
 
         let _turn = self.turn().await?;
-        let token = URL_SAFE_NO_PAD.encode(&seed::fresh()[..TOKEN_BYTES]);
+        let token = new_token();
         let digest = ApiToken::digest_of(&token);
         self.ask(MetaRequest::AddInvitation(digest, invitation.clone())).await?;
 
@@ -171,6 +164,20 @@ impl AccountStore {
         self.check_level()?;
         let turn = timeout(TURN_MAX, self.invitation_turn.acquire()).await.ok().and_then(Result::ok);
         turn.ok_or_else(|| AccountError::Unreachable("timed out behind other requests about invitations; retry".to_owned()))
+    }
+}
+
+pub(super) fn new_token() -> String {
+    URL_SAFE_NO_PAD.encode(&seed::fresh()[..TOKEN_BYTES])
+}
+
+pub(super) fn new_reset(account: BareJid, actor: &Actor) -> AccountInvitation {
+    AccountInvitation {
+        created: now(),
+        account: Some(account),
+        kind: InvitationKind::Reset,
+        issuer: Issuer::of(actor),
+        ..AccountInvitation::default()
     }
 }
 

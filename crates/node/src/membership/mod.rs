@@ -35,6 +35,7 @@ mod join;
 mod leader_duties;
 pub mod links;
 mod liveness;
+mod lockouts;
 mod meta_task;
 pub mod moves;
 pub mod outside_logins;

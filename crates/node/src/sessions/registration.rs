@@ -81,19 +81,10 @@ impl Registrar {
             Registration::Password(password) => {
                 self.count_change(&account)?;
                 self.accounts.set_password_by_session(&account, asker.resets(), &password).await.map_err(refusal)?;
-                self.lock_out_devices(&account, Some(&asker.session)).await;
+                lock_out_devices(&self.hub, &account, Some(&asker.session)).await;
             }
         }
         Ok(None)
-    }
-
-    /// Ends the account's sessions and pushes, except those of `asker`.
-    async fn lock_out_devices(&self, account: &BareJid, asker: Option<&Session>) {
-        let ending = tasks::spawn(end_other_sessions(self.hub.clone(), account.clone(), asker.cloned()));
-        _ = timeout(REPLY_DELAY_MAX, ending).await;
-
-        // Until they have ended, the other sessions could enable push again.
-        self.hub.tell_push(account, PushRequest::Revoke(account.clone(), asker.map(|asker| asker.id))).await;
     }
 
     fn count_change(&self, account: &BareJid) -> Result<(), StanzaError> {
@@ -109,6 +100,15 @@ impl Registrar {
         *empty_at += interval;
         Ok(())
     }
+}
+
+/// Ends the account's sessions and pushes, except those of `asker`.
+pub async fn lock_out_devices(hub: &Arc<Hub>, account: &BareJid, asker: Option<&Session>) {
+    let ending = tasks::spawn(end_other_sessions(hub.clone(), account.clone(), asker.cloned()));
+    _ = timeout(REPLY_DELAY_MAX, ending).await;
+
+    // Until they have ended, the other sessions could enable push again.
+    hub.tell_push(account, PushRequest::Revoke(account.clone(), asker.map(|asker| asker.id))).await;
 }
 
 /// Whoever knew the old password may have a session. The request to end one is not logged, so this repeats it until all are gone.

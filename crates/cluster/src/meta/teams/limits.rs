@@ -83,6 +83,12 @@ impl Teams {
 }
 
 impl Team {
+    /// How many more members the team can take.
+    pub fn free_places(&self) -> usize {
+        let max = if self.has_contacts { MEMBERS_WITH_CONTACTS_MAX } else { MEMBERS_MAX };
+        max.saturating_sub(self.members.len())
+    }
+
     fn contacts_per_member(&self) -> usize {
         if self.has_contacts { self.members.len().saturating_sub(1) } else { 0 }
     }

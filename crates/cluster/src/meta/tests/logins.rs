@@ -2,6 +2,7 @@
 
 mod console;
 mod first_logins;
+mod lockouts;
 mod resets;
 mod teams;
 

@@ -6,7 +6,7 @@ use prost::Message;
 
 use super::{decode_digest, proto};
 use crate::meta::{
-    AccountInvitation, FirstLogin, InvitationDigest, InvitationKind, InvitationUse, Issuer, MetaChange, OwnChange,
+    AccountInvitation, FirstLogin, InvitationDigest, InvitationKind, InvitationUse, Issuer, Lockout, MetaChange, OwnChange,
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
@@ -77,6 +77,21 @@ pub(super) fn encode_own_change(OwnChange { account, resets, credentials }: &Own
 pub(super) fn decode_own_change(change: proto::OwnChange) -> Decoded<OwnChange> {
     let credentials = change.put.map(|put| decode_put(&put, |_, credentials, _| credentials)).transpose()?;
     Ok(OwnChange { account: BareJid::from_stored(&change.account), resets: change.resets, credentials })
+}
+
+pub(super) fn encode_lockout(lockout: &Lockout) -> proto::Lockout {
+    proto::Lockout {
+        put: encode_put(&lockout.account, &lockout.credentials, &Source::Password),
+        generation: lockout.generation,
+        resets: lockout.resets,
+        reset: Some(encode_invitation(&lockout.digest, &lockout.reset)),
+        reinstates: lockout.reinstates,
+    }
+}
+
+pub(super) fn decode_lockout(proto::Lockout { put, generation, resets, reset, reinstates }: proto::Lockout) -> Decoded<Lockout> {
+    let (digest, reset) = decode_invitation(reset.ok_or_else(|| Undecodable::lacks("the reset of a lockout"))?)?;
+    decode_put(&put, |account, credentials, _| Lockout { account, generation, resets, credentials, digest, reset, reinstates })
 }
 
 pub(super) fn encode_invitation(digest: &InvitationDigest, invitation: &AccountInvitation) -> proto::AccountInvitation {

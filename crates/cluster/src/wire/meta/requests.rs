@@ -80,6 +80,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::UseInvitation(used) => To::UseInvitation(logins::encode_use(used)),
         MetaRequest::WithdrawInvitation(id) => To::WithdrawInvitation(id.0),
         MetaRequest::ChangeOwnAccount(change) => To::ChangeOwnAccount(logins::encode_own_change(change)),
+        MetaRequest::LockOut(lockout) => To::LockOut(logins::encode_lockout(lockout)),
         MetaRequest::Cleared { account, cleared } => To::Cleared(encode_deletion(account, cleared)),
         MetaRequest::RaiseFeatureLevel { to } => To::RaiseFeatureLevel(*to),
         MetaRequest::CompareAndSet { key, old, value } => {
@@ -170,6 +171,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         }
         From::UseInvitation(used) => MetaRequest::UseInvitation(logins::decode_use(used)?),
         From::ChangeOwnAccount(change) => MetaRequest::ChangeOwnAccount(logins::decode_own_change(change)?),
+        From::LockOut(lockout) => MetaRequest::LockOut(Box::new(logins::decode_lockout(lockout)?)),
         From::WithdrawInvitation(id) => MetaRequest::WithdrawInvitation(InvitationId(id)),
         From::Cleared(cleared) => {
             let (account, cleared) = decode_deletion(cleared)?;

@@ -3,7 +3,7 @@
 use conclave_accounts::features::push::PushRequest;
 use conclave_xmpp::BareJid;
 
-use super::Registrar;
+use super::{Registrar, lock_out_devices};
 use crate::membership::accounts::AccountError;
 
 impl Registrar {
@@ -11,7 +11,7 @@ impl Registrar {
     pub(super) async fn reset_password(&self, token: &str, account: &BareJid, password: &str) -> Result<(), AccountError> {
         let outcome = self.accounts.redeem(token, account.as_str(), password).await.map(drop);
         match outcome {
-            Ok(()) => self.lock_out_devices(account, None).await,
+            Ok(()) => lock_out_devices(&self.hub, account, None).await,
             // The entry may yet commit, and nobody could repeat the request with its spent token.
             Err(AccountError::Unreachable(_)) => self.hub.tell_push(account, PushRequest::Revoke(account.clone(), None)).await,
             Err(_) => {}

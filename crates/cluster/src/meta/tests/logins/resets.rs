@@ -7,21 +7,21 @@ use super::*;
 
 const DAY: u64 = 24 * 3600;
 
-fn reset(token: u32, name: &str, issuer: Option<Issuer>) -> MetaRequest {
+pub(super) fn reset(token: u32, name: &str, issuer: Option<Issuer>) -> MetaRequest {
     let reset = AccountInvitation { kind: InvitationKind::Reset, issuer, ..invitation(None, Some(name)) };
     MetaRequest::AddInvitation(digest(token), reset)
 }
 
-fn issued(token: u32, issuer: Issuer) -> MetaRequest {
+pub(super) fn issued(token: u32, issuer: Issuer) -> MetaRequest {
     MetaRequest::AddInvitation(digest(token), AccountInvitation { issuer: Some(issuer), ..invitation(None, None) })
 }
 
-fn helpdesk() -> Issuer {
+pub(super) fn helpdesk() -> Issuer {
     Issuer::Token("helpdesk".to_owned())
 }
 
 /// Adds the console admin `admin` and the API token `helpdesk`.
-fn grant_access(site: &mut Site) {
+pub(super) fn grant_access(site: &mut Site) {
     let admin = Account { is_admin: true, ..Account::new(keys(0), 0, Source::Password) };
     site.0.apply(&MetaChange::Account(AccountChange::Put(jid("admin"), admin)));
 
@@ -29,7 +29,7 @@ fn grant_access(site: &mut Site) {
     site.0.apply(&MetaChange::ApiToken("helpdesk".to_owned(), Some(token)));
 }
 
-fn user_of(site: &Site) -> &Account {
+pub(super) fn user_of(site: &Site) -> &Account {
     site.0.accounts.get(&jid("user")).unwrap()
 }
 

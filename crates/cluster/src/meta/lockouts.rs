@@ -1,0 +1,76 @@
+//! A lockout takes an account from all its devices. It is one entry, so a thief has no time between the steps.
+
+use conclave_accounts::{Account, AccountChange, AccountRefusal};
+use conclave_xmpp::{BareJid, Credentials, Feature};
+
+use super::decide::Decided;
+use super::{AccountInvitation, InvitationDigest, Issuer, Meta, MetaChange, MetaDone};
+
+/// The request to lock out all devices of an account.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Lockout {
+    /// The account.
+    pub account: BareJid,
+    /// The account's generation.
+    pub generation: u64,
+    /// The account's count of resets before the lockout.
+    pub resets: u64,
+    /// Keys that no password matches.
+    pub credentials: Credentials,
+    /// The digest of the token of `reset`.
+    pub digest: InvitationDigest,
+    /// The account's new reset, unless it ends up suspended. Only the admin socket names no issuer.
+    pub reset: AccountInvitation,
+    /// Whether the suspension of an account with a stored password ends.
+    pub reinstates: bool,
+}
+
+impl Meta {
+    pub(super) fn lock_out(&self, lockout: &Lockout) -> Decided {
+        self.check_level(Feature::Lockouts)?;
+        let jid = &lockout.account;
+        let found = self.accounts.get(jid).filter(|found| found.generation == lockout.generation);
+        let found = found.ok_or_else(|| AccountRefusal::Absent(jid.clone()))?;
+
+        // The salt is random, so this is the retry of a request whose answer was lost.
+        if *found.credentials == lockout.credentials {
+            return Ok((Vec::new(), MetaDone::Done));
+        }
+        // A late duplicate would revive a spent link.
+        if found.resets != lockout.resets {
+            return Err(AccountRefusal::ResetSinceLogin.into());
+        }
+        if lockout.reset.issuer.as_ref().is_some_and(|issuer| self.is_revoked(&issuer.actor())) {
+            return Err(AccountRefusal::MayNotInvite.into());
+        }
+
+        // The device can still log in at an outside source.
+        let is_suspended = found.source.is_outside() || (found.is_suspended && !lockout.reinstates);
+        let locked = Account {
+            credentials: lockout.credentials.clone().into(),
+            resets: found.resets + 1,
+            is_suspended,
+            // Otherwise the next import would bring the old password back.
+            is_imported: false,
+            ..found.clone()
+        };
+
+        let mut changes = vec![MetaChange::Account(AccountChange::Put(jid.clone(), locked))];
+        changes.extend(self.end_invitations_for(jid));
+        changes.extend(self.end_invitations_by(jid));
+        changes.extend(self.end_links_of(&Issuer::Admin(jid.clone())));
+        // No quota applies: an account has at most one reset.
+        if !is_suspended {
+            changes.push(MetaChange::Invitation(lockout.digest, Some(lockout.reset.clone())));
+        }
+        Ok((changes, MetaDone::Done))
+    }
+
+    /// A thief could have made them, to return under another name.
+    fn end_invitations_by(&self, account: &BareJid) -> impl Iterator<Item = MetaChange> {
+        self.invitations.iter().filter_map(move |(digest, invitation)| {
+            let (inviter, _) = invitation.inviter.as_ref()?;
+            (inviter == account).then_some(MetaChange::Invitation(*digest, None))
+        })
+    }
+}

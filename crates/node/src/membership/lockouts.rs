@@ -1,0 +1,51 @@
+//! Takes a lockout to meta, which has the rules.
+
+use conclave_accounts::AccountRefusal;
+use conclave_cluster::meta::{Actor, ApiToken, Lockout, MetaRequest};
+use conclave_xmpp::{BareJid, Feature};
+use tracing::info;
+
+use super::account_invitations::{NewInvitation, new_reset, new_token};
+use super::accounts::{AccountError, AccountStore};
+
+const NO_LEADER: &str =
+    "the cluster does not respond, and no device was locked out; make sure that a majority of the nodes is running";
+
+const OVERTAKEN: &str = "the password was reset at the same time; repeat the lockout";
+
+impl AccountStore {
+    /// Returns the link for a new password; `None` if the account is suspended now.
+    ///
+    /// Takes no turn among the requests about invitations, so that clients cannot keep an operator waiting.
+    pub async fn lock_out(&self, jid: &BareJid, reinstates: bool, actor: &Actor) -> Result<Option<NewInvitation>, AccountError> {
+        // A lagging replica would give an old count of resets.
+        let meta = self.cluster.confirmed_meta().await.ok_or_else(|| AccountError::Unreachable(NO_LEADER.to_owned()))?;
+        // An older leader could not decode the request.
+        meta.check_level(Feature::Lockouts).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
+        let found = meta.accounts().get(jid).ok_or_else(|| AccountError::Refused(AccountRefusal::Absent(jid.clone())))?;
+
+        let token = new_token();
+        let digest = ApiToken::digest_of(&token);
+        let reset = new_reset(jid.clone(), actor);
+        let lockout = Lockout {
+            account: jid.clone(),
+            generation: found.generation,
+            resets: found.resets,
+            credentials: self.without_password(jid),
+            digest,
+            reset: reset.clone(),
+            reinstates,
+        };
+        self.ask(MetaRequest::LockOut(Box::new(lockout))).await.map_err(|error| match error {
+            AccountError::Refused(AccountRefusal::ResetSinceLogin) => AccountError::Unreachable(OVERTAKEN.to_owned()),
+            error => error,
+        })?;
+
+        let link = self.meta().open_invitation(&digest, reset.created).ok().map(|reset| self.links_of(reset, &token));
+        let id = link.as_ref().map(|link| link.id.to_string());
+        info!(name: "account_locked_out", account = %jid, %actor, id, "all devices locked out");
+
+        self.cluster.wait_for_peers().await;
+        Ok(link)
+    }
+}
