@@ -10,6 +10,7 @@ pub mod dev;
 pub mod http;
 mod restart;
 pub mod run;
+pub mod sheet;
 mod terminal;
 mod upload_host;
 

@@ -11,6 +11,7 @@ use conclave_muc::moving::{ImportPlan, ImportedMessage};
 use conclave_server::cli::moving::account_file::{self, AccountFile, Entry};
 use conclave_server::cli::moving::account_table;
 use conclave_server::cli::moving::room_file::RoomReader;
+use conclave_server::sheet::invitees;
 use conclave_xmpp::{BareJid, Timestamp, stanza_text};
 
 const NOW: Timestamp = Timestamp(1_800_000_000_000);
@@ -18,7 +19,9 @@ const NOW: Timestamp = Timestamp(1_800_000_000_000);
 libfuzzer_sys::fuzz_target!(|input: &[u8]| {
     // The search for a table's header is slow, and would crowd out the XML.
     if !input.contains(&b'<') {
-        let _ = account_table::rows(&String::from_utf8_lossy(input));
+        let text = String::from_utf8_lossy(input);
+        let _ = account_table::rows(&text);
+        let _ = invitees::parse(&text);
         return;
     }
 

@@ -14,6 +14,8 @@ use super::operations::announcements::{AnnouncementReport, SendAnnouncement};
 use super::operations::audit::{AuditLine, AuditList};
 use super::operations::feed::{FeedPage, FeedRead};
 use super::operations::files::FileDelete;
+use super::operations::invitation_preview::{InvitationPreview, PreviewInvitations};
+use super::operations::lockouts::{LockedOut, UserLockout};
 use super::operations::remote_settings::CompareAndSet;
 use super::operations::removal::RemovalPlan;
 use super::operations::sessions::SessionLine;
@@ -49,6 +51,8 @@ pub enum AdminRequest {
     UserInvitations(invitations::UserInvitations),
     UserUninvite(invitations::UserUninvite),
     UserReset(resets::UserReset),
+    UserLockout(UserLockout),
+    PreviewInvitations(PreviewInvitations),
     ClusterStatus,
     Invite(cluster::Invite),
     Drain(cluster::DrainNode),
@@ -226,6 +230,10 @@ pub enum AdminResponse {
     Invitation(logins::InvitationMade),
     /// A new link that resets a password.
     Reset(resets::ResetMade),
+    /// The response to `UserLockout`.
+    LockedOut(LockedOut),
+    /// The response to `PreviewInvitations`.
+    InvitationPreview(InvitationPreview),
     /// A page of invitations, sorted by id.
     Invitations { invitations: Vec<invitations::InvitationLine>, more: bool },
     /// The response to `UserUninvite`.
@@ -325,6 +333,8 @@ impl AdminRequest {
             Self::UserSetSource(request) => request.run(target.node(), actor).await,
             Self::UserInvite(request) => request.run(target.node(), actor).await,
             Self::UserReset(request) => request.run(target.node(), actor).await.map(AdminResponse::Reset),
+            Self::UserLockout(request) => request.run(target.node(), actor).await,
+            Self::PreviewInvitations(request) => request.run(target.node()).await,
             Self::UserInvitations(request) => Ok(request.run(target.node())),
             Self::UserUninvite(request) => request.run(target.node()).await,
             Self::ClusterStatus => in_time(target.membership().status()).await.map(AdminResponse::Cluster),

@@ -9,7 +9,7 @@ mod fetch;
 mod folder;
 pub mod import;
 mod include;
-mod progress;
+pub(super) mod progress;
 pub(super) mod report;
 pub mod room_file;
 mod room_import;
@@ -59,7 +59,7 @@ impl From<CliError> for Failure {
 }
 
 /// Repeats the request for as long as its home is busy, so a slow state store only slows an import down.
-fn ask(node: &WhichNode, request: &AdminRequest) -> Result<AdminResponse, Failure> {
+pub(super) fn ask(node: &WhichNode, request: &AdminRequest) -> Result<AdminResponse, Failure> {
     // All workers share one notice.
     static NOTICE: Once = Once::new();
 

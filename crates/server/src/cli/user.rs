@@ -2,7 +2,9 @@
 
 mod admins;
 mod invitations;
+mod link_file;
 mod links;
+mod spreadsheet;
 #[cfg(test)]
 mod tests;
 
@@ -16,6 +18,7 @@ use conclave_config::Need;
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
 use crate::admin::operations::accounts::{UserDel, UserExport, UserList, UserPassword, UserRooms};
+use crate::admin::operations::lockouts::UserLockout;
 use crate::admin::operations::logins::{SourceKind, UserSetSource, UserSource};
 use crate::admin::operations::resets::UserReset;
 use crate::admin::operations::suspensions::{AccountLine, UserSuspension};
@@ -62,10 +65,12 @@ pub enum UserCommand {
     Export(UserExport),
     /// Show or set who verifies the logins of an account: its password, LDAP, or the issuer of tokens
     Source(WithJson<WithSource>),
-    /// Print a link with which one person can create an account within 7 days
+    /// Print a link with which one person can create an account within 7 days, or save such links for a spreadsheet of people
     Invite(WithJson<links::InviteArgs>),
     /// Print a link with which a person chooses a new password within a day. Its use closes the sessions of the account
     Reset(WithJson<UserReset>),
+    /// After the loss of a phone: end the account's password, sessions and pushes at once, and print a link for a new password
+    Lockout(WithJson<UserLockout>),
     /// List the unused invitations, without their links
     Invitations(AsJson),
     /// Withdraw an invitation, so that its link creates no account
@@ -117,7 +122,11 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
         UserCommand::Check(account) => check(account.read(Typed::Once)?, node)?,
         UserCommand::Rooms(asked) => rooms(asked, node)?,
         UserCommand::Source(asked) => source(asked, node)?,
-        UserCommand::Invite(asked) => links::invite(asked, node)?,
+        UserCommand::Invite(asked) => match &asked.request.sheet.from {
+            Some(from) => return asked.request.sheet.run(from, &asked.form, node, out),
+            None => links::invite(asked, node)?,
+        },
+        UserCommand::Lockout(asked) => links::lock_out(asked, node)?,
         UserCommand::Reset(asked) => links::reset(asked, node)?,
         UserCommand::Invitations(form) => invitations::list(form, node)?,
         UserCommand::Uninvite(asked) => invitations::withdraw(asked, node)?,

@@ -130,15 +130,20 @@ pub struct UserInvite {
 
 impl UserInvite {
     pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
-        if !node.hub.service().domains.has_accounts {
-            return Err(AdminError::invalid("nobody can register here while `accounts` is \"host\"; invite users at the host"));
-        }
+        check_takes_invitations(node)?;
         let teams = teams::for_invitation(node, &self.groups).await?;
         let terms = InvitationTerms { name: self.name, issuer: Issuer::of(actor), teams, ..InvitationTerms::default() };
         let NewInvitation { id, token, uri, url, until } = node.accounts.invite(terms).await?;
         let qr = url.as_deref().and_then(qr_code);
         Ok(AdminResponse::Invitation(InvitationMade { id: id.to_string(), uri, token, until, url, qr }))
     }
+}
+
+pub(super) fn check_takes_invitations(node: &Node) -> Result<(), AdminError> {
+    if !node.hub.service().domains.has_accounts {
+        return Err(AdminError::invalid("nobody can register here while `accounts` is \"host\"; invite users at the host"));
+    }
+    Ok(())
 }
 
 pub(crate) fn calls() -> Vec<Call> {

@@ -9,7 +9,7 @@ use conclave_node::membership::accounts::AccountError;
 use conclave_node::membership::links::qr_code;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::admin::{AdminError, AdminRequest, Reason};
 use crate::http::api::calls::{Call, Verb};
@@ -39,14 +39,23 @@ pub struct UserReset {
 
 impl UserReset {
     pub(crate) async fn run(self, node: &Node, actor: &Actor) -> Result<ResetMade, AdminError> {
-        if !node.hub.service().domains.has_accounts {
-            return Err(AdminError::invalid("nobody logs in here while `accounts` is \"host\"; reset the password at the host"));
-        }
-
-        let NewInvitation { id, uri, url, until, .. } = node.accounts.offer_reset(&self.name, actor).await.map_err(refusal)?;
-        let qr = url.as_deref().and_then(qr_code);
-        Ok(ResetMade { id: id.to_string(), url, qr, uri, expires: until })
+        check_has_accounts(node)?;
+        node.accounts.offer_reset(&self.name, actor).await.map(ResetMade::from).map_err(refusal)
     }
+}
+
+impl From<NewInvitation> for ResetMade {
+    fn from(NewInvitation { id, uri, url, until, .. }: NewInvitation) -> ResetMade {
+        let qr = url.as_deref().and_then(qr_code);
+        ResetMade { id: id.to_string(), url, qr, uri, expires: until }
+    }
+}
+
+pub(super) fn check_has_accounts(node: &Node) -> Result<(), AdminError> {
+    if !node.hub.service().domains.has_accounts {
+        return Err(AdminError::invalid("nobody logs in here while `accounts` is \"host\"; reset the password at the host"));
+    }
+    Ok(())
 }
 
 fn refusal(error: AccountError) -> AdminError {
@@ -59,19 +68,22 @@ fn refusal(error: AccountError) -> AdminError {
     }
 }
 
-pub(crate) fn calls() -> Vec<Call> {
-    let made = json!({
+pub(super) fn example() -> Value {
+    json!({
         "id": "5f1c0a7be2d94e63",
         "url": "https://chat.example.org/join#TOKEN",
         "qr": ["11111110", "10000010"],
         "uri": "xmpp:romeo@example.org?register;preauth=TOKEN",
         "expires": 1_800_000_000,
-    });
+    })
+}
+
+pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::new(Verb::Post, "/accounts/{account}/reset", ApiRight::Accounts, AdminRequest::UserReset)
             .named("reset_password", "user reset", "Create a link with which a person chooses a new password within a day")
             .rename("name", "account")
-            .gives::<ResetMade>(made)
+            .gives::<ResetMade>(example())
             .fails(&[404, 409, 422]),
     ]
 }

@@ -19,11 +19,12 @@ use crate::admin::pages::page;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminError, AdminResponse, AdminResult, Reason};
 use crate::http::api::schema::{AccountName, After, GroupId, GroupName, RoomName};
-use change::{absent, changed, confirmed_meta, edit, local_meta, report};
+use change::{absent, changed, edit, local_meta, report};
 use replies::GroupLine;
 
 pub(crate) use calls::calls;
 pub use change::WhichGroup;
+pub(super) use change::confirmed_meta;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -17,9 +17,10 @@ pub(in crate::cli) enum Kind {
     Accounts,
     Rooms,
     Messages,
+    Invitations,
 }
 
-/// What has become of an account, a room or a message.
+/// What has become of one item.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(in crate::cli) enum Fate {
     Written,
@@ -34,7 +35,7 @@ pub(in crate::cli) enum Fate {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::cli) enum Remark {
     Warning,
-    /// Something has no equivalent here.
+    /// Something was left out, for example because it has no equivalent here.
     Loss,
     /// Makes the exit status 1.
     Refusal,

@@ -1,11 +1,13 @@
-//! `conclave user invite` and `conclave user reset`.
+//! `conclave user invite`, `conclave user reset` and `conclave user lockout`.
 
 use std::io::{IsTerminal, stdout};
 
 use clap::Args;
 use conclave_node::membership::links::qr_code;
 
+use super::spreadsheet::SheetArgs;
 use crate::admin::call::{CliError, obtain};
+use crate::admin::operations::lockouts::UserLockout;
 use crate::admin::operations::logins::UserInvite;
 use crate::admin::operations::resets::UserReset;
 use crate::admin::{AdminRequest, AdminResponse};
@@ -20,6 +22,9 @@ const QUIET_ZONE: usize = 4;
 const BLACK_ON_WHITE: &str = "\u{1b}[38;5;16;48;5;231m";
 const DEFAULT_COLOURS: &str = "\u{1b}[0m";
 
+const NO_LINK: &str = "the account is suspended, and gets no link. If it has a stored password, repeat this with --reinstate. \
+                       Otherwise end the device's access at the source, and then run `conclave user unsuspend`";
+
 #[derive(Args, Clone, Debug)]
 pub struct InviteArgs {
     #[command(flatten)]
@@ -27,6 +32,8 @@ pub struct InviteArgs {
     /// Print the link for browsers instead of the xmpp: link, if `web_url` is set. This is the default in a terminal
     #[arg(long)]
     pub web: bool,
+    #[command(flatten)]
+    pub sheet: SheetArgs,
 }
 
 pub(super) fn invite(WithJson { request, form }: &WithJson<InviteArgs>, node: &WhichNode) -> Result<String, CliError> {
@@ -47,6 +54,22 @@ pub(super) fn reset(WithJson { request, form }: &WithJson<UserReset>, node: &Whi
         return Err(CliError::strange());
     };
     if form.json { listing::json(&made) } else { Ok(show(&made.url.unwrap_or(made.uri))) }
+}
+
+pub(super) fn lock_out(WithJson { request, form }: &WithJson<UserLockout>, node: &WhichNode) -> Result<String, CliError> {
+    let AdminResponse::LockedOut(locked) = obtain(node, &AdminRequest::UserLockout(request.clone()))? else {
+        return Err(CliError::strange());
+    };
+    if form.json {
+        return listing::json(&locked);
+    }
+
+    let done =
+        terminal::line(&format!("all devices of {} are locked out; they keep their messages and OMEMO keys", locked.account));
+    Ok(match locked.reset {
+        Some(made) => format!("{done}this link sets a new password within a day:\n{}", show(&made.url.unwrap_or(made.uri))),
+        None => format!("{done}{NO_LINK}\n"),
+    })
 }
 
 /// A terminal also gets the QR code. A script gets only the link, and so need not parse the output.

@@ -15,8 +15,8 @@ use super::schema::{CallField, fields_of, schema_of};
 use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{
-    accounts, affiliations, announcements, archive, audit, cluster, feed, invitations, logins, messages, mutes, occupants,
-    remote_settings, resets, rooms, sessions, suspensions, teams,
+    accounts, affiliations, announcements, archive, audit, cluster, feed, invitation_preview, invitations, lockouts, logins,
+    messages, mutes, occupants, remote_settings, resets, rooms, sessions, suspensions, teams,
 };
 
 /// The maximum number of items in a page. The admin socket has the same limit.
@@ -107,7 +107,9 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             login::calls,
             accounts::calls,
             invitations::calls,
+            invitation_preview::calls,
             resets::calls,
+            lockouts::calls,
             logins::calls,
             suspensions::calls,
             teams::calls,

@@ -180,6 +180,8 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
         AdminResponse::Source(shown) => Ok(Reply::json(json!(shown))),
         AdminResponse::Invitation(made) => Ok(Reply::json(json!(made))),
         AdminResponse::Reset(made) => Ok(Reply::json(json!(made))),
+        AdminResponse::LockedOut(locked) => Ok(Reply::json(json!(locked))),
+        AdminResponse::InvitationPreview(preview) => Ok(Reply::json(json!(preview))),
         AdminResponse::Invitations { invitations, more } => page("invitations", invitations, more, limit),
         AdminResponse::InvitationWithdrawn { .. } => Ok(Reply::nothing()),
         AdminResponse::Decided | AdminResponse::Undrains { .. } => Ok(Reply::nothing()),

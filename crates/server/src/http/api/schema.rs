@@ -71,6 +71,9 @@ schemas! {
     Subject = text(conclave_logins::SUBJECT_BYTES_MAX), {};
     /// The id of an invitation. It is not logged, because a caller could pass the token by mistake.
     Invitation = text(JID_CHARS_MAX), {"example": "5f1c0a7be2d94e63"};
+    /// It may have any character, so that its reader can name the line of a wrong one.
+    CsvText = json_schema!({"type": "string"}), {"contentMediaType": "text/csv", "example": "login,full name\nromeo,Romeo Montague"};
+    RowStateName = one_of(&["new", "invited", "exists", "wrong"]), {};
     ReasonText = text(REASON.max()), {"description": "The reason shown to the affected users", "example": "spring cleaning"};
     MessageText = text(BODY_CHARS_MAX), {"example": "The garden closes at ten."};
     RoomSubject = text(SUBJECT.max()), {"minLength": 0};

@@ -151,6 +151,7 @@ fn check_text(schema: &Value, text: &str) -> Result<(), String> {
     }
     match schema["maxLength"].as_u64() {
         Some(max) if text.chars().count() as u64 > max => Err(format!("is longer than {max} characters")),
+        _ if schema.get("contentMediaType").is_some() => Ok(()),
         _ => check_characters(text),
     }
 }

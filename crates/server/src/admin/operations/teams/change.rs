@@ -68,7 +68,7 @@ pub(super) fn local_meta(node: &Node) -> Arc<Meta> {
 }
 
 /// A change starts from this state. A lagging node could take a name for the wrong group, or deny that an account is a member.
-pub(super) async fn confirmed_meta(node: &Node) -> Result<Arc<Meta>, AdminError> {
+pub(crate) async fn confirmed_meta(node: &Node) -> Result<Arc<Meta>, AdminError> {
     // Callers wait for each other, so without a leader the last would outlast its client.
     let confirmed = tokio::time::timeout(HOMES_WAIT_MAX, node.cluster.confirmed_meta()).await;
     let silent = "the cluster does not respond, and nothing was changed; make sure that a majority of the nodes is running";

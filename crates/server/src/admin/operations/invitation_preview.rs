@@ -1,0 +1,261 @@
+//! Says which rows of a spreadsheet can become invitations. It changes nothing: the caller then invites row by row.
+
+use std::collections::{BTreeMap, HashMap};
+
+use conclave_cluster::meta::{ApiRight, FullName, Meta, TeamId, Teams};
+use conclave_node::Node;
+use conclave_node::membership::links::web_url;
+use conclave_xmpp::{BareJid, Feature};
+use futures_util::future::try_join_all;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::task::spawn_blocking;
+
+use super::teams::confirmed_meta;
+use super::{in_time, logins};
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::{CsvText, RowStateName};
+use crate::sheet::Row;
+use crate::sheet::invitees::{self, Invitee, Invitees};
+
+/// The maximum number of people in one sheet: a tenth of the quota of open invitations.
+const ROWS_MAX: usize = 500;
+
+/// How many searches of the directory are under way. Logins keep most of its connections.
+const SEARCHES_MAX: usize = 8;
+
+const GROUP_SEPARATORS: [char; 4] = [',', ';', '|', '\n'];
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct InvitationPreview {
+    /// The rows below the header, without empty ones
+    pub rows: Vec<PreviewRow>,
+    /// What concerns the whole sheet, such as columns that were not read
+    pub warnings: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
+pub struct PreviewRow {
+    /// The line at which the row begins, from 1
+    pub line: usize,
+    /// `new` can be invited. `invited` has an open invitation, which a new one would end. `exists` has an account
+    #[schemars(with = "RowStateName")]
+    pub state: RowState,
+    /// Why the row is `wrong`
+    pub problem: Option<String>,
+    /// The bare JID of the account. Null if the row has no valid login name
+    pub account: Option<String>,
+    /// The person's full name
+    pub full_name: Option<String>,
+    /// The person's mail address. The server neither stores it nor sends mail
+    pub mail: Option<String>,
+    /// The ids of the groups that the new account joins
+    pub groups: Vec<u64>,
+    /// The id of the open invitation
+    pub invitation: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[serde(rename_all = "snake_case")]
+pub enum RowState {
+    #[default]
+    New,
+    Invited,
+    Exists,
+    Wrong,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PreviewInvitations {
+    /// Up to 500 rows with the columns login name, full name, groups and mail. Requires the permissions `groups` and `names` too
+    #[schemars(with = "CsvText")]
+    pub csv: String,
+}
+
+impl PreviewInvitations {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        logins::check_takes_invitations(node)?;
+        let Invitees { rows, ignored } = parse(self.csv).await?;
+
+        // A lagging node would miss an open invitation, and the caller would then end a link that was sent.
+        let meta = confirmed_meta(node).await?;
+        meta.check_level(Feature::FullNames)?;
+
+        let mut rows: Vec<PreviewRow> = rows.into_iter().map(|row| PreviewRow::of(row, node, &meta)).collect();
+        refuse_duplicates(&mut rows);
+        in_time(refuse_people_of_directory(&mut rows, node)).await?;
+        mark_invited(&mut rows, node);
+
+        let warnings = warnings(&rows, &ignored, &meta);
+        Ok(AdminResponse::InvitationPreview(InvitationPreview { rows, warnings }))
+    }
+}
+
+/// Uses a blocking thread, because thousands of short lines take a while.
+async fn parse(csv: String) -> Result<Invitees, AdminError> {
+    let parsed = spawn_blocking(move || invitees::parse(&csv)).await;
+    let parsed = parsed.map_err(|cause| AdminError::unavailable(cause.to_string()))?;
+    let invitees = parsed.map_err(AdminError::invalid)?;
+
+    match invitees.rows.len() {
+        0 => Err(AdminError::invalid("no row follows the header")),
+        1..=ROWS_MAX => Ok(invitees),
+        count => Err(AdminError::invalid(format!("the sheet has {count} rows, but the maximum is {ROWS_MAX}; split it"))),
+    }
+}
+
+impl PreviewRow {
+    fn of(Row { line, content }: Row<Invitee>, node: &Node, meta: &Meta) -> PreviewRow {
+        let mut row = PreviewRow { line, ..PreviewRow::default() };
+        if let Err(problem) = content.and_then(|invitee| row.fill(invitee, node, meta)) {
+            row.refuse(problem);
+        }
+        row
+    }
+
+    fn fill(&mut self, invitee: Invitee, node: &Node, meta: &Meta) -> Result<(), String> {
+        let account = node.accounts.account(&invitee.name).map_err(|cause| format!("the login name is invalid: {cause}"))?;
+        self.account = Some(account.to_string());
+        if meta.accounts().get(&account).is_some() {
+            self.state = RowState::Exists;
+            return Ok(());
+        }
+
+        self.full_name = invitee.full_name.as_deref().map(FullName::parse).transpose()?.map(|name| name.to_string());
+        self.mail = invitee.mail.map(check_mail).transpose()?;
+        self.groups = find_groups(&invitee.groups, meta.teams())?;
+
+        // Whoever writes the sheet could otherwise become an admin of all rooms.
+        if meta.is_admin(&account) {
+            return Err("the login name is listed in `admins`; choose another, or invite this person alone".to_owned());
+        }
+        meta.check_free(&account).map_err(|refusal| refusal.to_string())
+    }
+
+    fn refuse(&mut self, problem: String) {
+        self.state = RowState::Wrong;
+        self.problem.get_or_insert(problem);
+    }
+
+    /// The account that an invitation would create.
+    fn new_account(&self) -> Option<BareJid> {
+        self.account.as_deref().filter(|_| self.state == RowState::New).map(BareJid::from_stored)
+    }
+}
+
+/// Only catches shifted cells and lists. The program that sends the mail knows the rules.
+fn check_mail(mail: String) -> Result<String, String> {
+    if mail.matches('@').count() != 1 || mail.contains(char::is_control) {
+        return Err(format!("{mail:?} is not one mail address"));
+    }
+    Ok(mail)
+}
+
+fn find_groups(cells: &[String], teams: &Teams) -> Result<Vec<TeamId>, String> {
+    let mut ids = Vec::new();
+    for cell in cells {
+        // The name of a group may contain a separator.
+        if let Some(team) = teams.named(cell) {
+            ids.push(team.id);
+            continue;
+        }
+
+        for name in cell.split(GROUP_SEPARATORS).map(str::trim).filter(|name| !name.is_empty()) {
+            let team = teams.named(name).ok_or_else(|| format!("there is no group {name:?}; create it first"))?;
+            ids.push(team.id);
+        }
+    }
+
+    ids.sort_unstable();
+    ids.dedup();
+    teams.check_invitation(&ids).map_err(|refusal| refusal.to_string())?;
+    Ok(ids)
+}
+
+/// Refuses the first row too, because only the admin knows whose name it is.
+fn refuse_duplicates(rows: &mut [PreviewRow]) {
+    let mut lines: HashMap<String, Vec<usize>> = HashMap::new();
+    for row in &*rows {
+        if let Some(account) = &row.account {
+            lines.entry(account.clone()).or_default().push(row.line);
+        }
+    }
+
+    for row in rows {
+        let Some(same) = row.account.as_ref().and_then(|account| lines.get(account)) else { continue };
+        if let Some(other) = same.iter().find(|line| **line != row.line) {
+            row.refuse(format!("line {other} has the same login name"));
+        }
+    }
+}
+
+/// Such a person has no account before the first login, but may already have affiliations.
+async fn refuse_people_of_directory(rows: &mut [PreviewRow], node: &Node) -> Result<(), String> {
+    for some in rows.chunks_mut(SEARCHES_MAX) {
+        let searches: Vec<_> = some.iter_mut().map(|row| refuse_if_in_directory(row, node)).collect();
+        try_join_all(searches).await?;
+    }
+    Ok(())
+}
+
+async fn refuse_if_in_directory(row: &mut PreviewRow, node: &Node) -> Result<(), String> {
+    let Some(account) = row.new_account() else { return Ok(()) };
+    let found = node.outside.is_in_directory(&account).await;
+    if found.map_err(|cause| format!("the directory cannot say now which names are free: {cause}"))? {
+        row.refuse("the login name belongs to a person in LDAP, who needs no invitation".to_owned());
+    }
+    Ok(())
+}
+
+fn mark_invited(rows: &mut [PreviewRow], node: &Node) {
+    let open = node.accounts.pending_invitations().into_iter().filter(|pending| pending.is_open);
+    let ids: HashMap<_, _> = open.filter_map(|open| Some((open.invitation.account?, open.id))).collect();
+
+    for row in rows {
+        if let Some(id) = row.new_account().and_then(|account| ids.get(&account)) {
+            row.state = RowState::Invited;
+            row.invitation = Some(id.to_string());
+        }
+    }
+}
+
+fn warnings(rows: &[PreviewRow], ignored: &[String], meta: &Meta) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if !ignored.is_empty() {
+        warnings.push(format!("only login name, full name, groups and mail are read, not {}", ignored.join(", ")));
+    }
+    if web_url(meta).is_none() {
+        warnings.push("few clients can open the links; for links that work in a browser, set `web_url` first".to_owned());
+    }
+
+    let mut joining: BTreeMap<TeamId, usize> = BTreeMap::new();
+    for id in rows.iter().filter(|row| row.state != RowState::Wrong).flat_map(|row| &row.groups) {
+        *joining.entry(*id).or_default() += 1;
+    }
+    for (id, count) in joining {
+        if let Some(team) = meta.teams().get(id).filter(|team| team.free_places() < count) {
+            let free = team.free_places();
+            warnings.push(format!("the group {:?} takes only {free} of {count} people; the rest will not join it", team.name));
+        }
+    }
+    warnings
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    let row = json!({
+        "line": 2, "state": "new", "problem": null, "account": "romeo@example.org", "full_name": "Romeo Montague",
+        "mail": "romeo@example.com", "groups": [], "invitation": null,
+    });
+    vec![
+        Call::new(Verb::Post, "/invitations/preview", ApiRight::Accounts, AdminRequest::PreviewInvitations)
+            .named("preview_invitations", "user invite --from FILE --dry-run", "Check a spreadsheet of people to invite")
+            .restricts("csv", ApiRight::Groups)
+            .restricts("csv", ApiRight::Names)
+            .changes_nothing()
+            .gives::<InvitationPreview>(json!({"rows": [row], "warnings": []}))
+            .fails(&[422]),
+    ]
+}

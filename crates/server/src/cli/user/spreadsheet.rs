@@ -1,0 +1,137 @@
+//! `conclave user invite --from FILE`: invites the people of a spreadsheet, and saves their links.
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+
+use super::link_file::SavedLinks;
+use crate::admin::call::{CliError, obtain};
+use crate::admin::operations::invitation_preview::{InvitationPreview, PreviewInvitations, PreviewRow, RowState};
+use crate::admin::operations::logins::UserInvite;
+use crate::admin::operations::teams::WhichGroup;
+use crate::admin::{AdminRequest, AdminResponse, LINE_BYTES_MAX};
+use crate::args::{AsJson, WhichNode};
+use crate::cli::listing;
+use crate::cli::moving::report::{Fate, Kind, Remark, Report};
+use crate::cli::moving::{Failure, ask, progress};
+use crate::{sheet, terminal};
+
+/// The arguments that describe a single invitation.
+const SINGLE: [&str; 3] = ["name", "full_name", "groups"];
+
+#[derive(Args, Clone, Debug)]
+pub struct SheetArgs {
+    /// Invite up to 500 people from a CSV file with the columns login name, full name, groups and mail (- for standard input)
+    #[arg(long, value_name = "FILE", conflicts_with_all = SINGLE)]
+    pub from: Option<PathBuf>,
+    /// The CSV file to which their links are added
+    #[arg(long, value_name = "FILE", default_value = "links.csv", requires = "from", conflicts_with_all = SINGLE)]
+    out: PathBuf,
+    /// Replace each open invitation whose link that file lacks. The link that was sent stops working
+    #[arg(long, requires = "from", conflicts_with_all = SINGLE)]
+    renew: bool,
+    /// Only check the rows. With --json, print them
+    #[arg(long, requires = "from", conflicts_with_all = SINGLE)]
+    dry_run: bool,
+}
+
+impl SheetArgs {
+    pub(super) fn run(&self, from: &Path, form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+        if form.json && !self.dry_run {
+            return Err(CliError::Refused("with --from, --json needs --dry-run; the links go to the file of --out".to_owned()));
+        }
+
+        let preview = preview(from, node)?;
+        if form.json {
+            return out.write_all(listing::json(&preview)?.as_bytes()).map_err(CliError::Output);
+        }
+
+        let report = Report::default();
+        preview.warnings.iter().for_each(|warning| report.note(Remark::Warning, from.display(), warning));
+        let saved = SavedLinks::read(&self.out).map_err(|cause| self.unwritable(&cause))?;
+        let invitees = self.choose(&preview.rows, &saved, &report)?;
+        if self.dry_run || invitees.is_empty() {
+            report.count(Kind::Invitations, Fate::New, invitees.len() as u64);
+            writeln!(out, "nothing was changed").map_err(CliError::Output)?;
+            return report.print(Ok(()), out);
+        }
+
+        let ended = self.invite(&invitees, saved, &report, node);
+        if ended.is_ok() {
+            let advice = format!("the links are in {}; send them privately, and then delete the file", self.out.display());
+            out.write_all(terminal::line(&advice).as_bytes()).map_err(CliError::Output)?;
+        }
+        report.print(ended, out)
+    }
+
+    /// Returns the rows that get a link, and reports the others.
+    fn choose<'a>(&self, rows: &'a [PreviewRow], saved: &SavedLinks, report: &Report) -> Result<Vec<&'a PreviewRow>, CliError> {
+        let skip = |row, why: &str| {
+            report.count(Kind::Invitations, Fate::Skipped, 1);
+            report.note(Remark::Loss, subject(row), why);
+        };
+        let unsaved = format!("an invitation is open, but {} lacks its link; --renew replaces it", self.out.display());
+
+        let mut invitees = Vec::new();
+        for row in rows {
+            match row.state {
+                RowState::Invited if saved.has_link_of(row) => report.count(Kind::Invitations, Fate::Unchanged, 1),
+                RowState::Invited if !self.renew => skip(row, &unsaved),
+                RowState::Invited | RowState::New => invitees.push(row),
+                RowState::Exists => skip(row, "the account exists"),
+                RowState::Wrong => {
+                    let refusal = Failure::Refused(row.problem.clone().unwrap_or_default());
+                    report.settle::<()>(Kind::Invitations, subject(row), Err(refusal))?;
+                }
+            }
+        }
+        Ok(invitees)
+    }
+
+    fn invite(&self, invitees: &[&PreviewRow], saved: SavedLinks, report: &Report, node: &WhichNode) -> Result<(), CliError> {
+        let mut file = saved.rewrite(&self.out, invitees).map_err(|cause| self.unwritable(&cause))?;
+
+        for row in progress::bar("inviting", invitees.len() as u64).wrap_iter(invitees.iter()) {
+            let groups = row.groups.iter().copied().map(WhichGroup::Id).collect();
+            let request = UserInvite { name: row.account.clone(), full_name: row.full_name.clone(), groups };
+            let response = report.settle(Kind::Invitations, subject(row), ask(node, &AdminRequest::UserInvite(request)));
+
+            let stopped =
+                |cause| CliError::Refused(format!("stopped at line {}; repeat the command to go on: {cause}", row.line));
+            let Some(response) = response.map_err(stopped)? else { continue };
+            let AdminResponse::Invitation(made) = response else { return Err(CliError::strange()) };
+
+            file.append(row, &made).map_err(|cause| self.unwritable(&cause))?;
+            report.count(Kind::Invitations, Fate::New, 1);
+        }
+        file.sync().map_err(|cause| self.unwritable(&cause))
+    }
+
+    fn unwritable(&self, cause: &io::Error) -> CliError {
+        CliError::Refused(format!("cannot save the links in {}: {cause}", self.out.display()))
+    }
+}
+
+fn preview(from: &Path, node: &WhichNode) -> Result<InvitationPreview, CliError> {
+    let unusable = |why: String| CliError::Refused(format!("cannot invite from {}: {why}", from.display()));
+    let request = AdminRequest::PreviewInvitations(PreviewInvitations { csv: sheet::read(from).map_err(unusable)? });
+    if serde_json::to_vec(&request).is_ok_and(|line| line.len() > LINE_BYTES_MAX) {
+        return Err(unusable(format!("it does not fit into a request of {LINE_BYTES_MAX} bytes; split it, or remove columns")));
+    }
+
+    match obtain(node, &request) {
+        Ok(AdminResponse::InvitationPreview(preview)) => Ok(preview),
+        Ok(_) => Err(CliError::strange()),
+        Err(CliError::Refused(why)) => Err(unusable(why)),
+        Err(error) => Err(error),
+    }
+}
+
+/// The report sorts the lines as text, so their numbers have one width.
+fn subject(row: &PreviewRow) -> String {
+    match &row.account {
+        Some(account) => format!("line {:3}: {account}", row.line),
+        None => format!("line {:3}", row.line),
+    }
+}
