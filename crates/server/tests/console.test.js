@@ -1,11 +1,13 @@
 // The rules of the console that need no browser. `.ci/javascript` runs this file beside a copy of the console.
 
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { test } from "node:test";
 
 import { call, isTransient, path, query } from "./console/api.js";
 import { STALE_MS, monitor, serves } from "./console/cluster/monitor.js";
 import { linesOf } from "./console/cluster/series.js";
+import { linksAsCsv, readSheet } from "./console/pages/spreadsheet_files.js";
 import { isLowered } from "./console/ui/format.js";
 import { readQuantity, showQuantity } from "./console/ui/quantity.js";
 
@@ -127,4 +129,20 @@ test("a node that is being removed serves until it drains", () => {
   assert.ok(serves({ stands: "leaving", leaves_gradually: true }));
   assert.ok(!serves({ stands: "leaving" }));
   assert.ok(!serves({ stands: "down", leaves_gradually: true }));
+});
+
+test("a sheet may be UTF-8 or UTF-16, but neither a workbook nor too long", async () => {
+  for (const text of ["login\nzoë", "\ufefflogin\nzoë"]) {
+    for (const bytes of [Buffer.from(text), Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()]) {
+      assert.equal(await readSheet(new Blob([bytes])), "login\nzoë");
+    }
+  }
+
+  await assert.rejects(readSheet(new Blob(["PK\x03\x04"])), /workbook/);
+  await assert.rejects(readSheet(new Blob([Buffer.from("\ufeff" + "a".repeat(70_000), "utf16le")])), /64 KiB/);
+});
+
+test("no cell in the file of links begins a formula", () => {
+  const link = { account: "-a@b", full_name: '=1; +2 "x"', mail: null, url: null, uri: "xmpp:a", until: 0, id: "f" };
+  assert.equal(linksAsCsv([link]).split("\r\n")[1], `"'-a@b","'=1;' +2 ""x""","","xmpp:a","1970-01-01T00:00:00.000Z","f"`);
 });

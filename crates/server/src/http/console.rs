@@ -54,6 +54,8 @@ const FILES: &[File] = embed![
     "pages/room_options.js",
     "pages/rooms.js",
     "pages/settings.js",
+    "pages/spreadsheet.js",
+    "pages/spreadsheet_files.js",
     "session.js",
     "styles/cluster.css",
     "styles/controls.css",

@@ -128,6 +128,41 @@ const inConsole = {
     await audit();
   },
 
+  async lockOut(name) {
+    await visit("People");
+    await press(`Lock out devices ${name}@localhost`);
+    await find("dialog li", "OMEMO");
+    await audit();
+    await submit("Lock out devices");
+    await find("dialog [name=link]");
+    await press("Done");
+  },
+
+  async inviteFromSheet(group, fullName) {
+    await visit("Invitations");
+    await press("Invite from a spreadsheet");
+    await audit();
+    const chosen = new DataTransfer();
+    chosen.items.add(new File([`login,full name,group\ncy,${fullName},${group}\ndan,,\neve,,${fullName}`], "staff.csv"));
+    one("dialog [type=file]").files = chosen.files;
+    await submit("Check rows");
+    await find("[data-column='Full name']", fullName);
+    await audit();
+
+    const saved = catchDownloads();
+    loseResponse("dan@localhost");
+    await press("Make links");
+    await find("[role=alert]", "Stopped at line 3");
+    await submit("Make links");
+    await find("dialog h2", "Made 2 links");
+    await find("dialog td", "There is no group");
+    await audit();
+    await press("Done");
+
+    const [partial, whole] = await Promise.all(saved);
+    if (!partial.includes("/join#") || !whole.startsWith(partial) || !whole.includes("dan@")) throw new Error(partial + whole);
+  },
+
   async seeOccupants(room, ...nicks) {
     await visit("Rooms", room);
     await until(`only ${nicks}`, () => String(all("[data-column=Nick]").map((cell) => cell.textContent)) === String(nicks));
@@ -209,6 +244,28 @@ const inChat = {
     await gone(`.open-chat[data-jid^=${name}]`);
   },
 };
+
+/** Returns a list that gets the text of each file that the page saves, in place of the disk. */
+function catchDownloads() {
+  const texts = [];
+  URL.createObjectURL = (blob) => {
+    texts.push(blob.text());
+    return "blob:caught";
+  };
+  return texts;
+}
+
+/** The next call whose body has this text takes effect, but fails. */
+function loseResponse(text) {
+  const original = window.fetch;
+  window.fetch = async (url, options) => {
+    const response = await original(url, options);
+    if (!options.body?.includes(text)) return response;
+
+    window.fetch = original;
+    throw new TypeError("connection reset");
+  };
+}
 
 /** Follows links of the console. Each leads to a page that has the link's text in its heading. */
 async function visit(...labels) {

@@ -66,6 +66,9 @@ fn an_admin_invites_two_people_who_talk_while_a_node_dies() {
     // The dead node took this request.
     admin.does("findInTrail", &["admin@", GROUP]);
 
+    admin.does("lockOut", &["bob"]);
+    admin.does("inviteFromSheet", &[GROUP, MARKUP]);
+
     assert!(admin.0.exceptions.is_empty(), "{:?}", admin.0.exceptions);
 }
 

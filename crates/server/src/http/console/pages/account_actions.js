@@ -2,14 +2,23 @@
 
 import { call, path } from "../api.js";
 import { ask } from "../ui/dialog.js";
-import { field, input, text } from "../ui/fields.js";
+import { el } from "../ui/dom.js";
+import { checkbox, field, input, text } from "../ui/fields.js";
 import { localPart } from "../ui/format.js";
 import { showLink } from "../ui/link.js";
+import { warn } from "../ui/notice.js";
 import { badge, button, row, small } from "../ui/widgets.js";
 
 /** @typedef {{ account: string, source: keyof typeof SOURCES, suspended: boolean, admin: boolean }} Account */
 
 export const SOURCES = { password: "Password", ldap: "LDAP", token: "An issuer's token" };
+
+const AFTER_LOCKOUT = [
+  "A lost phone keeps the messages that it has.",
+  "Its OMEMO key stays. The person should remove that device in an app.",
+  "The account's invite tokens for rooms stay valid.",
+  "A node that is cut off accepts the old password until it catches up.",
+];
 
 /** @param {Account} line */
 export function accountBadges({ suspended, admin }) {
@@ -23,6 +32,7 @@ export function accountActions({ account, source, suspended, admin }) {
   const subject = account;
   return row(
     source === "password" && !suspended && button("Reset link", () => reset(account), { subject }),
+    button("Lock out devices", () => lockOut({ account, source, suspended }), { subject }),
     suspended
       ? button("Reinstate", () => reinstate(account), { subject })
       : button("Suspend", () => suspend(account), { subject }),
@@ -37,6 +47,28 @@ function reset(account) {
     text: "Whoever opens it sets a new password, which ends the account's sessions. An earlier link stops working.",
     verb: "Make link",
     submit: async () => showLink(`Reset link for ${account}`, await call("POST", path`/accounts/${account}/reset`)),
+  });
+}
+
+/** @param {Pick<Account, "account" | "source" | "suspended">} line */
+function lockOut({ account, source, suspended }) {
+  const hasPassword = source === "password";
+  const effect = hasPassword
+    ? "Its password stops working, and the person chooses a new one by a reset link."
+    : "It is suspended too, because the phone can still log in at the source. Reinstate it after you have ended that access.";
+  const remains = AFTER_LOCKOUT.map((fact) => el("li", {}, fact));
+
+  ask({
+    title: `Lock out all devices of ${account}?`,
+    text: `Its sessions, pushes and invitations end at once. ${effect}`,
+    fields: [el("ul", {}, remains), hasPassword && suspended && checkbox("End its suspension, and make the link now", "reinstate")],
+    verb: "Lock out devices",
+    danger: true,
+    async submit(form) {
+      const locked = await call("POST", path`/accounts/${account}/lockout`, { reinstate: form.has("reinstate") });
+      if (locked.reset) showLink(`Reset link for ${account}`, locked.reset);
+      else warn(`Locked out ${account}. It is suspended until you reinstate it.`);
+    },
   });
 }
 

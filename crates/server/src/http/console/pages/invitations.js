@@ -10,6 +10,7 @@ import { showLink } from "../ui/link.js";
 import { loader, pagedList } from "../ui/loader.js";
 import { badge, button, card, empty, heading, row, small } from "../ui/widgets.js";
 import { allGroups } from "./group_actions.js";
+import { inviteManyButton } from "./spreadsheet.js";
 
 /** @import { GroupName } from "./group_actions.js" */
 /**
@@ -38,10 +39,8 @@ export function invitationsPage() {
     whenEmpty: () => empty("No open links", "Invite a colleague. The link is listed here until it is used or expires."),
   });
 
-  return [
-    heading("Invitations", "Each link lets one person create an account.", button("Invite", invite, { kind: "primary" })),
-    card("Open links", list.element),
-  ];
+  const actions = [inviteManyButton(), button("Invite", invite, { kind: "primary" })];
+  return [heading("Invitations", "Each link lets one person create an account.", actions), card("Open links", list.element)];
 }
 
 /** @param {GroupName} [group] Without it, the dialog offers all groups. */

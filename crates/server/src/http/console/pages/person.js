@@ -50,7 +50,7 @@ function sessions(account) {
 function endSession(jid) {
   ask({
     title: `End the session ${jid}?`,
-    text: "The client can log in again. To prevent that, suspend the account.",
+    text: "The client can log in again. If the device is lost, choose Lock out devices instead.",
     verb: "End session",
     danger: true,
     submit: () => call("DELETE", path`/sessions/${jid}`),
