@@ -8,6 +8,7 @@ mod groups;
 mod operating;
 mod posts;
 mod rights;
+mod spreadsheets;
 
 use std::io::BufReader;
 use std::net::TcpStream;
@@ -60,6 +61,10 @@ fn a_reset_ends_with_its_token_but_a_plain_invitation_does_not() {
         ("POST /v1/accounts", r#"{"name": "ann", "password": "secret"}"#, 201, ""),
         ("PUT /v1/accounts/ann/suspension", "", 204, ""),
         ("POST /v1/accounts/ann/reset", "", 409, "is suspended"),
+        ("POST /v1/accounts/bob/lockout", r#"{"reinstate": true}"#, 200, r#""suspended":true"#),
+        ("POST /v1/accounts/ann/lockout", "{}", 200, r#""reset":null"#),
+        ("POST /v1/accounts/ann/lockout", r#"{"reinstate": true}"#, 200, "xmpp:ann@localhost?register;preauth="),
+        ("POST /v1/accounts/ann/check", r#"{"password": "secret"}"#, 200, r#""fits":false"#),
         ("DELETE /v1/accounts/ann/suspension", "", 204, ""),
         ("POST /v1/accounts/ann/reset", "", 200, "xmpp:ann@localhost?register;preauth="),
         ("GET /v1/invitations", "", 200, r#""issuer":"helpdesk""#),

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::common::account::use_link;
 use crate::common::resumption::{enable, resume};
 use crate::common::tls::Secure;
-use crate::common::{CONCLAVE, DevServer, LIMIT, between};
+use crate::common::{CONCLAVE, DevServer, FEW_SHARDS, LIMIT, RawClient, between};
 
 const NONE: &str = "HT-SHA-256-NONE";
 const FAST: &str = "<fast xmlns='urn:xmpp:fast:0'/>";
@@ -87,6 +87,36 @@ fn a_reset_ends_tokens_and_parked_sessions_even_with_the_same_password() {
 
     assert_eq!(log_in(connect(&server, 0), NONE, &token, FAST), Err(EXPIRED.into()));
     resume(&server, "user", &parked, 0).until("<failed");
+}
+
+#[test]
+fn after_a_lockout_no_node_takes_the_password_a_token_or_a_resumption() {
+    let settings = [FEW_SHARDS, &[("CONCLAVE_LOGIN_FAILURES_PER_MINUTE", "0")]].concat();
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &settings);
+    let client = |node, steps, resource: &str| RawClient::after(server.dev.address(node, "c2s"), steps, "user", resource);
+    let resumption = |parked: &str| format!("<resume xmlns='urn:xmpp:sm:3' previd='{parked}' h='0'/>");
+
+    let nodes = [0, 1, 2];
+    let token = issue(&server, NONE);
+    let parked = nodes.map(|node| enable(&mut client(node, 4, &format!("phone{node}"))));
+    let mut online = nodes.map(|node| client(node, 4, &format!("desk{node}")));
+    let mut logged_in = nodes.map(|node| client(node, 3, "unbound"));
+
+    let link = server.dev.on(2, &["user", "lockout", "user"]);
+
+    for node in nodes {
+        assert_eq!(authenticate(connect(&server, node), "PLAIN", b"\0user\0password", ""), Err("not-authorized".into()));
+        assert_eq!(log_in(connect(&server, node), NONE, &token, FAST), Err(EXPIRED.into()));
+        logged_in[node].ask(&resumption(&parked[node]), "<failed");
+        online[node].until("</stream:stream>");
+    }
+
+    // Even the same password brings nothing back.
+    use_link(server.open(), &link, "user", "password");
+    for node in nodes {
+        assert_eq!(log_in(connect(&server, node), NONE, &token, FAST), Err(EXPIRED.into()));
+        client(node, 3, "unbound").ask(&resumption(&parked[(node + 1) % 3]), "<failed");
+    }
 }
 
 #[test]

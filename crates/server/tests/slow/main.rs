@@ -67,6 +67,7 @@ mod returning;
 mod rolling;
 mod scrub;
 mod serve;
+mod spreadsheets;
 mod stopping;
 mod team;
 mod transfers;

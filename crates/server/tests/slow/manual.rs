@@ -67,6 +67,8 @@ const BACKUPS: &[Procedure] = &[
     Procedure("Add an account", accounts::add),
     Procedure("Invite people", accounts::invite),
     Procedure("Reset a password", accounts::reset),
+    Procedure("A lost phone", accounts::lock_out),
+    Procedure("Invite from a spreadsheet", accounts::invite_many),
     Procedure("Suspension", accounts::suspend),
     Procedure("Passwords and deletion", accounts::delete),
     Procedure("Add accounts from a CSV file", accounts::import),

@@ -116,6 +116,8 @@ fn each_state_of_a_session_gets_its_push(site: &Site, mut service: PushService) 
     close(phone(&service, "reset").1);
     let link = CONCLAVE.run(&site.node.dir, &["user", "reset", "reset@a.example"]).success();
     use_link(log_in("reset", 1), &link, "reset", "new secret");
+    let _lost = phone(&service, "lost");
+    CONCLAVE.run(&site.node.dir, &["user", "lockout", "lost@a.example"]).success();
     close(phone(&service, "promoted").1);
     CONCLAVE.run(&site.node.dir, &["user", "admin", "promoted@a.example"]).success();
 
@@ -124,7 +126,7 @@ fn each_state_of_a_session_gets_its_push(site: &Site, mut service: PushService) 
     change_password_by_api(site, "console");
 
     close(phone(&service, "gone").1);
-    desk.send(&["revoked", "reset", "promoted", "console", "gone"].map(|name| chat(name, text)).concat());
+    desk.send(&["revoked", "reset", "lost", "promoted", "console", "gone"].map(|name| chat(name, text)).concat());
     service.expect_last("gone");
     desk.send(&chat("gone", text));
 

@@ -30,6 +30,20 @@ pub fn reset(site: &mut Site, section: &Section) {
     follow_last_link(site, &printed, "second password");
 }
 
+pub fn lock_out(site: &mut Site, section: &Section) {
+    let printed = site.run(1, &section.script("user lockout").with("juliet", "rosaline"));
+    follow_last_link(site, &printed, "third password");
+}
+
+pub fn invite_many(site: &mut Site, section: &Section) {
+    let home = site.cluster[1].home.clone();
+    fs::write(home.join("staff.csv"), &section.examples[0]).unwrap();
+    site.run(1, "conclave group create Staff\nconclave group create Sales");
+
+    site.run(1, &section.script("--from"));
+    assert_eq!(fs::read_to_string(home.join("links.csv")).unwrap().matches("/join#").count(), 2);
+}
+
 fn follow_last_link(site: &mut Site, printed: &str, password: &str) {
     let link = printed.lines().rfind(|line| line.contains("/join#")).unwrap();
     let c2s = site.cluster.node(1).status().addresses.c2s[0];
