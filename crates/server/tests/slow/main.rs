@@ -76,6 +76,7 @@ mod unready;
 mod upkeep;
 mod watching;
 mod web_chat;
+mod web_chat_archive;
 mod webhooks;
 mod wholeness;
 mod zones;
