@@ -1,34 +1,36 @@
-//! The settings file of a new site's node.
+//! The settings file of a site's node. JSON writes the strings and lists of the templates as TOML does.
 
-use std::io;
+use std::collections::BTreeSet;
+use std::io::{self, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, absolute};
 
+use conclave_config::{SettingFlags, Settings, SettingsError};
 use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+use toml::Table;
 
-use super::{SetupArgs, port};
+use super::machine::Machine;
+use super::{Outcome, SetupArgs, files, port, retention};
 
-/// JSON writes these strings and lists as TOML does.
-pub(super) fn text(site: &SetupArgs, own: IpAddr) -> io::Result<String> {
+const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
+
+/// The push services of Monal and of Conversations.
+const PUSH_SERVICES: [&str; 2] = ["eu.prod.push.monal-im.org", "p2.siacs.eu"];
+
+pub(super) fn behind_haproxy(site: &SetupArgs, domain: &str, own: IpAddr) -> io::Result<String> {
     let at = |port| SocketAddr::new(own, port);
     let seeds: Vec<SocketAddr> = site.nodes.iter().map(|node| SocketAddr::new(*node, port::JOINING)).collect();
-    let web_chat = match &site.web_chat_dir {
-        Some(dir) => format!("web_chat_dir = {}\n", quoted(dir)?),
-        None => String::new(),
-    };
-    let shards = match site.shards {
-        Some(number) => format!("\n# The cluster keeps this number from its creation on.\nshards = {number}\n"),
-        None => String::new(),
-    };
+    let web_chat =
+        if site.asks_for_web_chat() { format!("web_chat_dir = {}\n", quoted(site.web_chat_folder())?) } else { String::new() };
 
     Ok(format!(
         include_str!("conclave.toml.in"),
-        domain = site.domain,
+        domain = domain,
         certificate = quoted(&site.dir.join("fullchain.pem"))?,
         key = quoted(&site.dir.join("key.pem"))?,
-        secret = quoted(&site.dir.join("cluster-secret"))?,
+        secret = quoted(&site.file_of("cluster_secret_file"))?,
         web_chat = web_chat,
-        shards = shards,
         nodes = json!(site.nodes),
         seeds = json!(seeds),
         c2s = at(port::C2S),
@@ -38,9 +40,102 @@ pub(super) fn text(site: &SetupArgs, own: IpAddr) -> io::Result<String> {
         health = at(port::HEALTH),
         peers = at(port::PEERS),
         joining = at(port::JOINING),
+        service = of_the_service(site, domain),
+        retention = retention::given_lines(site),
     ))
+}
+
+pub(super) fn with_acme(
+    site: &SetupArgs,
+    domain: &str,
+    machine: &Machine<'_>,
+    cluster: &str,
+    retention: &str,
+) -> io::Result<String> {
+    let at = |port| SocketAddr::new(machine.address, port);
+    let ca_file = match site.acme_ca_file {
+        Some(_) => format!("acme_ca_file = {}\n", quoted(&site.file_of("acme_ca_file"))?),
+        None => String::new(),
+    };
+
+    let mut push = String::new();
+    if site.push {
+        push += "\n# The push services of the phones' apps. No other server is admitted.\n";
+        push += "s2s = [\"[::]:5269\"]\n";
+        push += &format!("s2s_push_only = {}\n", json!(PUSH_SERVICES));
+    }
+
+    let mut calls = String::new();
+    if let Some(relay) = &machine.relay {
+        calls += "\n# This machine's relay for calls.\n";
+        calls += &format!("turn_urls = {}\n", json!(relay.urls()));
+        calls += &format!("turn_secret_file = {}\n", quoted(&site.file_of("turn_secret_file"))?);
+    }
+
+    Ok(format!(
+        include_str!("acme.toml.in"),
+        domain = domain,
+        data_dir = quoted(&site.data_dir)?,
+        web_chat_dir = quoted(site.web_chat_folder())?,
+        directory = json!(site.acme_directory.as_deref().unwrap_or(LETS_ENCRYPT)),
+        ca_file = ca_file,
+        cluster = cluster,
+        secret = quoted(&site.file_of("cluster_secret_file"))?,
+        health = at(port::HEALTH),
+        peers = at(port::PEERS),
+        joining = at(port::JOINING),
+        push = push,
+        calls = calls,
+        service = of_the_service(site, domain),
+        retention = retention,
+    ))
+}
+
+/// Ends inside the table `[limits]`.
+fn of_the_service(site: &SetupArgs, domain: &str) -> String {
+    let shards = match site.shards {
+        Some(number) => format!("\n# The cluster keeps this number from its creation on.\nshards = {number}\n"),
+        None => String::new(),
+    };
+    format!(include_str!("service.toml.in"), shards = shards, domain = domain)
 }
 
 fn quoted(path: &Path) -> io::Result<Value> {
     Ok(serde_json::to_value(absolute(path)?)?)
+}
+
+/// Ignores this command's environment, which the service does not have.
+pub(super) fn load(path: &Path) -> Result<Settings, SettingsError> {
+    Settings::load(Some(path), std::iter::empty(), &SettingFlags::default())
+}
+
+/// `None` if there is no such file.
+pub(super) fn read(path: &Path) -> Result<Option<Table>, String> {
+    if !path.exists() {
+        return Ok(None);
+    }
+    files::read_text(path)?.parse().map(Some).map_err(|cause| format!("{}: {cause}", path.display()))
+}
+
+/// Checks that a node accepts `text`, and that the file at `path`, if any, says the same. `seeds` may differ, because a site grows.
+pub(super) fn check(text: &str, path: &Path) -> Outcome {
+    let mut draft = NamedTempFile::new()?;
+    draft.write_all(text.as_bytes())?;
+    load(draft.path()).map_err(|error| error.to_string().replace(&*draft.path().to_string_lossy(), "the new settings"))?;
+
+    let Some(former) = read(path)? else { return Ok(()) };
+    let new: Table = text.parse()?;
+    let keys: BTreeSet<&str> = former.keys().chain(new.keys()).map(String::as_str).collect();
+    let changed: Vec<&str> = keys.into_iter().filter(|key| *key != "seeds" && former.get(*key) != new.get(*key)).collect();
+    if changed.is_empty() {
+        return Ok(());
+    }
+
+    let advice = if changed.contains(&"domain") {
+        "a site cannot change its domain. To discard the site, stop its node, and delete its settings and its data directory"
+    } else {
+        "move it away first"
+    };
+    Err(format!("{} exists with other settings ({}), so nothing was written; {advice}", path.display(), changed.join(", "))
+        .into())
 }

@@ -1,8 +1,12 @@
 use std::fs;
 use std::path::Path;
 
+use clap::Parser;
 use conclave_config::{SettingFlags, Settings};
 
+use super::retention::{self, Retention};
+use super::settings;
+use crate::cli::args::ConclaveArgs;
 use crate::cli::program::typed;
 
 fn setup(nodes: &str, dir: &Path) -> String {
@@ -103,4 +107,66 @@ fn a_site_of_six_machines_is_told_the_limit_on_certificates() {
     };
     assert!(!warns(5));
     assert!(warns(6));
+}
+
+#[test]
+fn retention_reaches_the_settings() {
+    let dir = tempfile::tempdir().unwrap();
+    setup("10.0.0.1,10.0.0.2,10.0.0.3 --address 10.0.0.1 --keep-messages forever --keep-files 365", dir.path());
+
+    let limits = settings::load(&dir.path().join("conclave.toml")).unwrap().limits;
+    assert_eq!((limits.archive_days, limits.files_days), (0, 365));
+}
+
+#[test]
+fn a_wrong_answer_repeats_the_question() {
+    for (answers, days, questions) in [
+        ("\n", Some(90), 1),
+        (" Forever\r\n", Some(0), 1),
+        ("7d\n", Some(7), 1),
+        ("0\n-1\n36501\n1 year\n365 days\n", Some(365), 5),
+        ("no\n", None, 2),
+    ] {
+        let mut out = Vec::new();
+        let chosen = retention::ask("messages", Retention { days: 90 }, &mut answers.as_bytes(), &mut out);
+        assert_eq!(chosen.ok().map(|retention| retention.days), days, "{answers:?}");
+        assert_eq!(String::from_utf8(out).unwrap().matches("[90]").count(), questions, "{answers:?}");
+    }
+}
+
+#[test]
+fn an_option_without_effect_is_refused() {
+    for (words, named) in [
+        ("dir", "--domain"),
+        ("--acme --converse", "--domain"),
+        ("--domain a.example --nodes 10.0.0.1 --push", "--acme"),
+        ("--domain a.example --nodes 10.0.0.1 --calls 192.0.2.1", "--acme"),
+        ("--join -", "--address"),
+        ("--join - --address 10.0.0.2 --keep-files 7", "--keep-files"),
+        ("--join - --address 10.0.0.2 --push", "--push"),
+        ("--share --calls 192.0.2.1", "--calls"),
+        ("--share --acme", "--acme"),
+    ] {
+        let error = ConclaveArgs::try_parse_from(format!("conclave setup {words}").split(' ')).unwrap_err().to_string();
+        let (complaint, _) = error.split_once("Usage:").unwrap();
+        assert!(complaint.contains(named), "{words}: {error}");
+    }
+}
+
+#[test]
+fn a_wrong_share_is_refused_and_not_quoted() {
+    let dir = tempfile::tempdir().unwrap();
+    let mistyped = format!(r#"{{"version":"{}","files":"hush"}}"#, env!("CARGO_PKG_VERSION"));
+    for (share, expected) in [
+        ("", "got no output"),
+        ("hush\n", "got no output"),
+        (r#"{"version":"hush"#, "cut off or damaged"),
+        (mistyped.as_str(), "cut off or damaged"),
+        ("Welcome!\r\n{\"version\":\"9.0.0\"}\r\n", "the site has version \"9.0.0\""),
+    ] {
+        fs::write(dir.path().join("share"), share).unwrap();
+        let said = typed("setup", "DIR/etc --join DIR/share --address 127.0.0.1", dir.path());
+        assert!(said.contains(expected) && !said.contains("hush"), "{share}: {said}");
+    }
+    assert!(!dir.path().join("etc").exists());
 }

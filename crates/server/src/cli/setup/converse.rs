@@ -1,0 +1,124 @@
+//! Installs the version of Converse.js for which the web chat's plugin is written.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::path::{Path, absolute};
+use std::time::Duration;
+
+use conclave_logins::{client_tls, explain_http, read_body};
+use flate2::read::GzDecoder;
+use reqwest::{Client, Url};
+use sha2::{Digest, Sha256};
+use tokio::runtime::Runtime;
+
+use super::{Outcome, SetupArgs, files, say};
+
+const VERSION: &str = "14.0.0";
+pub(super) const RELEASE: &str = "https://github.com/conversejs/converse.js/releases/download/v14.0.0/converse.js-14.0.0.tgz";
+const SHA256: &str = "634f31fa0f7b0e47f1abc60d870ff6805c737577399920ebe92da4c7e5bcaff0";
+
+/// The archive has 9 MB, so a larger file is the wrong one.
+const ARCHIVE_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// A download may be slow, but fails after so long without a byte.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// The variable that replaces the system's CAs.
+const CA_VARIABLE: &str = "SSL_CERT_FILE";
+
+/// Installs Converse, unless the admin has only named a folder of their own.
+pub(super) fn provide(site: &SetupArgs, out: &mut impl Write) -> Outcome {
+    match (&site.converse, &site.web_chat_dir) {
+        (None, Some(folder)) if has_converse(folder) => Ok(()),
+        (None, Some(folder)) => {
+            Err(format!("{} has no Converse.js; add --converse to install it there", folder.display()).into())
+        }
+        _ => install(site, out),
+    }
+}
+
+pub(super) fn install(site: &SetupArgs, out: &mut impl Write) -> Outcome {
+    let folder = absolute(site.web_chat_folder())?;
+    let shown = folder.display();
+    if has_converse(&folder) {
+        return Ok(say(out, &format!("kept the Converse.js in {shown}"))?);
+    }
+    if folder.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+        return Err(format!("{shown} has other files than Converse.js; move it away, or choose another --web-chat-dir").into());
+    }
+
+    let source = site.converse.as_deref().unwrap_or(RELEASE);
+    let archive = obtain(source, out).map_err(|cause| {
+        format!(
+            "cannot install Converse.js: {cause}\nRepeat the command, or add --converse FILE. On any computer, `npm pack \
+             converse.js@{VERSION}` fetches that file"
+        )
+    })?;
+
+    unpack(&archive, &folder).map_err(|cause| files::cannot("unpack Converse.js into", &folder, &cause))?;
+    Ok(say(out, &format!("installed Converse.js {VERSION} in {shown}"))?)
+}
+
+fn has_converse(folder: &Path) -> bool {
+    folder.join("converse.min.js").is_file()
+}
+
+fn obtain(source: &str, out: &mut impl Write) -> Outcome<Vec<u8>> {
+    let archive = match Url::parse(source).ok().filter(Url::has_host) {
+        Some(url) => {
+            say(out, &format!("downloading {url}"))?;
+            Runtime::new()?.block_on(download(&url))?
+        }
+        None => {
+            let read = File::open(source).and_then(|file| files::read_up_to(file, ARCHIVE_BYTES_MAX));
+            read.map_err(|cause| files::cannot("read", Path::new(source), &cause))?
+        }
+    };
+
+    let hash: String = Sha256::digest(&archive).iter().map(|byte| format!("{byte:02x}")).collect();
+    if hash != SHA256 {
+        return Err(format!("{source} has the SHA-256 hash {hash}, but version {VERSION} has {SHA256}").into());
+    }
+    Ok(archive)
+}
+
+/// Follows redirects, and uses the environment's proxy. The hash makes both safe.
+async fn download(url: &Url) -> Result<Vec<u8>, String> {
+    let failed = |error: reqwest::Error| explain_http(url, &error, CA_VARIABLE);
+    let builder = Client::builder().tls_backend_preconfigured(client_tls(CA_VARIABLE, None)?).user_agent("conclave");
+    let client = builder.connect_timeout(SILENCE_MAX).read_timeout(SILENCE_MAX).build().map_err(failed)?;
+
+    let response = client.get(url.clone()).send().await.map_err(failed)?;
+    if !response.status().is_success() {
+        return Err(format!("{url} answers with the status {}", response.status()));
+    }
+
+    let body = read_body(response, ARCHIVE_BYTES_MAX).await.map_err(failed)?;
+    body.ok_or_else(|| format!("{url} has more than {ARCHIVE_BYTES_MAX} bytes"))
+}
+
+/// The folder appears whole or not at all. The archive's paths need no check, because its hash is known.
+fn unpack(archive: &[u8], folder: &Path) -> io::Result<()> {
+    let draft = files::draft_of(folder);
+    if draft.exists() {
+        fs::remove_dir_all(&draft)?;
+    }
+
+    for entry in tar::Archive::new(GzDecoder::new(archive)).entries()? {
+        let entry = entry?;
+        let path = entry.path()?.into_owned();
+        if let Ok(name) = path.strip_prefix("package/dist") {
+            extract(entry, &draft.join(name))?;
+        } else if path == Path::new("package/LICENSE") {
+            extract(entry, &draft.join("LICENSE"))?;
+        }
+    }
+    fs::rename(draft, folder)
+}
+
+fn extract(mut entry: impl Read, path: &Path) -> io::Result<()> {
+    fs::create_dir_all(files::parent_of(path))?;
+    let mut file = File::create(path)?;
+    io::copy(&mut entry, &mut file)?;
+    file.sync_all()
+}

@@ -1,0 +1,145 @@
+//! How long a site keeps messages and uploaded files.
+
+use std::fmt;
+use std::io::{self, BufRead, IsTerminal, Write};
+use std::str::FromStr;
+
+use conclave_config::Limits;
+use toml::Table;
+
+use super::{Outcome, SetupArgs, say};
+use crate::admin::call::{CliError, obtain};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::args::WhichNode;
+
+/// The upper limit of `archive_days` and `files_days`.
+const DAYS_MAX: u32 = 36_500;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Retention {
+    /// As in the settings, 0 means for ever.
+    pub days: u32,
+}
+
+impl FromStr for Retention {
+    type Err = String;
+
+    /// Refuses 0, by which an admin may mean "keep nothing".
+    fn from_str(text: &str) -> Result<Retention, String> {
+        let text = text.to_lowercase();
+        if text == "forever" {
+            return Ok(Retention { days: 0 });
+        }
+
+        let number = ["days", "day", "d"].iter().find_map(|unit| text.strip_suffix(unit)).unwrap_or(&text);
+        match number.trim().parse() {
+            Ok(days @ 1..=DAYS_MAX) => Ok(Retention { days }),
+            _ => Err(format!("expected a number of days from 1 to {DAYS_MAX}, or \"forever\"")),
+        }
+    }
+}
+
+impl fmt::Display for Retention {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.days {
+            0 => write!(f, "forever"),
+            1 => write!(f, "for 1 day"),
+            days => write!(f, "for {days} days"),
+        }
+    }
+}
+
+struct Choice {
+    subject: &'static str,
+    key: &'static str,
+    flag: Option<Retention>,
+    default: Retention,
+}
+
+impl Choice {
+    fn both(site: &SetupArgs) -> [Choice; 2] {
+        let Limits { archive_days, files_days, .. } = Limits::default();
+        [
+            Choice {
+                subject: "messages",
+                key: "archive_days",
+                flag: site.keep_messages,
+                default: Retention { days: archive_days },
+            },
+            Choice {
+                subject: "uploaded files",
+                key: "files_days",
+                flag: site.keep_files,
+                default: Retention { days: files_days },
+            },
+        ]
+    }
+
+    fn line(&self, retention: Retention) -> String {
+        format!("{} = {}\n", self.key, retention.days)
+    }
+
+    fn found_in(&self, settings: &Table) -> Option<Retention> {
+        let days = settings.get("limits")?.get(self.key)?.as_integer()?;
+        Some(Retention { days: days.try_into().ok()? })
+    }
+}
+
+/// The lines of `[limits]` for the flags that were given.
+pub(super) fn given_lines(site: &SetupArgs) -> String {
+    Choice::both(site).iter().filter_map(|choice| Some(choice.line(choice.flag?))).collect()
+}
+
+/// Both lines of `[limits]`. A repeated command finds the admin's answers in the `former` settings.
+pub(super) fn chosen_lines(site: &SetupArgs, former: Option<&Table>, out: &mut impl Write) -> Outcome<String> {
+    let can_ask = io::stdin().is_terminal() && io::stdout().is_terminal();
+    let mut lines = String::new();
+    for choice in Choice::both(site) {
+        let retention = match choice.flag.or_else(|| choice.found_in(former?)) {
+            Some(known) => known,
+            None if can_ask => ask(choice.subject, choice.default, &mut io::stdin().lock(), out)?,
+            None => choice.default,
+        };
+        lines += &choice.line(retention);
+    }
+    Ok(lines)
+}
+
+pub(super) fn ask(subject: &str, default: Retention, input: &mut impl BufRead, out: &mut impl Write) -> Outcome<Retention> {
+    loop {
+        write!(out, "Keep {subject} for how many days, or \"forever\"? [{}] ", default.days)?;
+        out.flush()?;
+
+        let mut answer = String::new();
+        if input.read_line(&mut answer)? == 0 {
+            return Err("the question got no answer, so nothing was written".into());
+        }
+        if answer.trim().is_empty() {
+            return Ok(default);
+        }
+
+        match answer.trim().parse::<Retention>() {
+            Ok(retention) => return Ok(retention),
+            Err(expected) => say(out, &expected)?,
+        }
+    }
+}
+
+/// States the cluster's values, which overrule the file's.
+pub(super) fn report(node: &WhichNode, out: &mut impl Write) -> Outcome {
+    let AdminResponse::Settings { settings } = obtain(node, &AdminRequest::Settings)? else {
+        return Err(CliError::strange().into());
+    };
+    let value = |key: &str| settings.iter().find(|line| line.key == key).map(|line| &line.value).ok_or_else(CliError::strange);
+
+    let messages = Retention { days: value("archive_days")?.parse()? };
+    let files = Retention { days: value("files_days")?.parse()? };
+    let Limits { account_files_bytes_max, account_files_max, .. } = Limits::default();
+    let quota = format!("{} GiB in {account_files_max} files", account_files_bytes_max >> 30);
+
+    say(out, &format!("Messages are kept {messages}, and uploaded files {files}."))?;
+    say(out, "  `conclave settings set` changes archive_days and files_days. Shortening deletes for good.")?;
+    say(out, &format!("  The disk still limits both, and by default an account may store {quota}."))?;
+    say(out, "  Deleting an account deletes its uploads. Suspending it keeps them.")?;
+    Ok(())
+}
