@@ -15,6 +15,7 @@ mod decision;
 pub mod fast;
 pub mod features;
 pub mod files;
+mod full_name;
 mod inbound;
 mod outbound;
 pub mod outbox;
@@ -35,6 +36,7 @@ pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Ac
 pub use data::{AccountData, DataChange, Profile};
 pub use decision::{AccountDirectory, Circumstances, Decision, disk_full};
 pub use features::vcard;
+pub use full_name::{FullName, is_forbidden_in_names};
 pub use outbox::{Content, Envelope};
 pub use query::{AccountIq, Payloads, QueryOutcome};
 pub use remote::RemoteStanza;

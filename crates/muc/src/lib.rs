@@ -78,6 +78,7 @@ pub use features::hats::{Hat, Hats};
 pub use features::inviters::Remembered;
 pub use features::iq_relay::RelayedIq;
 pub use features::iq_relay::is_for_account;
+pub use features::nickname::assignable as assignable_nick;
 pub use features::occupant_avatar::mark_without_avatar;
 pub use features::post_ids::PostId;
 pub use features::private_message::private_undelivered;

@@ -236,6 +236,8 @@ features! {
     FeedOnlyMessages = 20,
     /// Registrations that end with the membership of their domain.
     DomainMembers = 20,
+    /// Full names of accounts.
+    FullNames = 20,
     /// Lockouts of an account's devices.
     Lockouts = 20,
     /// The token permissions `names` and `audit`.

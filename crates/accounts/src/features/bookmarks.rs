@@ -37,7 +37,7 @@ pub(super) fn check_all(data: &AccountData) -> Result<(), StanzaError> {
         .map_err(|long| pep::error(Condition::Conflict, "node-full", long.to_string()))
 }
 
-fn parsed(item: &Item) -> Option<Element> {
+pub(super) fn parsed(item: &Item) -> Option<Element> {
     stanza_text::element(item.inline()?.as_str().as_bytes()).ok()
 }
 

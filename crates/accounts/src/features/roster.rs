@@ -9,7 +9,7 @@ use super::subscription::{self, Subscription};
 use super::teams::TeamMark;
 use super::{AccountFeature, bad_request, check_name, jid_of, pep, spellings};
 use crate::query::AccountQuery;
-use crate::{AccountData, AccountIq, DataChange, Decision, QueryOutcome};
+use crate::{AccountData, AccountIq, DataChange, Decision, FullName, QueryOutcome};
 
 pub(super) const FEATURE: AccountFeature = AccountFeature {
     subscribe: Some(|state| state.has_roster = true),
@@ -42,6 +42,8 @@ pub struct Contact {
     pub subscription: Subscription,
     /// `None` unless the user shares a team with the contact.
     pub team: Option<Arc<TeamMark>>,
+    /// The name that a shared team gives the contact. It is not in the mark, which many contacts share.
+    pub full_name: Option<FullName>,
 }
 
 impl Contact {
@@ -49,7 +51,7 @@ impl Contact {
     pub fn to_element(&self, jid: &BareJid) -> Element {
         let subscription = self.effective_subscription();
         item(jid, subscription.as_str())
-            .with_some("name", self.name.as_deref())
+            .with_some("name", self.shown_name())
             .with_some("ask", subscription.is_asked.then_some("subscribe"))
             .with_some("approved", subscription.is_approved.then_some("true"))
             .with_children(self.shown_groups().map(|group| Element::new("group", ns::ROSTER).with_text(group)))
@@ -57,7 +59,11 @@ impl Contact {
 
     pub(super) fn bytes(&self, jid: &BareJid) -> usize {
         let groups: usize = self.shown_groups().map(|group| GROUP_BYTES + escaped_len(group)).sum();
-        ITEM_BYTES + jid.as_str().len() + self.name.as_deref().map_or(0, escaped_len) + groups
+        ITEM_BYTES + jid.as_str().len() + self.shown_name().map_or(0, escaped_len) + groups
+    }
+
+    fn shown_name(&self) -> Option<&str> {
+        self.name.as_deref().or(self.full_name.as_ref().map(FullName::as_str))
     }
 
     fn shown_groups(&self) -> impl Iterator<Item = &str> {
@@ -84,6 +90,10 @@ impl RosterSize {
             contacts: self.contacts + usize::from(new.is_some()) - usize::from(old.is_some()),
             bytes: self.bytes + bytes(new) - bytes(old),
         }
+    }
+
+    pub fn free_bytes(self) -> usize {
+        ROSTER.max().saturating_sub(self.bytes)
     }
 
     pub fn check(self) -> Result<(), StanzaError> {
@@ -156,11 +166,9 @@ fn set(decision: &mut Decision, request: &AccountIq, query: &Element) -> Result<
         store(decision, account, &jid, None);
         return Ok(None);
     }
-    let name = item.attribute("name").filter(|name| !name.is_empty());
-    NAME.check(name.unwrap_or_default())?;
 
     let before = data.contacts.get(&jid).cloned().unwrap_or_default();
-    let mut contact = Contact { name: name.map(Arc::from), groups: own_groups(item, &before)?, ..before.clone() };
+    let mut contact = Contact { name: own_name(item, &before)?, groups: own_groups(item, &before)?, ..before.clone() };
     if contact != before {
         contact = contact.edited();
     }
@@ -179,6 +187,15 @@ fn check_removal(data: &AccountData, jid: &BareJid) -> Result<(), StanzaError> {
     let team = mark.names.first().map_or_else(|| "a group".to_owned(), |name| format!("the group {name:?}"));
     let text = format!("{jid} stays in the roster while you share {team}; you can block the contact");
     Err(StanzaError::new(Condition::NotAllowed).text(text))
+}
+
+/// The name of a roster set, unless the client only echoes the full name. As an edit, that would outlive the team.
+fn own_name(item: &Element, before: &Contact) -> Result<Option<Arc<str>>, StanzaError> {
+    let name = item.attribute("name").filter(|name| !name.is_empty());
+    NAME.check(name.unwrap_or_default())?;
+
+    let is_echo = name == before.full_name.as_ref().map(FullName::as_str) && name != before.name.as_deref();
+    Ok(name.filter(|_| !is_echo).map(Arc::from))
 }
 
 /// The groups of a roster set, without the names of teams that the client only echoes. §2.3.3 prescribes the errors.

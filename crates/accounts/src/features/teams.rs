@@ -9,9 +9,9 @@ mod presences;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::{BareJid, Feature, Nick};
 
-use crate::{AccountData, Decision};
+use crate::{AccountData, Decision, FullName};
 pub use bookmarks::BookmarkOrigin;
 pub use contacts::TeamMark;
 
@@ -24,8 +24,12 @@ const DECISION_BYTES: usize = 128 * 1024;
 pub struct TeamGrants {
     /// Each contact, with the names of the shared teams in a stable order. The account itself is ignored.
     pub contacts: BTreeMap<BareJid, Vec<Arc<str>>>,
+    /// The full names of the contacts that have one.
+    pub full_names: BTreeMap<BareJid, FullName>,
     /// The rooms to bookmark.
     pub rooms: BTreeSet<BareJid>,
+    /// The account's nick in these rooms; `None` leaves the choice to the client.
+    pub nick: Option<Nick>,
 }
 
 /// What an account still lacks after [`Decision::apply_teams`]. The default means nothing.
@@ -35,9 +39,9 @@ pub struct TeamOutcome {
     pub has_more: bool,
     /// Additions wait for a full disk or outbox. The caller must try again later.
     pub is_waiting: bool,
-    /// How many contacts do not fit into the roster, or lack the name of a team there.
+    /// How many contacts do not fit into the roster, or lack a name there.
     pub unfit_contacts: u32,
-    /// How many bookmarks do not fit.
+    /// How many bookmarks do not fit, or lack their nick.
     pub unfit_bookmarks: u32,
 }
 
@@ -74,7 +78,7 @@ impl Decision {
 
         let mut progress = Progress::default();
         contacts::apply(self, account, grants, &mut progress);
-        bookmarks::apply(self, account, &grants.rooms, &mut progress);
+        bookmarks::apply(self, account, grants, &mut progress);
 
         debug_assert!(!progress.outcome.has_more || !self.steps.is_empty(), "the teams of {account} make no progress");
         progress.outcome

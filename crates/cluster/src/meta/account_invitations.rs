@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use conclave_accounts::{Account, AccountRefusal, AccountRequest};
+use conclave_accounts::{Account, AccountRefusal, AccountRequest, FullName};
 use conclave_xmpp::{BareJid, Credentials, Feature};
 
 use super::decide::Decided;
@@ -66,6 +66,8 @@ pub struct AccountInvitation {
     pub issuer: Option<Issuer>,
     /// The ids of the groups that the new account joins.
     pub teams: Vec<TeamId>,
+    /// The full name of the new account; `None` if the invitee may give one. Since feature level 20.
+    pub full_name: Option<FullName>,
 }
 
 /// A client's request with the token of an invitation.
@@ -77,6 +79,8 @@ pub struct InvitationUse {
     pub now: u64,
     /// The account to create; `None` only checks the token.
     pub account: Option<(BareJid, Credentials)>,
+    /// The full name that the invitee gave. A reset ignores it, and so does an invitation that has one.
+    pub full_name: Option<FullName>,
 }
 
 /// An invitation that may yet create an account.
@@ -160,6 +164,10 @@ impl Meta {
 
     /// Fails unless the cluster's feature level has all fields of the invitation.
     pub fn check_level_of_invitation(&self, invitation: &AccountInvitation) -> Result<(), MetaRefusal> {
+        if invitation.full_name.is_some() {
+            return self.check_level(Feature::FullNames);
+        }
+
         let is_plain = invitation.kind == InvitationKind::Account && invitation.issuer.is_none() && invitation.teams.is_empty();
         if is_plain { self.check_level_of_logins() } else { self.check_level(Feature::WebLinks) }
     }
@@ -188,7 +196,7 @@ impl Meta {
         Ok((removed.chain([MetaChange::Invitation(*digest, Some(new.clone()))]).collect(), MetaDone::Done))
     }
 
-    pub(super) fn use_invitation(&self, InvitationUse { digest, now, account }: &InvitationUse) -> Decided {
+    pub(super) fn use_invitation(&self, InvitationUse { digest, now, account, full_name }: &InvitationUse) -> Decided {
         let Some((jid, credentials)) = account else {
             self.open_invitation(digest, *now)?;
             return Ok((Vec::new(), MetaDone::Done));
@@ -203,6 +211,8 @@ impl Meta {
         }
 
         let (mut changes, done) = self.decide_account(&AccountRequest::Add(jid.clone(), credentials.clone()))?;
+        let full_name = invitation.full_name.as_ref().or(full_name.as_ref()).filter(|_| self.has(Feature::FullNames));
+        changes.extend(self.name_change(&self.teams, jid, full_name).map(MetaChange::Team));
         changes.extend(self.teams.add_new_account(jid, &invitation.teams));
         // An invitation for this name has already ended with the creation of the account.
         if invitation.account.is_none() && !planted::is(Bug::InvitationStays) {

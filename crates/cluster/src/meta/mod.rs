@@ -61,6 +61,7 @@ pub use account_invitations::{
 pub use actor::Actor;
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use audit::{ActorKind, AuditOutcome, AuditRow, AuditTrail};
+pub use conclave_accounts::FullName;
 pub use console_admins::ConsoleRequest;
 pub use console_logins::{CheckedLogin, ConsoleLogin, LoginDigest};
 pub use deleted_accounts::{Deletion, OpenDeletions};
@@ -81,7 +82,7 @@ pub use resets::OwnChange;
 pub use restore::{NewCluster, archived_in, for_backup, generation_in, is_account, is_room, last_change, node_in, with_archive};
 pub use service_settings::ServiceSettings;
 pub use stored::StoredMeta;
-pub use teams::{Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams};
+pub use teams::{NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams};
 pub use zones::{Location, ZONES_MIN, Zones};
 
 /// The state of the meta group.

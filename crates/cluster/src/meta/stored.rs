@@ -1,11 +1,12 @@
 //! Converts meta's state to and from records of the state store, and tracks which records have changed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 
 use conclave_accounts::AccountChange;
 use conclave_xmpp::BareJid;
 
-use super::{ApiToken, AuditRow, Deletion, Meta, MetaChange, Team, TeamChange};
+use super::{ApiToken, AuditRow, Deletion, Meta, MetaChange, NameRecord, Team, TeamChange};
 use crate::shard::stored::{RecordChange, StoredPair};
 use crate::wire::{self, Undecodable, accounts};
 
@@ -20,6 +21,7 @@ const API_TOKEN: &[u8] = b"token/";
 const INVITATION: &[u8] = b"invitation/";
 const TOKEN_DELETION: &[u8] = b"token-deletion/";
 const TEAM: &[u8] = b"team/";
+const NAME: &[u8] = b"name/";
 const AUDIT: &[u8] = b"audit/";
 
 impl Meta {
@@ -30,6 +32,7 @@ impl Meta {
         records.extend(of_accounts.map(|change| account_record(&change)));
         records.extend(self.token_deletions.accounts().filter_map(|account| self.token_deletion_record(account)));
         records.extend(self.teams.iter().map(team_record));
+        records.extend(self.teams.name_records(Bound::Unbounded).map(|(account, record)| name_record(account, record)));
         records.extend(self.audit_trail.newest_first(None).map(|(number, row)| audit_record(number, row)));
         records
     }
@@ -98,6 +101,8 @@ impl Meta {
                 meta.apply(&wire::meta::decode_audit_record(value)?);
             } else if key.starts_with(TEAM) {
                 meta.teams.apply(&TeamChange::Create(wire::meta::decode_team_record(value)?));
+            } else if key.starts_with(NAME) {
+                meta.teams.apply(&wire::meta::decode_name_record(value)?);
             } else if key == SECRET || key.starts_with(ACCOUNT) {
                 meta.accounts.apply(&accounts::decode_change(value).map_err(Undecodable::garbled)?);
             } else {
@@ -133,6 +138,7 @@ impl StoredMeta {
     /// Applies a change.
     pub fn apply(&mut self, change: &MetaChange) {
         if let MetaChange::Account(AccountChange::Put(account, _) | AccountChange::Delete(account))
+        | MetaChange::Team(TeamChange::Name(account, _))
         | MetaChange::TokenDeletion(account, _) = change
         {
             self.accounts.insert(account.clone());
@@ -153,8 +159,9 @@ impl StoredMeta {
             let existing = accounts.iter().filter_map(put).map(|put| account_record(&put));
             let deleted = accounts.iter().filter_map(|account| meta.token_deletion_record(account));
             let audited = audit_rows.iter().filter_map(|&number| Some(audit_record(number, meta.audit_trail.get(number)?)));
+            let names = accounts.iter().filter_map(|account| Some(name_record(account, meta.teams.name_record(account)?)));
             let teams = team_ids.iter().filter_map(|id| meta.teams.get(*id)).map(team_record);
-            existing.chain(deleted).chain(teams).chain(audited).chain(meta.records_but_accounts()).collect()
+            existing.chain(deleted).chain(names).chain(teams).chain(audited).chain(meta.records_but_accounts()).collect()
         };
         let (before, after) = (records(&stored), records(&self.meta));
         let gone = before.keys().filter(|key| !after.contains_key(*key)).map(|key| (key.clone(), None)).collect::<Vec<_>>();
@@ -177,6 +184,10 @@ fn audit_record(number: u64, row: &AuditRow) -> StoredPair {
 
 fn team_record(team: &Team) -> StoredPair {
     (key(TEAM, &team.id.to_be_bytes()), wire::meta::encode_team_record(team))
+}
+
+fn name_record(account: &BareJid, record: &NameRecord) -> StoredPair {
+    (key(NAME, account.as_str().as_bytes()), wire::meta::encode_name_record(account, record))
 }
 
 fn key(kind: &[u8], which: &[u8]) -> Vec<u8> {

@@ -3,6 +3,7 @@
 //! Meta only says what should be. Each home compares its accounts and rooms with that, and logs the differences.
 
 mod limits;
+mod names;
 mod requests;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +13,9 @@ use conclave_xmpp::{BareJid, Timestamp};
 use rpds::RedBlackTreeMapSync;
 
 use super::Meta;
+use names::Names;
 
+pub use names::{NameRecord, Renames};
 pub use requests::{TeamRefusal, TeamRequest};
 
 /// The id of a team: the revision that created it. So no id is reused.
@@ -56,7 +59,7 @@ pub struct TeamEdit {
     pub detach: BTreeSet<BareJid>,
 }
 
-/// A change of the teams, as recorded in meta's log. An entry with such changes has a `Revision` after them.
+/// A change of the teams, as recorded in meta's log. An entry that concerns a team has a `Revision` after them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum TeamChange {
     /// Adds a team.
@@ -65,17 +68,20 @@ pub enum TeamChange {
     Edit(TeamId, TeamEdit),
     /// Deletes a team.
     Delete(TeamId),
+    /// Sets the record of an account's name, or deletes it with the account. Since feature level 20.
+    Name(BareJid, Option<NameRecord>),
     /// Sets the revision.
     Revision(u64),
 }
 
-/// All teams. Clones share their memory, because every shard gets one at each change.
+/// All teams and full names. Clones share their memory, because every shard gets one at each change.
 #[derive(Clone, Debug, Default)]
 pub struct Teams {
     revision: u64,
     by_id: RedBlackTreeMapSync<TeamId, Arc<Team>>,
     by_account: Index,
     by_room: Index,
+    names: Names,
 }
 
 /// The teams of each account or room that has any.
@@ -90,7 +96,7 @@ impl Meta {
 }
 
 impl Teams {
-    /// Rises with each change of any team; 0 if there never was a team.
+    /// Rises with each change of any team, or of a member's name; 0 if there never was a team.
     pub fn revision(&self) -> u64 {
         self.revision
     }
@@ -139,6 +145,7 @@ impl Teams {
             TeamChange::Create(team) => self.create(team),
             TeamChange::Edit(id, edit) => self.edit(*id, edit),
             TeamChange::Delete(id) => self.delete(*id),
+            TeamChange::Name(account, record) => self.names.set(account, record.as_ref()),
             TeamChange::Revision(revision) => {
                 debug_assert!(*revision >= self.revision, "the revision never falls");
                 self.revision = *revision;

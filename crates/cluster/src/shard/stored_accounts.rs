@@ -12,6 +12,9 @@ use super::stored_roster;
 use super::stored_sessions::hashed_key;
 use crate::wire::{Decoded, account_steps, sessions};
 
+/// How many full names can share their memory. The limits of groups allow 5,000 people with 200 contacts each.
+const FULL_NAME_SLOTS: usize = 16_384;
+
 const VCARD: &[u8] = b"vcard/";
 /// The state store knows this prefix, and keeps the records of one account together.
 const DATA: &[u8] = b"data/";
@@ -82,6 +85,7 @@ pub(crate) fn read<'a>(
     jids: &mut Interner<BareJid>,
 ) -> Decoded<()> {
     let mut names = Interner::for_records(records.clone().filter(|(key, _)| key.starts_with(DATA)));
+    let mut full_names = Interner::new(FULL_NAME_SLOTS);
     let mut run = AccountRun::default();
 
     for (key, value) in records {
@@ -89,7 +93,7 @@ pub(crate) fn read<'a>(
             all.apply(&sessions::decode_vcard(value)?);
         }
         if part_of(key) == Some(stored_roster::PART) {
-            stored_roster::read(all, value, jids, &mut names)?;
+            stored_roster::read(all, value, jids, &mut names, &mut full_names)?;
             continue;
         }
         if !STEP_PREFIXES.iter().any(|prefix| key.starts_with(prefix)) {
@@ -100,6 +104,7 @@ pub(crate) fn read<'a>(
             if let AccountStep::Data(_, DataChange::Contact(jid, Some(contact))) = &mut step {
                 jids.intern(jid);
                 contact.name.iter_mut().for_each(|name| names.intern(name));
+                contact.full_name.iter_mut().for_each(|name| full_names.intern(name));
             }
             match step {
                 AccountStep::Data(account, change) => run.push(all, account, change),

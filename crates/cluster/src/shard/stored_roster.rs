@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_accounts::features::roster::Contact;
-use conclave_accounts::{BoundSessions, DataChange, SharedMap};
+use conclave_accounts::{BoundSessions, DataChange, FullName, SharedMap};
 use conclave_xmpp::BareJid;
 
 use super::interner::Interner;
@@ -46,6 +46,7 @@ pub(super) fn read(
     record: &[u8],
     jids: &mut Interner<BareJid>,
     names: &mut Interner<Arc<str>>,
+    full_names: &mut Interner<FullName>,
 ) -> Decoded<()> {
     let StoredRoster { account, mut contacts } = roster::unpack(record)?;
 
@@ -54,6 +55,7 @@ pub(super) fn read(
     for (jid, contact) in &mut contacts {
         jids.intern(jid);
         contact.name.iter_mut().for_each(|name| names.intern(name));
+        contact.full_name.iter_mut().for_each(|name| full_names.intern(name));
         groups.intern(&mut contact.groups);
         contact.team.iter_mut().for_each(|mark| marks.intern(mark));
     }

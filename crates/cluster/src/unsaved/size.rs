@@ -73,7 +73,10 @@ fn of_data(change: &DataChange) -> usize {
     let texts: usize = match change {
         DataChange::VCard(Some(vcard)) => vcard.as_str().len(),
         DataChange::Item((_, id), Some(item)) => item.bytes(id),
-        DataChange::Contact(_, Some(contact)) => contact.groups.iter().map(|group| group.len()).sum(),
+        DataChange::Contact(_, Some(contact)) => {
+            let groups: usize = contact.groups.iter().map(|group| group.len()).sum();
+            groups + contact.full_name.as_ref().map_or(0, |name| name.as_str().len())
+        }
         DataChange::Request(_, Some(request)) => request.rest.len(),
         DataChange::Blocked(_, Some(())) | DataChange::Node(_, Some(_)) | DataChange::Subscriber(_, Some(_)) => 0,
         _ => return 0,

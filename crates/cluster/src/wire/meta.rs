@@ -21,7 +21,7 @@ pub(crate) use logins::{
     decode_invitation_record, decode_token_deletion_record, encode_invitation_record, encode_token_deletion_record,
 };
 pub use requests::{decode_outcome, decode_request, encode_outcome, encode_request};
-pub(crate) use teams::{decode_team_record, encode_team_record};
+pub(crate) use teams::{decode_name_record, decode_team_record, encode_name_record, encode_team_record};
 
 #[allow(missing_docs, clippy::all)]
 mod proto {
@@ -87,6 +87,8 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         From::Team(team) => MetaChange::Team(TeamChange::Create(teams::decode_team(team))),
         From::TeamEdit(edit) => MetaChange::Team(TeamChange::Edit(edit.id, teams::decode_edit(edit))),
         From::TeamGone(id) => MetaChange::Team(TeamChange::Delete(id)),
+        From::NameRecord(record) => MetaChange::Team(teams::decode_name(record)),
+        From::NameGone(account) => MetaChange::Team(TeamChange::Name(BareJid::from_stored(&account), None)),
         From::TeamRevision(revision) => MetaChange::Team(TeamChange::Revision(revision)),
         From::Service(service) => MetaChange::Service(decode_service(service.settings)),
         From::Departed(deleted) => {

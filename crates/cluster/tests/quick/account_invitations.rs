@@ -14,7 +14,8 @@ fn one_invitation_creates_one_account() {
         meta.apply(&MetaChange::Invitation(digest, Some(invitation)));
         let ask = |jid: Option<&str>| -> Result<(), MetaRefusal> {
             let account = jid.map(|jid| (BareJid::from_stored(jid), Credentials::derive("secret", b"salt", 4096).unwrap()));
-            let (changes, _) = meta.decide(&MetaRequest::UseInvitation(InvitationUse { digest, now: 0, account }))?;
+            let (changes, _) =
+                meta.decide(&MetaRequest::UseInvitation(InvitationUse { digest, now: 0, account, full_name: None }))?;
             changes.iter().for_each(|change| meta.apply(change));
             Ok(())
         };

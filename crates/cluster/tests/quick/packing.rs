@@ -6,7 +6,7 @@ use std::sync::Arc;
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::features::teams::TeamMark;
-use conclave_accounts::{AccountStep, DataChange};
+use conclave_accounts::{AccountStep, DataChange, FullName};
 use conclave_cluster::Shard;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::with_archive;
@@ -112,6 +112,7 @@ impl Stored {
             groups: (0..item % 3).map(|group| group.to_string().into_boxed_str()).collect(),
             subscription: Subscription { to: item == 1, ..Subscription::default() },
             team: (item == 2).then(|| TeamMark { names: vec!["Sales".into()], is_own: true }.into()),
+            full_name: (item == 2).then(|| FullName::from_stored("Bob Ray".to_owned())),
         });
         self.change_account(AccountStep::Data(account(owner), DataChange::Contact(account(item), contact)));
     }

@@ -60,8 +60,8 @@ pub(crate) fn check_new(existing: Option<&Existing>, jid: &BareJid, nick: &Nick)
     check_not_dots(&nick.as_read())
 }
 
-/// Parses and normalizes a nick that the backend assigns; `None` if no occupant may have it.
-pub(crate) fn assignable(text: &str) -> Option<Nick> {
+/// Parses and normalizes a nick that the backend or meta assigns; `None` if no occupant may have it.
+pub fn assignable(text: &str) -> Option<Nick> {
     let nick = Nick::parse(text).ok()?.as_read();
     (NICK.check(nick.as_str()).is_ok() && check_not_dots(&nick).is_ok()).then_some(nick)
 }

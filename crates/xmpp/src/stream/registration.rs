@@ -12,6 +12,8 @@ pub struct Enrolment {
     pub token: Hidden,
     /// The name and the password of the new account, as the client sent them. `None` only asks whether the token is valid.
     pub account: Option<(String, Hidden)>,
+    /// The person's full name, as the client sent it (XEP-0077 §14.1).
+    pub full_name: Option<String>,
     /// Whether the result is to describe the invitation. By the standards it is empty.
     pub wants_details: bool,
 }
@@ -83,14 +85,14 @@ fn enrolment(kind: IqKind, payload: &Element, invitation: Option<&Hidden>) -> Re
     if payload.namespace() == ns::PREAUTH {
         let token = payload.attribute("token").filter(|_| kind == IqKind::Set);
         let token = token.ok_or_else(|| refusal(Condition::BadRequest, "<preauth/> needs a token, in an IQ of type set"))?;
-        return Ok(Some(Enrolment { token: Hidden(token.to_owned()), account: None, wants_details }));
+        return Ok(Some(Enrolment { token: Hidden(token.to_owned()), account: None, full_name: None, wants_details }));
     }
     let token = invitation.cloned().ok_or_else(|| refusal(Condition::NotAllowed, "you need an invitation to register here"))?;
     let text = |name| payload.child(name, ns::REGISTER).map(Element::text).filter(|text| !text.is_empty());
     match (kind, text("username").zip(text("password").map(Hidden))) {
         (IqKind::Get, _) => Ok(None),
         (_, None) => Err(refusal(Condition::NotAcceptable, "a registration must have a username and a password")),
-        (_, account) => Ok(Some(Enrolment { token, account, wants_details })),
+        (_, account) => Ok(Some(Enrolment { token, account, full_name: text("name"), wants_details })),
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::sasl::Decoy;
 use conclave_xmpp::{BareJid, Credentials, Element, ns};
 
-use crate::{Account, Source};
+use crate::{Account, FullName, Source};
 
 /// The namespace of `<login/>`.
 pub(super) const NAMESPACE: &str = "urn:conclave:account:1";
@@ -14,13 +14,16 @@ pub(super) const NAMESPACE: &str = "urn:conclave:account:1";
 const SUBJECT_BYTES_MAX: usize = 2048;
 
 /// The elements that [`read`] takes. ejabberd stores the keys of one hash, and needs some also for an outside account.
-pub fn write(account: &Account, for_ejabberd: bool) -> String {
+pub fn write(account: &Account, full_name: Option<&FullName>, for_ejabberd: bool) -> String {
     let (source, subject) = match &account.source {
         Source::Password => ("password", None),
         Source::Ldap(subject) => ("ldap", Some(&**subject)),
         Source::Token(subject) => ("token", Some(&**subject)),
     };
-    let login = Element::new("login", NAMESPACE).with("source", source).with_some("subject", subject);
+    let login = Element::new("login", NAMESPACE)
+        .with("source", source)
+        .with_some("subject", subject)
+        .with_some("full-name", full_name.map(FullName::as_str));
     let keys = account.credentials.to_elements(for_ejabberd).enumerate();
     let keys = keys.filter(|(at, _)| if for_ejabberd { *at == 0 } else { subject.is_none() }).map(|(_, keys)| keys);
     let mut xml = String::new();
@@ -29,6 +32,11 @@ pub fn write(account: &Account, for_ejabberd: bool) -> String {
         element.write(&mut xml, ns::PIE);
     }
     xml
+}
+
+/// The full name that [`write()`] has put into `user`.
+pub fn full_name(user: &Element) -> Result<Option<FullName>, String> {
+    user.child("login", NAMESPACE).and_then(|login| login.attribute("full-name")).map(FullName::parse).transpose()
 }
 
 /// What `present` becomes by the import of `user`. No import ends a suspension, or gives a password to an outside account.

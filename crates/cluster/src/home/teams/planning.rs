@@ -1,5 +1,7 @@
 //! Finds the rooms and accounts that a change of the groups can concern.
 
+use std::collections::BTreeMap;
+
 use conclave_xmpp::BareJid;
 
 use super::agenda::{Agenda, Target};
@@ -9,6 +11,9 @@ use crate::meta::{Team, Teams};
 /// How many changed groups a home reads at once. That covers the deletion of an account. A node that catches up can bring
 /// hundreds; the home then compares everything, which it can spread over many ticks.
 const CHANGED_TEAMS_MAX: usize = 32;
+
+/// The same for renamed accounts. That covers a batch of logins by LDAP.
+const RENAMED_MAX: usize = 256;
 
 impl Agenda {
     pub fn plan_everything(&mut self, teams: &Teams, since: u64) {
@@ -20,13 +25,29 @@ impl Agenda {
     pub fn plan_changes(&mut self, former: &Teams, directory: &Directory) {
         let teams = &directory.teams;
         let changed = teams.changed_since(former);
-        if changed.len() > CHANGED_TEAMS_MAX {
+        let renamed: Vec<&BareJid> = teams.renamed_since(former).take(RENAMED_MAX + 1).collect();
+        if changed.len() > CHANGED_TEAMS_MAX || renamed.len() > RENAMED_MAX {
             return self.plan_everything(teams, former.revision());
         }
 
         for id in changed {
             let absent = Team { id, ..Team::default() };
             self.plan_team(former.get(id).unwrap_or(&absent), teams.get(id).unwrap_or(&absent), directory, former.revision());
+        }
+        self.plan_renames(&renamed, directory, former.revision());
+    }
+
+    /// A name is in the bookmarks of its account, and in the rosters of its contacts.
+    fn plan_renames(&mut self, renamed: &[&BareJid], directory: &Directory, since: u64) {
+        let teams = &directory.teams;
+        let members = renamed.iter().copied().filter(|account| teams.of_account(account).next().is_some());
+
+        let their_teams = renamed.iter().flat_map(|account| teams.of_account(account));
+        let with_contacts: BTreeMap<_, _> = their_teams.filter(|team| team.has_contacts).map(|team| (team.id, team)).collect();
+        let contacts = with_contacts.into_values().flat_map(|team| &team.members);
+
+        for account in members.chain(contacts).filter(|account| directory.map.shard_of(account) == directory.shard) {
+            self.push(Target::Account(account.clone()), since);
         }
     }
 

@@ -209,7 +209,7 @@ impl Parts {
         let mut decision = self.accounts.decision(home, !may_add);
         let outcome = decision.apply_teams(account, &grants);
 
-        let compared = grants.contacts.values().map(Vec::len).sum::<usize>() + grants.rooms.len();
+        let compared = grants.contacts.values().map(Vec::len).sum::<usize>() + grants.full_names.len() + grants.rooms.len();
         let changed = decision.steps.iter().filter(|step| matches!(step, AccountStep::Data(..))).count();
         let steps = compared + changed * CHANGE_STEPS + decision.weight() / STEP_BYTES;
 
@@ -249,7 +249,7 @@ fn steps_of(update: &MemberUpdate, seats: usize) -> usize {
 }
 
 fn grants_of(teams: &Teams, account: &BareJid) -> TeamGrants {
-    let mut grants = TeamGrants::default();
+    let mut grants = TeamGrants { nick: teams.nick(account).cloned(), ..TeamGrants::default() };
     for team in teams.of_account(account) {
         grants.rooms.extend(counted(team.rooms.keys()).cloned());
         if team.has_contacts {
@@ -259,5 +259,8 @@ fn grants_of(teams: &Teams, account: &BareJid) -> TeamGrants {
             }
         }
     }
+
+    let named = grants.contacts.keys().filter_map(|contact| Some((contact.clone(), teams.full_name(contact)?.clone())));
+    grants.full_names = named.collect();
     grants
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use conclave_accounts::is_forbidden_in_names;
 use conclave_muc::steps::counted;
 use conclave_xmpp::{BareJid, is_dot_segment};
 
@@ -112,7 +113,7 @@ pub(super) fn check_name(name: &str) -> Result<(), TeamRefusal> {
     let length = name.chars().count();
     let fault = if !(1..=NAME_CHARS_MAX).contains(&length) {
         format!("must have 1 to {NAME_CHARS_MAX} characters, not {length}")
-    } else if let Some(character) = name.chars().find(|character| is_forbidden(*character)) {
+    } else if let Some(character) = name.chars().find(|character| is_forbidden_in_names(*character)) {
         format!("must not contain the character U+{:04X}", u32::from(character))
     } else if name.trim() != name {
         "must not begin or end with a space".to_owned()
@@ -122,9 +123,4 @@ pub(super) fn check_name(name: &str) -> Result<(), TeamRefusal> {
         return Ok(());
     };
     Err(TeamRefusal::Invalid(format!("the name of a group {fault}")))
-}
-
-/// Whether XML lacks the character, or it breaks or reorders the line that shows it.
-fn is_forbidden(character: char) -> bool {
-    character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
 }

@@ -6,7 +6,7 @@ use conclave_accounts::AccountRefusal;
 use conclave_xmpp::{BareJid, Feature, Timestamp};
 
 use super::limits::check_name;
-use super::{Team, TeamChange, TeamEdit, TeamId, Teams};
+use super::{Renames, Team, TeamChange, TeamEdit, TeamId, Teams};
 use crate::meta::decide::Decided;
 use crate::meta::{Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest};
 
@@ -19,6 +19,8 @@ pub enum TeamRequest {
     Edit(TeamId, TeamEdit),
     /// Deletes a team, if it exists.
     Delete(TeamId),
+    /// Sets the full names of those accounts that exist.
+    Rename(Renames),
     /// From a home whose shard has logged a higher revision than its node's meta has. If meta's leader lacks it too, a restore
     /// or an accepted loss took it back, and the leader goes above it.
     RaiseRevision {
@@ -65,6 +67,10 @@ impl Meta {
                 teams.with_revision(teams.decide_edit(*id, edit)?)
             }
             TeamRequest::Delete(id) => teams.with_revision(teams.get(*id).map(|team| TeamChange::Delete(team.id))),
+            TeamRequest::Rename(renames) => {
+                self.check_level(Feature::FullNames)?;
+                self.rename(renames)
+            }
             TeamRequest::RaiseRevision { logged } => teams.raise_revision(*logged),
             TeamRequest::DetachRoom { room, created } => teams.detach_room(room, *created),
         };
@@ -99,10 +105,13 @@ impl Teams {
         self.with_revision(changes)
     }
 
-    /// Removes a deleted account from all teams. Otherwise the next account of its name would be a member.
+    /// Removes a deleted account from all teams, and its full name. Otherwise the next account of its JID would inherit them.
     pub(in crate::meta) fn remove_account(&self, account: &BareJid) -> Vec<MetaChange> {
         let edit = TeamEdit { remove: [account.clone()].into(), ..TeamEdit::default() };
-        self.with_revision(self.of_account(account).map(|team| TeamChange::Edit(team.id, edit.clone())))
+        let removals = self.with_revision(self.of_account(account).map(|team| TeamChange::Edit(team.id, edit.clone())));
+
+        let name = self.name_record(account).map(|_| MetaChange::Team(TeamChange::Name(account.clone(), None)));
+        name.into_iter().chain(removals).collect()
     }
 
     fn decide_creation(&self, new: &Team) -> Result<Option<TeamChange>, TeamRefusal> {
@@ -157,7 +166,7 @@ impl Teams {
     }
 
     /// Appends the next revision, unless nothing changes.
-    fn with_revision(&self, changes: impl IntoIterator<Item = TeamChange>) -> Vec<MetaChange> {
+    pub(super) fn with_revision(&self, changes: impl IntoIterator<Item = TeamChange>) -> Vec<MetaChange> {
         let mut changes: Vec<MetaChange> = changes.into_iter().map(MetaChange::Team).collect();
         if !changes.is_empty() {
             changes.push(MetaChange::Team(TeamChange::Revision(self.next_revision())));
@@ -165,7 +174,7 @@ impl Teams {
         changes
     }
 
-    fn next_revision(&self) -> u64 {
+    pub(super) fn next_revision(&self) -> u64 {
         self.revision.saturating_add(1)
     }
 }

@@ -3,6 +3,7 @@
 mod console;
 mod first_logins;
 mod lockouts;
+mod names;
 mod resets;
 mod teams;
 
@@ -73,11 +74,12 @@ impl Site {
     }
 
     fn check(&mut self, token: u32, now: u64) -> Verdict {
-        self.ask(MetaRequest::UseInvitation(InvitationUse { digest: digest(token), now, account: None }))
+        self.ask(MetaRequest::UseInvitation(InvitationUse { digest: digest(token), now, account: None, full_name: None }))
     }
 
     fn redeem(&mut self, token: u32, name: &str, now: u64) -> Verdict {
-        self.ask(MetaRequest::UseInvitation(InvitationUse { digest: digest(token), now, account: Some((jid(name), keys(1))) }))
+        let account = Some((jid(name), keys(1)));
+        self.ask(MetaRequest::UseInvitation(InvitationUse { digest: digest(token), now, account, full_name: None }))
     }
 }
 

@@ -9,8 +9,8 @@ use conclave_accounts::features::push::PushRegistration;
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::features::teams::{BookmarkOrigin, TeamMark};
-use conclave_accounts::{DataChange, Serial};
-use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, StanzaName, Timestamp};
+use conclave_accounts::{DataChange, FullName, Serial};
+use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Nick, StanzaName, Timestamp};
 
 use super::proto::record::Value;
 use super::proto::{Kind, Nothing};
@@ -58,7 +58,7 @@ pub(super) fn encode_record(change: &DataChange) -> proto::Record {
             record(Kind::Subscriber, node, account.as_str(), jids.as_deref().map(encode_subscribers))
         }
         DataChange::TeamBookmark(room, origin) => {
-            record(Kind::TeamBookmark, "", room.as_str(), origin.map(|origin| Value::Flag(origin == BookmarkOrigin::Team)))
+            record(Kind::TeamBookmark, "", room.as_str(), origin.as_ref().map(encode_origin))
         }
         DataChange::Archive(archive) => single(Kind::Archive, archive.map(Value::Number)),
         DataChange::Preferences(preferences) => single(Kind::Preferences, preferences.as_deref().map(encode_preferences)),
@@ -102,10 +102,7 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
         Kind::Node => DataChange::Node(node.into(), value!(Config).map(decode_config).transpose()?),
         Kind::Item => DataChange::Item((node.into(), name.into()), value!(Item).map(decode_item).transpose()?),
         Kind::Subscriber => DataChange::Subscriber((node.into(), bare()), value.map(decode_subscribers).transpose()?),
-        Kind::TeamBookmark => {
-            let origin = value!(Flag).map(|is_of_team| if is_of_team { BookmarkOrigin::Team } else { BookmarkOrigin::User });
-            DataChange::TeamBookmark(bare(), origin)
-        }
+        Kind::TeamBookmark => DataChange::TeamBookmark(bare(), value.map(decode_origin).transpose()?),
         Kind::Archive => DataChange::Archive(value!(Number)),
         Kind::Preferences => DataChange::Preferences(value!(Preferences).map(decode_preferences).transpose()?),
         Kind::Offline => DataChange::Offline(index, value!(Number).map(|bytes| bytes as u32)),
@@ -118,17 +115,38 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
     })
 }
 
-pub(super) fn encode_contact(Contact { name, groups, subscription, team }: &Contact) -> proto::Contact {
+pub(super) fn encode_contact(Contact { name, groups, subscription, team, full_name }: &Contact) -> proto::Contact {
     let Subscription { to, from, is_asked, is_approved } = *subscription;
     let team = team.as_ref().map(|mark| proto::TeamMark { names: texts(&mark.names), is_own: mark.is_own });
-    proto::Contact { name: name.as_deref().map(str::to_owned), groups: texts(groups), to, from, is_asked, is_approved, team }
+    let name = name.as_deref().map(str::to_owned);
+    let full_name = full_name.as_ref().map(FullName::to_string);
+    proto::Contact { name, groups: texts(groups), to, from, is_asked, is_approved, team, full_name }
 }
 
-pub(super) fn decode_contact(proto::Contact { name, groups, to, from, is_asked, is_approved, team }: proto::Contact) -> Contact {
+pub(super) fn decode_contact(contact: proto::Contact) -> Contact {
+    let proto::Contact { name, groups, to, from, is_asked, is_approved, team, full_name } = contact;
+    let full_name = full_name.map(FullName::from_stored);
     let groups = decode_groups(groups);
     let team =
         team.map(|mark| Arc::new(TeamMark { names: mark.names.into_iter().map(Arc::from).collect(), is_own: mark.is_own }));
-    Contact { name: name.map(Arc::from), groups, subscription: Subscription { to, from, is_asked, is_approved }, team }
+    Contact { name: name.map(Arc::from), groups, subscription: Subscription { to, from, is_asked, is_approved }, team, full_name }
+}
+
+fn encode_origin(origin: &BookmarkOrigin) -> Value {
+    match origin {
+        BookmarkOrigin::Team { nick: Some(nick) } => Value::Text(nick.to_string()),
+        BookmarkOrigin::Team { nick: None } => Value::Flag(true),
+        BookmarkOrigin::User => Value::Flag(false),
+    }
+}
+
+fn decode_origin(value: Value) -> Decoded<BookmarkOrigin> {
+    match value {
+        Value::Text(nick) => Ok(BookmarkOrigin::Team { nick: Some(Nick::from_stored(&nick)) }),
+        Value::Flag(true) => Ok(BookmarkOrigin::Team { nick: None }),
+        Value::Flag(false) => Ok(BookmarkOrigin::User),
+        _ => Err(Undecodable::lacks("the origin of a bookmark")),
+    }
 }
 
 /// The empty default needs no allocation.

@@ -1,6 +1,6 @@
 //! Requests about accounts, and the invitations that create accounts.
 
-use conclave_accounts::{Account, AccountChange, AccountRequest, Source};
+use conclave_accounts::{Account, AccountChange, AccountRequest, FullName, Source};
 use conclave_xmpp::{BareJid, Credentials};
 use prost::Message;
 
@@ -61,12 +61,14 @@ fn read_put(bytes: &[u8]) -> Decoded<(BareJid, Account)> {
 
 pub(super) fn encode_use(used: &InvitationUse) -> proto::UseInvitation {
     let account = used.account.as_ref().map(|(jid, credentials)| encode_put(jid, credentials, &Source::Password));
-    proto::UseInvitation { digest: used.digest.to_vec(), now: used.now, account }
+    let full_name = used.full_name.as_ref().map(FullName::to_string);
+    proto::UseInvitation { digest: used.digest.to_vec(), now: used.now, account, full_name }
 }
 
 pub(super) fn decode_use(used: proto::UseInvitation) -> Decoded<InvitationUse> {
     let account = used.account.map(|put| decode_put(&put, |jid, credentials, _| (jid, credentials))).transpose()?;
-    Ok(InvitationUse { digest: decode_digest(used.digest)?, now: used.now, account })
+    let full_name = used.full_name.map(FullName::from_stored);
+    Ok(InvitationUse { digest: decode_digest(used.digest)?, now: used.now, account, full_name })
 }
 
 pub(super) fn encode_own_change(OwnChange { account, resets, credentials }: &OwnChange) -> proto::OwnChange {
@@ -108,20 +110,32 @@ pub(super) fn encode_invitation(digest: &InvitationDigest, invitation: &AccountI
             Issuer::Admin(account) => proto::account_invitation::Issuer::Admin(account.to_string()),
         }),
         teams: invitation.teams.clone(),
+        full_name: invitation.full_name.as_ref().map(FullName::to_string),
     }
 }
 
 pub(super) fn decode_invitation(invitation: proto::AccountInvitation) -> Decoded<(InvitationDigest, AccountInvitation)> {
-    let proto::AccountInvitation { digest, created, inviter, generation, account, subscribes, is_reset, issuer, teams } =
-        invitation;
+    let proto::AccountInvitation {
+        digest,
+        created,
+        inviter,
+        generation,
+        account,
+        subscribes,
+        is_reset,
+        issuer,
+        teams,
+        full_name,
+    } = invitation;
     let inviter = inviter.map(|jid| (BareJid::from_stored(&jid), generation));
     let account = account.as_deref().map(BareJid::from_stored);
+    let full_name = full_name.map(FullName::from_stored);
     let kind = if is_reset { InvitationKind::Reset } else { InvitationKind::Account };
     let issuer = issuer.map(|issuer| match issuer {
         proto::account_invitation::Issuer::Token(name) => Issuer::Token(name),
         proto::account_invitation::Issuer::Admin(account) => Issuer::Admin(BareJid::from_stored(&account)),
     });
-    Ok((decode_digest(digest)?, AccountInvitation { created, inviter, account, subscribes, kind, issuer, teams }))
+    Ok((decode_digest(digest)?, AccountInvitation { created, inviter, account, subscribes, kind, issuer, teams, full_name }))
 }
 
 pub(crate) fn encode_invitation_record(digest: &InvitationDigest, invitation: &AccountInvitation) -> Vec<u8> {

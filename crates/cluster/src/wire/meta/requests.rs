@@ -148,6 +148,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::CreateTeam(team) => MetaRequest::Team(TeamRequest::Create(teams::decode_team(team))),
         From::EditTeam(edit) => MetaRequest::Team(TeamRequest::Edit(edit.id, teams::decode_edit(edit))),
         From::DeleteTeam(id) => MetaRequest::Team(TeamRequest::Delete(id)),
+        From::Rename(renames) => MetaRequest::Team(TeamRequest::Rename(teams::decode_renames(renames))),
         From::RaiseTeamRevision(logged) => MetaRequest::Team(TeamRequest::RaiseRevision { logged }),
         From::DetachTeamRoom(room) => MetaRequest::Team(teams::decode_detachment(&room)),
         From::Remove(node) => MetaRequest::Remove { node },

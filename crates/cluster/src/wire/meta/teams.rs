@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use conclave_xmpp::{BareJid, Timestamp};
+use conclave_xmpp::{BareJid, Nick, Timestamp};
 use prost::Message;
 
 use super::proto;
-use crate::meta::{Team, TeamChange, TeamEdit, TeamId, TeamRequest};
+use crate::meta::{FullName, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRequest};
 use crate::wire::{Decoded, Undecodable};
 
 pub(crate) fn encode_team_record(team: &Team) -> Vec<u8> {
@@ -17,12 +17,22 @@ pub(crate) fn decode_team_record(bytes: &[u8]) -> Decoded<Team> {
     proto::Team::decode(bytes).map(decode_team).map_err(Undecodable::garbled)
 }
 
+pub(crate) fn encode_name_record(account: &BareJid, record: &NameRecord) -> Vec<u8> {
+    encode_name(account, record).encode_to_vec()
+}
+
+pub(crate) fn decode_name_record(bytes: &[u8]) -> Decoded<TeamChange> {
+    proto::NameRecord::decode(bytes).map(decode_name).map_err(Undecodable::garbled)
+}
+
 pub(super) fn encode_change(change: &TeamChange) -> proto::change::Change {
     use proto::change::Change as To;
     match change {
         TeamChange::Create(team) => To::Team(encode_team(team)),
         TeamChange::Edit(id, edit) => To::TeamEdit(encode_edit(*id, edit)),
         TeamChange::Delete(id) => To::TeamGone(*id),
+        TeamChange::Name(account, Some(record)) => To::NameRecord(encode_name(account, record)),
+        TeamChange::Name(account, None) => To::NameGone(account.to_string()),
         TeamChange::Revision(revision) => To::TeamRevision(*revision),
     }
 }
@@ -33,6 +43,7 @@ pub(super) fn encode_request(request: &TeamRequest) -> proto::request::Request {
         TeamRequest::Create(team) => To::CreateTeam(encode_team(team)),
         TeamRequest::Edit(id, edit) => To::EditTeam(encode_edit(*id, edit)),
         TeamRequest::Delete(id) => To::DeleteTeam(*id),
+        TeamRequest::Rename(renames) => To::Rename(encode_renames(renames)),
         TeamRequest::RaiseRevision { logged } => To::RaiseTeamRevision(*logged),
         TeamRequest::DetachRoom { room, created } => To::DetachTeamRoom(encode_room((room, created))),
     }
@@ -85,6 +96,33 @@ pub(super) fn decode_edit(edit: proto::TeamEdit) -> TeamEdit {
         attach: decode_rooms(&edit.attach),
         detach: decode_jids(&edit.detach),
     }
+}
+
+fn encode_name(account: &BareJid, record: &NameRecord) -> proto::NameRecord {
+    proto::NameRecord {
+        account: account.to_string(),
+        full_name: record.full_name.as_ref().map(FullName::to_string),
+        nick: record.nick.as_ref().map(Nick::to_string),
+        revision: record.revision,
+    }
+}
+
+pub(super) fn decode_name(proto::NameRecord { account, full_name, nick, revision }: proto::NameRecord) -> TeamChange {
+    let full_name = full_name.map(FullName::from_stored);
+    let nick = nick.as_deref().map(Nick::from_stored);
+    TeamChange::Name(BareJid::from_stored(&account), Some(NameRecord { full_name, nick, revision }))
+}
+
+fn encode_renames(renames: &Renames) -> proto::Renames {
+    let renames = renames
+        .iter()
+        .map(|(account, name)| proto::Rename { account: account.to_string(), full_name: name.as_ref().map(FullName::to_string) });
+    proto::Renames { renames: renames.collect() }
+}
+
+pub(super) fn decode_renames(proto::Renames { renames }: proto::Renames) -> Renames {
+    let decode = |rename: proto::Rename| (BareJid::from_stored(&rename.account), rename.full_name.map(FullName::from_stored));
+    renames.into_iter().map(decode).collect()
 }
 
 pub(super) fn decode_detachment(room: &proto::TeamRoom) -> TeamRequest {

@@ -12,11 +12,11 @@ use conclave_accounts::features::remote_rooms::{SeatAbroad, SeatStage};
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::features::teams::{BookmarkOrigin, TeamMark};
-use conclave_accounts::{AccountStep, Content, DataChange, Delivery, Envelope, Serial, SessionChange, SessionState};
+use conclave_accounts::{AccountStep, Content, DataChange, Delivery, Envelope, FullName, Serial, SessionChange, SessionState};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::log::{decode, encode};
-use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, StanzaName, StanzaWriter, Timestamp};
+use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Nick, Session, StanzaName, StanzaWriter, Timestamp};
 
 use super::random::Dice;
 use super::world::account;
@@ -67,7 +67,11 @@ fn record(d: &mut Dice) -> DataChange {
     let (xml, time) = (Fragment::from_stored("<x/>"), Timestamp(d.number()));
     let payload = d.pick([Payload::Inline(xml.clone()), Payload::Value { bytes: 5000 }]);
     let team = d.some(|d| TeamMark { names: d.list(Dice::text), is_own: d.flag() }.into());
-    let contact = Contact { name: d.some(Dice::text), groups: d.list(|d| Box::from(&*d.text())).into(), subscription, team };
+    let full_name = d.some(|d| FullName::from_stored(d.text().to_string()));
+    let nick = d.some(|d| Nick::from_stored(&d.text()));
+    let origin = d.pick([BookmarkOrigin::Team { nick }, BookmarkOrigin::User]);
+    let contact =
+        Contact { name: d.some(Dice::text), groups: d.list(|d| Box::from(&*d.text())).into(), subscription, team, full_name };
     let config = NodeConfig {
         access,
         max_items: d.number() as u32,
@@ -84,7 +88,7 @@ fn record(d: &mut Dice) -> DataChange {
         payload_type: d.text(),
     };
     match d.below(17) {
-        16 => DataChange::TeamBookmark(d.bare(), d.some(|d| d.pick([BookmarkOrigin::Team, BookmarkOrigin::User]))),
+        16 => DataChange::TeamBookmark(d.bare(), d.flag().then_some(origin)),
         15 => DataChange::TrackedSince(d.some(Dice::number)),
         14 => {
             let pending = Pending { last: d.number(), resent: d.some(Dice::number), is_newest: d.flag(), tracking: tracking(d) };

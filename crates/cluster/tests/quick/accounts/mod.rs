@@ -28,4 +28,5 @@ mod storage;
 mod team_bookmarks;
 mod team_contacts;
 mod team_limits;
+mod team_names;
 mod world;

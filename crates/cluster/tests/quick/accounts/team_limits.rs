@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::teams::{TeamGrants, TeamOutcome};
-use conclave_accounts::{AccountStep, BoundSessions, Circumstances, Content, DataChange, Decision, Envelope, Serial};
+use conclave_accounts::{AccountStep, BoundSessions, Circumstances, Content, DataChange, Decision, Envelope, FullName, Serial};
 use conclave_cluster::home::{Directory, ENTRY_BYTES_MAX};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::wire::log;
-use conclave_xmpp::{BareJid, Feature, Timestamp, ns};
+use conclave_xmpp::{BareJid, Feature, Nick, Timestamp, ns};
 
 use super::world::{World, account};
 
@@ -75,6 +75,7 @@ fn grants(name: &str, contacts: Range<u32>, rooms: Range<u32>) -> TeamGrants {
     TeamGrants {
         contacts: contacts.map(|number| (account(&format!("{number:03}")), vec![Arc::from(name)])).collect(),
         rooms: rooms.map(|number| BareJid::from_stored(&format!("{number}@rooms"))).collect(),
+        ..TeamGrants::default()
     }
 }
 
@@ -120,6 +121,36 @@ fn a_contact_stays_if_the_new_name_of_its_team_does_not_fit() {
     assert_eq!(ann.finish(&grants(&"n".repeat(64), 0..1, 0..0)).unfit_contacts, 1);
     let contact = ann.contacts().remove(0);
     assert!(contact.effective_subscription().to && contact.team_names().is_empty());
+}
+
+#[test]
+fn a_full_roster_gives_up_full_names_for_contacts() {
+    let named = |contacts| {
+        let mut grants = grants("Sales", contacts, 0..0);
+        let name = FullName::parse(&"n".repeat(60)).unwrap();
+        grants.full_names = grants.contacts.keys().map(|jid| (jid.clone(), name.clone())).collect();
+        grants
+    };
+    let mut ann = Member::offline();
+    let long = Contact { name: Some("x".repeat(512 * 1024 - 470).into()), ..Contact::default() };
+    ann.state.apply_data(&account("ann"), &[DataChange::Contact(account("zed"), Some(long))]);
+    assert_eq!(ann.finish(&named(1..3)).unfit_contacts, 0);
+
+    assert_eq!(ann.finish(&named(0..3)).unfit_contacts, 2);
+    let has_name: Vec<bool> = ann.contacts().iter().map(|contact| contact.full_name.is_some()).collect();
+    assert_eq!(has_name, [true, false, false, false]);
+}
+
+#[test]
+fn nicks_that_do_not_fit_are_counted_and_cost_no_bookmark() {
+    let rooms = (0..192).map(|number| BareJid::from_stored(&format!("{number:01000}@rooms"))).collect();
+    let mut full = TeamGrants { rooms, ..TeamGrants::default() };
+    let mut ann = Member::offline();
+    ann.finish(&full);
+
+    full.nick = Some(Nick::from_stored(&"€".repeat(128)));
+    assert!(ann.finish(&full).unfit_bookmarks > 180);
+    assert_eq!(ann.bookmarks(), 192);
 }
 
 #[test]

@@ -43,7 +43,7 @@ fn a_reset_sets_one_password_of_one_account_within_a_day() {
 
     site.redeem(1, "user", 0).unwrap();
     assert_eq!(site.redeem(1, "user", 0), Ok(()), "a retry succeeds");
-    let rival = InvitationUse { digest: digest(1), now: 0, account: Some((jid("user"), keys(2))) };
+    let rival = InvitationUse { digest: digest(1), now: 0, account: Some((jid("user"), keys(2))), full_name: None };
     assert_eq!(site.ask(MetaRequest::UseInvitation(rival)), Err(BadInvitation));
     assert_eq!(*user_of(&site), Account { resets: 1, ..Account::new(keys(1), 0, Source::Password) });
 }

@@ -5,10 +5,10 @@ use std::sync::{Arc, LazyLock};
 
 use conclave_accounts::{Account, AccountChange, Accounts};
 use conclave_cluster::home::Directory;
-use conclave_cluster::meta::{Deletion, OpenDeletions, Team, TeamChange, TeamEdit, TeamId, Teams};
+use conclave_cluster::meta::{Deletion, FullName, NameRecord, OpenDeletions, Team, TeamChange, TeamEdit, TeamId, Teams};
 use conclave_cluster::{Lives, ShardMap};
 use conclave_xmpp::sasl::ITERATIONS_MIN;
-use conclave_xmpp::{BareJid, Credentials};
+use conclave_xmpp::{BareJid, Credentials, Nick};
 
 use super::{Lane, World, account};
 
@@ -60,6 +60,18 @@ impl World {
         teams.apply(&TeamChange::Edit(SALES, edit));
         teams.apply(&TeamChange::Revision(teams.revision() + 1));
         self.spread_meta();
+    }
+
+    /// The full name is also the nick. An empty one removes both.
+    pub fn rename(&mut self, name: &str, full_name: &str) {
+        let teams = &mut self.meta.teams;
+        let revision = teams.revision() + 1;
+        let record = NameRecord { full_name: FullName::parse(full_name).ok(), nick: Nick::parse(full_name).ok(), revision };
+
+        teams.apply(&TeamChange::Name(account(name), Some(record)));
+        teams.apply(&TeamChange::Revision(revision));
+        self.spread_meta();
+        self.wait();
     }
 
     pub fn is_being_deleted(&self, name: &str) -> bool {
