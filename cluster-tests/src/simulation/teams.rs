@@ -1,4 +1,4 @@
-//! An admin changes groups in the server's own meta, while users edit their lists and one shard follows under faults (I37).
+//! An admin changes groups and names in meta, while users edit their lists and one shard follows under faults (I37).
 
 mod admin;
 mod checker;
@@ -23,6 +23,8 @@ const USERS: [&str; 4] = ["ann", "bob", "cat", "dan"];
 const OWNER: &str = "owner";
 /// Is deleted and created again, and never logs in.
 const INTERN: &str = "intern";
+/// The nick that users choose themselves.
+const OWN_NICK: &str = "Ace";
 
 /// The time between two actions, in milliseconds.
 const STEP_MS: u64 = 50;
@@ -108,6 +110,7 @@ impl TeamsPlay {
                 0 => self.admin.replace_intern(&mut self.world),
                 1..=8 => self.admin.change_teams(&mut self.world),
                 9..=24 => self.users.act(&mut self.world),
+                25..=28 => self.admin.rename(&mut self.world),
                 _ => {}
             }
             self.step();

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use conclave_accounts::AccountRequest;
+use conclave_accounts::{AccountRequest, FullName};
 use conclave_cluster::home::Directory;
 use conclave_cluster::meta::{Authority, FEATURE_LEVEL, Meta, MetaChange, MetaRequest, Placement, Team, TeamEdit, TeamRequest};
 use conclave_muc::OwnDomains;
@@ -15,6 +15,8 @@ use crate::simulation::replica_task::KnownAccounts;
 use crate::simulation::resumption::CREDENTIALS;
 
 const TEAMS_MAX: usize = 3;
+/// Fewer than the accounts, so that there are namesakes. The last is no valid nick.
+const FULL_NAMES: [Option<&str>; 4] = [None, Some("Kim Lee"), Some("Max Ray"), Some("Sam \u{1f600}")];
 
 pub struct Admin {
     pub meta: Meta,
@@ -74,6 +76,12 @@ impl Admin {
             None => creation(INTERN),
         };
         self.ask(world, &request);
+    }
+
+    pub fn rename(&mut self, world: &mut World) {
+        let name = world.net.dice.pick(&FULL_NAMES).map(|name| FullName::from_stored(name.to_owned()));
+        let renames = some_accounts(world).into_iter().map(|account| (account, name.clone())).collect();
+        self.ask(world, &MetaRequest::Team(TeamRequest::Rename(renames)));
     }
 
     pub fn create_team(&mut self, world: &mut World) {

@@ -77,7 +77,7 @@ impl Checker {
 
     /// This also fails if meta still names a room that was destroyed.
     pub fn check_at_rest(&self, meta: &Meta) {
-        let due: BTreeSet<Mark> = &marks::granted(meta.teams()) - &self.content.overridden;
+        let due: BTreeSet<Mark> = marks::granted(meta.teams()).into_iter().filter(|mark| !self.content.overrides(mark)).collect();
         let missing = &due - &self.content.marks;
         let surplus = &self.content.marks - &due;
 

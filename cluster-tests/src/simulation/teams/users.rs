@@ -6,7 +6,7 @@ use conclave_accounts::{BindOptions, SessionRequest};
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::{Attachment, Element, Stanza, ns};
 
-use super::{OWNER, ROOMS, USERS, account, marks};
+use super::{OWN_NICK, OWNER, ROOMS, USERS, account, marks};
 use crate::simulation::{World, stanzas};
 
 /// The newest client of each account.
@@ -75,7 +75,7 @@ impl Users {
             1 => roster("name='Friend'"),
             2..=4 => roster("subscription='remove'"),
             5 => format!("<presence to='{contact}' type='subscribed'/>"),
-            6 => bookmark("publish", &format!("<conference xmlns='{}'/>", ns::BOOKMARKS)),
+            6 => bookmark("publish", &format!("<conference xmlns='{}'><nick>{OWN_NICK}</nick></conference>", ns::BOOKMARKS)),
             7 => bookmark("retract", ""),
             _ => set(&format!("<query xmlns='{}'><storage xmlns='{}'/></query>", ns::PRIVATE, ns::BOOKMARKS_OLD)),
         };
