@@ -274,6 +274,9 @@ settings! {
     /// The attribute that holds the lasting id of a user's entry. Users must not be able to edit it [default: entryUUID, or else
     /// objectGUID]
     pub ldap_id_attribute: Option<String> = None, optional(text(word, "an attribute, such as \"nsUniqueId\"")), Node, Logins;
+    /// The attribute that holds a user's full name. Each login copies it to the account [default: none]
+    pub ldap_full_name_attribute: Option<String> = None,
+        optional(text(word, "an attribute, such as \"displayName\"")), Node, Logins;
     /// The issuer whose tokens log users in, exactly as in their claim `iss`. Without `token_key_file` and `token_secret_file`, the
     /// node finds the issuer's keys by OpenID Connect Discovery [default: none]
     pub token_issuer: Option<String> = None,

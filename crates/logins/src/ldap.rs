@@ -39,9 +39,13 @@ struct Server {
     addresses: Failover<SocketAddr>,
 }
 
-struct Person {
+/// What the directory knows of a user.
+pub struct Person {
     dn: String,
-    subject: String,
+    /// The lasting id of the entry.
+    pub subject: String,
+    /// The value of `ldap_full_name_attribute`, not validated.
+    pub full_name: Option<String>,
 }
 
 impl Directory {
@@ -59,8 +63,8 @@ impl Directory {
         })
     }
 
-    /// Returns the subject of the account's entry, if the password is right.
-    pub async fn verify(&self, account: &BareJid, password: &str) -> Result<String, LoginError> {
+    /// Returns the account's entry, if the password is right.
+    pub async fn verify(&self, account: &BareJid, password: &str) -> Result<Person, LoginError> {
         // RFC 4513 §5.1.2: a bind with an empty password is anonymous, and succeeds. A directory may apply SASLprep first, or end
         // the password at a null byte.
         let is_empty = password.contains('\0') || stringprep::saslprep(password).is_ok_and(|prepared| prepared.is_empty());
@@ -88,7 +92,7 @@ impl Directory {
     }
 
     /// The password goes to one server, and only once, because each wrong bind counts towards the directory's lockout.
-    async fn search_and_bind(&self, account: &BareJid, password: &str) -> Result<String, LoginError> {
+    async fn search_and_bind(&self, account: &BareJid, password: &str) -> Result<Person, LoginError> {
         let search = self.search_for(account);
         let mut found = self.search(&search).await?;
         let person = self.person(&found, &search, account).map_err(LoginError::Refused)?;
@@ -98,7 +102,7 @@ impl Directory {
             self.failover.note_failure(found.server);
             self.servers[found.server].addresses.note_failure(found.address);
         }
-        verdict.map(|()| person.subject)
+        verdict.map(|()| person)
     }
 
     /// Asks for two entries, to notice an ambiguous name.
@@ -109,7 +113,11 @@ impl Directory {
     fn person(&self, found: &Found, search: &Search, account: &BareJid) -> Result<Person, String> {
         match (&found.entries[..], found.has_more) {
             ([], false) => Err(format!("no entry matches {}", search.filter)),
-            ([entry], false) => Ok(Person { dn: entry.dn.clone(), subject: self.query.subject(entry, account)? }),
+            ([entry], false) => Ok(Person {
+                dn: entry.dn.clone(),
+                subject: self.query.subject(entry, account)?,
+                full_name: self.query.full_name(entry),
+            }),
             _ => Err(format!("several entries match {}; narrow `ldap_base` or `ldap_filter`", search.filter)),
         }
     }

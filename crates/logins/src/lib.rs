@@ -29,7 +29,7 @@ use conclave_config::Settings;
 pub use claims::Bearer;
 pub use endpoint::{Endpoint, EndpointSettings, HttpResponse, NoResponse};
 pub use issuer::{Issuer, is_jwt};
-pub use ldap::Directory;
+pub use ldap::{Directory, Person};
 pub use setup::{LiveFile, authorities};
 
 /// The maximum length of a source's id for a person (OpenID Connect Core §2). Every node keeps it in memory.

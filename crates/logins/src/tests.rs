@@ -66,6 +66,7 @@ fn a_wrong_setting_is_named_and_no_secret_is_quoted() {
         (&ldap("ldap_filter = 'a=b'"), "", "in parentheses"),
         (&ldap("ldap_name_attribute = 'uid='"), "", "`ldap_name_attribute`"),
         (&ldap("ldap_id_attribute = '*'"), "", "`ldap_id_attribute`"),
+        (&ldap("ldap_full_name_attribute = '*'"), "", "`ldap_full_name_attribute`"),
         (&ldap("ldap_ca_file = 'file'"), "hidden", "file holds no PEM certificate"),
         ("token_issuer = 'app'", "", "`token_audience` must be set"),
         (&issuer("app", ""), "", "without discovery, set `token_key_file`"),

@@ -15,6 +15,7 @@ pub(super) struct Query {
     attribute: String,
     /// `None` stands for `UUID`, or else `GUID`.
     id_attribute: Option<String>,
+    full_name_attribute: Option<String>,
     /// The setting `ldap_filter`, or nothing.
     condition: String,
 }
@@ -24,12 +25,17 @@ impl Query {
         let attribute = attribute_name("ldap_name_attribute", &settings.ldap_name_attribute)?;
         let id_attribute =
             settings.ldap_id_attribute.as_deref().map(|name| attribute_name("ldap_id_attribute", name)).transpose()?;
+        let full_name_attribute = settings
+            .ldap_full_name_attribute
+            .as_deref()
+            .map(|name| attribute_name("ldap_full_name_attribute", name))
+            .transpose()?;
 
         let condition = settings.ldap_filter.as_deref().unwrap_or_default().trim().to_owned();
         if !condition.is_empty() && (!condition.starts_with('(') || parse_filter(&condition).is_err()) {
             return Err(format!("`ldap_filter`: {condition:?} is not one filter in parentheses (RFC 4515)"));
         }
-        Ok(Query { domain: settings.domain.clone(), attribute, id_attribute, condition })
+        Ok(Query { domain: settings.domain.clone(), attribute, id_attribute, full_name_attribute, condition })
     }
 
     pub fn filter(&self, name: &str) -> String {
@@ -46,10 +52,17 @@ impl Query {
     }
 
     pub fn attributes(&self) -> Vec<&str> {
-        match &self.id_attribute {
+        let mut attributes: Vec<&str> = match &self.id_attribute {
             Some(id) => vec![&self.attribute, id],
             None => vec![&self.attribute, UUID, GUID],
-        }
+        };
+        attributes.extend(self.full_name_attribute.as_deref());
+        attributes
+    }
+
+    /// Several values come in any order. The least one is the same at each login.
+    pub fn full_name(&self, entry: &SearchEntry) -> Option<String> {
+        texts(entry, self.full_name_attribute.as_ref()?).min().map(str::to_owned)
     }
 
     /// The accounts that the entry's names stand for.
@@ -136,7 +149,7 @@ mod tests {
         #[test]
         fn any_name_is_the_value_of_one_equality(name in r"[a*()\\=&|\x00é]{1,12}") {
             let domain = BareJid::from_stored("localhost");
-            let query = Query { domain, attribute: "uid".to_owned(), id_attribute: None, condition: String::new() };
+            let query = Query { domain, attribute: "uid".to_owned(), id_attribute: None, full_name_attribute: None, condition: String::new() };
             let filter = parse_filter(query.filter(&name)).unwrap();
             let [equality] = filter.into_structure().expect_constructed().unwrap().try_into().unwrap();
             let value = equality.match_id(3).unwrap().expect_constructed().unwrap().remove(1).expect_primitive().unwrap();

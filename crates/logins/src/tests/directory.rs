@@ -9,7 +9,7 @@ pub(super) fn directory(settings: &str) -> Directory {
 }
 
 pub(super) async fn log_in(directory: &Directory, password: &str) -> Result<String, LoginError> {
-    directory.verify(&BareJid::parse("ann@localhost").unwrap(), password).await
+    directory.verify(&BareJid::parse("ann@localhost").unwrap(), password).await.map(|person| person.subject)
 }
 
 #[tokio::test]

@@ -26,6 +26,7 @@ mod calls;
 pub mod console_admins;
 pub(crate) mod creation;
 mod decisions;
+mod directory_names;
 pub(crate) mod error;
 mod first_logins;
 pub(crate) mod identity;

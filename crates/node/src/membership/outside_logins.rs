@@ -11,6 +11,7 @@ use tracing::{debug, info, warn};
 
 use super::account_invitations::now;
 use super::accounts::{AccountError, AccountStore};
+use super::directory_names::DirectoryNames;
 use super::first_logins::FirstLogins;
 use crate::tasks;
 use crate::telemetry::alarms::Alarm;
@@ -25,6 +26,7 @@ pub struct OutsideLogins {
     accounts: Arc<AccountStore>,
     metrics: Arc<Metrics>,
     first_logins: FirstLogins,
+    names: DirectoryNames,
     refused: Seldom<String>,
     unavailable: Seldom<String>,
 }
@@ -60,7 +62,8 @@ impl OutsideLogins {
         }
         let (refused, unavailable) = Default::default();
         let first_logins = FirstLogins::start(accounts.clone());
-        let logins = Arc::new(OutsideLogins { sources, accounts, metrics, first_logins, refused, unavailable });
+        let names = DirectoryNames::start(accounts.clone());
+        let logins = Arc::new(OutsideLogins { sources, accounts, metrics, first_logins, names, refused, unavailable });
         let probing = logins.clone();
         tasks::spawn(async move {
             for finding in probing.sources.probe().await {
@@ -149,9 +152,13 @@ impl OutsideLogins {
 
     async fn by_directory(&self, directory: &Directory, jid: &BareJid, password: &str) -> Result<Verified, LoginError> {
         let jid = self.accounts.account(jid.as_str()).map_err(failure)?;
-        let subject = directory.verify(&jid, password).await.inspect_err(|error| self.count(Dependency::Ldap, error))?;
-        let source = Source::Ldap(subject);
-        Ok(Verified { account: self.admit(&jid, source, None).await?, jid, valid_for: None })
+        let person = directory.verify(&jid, password).await.inspect_err(|error| self.count(Dependency::Ldap, error))?;
+        let account = self.admit(&jid, Source::Ldap(person.subject), None).await?;
+
+        if let Some(name) = &person.full_name {
+            self.names.note(&jid, name);
+        }
+        Ok(Verified { account, jid, valid_for: None })
     }
 
     async fn by_token(&self, claimed: Option<&BareJid>, token: &str) -> Result<Verified, LoginError> {

@@ -1,7 +1,10 @@
 //! Logins by tokens and by LDAP, with key files and mock servers. The slow tier has real servers.
 
+use std::time::Duration;
+
 use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
 use conclave_testkit::mock_issuer::{MockIssuer, TokenKey, jwt};
+use conclave_testkit::within;
 use hmac::{Hmac, KeyInit, Mac};
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -176,4 +179,20 @@ fn no_source_logs_a_suspended_account_in() {
     site.user("check local").failure();
     let listed: Value = serde_json::from_str(&site.user("list --json").success()).unwrap();
     assert_eq!(listed[0], json!({"account": "ann@localhost", "source": "ldap", "suspended": true, "admin": false}));
+}
+
+#[test]
+fn each_login_copies_a_valid_full_name_from_the_directory() {
+    let dir = tempfile::tempdir().unwrap();
+    let mock = MockDirectory::start(Vec::new());
+    let site = Site::start(dir.path(), &format!("{}ldap_full_name_attribute = 'displayName'", mock.settings()));
+
+    for (value, stored) in [("Ann Lee", "Ann Lee"), ("Ann Ray", "Ann Ray"), ("Ann\u{202e}", "Ann Ray")] {
+        mock.state().entries = vec![[person("ann", "1"), vec![("displayName", value.as_bytes())]].concat()];
+        site.session("ann", "secret");
+
+        let expected = format!("ann@localhost: {stored}\n");
+        within(Duration::from_secs(30), stored, || (site.user("name ann").success() == expected).then_some(()));
+    }
+    site.node.await_said("ann@localhost: a full name must not contain the character U+202E");
 }
