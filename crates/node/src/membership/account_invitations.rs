@@ -5,8 +5,8 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use conclave_cluster::meta::{
-    AccountInvitation, Actor, ApiToken, InvitationId, InvitationKind, InvitationUse, Issuer, MetaRequest, PendingInvitation,
-    TeamId,
+    AccountInvitation, Actor, ApiToken, FullName, InvitationId, InvitationKind, InvitationUse, Issuer, MetaRequest,
+    PendingInvitation, TeamId,
 };
 use conclave_xmpp::BareJid;
 use tokio::sync::SemaphorePermit;
@@ -35,6 +35,8 @@ pub struct InvitationTerms {
     pub issuer: Option<Issuer>,
     /// The ids of the groups that the new account joins.
     pub teams: Vec<TeamId>,
+    /// The full name of the new account; `None` if the invitee may give one.
+    pub full_name: Option<FullName>,
 }
 
 pub struct NewInvitation {
@@ -63,7 +65,7 @@ impl AccountStore {
 
     pub async fn invite(
         &self,
-        InvitationTerms { inviter, name, subscribes, issuer, teams }: InvitationTerms,
+        InvitationTerms { inviter, name, subscribes, issuer, teams, full_name }: InvitationTerms,
     ) -> Result<NewInvitation, AccountError> {
         let account = name.map(|name| self.account(&name)).transpose()?;
         if let Some(account) = &account {
@@ -73,7 +75,8 @@ impl AccountStore {
         // A token's plain invitation outlives it, so that a program can rotate its tokens.
         let issuer = issuer.filter(|issuer| matches!(issuer, Issuer::Admin(_)) || !teams.is_empty());
         let kind = InvitationKind::Account;
-        self.add_invitation(AccountInvitation { created: now(), inviter, account, subscribes, kind, issuer, teams }).await
+        self.add_invitation(AccountInvitation { created: now(), inviter, account, subscribes, kind, issuer, teams, full_name })
+            .await
     }
 
     /// Creates the link that sets a new password, in place of the account's last one. The old password works until its use.
@@ -130,7 +133,7 @@ impl AccountStore {
     pub async fn check_invitation(&self, token: &str) -> Result<AccountInvitation, AccountError> {
         let _turn = self.turn().await?;
         let (digest, now) = (ApiToken::digest_of(token), now());
-        self.ask(MetaRequest::UseInvitation(InvitationUse { digest, now, account: None })).await?;
+        self.ask(MetaRequest::UseInvitation(InvitationUse { digest, now, account: None, full_name: None })).await?;
         self.meta().open_invitation(&digest, now).cloned().map_err(AccountError::Refused)
     }
 
@@ -140,13 +143,19 @@ impl AccountStore {
     }
 
     /// Uses a token that has passed `check_invitation`, and creates the account or sets its password.
-    pub async fn redeem(&self, token: &str, name: &str, password: &str) -> Result<Redeemed, AccountError> {
+    pub async fn redeem(
+        &self,
+        token: &str,
+        name: &str,
+        password: &str,
+        full_name: Option<FullName>,
+    ) -> Result<Redeemed, AccountError> {
         let (account, digest, now) = (self.account(name)?, ApiToken::digest_of(token), now());
         let turn = self.turn().await?;
         // The leader checks this again. A refusal here saves the derivation of the keys.
         let invitation = self.meta().invitation_for(&digest, &account, now).map_err(AccountError::Refused)?.clone();
         let new = Some((account.clone(), self.derive(password).await?));
-        self.ask(MetaRequest::UseInvitation(InvitationUse { digest, now, account: new })).await?;
+        self.ask(MetaRequest::UseInvitation(InvitationUse { digest, now, account: new, full_name })).await?;
         match invitation.kind {
             InvitationKind::Account => {
                 info!(name: "account_added", %account, inviter = inviter_of(&invitation), "account added by invitation");

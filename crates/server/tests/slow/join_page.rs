@@ -51,6 +51,7 @@ fn a_person_creates_an_account_and_resets_its_password() {
 
     follow(browser, &server.dev.user(&["reset", "ann"]));
     expect_text(browser, "Choose a new password");
+    assert_eq!(browser.eval("document.querySelector('#full-name').checkVisibility()"), false);
     let replacement = server.dev.user(&["reset", "ann"]);
     browser.enter("#password", "comes too late");
     expect_text(browser, "This link does not work");
@@ -63,4 +64,27 @@ fn a_person_creates_an_account_and_resets_its_password() {
     log_in("a new password");
 
     assert!(browser.exceptions.is_empty(), "{:?}", browser.exceptions);
+}
+
+#[test]
+fn a_person_gives_a_full_name_unless_the_invitation_has_one() {
+    const FIELD: &str = "document.querySelector('#full-name')";
+    let server = DevServer::start_with(&[]);
+    server.dev.on(1, &["settings", "set", "web_url", &format!("http://{}", server.web(1))]);
+    let browser = &mut Chromium::start();
+
+    follow(browser, &server.dev.user(&["invite", "ann", "--web"]));
+    expect_text(browser, "Full name");
+    for (name, text) in [(&*"n".repeat(65), "at most 64"), ("Ann\u{202e}", "U+202E"), (" Ann <Lée> ", "Your account is ready")] {
+        browser.eval(&format!("{FIELD}.value = {name:?}; document.querySelector('#password').value = ''"));
+        browser.enter("#password", "long enough");
+        expect_text(browser, text);
+    }
+
+    follow(browser, &server.dev.user(&["invite", "bob", "--web", "--full-name", "Bob O'Ray"]));
+    browser.until(&format!("{FIELD}.readOnly && {FIELD}.value === \"Bob O'Ray\""));
+    browser.enter("#password", "long enough");
+    expect_text(browser, "Your account is ready");
+
+    assert_eq!(server.dev.user(&["names"]), "ann@localhost: Ann <Lée>\nbob@localhost: Bob O'Ray\n");
 }

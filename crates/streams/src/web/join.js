@@ -9,6 +9,7 @@ const NS = {
 };
 
 const PASSWORD_CHARS_MIN = 8;
+const FULL_NAME_CHARS_MAX = 64;
 /** The server ends a stream that sends a long stanza before its login. */
 const FIELD_CHARS_MAX = 250;
 /** The lifetime of a connection. The server ends it after 30 s, plus its own delays against guessing. */
@@ -35,8 +36,10 @@ const UNCONFIRMED = "The server has not confirmed this. Try to log in with your 
 
 const domain = byId("domain").textContent ?? "";
 const token = location.hash.slice(1);
+const fullNameField = inputById("full-name");
 const nameField = inputById("name");
 const passwordField = inputById("password");
+const allFields = [fullNameField, nameField, passwordField];
 
 /** The error with which the server has answered a request. */
 class Refusal extends Error {
@@ -125,6 +128,11 @@ function offerForm(details) {
   const texts = details.getAttribute("kind") === "reset" ? TEXTS.reset : TEXTS.account;
   for (const [id, text] of Object.entries(texts)) byId(id).textContent = text;
 
+  // The attribute is empty if the person may give a name.
+  byId("person").hidden = !details.hasAttribute("full-name");
+  fullNameField.value = details.getAttribute("full-name") ?? "";
+  fullNameField.readOnly = fullNameField.value !== "";
+
   const account = details.getAttribute("account");
   nameField.value = account?.split("@")[0] ?? "";
   nameField.readOnly = account !== null;
@@ -159,6 +167,9 @@ function previewAddress() {
 
 /** @returns {{ text: string, field: HTMLInputElement } | undefined} */
 function findMistake() {
+  if ([...fullNameField.value.trim()].length > FULL_NAME_CHARS_MAX) {
+    return { text: `A full name can have at most ${FULL_NAME_CHARS_MAX} characters.`, field: fullNameField };
+  }
   if (username() === "") return { text: "Choose a username.", field: nameField };
   if (!nameField.readOnly && /[\s"&'/:<>@]|^\.\.?$/.test(username())) {
     return { text: "A username cannot be just dots, or contain a space or any of \" & ' / : < > @", field: nameField };
@@ -167,7 +178,7 @@ function findMistake() {
     return { text: `The password needs at least ${PASSWORD_CHARS_MIN} characters.`, field: passwordField };
   }
 
-  const field = [nameField, passwordField].find(({ value }) => value.length > FIELD_CHARS_MAX || /\p{Cc}/u.test(value));
+  const field = allFields.find(({ value }) => value.length > FIELD_CHARS_MAX || /\p{Cc}/u.test(value));
   return field && { text: `Use at most ${FIELD_CHARS_MAX} characters, and no control characters.`, field };
 }
 
@@ -188,7 +199,11 @@ async function submit(event) {
 }
 
 async function register() {
-  const fields = [xml("username", NS.register, {}, username()), xml("password", NS.register, {}, passwordField.value)];
+  const fields = [
+    xml("username", NS.register, {}, username()),
+    xml("password", NS.register, {}, passwordField.value),
+    xml("name", NS.register, {}, fullNameField.value.trim()),
+  ];
   const stream = new Stream();
   let isSent = false;
 
@@ -223,7 +238,7 @@ function explain(error, isSent) {
  */
 function showProblem(text, wrongField) {
   byId("problem").textContent = text;
-  for (const field of [nameField, passwordField]) field.setAttribute("aria-invalid", String(field === wrongField));
+  for (const field of allFields) field.setAttribute("aria-invalid", String(field === wrongField));
   wrongField?.focus();
 }
 

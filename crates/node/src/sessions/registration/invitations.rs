@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::invitation::{self, InvitationPlan};
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::meta::{AccountInvitation, InvitationKind};
+use conclave_cluster::meta::{AccountInvitation, FullName, InvitationKind};
 use conclave_xmpp::stream::Enrolment;
 use conclave_xmpp::{BareJid, Condition, Element, StanzaError, Timestamp, ns};
 use tokio::time::timeout;
@@ -21,7 +21,8 @@ use crate::tasks;
 
 impl Registrar {
     /// Checks an invitation, or uses it. The error is `item-not-found` exactly if the token is not valid.
-    pub async fn enrol(&self, Enrolment { token, account, wants_details }: &Enrolment) -> Result<Option<Element>, StanzaError> {
+    pub async fn enrol(&self, enrolment: &Enrolment) -> Result<Option<Element>, StanzaError> {
+        let Enrolment { token, account, full_name, wants_details } = enrolment;
         let Some((name, password)) = account else {
             let invitation = self.accounts.check_invitation(&token.0).await.map_err(refusal)?;
             return Ok(wants_details.then(|| self.details(&invitation, &token.0)));
@@ -34,7 +35,7 @@ impl Registrar {
         }
 
         match invitation.kind {
-            InvitationKind::Account => self.create_account(&token.0, name, &password.0).await?,
+            InvitationKind::Account => self.create_account(&token.0, name, &password.0, full_name.as_deref()).await?,
             InvitationKind::Reset => self.reset_password(&token.0, &account, &password.0).await.map_err(refusal)?,
         }
         Ok(wants_details.then(|| Element::new("details", ns::INVITATION).with("account", account.as_str())))
@@ -44,16 +45,23 @@ impl Registrar {
     fn details(&self, invitation: &AccountInvitation, token: &str) -> Element {
         let links = self.accounts.links_of(invitation, token);
         let qr = links.url.as_deref().and_then(qr_code).map(|rows| rows.join(" "));
+        let takes_name = invitation.kind == InvitationKind::Account && self.accounts.has_full_names();
+        let full_name = invitation.full_name.as_ref().map_or("", FullName::as_str);
+
         Element::new("details", ns::INVITATION)
             .with("kind", if invitation.kind == InvitationKind::Reset { "reset" } else { "account" })
             .with_some("account", invitation.account.as_ref().map(|account| account.as_str()))
+            .with_some("full-name", takes_name.then_some(full_name))
             .with("expire", &Timestamp(links.until * 1000).to_string())
             .with("uri", &links.uri)
             .with_some("qr", qr.as_deref())
     }
 
-    async fn create_account(&self, token: &str, name: &str, password: &str) -> Result<(), StanzaError> {
-        let Redeemed { account, contact, .. } = self.accounts.redeem(token, name, password).await.map_err(refusal)?;
+    async fn create_account(&self, token: &str, name: &str, password: &str, full_name: Option<&str>) -> Result<(), StanzaError> {
+        let invalid = |cause: String| StanzaError::new(Condition::NotAcceptable).text(cause);
+        let full_name = full_name.map(FullName::parse).transpose().map_err(invalid)?;
+
+        let Redeemed { account, contact, .. } = self.accounts.redeem(token, name, password, full_name).await.map_err(refusal)?;
         if let Some(inviter) = contact {
             _ = timeout(REPLY_DELAY_MAX, tasks::spawn(introduce(self.hub.clone(), account, inviter))).await;
         }

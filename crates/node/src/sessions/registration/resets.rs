@@ -9,7 +9,7 @@ use crate::membership::accounts::AccountError;
 impl Registrar {
     /// Each node ends the account's sessions when it sees the new count of resets. FAST tokens derive from the old credentials.
     pub(super) async fn reset_password(&self, token: &str, account: &BareJid, password: &str) -> Result<(), AccountError> {
-        let outcome = self.accounts.redeem(token, account.as_str(), password).await.map(drop);
+        let outcome = self.accounts.redeem(token, account.as_str(), password, None).await.map(drop);
         match outcome {
             Ok(()) => lock_out_devices(&self.hub, account, None).await,
             // The entry may yet commit, and nobody could repeat the request with its spent token.
