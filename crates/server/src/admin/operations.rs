@@ -22,6 +22,7 @@ pub mod lockouts;
 pub mod logins;
 pub mod messages;
 pub mod mutes;
+pub mod names;
 pub mod occupants;
 mod refusals;
 pub mod remote_settings;

@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::operations::audit::AuditLine;
 use super::operations::invitations::InvitationLine;
+use super::operations::names::NameLine;
 use super::operations::sessions::SessionLine;
 use super::operations::suspensions::AccountLine;
 use super::operations::teams::replies::GroupLine;
@@ -51,6 +52,7 @@ rows! {
     GroupLine.name in Groups.groups,
     SessionLine.jid in Sessions.sessions,
     AccountLine.account in AccountLines.accounts,
+    NameLine.account in Names.names,
     InvitationLine.id in Invitations.invitations,
     AuditLine.id in AuditRows.rows,
     String in Accounts.accounts,

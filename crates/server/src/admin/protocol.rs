@@ -21,8 +21,8 @@ use super::operations::removal::RemovalPlan;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
-    account_moves, accounts, affiliations, archive, cluster, in_time, invitations, logins, messages, mutes, occupants, resets,
-    room_moves, rooms, sessions, settings, suspensions, teams, tokens, undrain, upkeep, verify,
+    account_moves, accounts, affiliations, archive, cluster, in_time, invitations, logins, messages, mutes, names, occupants,
+    resets, room_moves, rooms, sessions, settings, suspensions, teams, tokens, undrain, upkeep, verify,
 };
 use super::rooms::{
     AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomRow, RoomShown, Rooms, UserRoomLine,
@@ -45,6 +45,9 @@ pub enum AdminRequest {
     UserSuspend(suspensions::UserSuspension),
     UserUnsuspend(suspensions::UserSuspension),
     UserSuspension(suspensions::UserSuspension),
+    UserName(names::UserName),
+    UserSetName(names::UserSetName),
+    UserNames(names::UserNames),
     UserSource(logins::UserSource),
     UserSetSource(logins::UserSetSource),
     UserInvite(logins::UserInvite),
@@ -224,6 +227,10 @@ pub enum AdminResponse {
     },
     /// `fits` is true if the account exists and has this password.
     Checked { fits: bool },
+    /// The full name of an account.
+    Name(names::NameLine),
+    /// A page of full names, sorted by JID.
+    Names { names: Vec<names::NameLine>, more: bool },
     /// Who verifies the logins of an account.
     Source(logins::SourceShown),
     /// A new invitation to create an account. Only this response reveals its token.
@@ -323,19 +330,22 @@ impl AdminRequest {
             Self::RevokeAdmin(request) => request.run(target.node()).await,
             Self::UserDel(request) => request.run(target.node(), actor).await,
             Self::UserList(request) => request.run(target.node()),
-            Self::UserLines(request) => Ok(request.lines(target.node())),
+            Self::UserLines(request) => Ok(request.lines(target.node(), actor)),
             Self::UserSuspend(request) => request.set(target.node(), true, actor).await,
             Self::UserUnsuspend(request) => request.set(target.node(), false, actor).await,
-            Self::UserSuspension(request) => request.show(target.node()),
+            Self::UserSuspension(request) => request.show(target.node(), actor),
             Self::ImportAccount(request) => request.run(target.node()).await,
             Self::ExportAccount(request) => request.run(target.node()).await,
+            Self::UserName(request) => request.run(target.node()),
+            Self::UserSetName(request) => request.run(target.node()).await,
+            Self::UserNames(request) => request.run(target.node()),
             Self::UserSource(request) => request.run(target.node()),
             Self::UserSetSource(request) => request.run(target.node(), actor).await,
             Self::UserInvite(request) => request.run(target.node(), actor).await,
             Self::UserReset(request) => request.run(target.node(), actor).await.map(AdminResponse::Reset),
             Self::UserLockout(request) => request.run(target.node(), actor).await,
             Self::PreviewInvitations(request) => request.run(target.node()).await,
-            Self::UserInvitations(request) => Ok(request.run(target.node())),
+            Self::UserInvitations(request) => Ok(request.run(target.node(), actor)),
             Self::UserUninvite(request) => request.run(target.node()).await,
             Self::ClusterStatus => in_time(target.membership().status()).await.map(AdminResponse::Cluster),
             Self::Invite(request) => request.run(target.membership()).await,

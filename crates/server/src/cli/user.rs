@@ -4,6 +4,7 @@ mod admins;
 mod invitations;
 mod link_file;
 mod links;
+mod names;
 mod spreadsheet;
 #[cfg(test)]
 mod tests;
@@ -20,6 +21,7 @@ use crate::admin::client::AdminClient;
 use crate::admin::operations::accounts::{UserDel, UserExport, UserList, UserPassword, UserRooms};
 use crate::admin::operations::lockouts::UserLockout;
 use crate::admin::operations::logins::{SourceKind, UserSetSource, UserSource};
+use crate::admin::operations::names::UserNames;
 use crate::admin::operations::resets::UserReset;
 use crate::admin::operations::suspensions::{AccountLine, UserSuspension};
 use crate::admin::rooms::UserRoomLine;
@@ -53,6 +55,10 @@ pub enum UserCommand {
     Del(UserDel),
     /// List all accounts, one per line
     List(ListArgs),
+    /// Show or set the full name of an account, which its groups' members see
+    Name(WithJson<names::NameArgs>),
+    /// List the accounts that have a full name
+    Names(WithJson<UserNames>),
     /// Close the sessions of an account and refuse its logins. Its data and affiliations stay
     Suspend(UserSuspension),
     /// Let a suspended account log in again
@@ -121,6 +127,8 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
         UserCommand::Export(request) => return export(request.clone(), node, out),
         UserCommand::Check(account) => check(account.read(Typed::Once)?, node)?,
         UserCommand::Rooms(asked) => rooms(asked, node)?,
+        UserCommand::Name(asked) => names::show_or_set(asked, node)?,
+        UserCommand::Names(asked) => names::list(asked, node)?,
         UserCommand::Source(asked) => source(asked, node)?,
         UserCommand::Invite(asked) => match &asked.request.sheet.from {
             Some(from) => return asked.request.sheet.run(from, &asked.form, node, out),

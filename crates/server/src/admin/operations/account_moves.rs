@@ -3,12 +3,12 @@
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::{AccountPlan, ImportRequest, login};
 use conclave_accounts::features::push::PushRequest;
-use conclave_accounts::{Account, AccountRefusal};
+use conclave_accounts::{Account, AccountRefusal, FullName};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_node::membership::accounts::AccountError;
 use conclave_node::{Node, ticks};
-use conclave_xmpp::{BareJid, stanza_text};
+use conclave_xmpp::{BareJid, Element, Feature, stanza_text};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -48,6 +48,13 @@ pub struct ExportAccount {
     pub for_ejabberd: bool,
 }
 
+/// What a file makes of an account.
+struct Planned {
+    account: Account,
+    full_name: Option<FullName>,
+    plan: AccountPlan,
+}
+
 impl ImportAccount {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let (jid, replaces, dry_run) = (node.accounts.account(&self.name)?, self.replaces, self.dry_run);
@@ -55,8 +62,9 @@ impl ImportAccount {
         if present.is_none() && (jid.has_guest_name() || jid.local().is_some_and(conclave_xmpp::is_dot_segment)) {
             return Err(AccountError::Refused(AccountRefusal::Reserved(jid)).into());
         }
-        let (account, plan) = self.plan(node, jid.clone(), present.clone()).await?;
-        let differs = present.as_ref() != Some(&account) || pages(node, &jid).await? != plan.pages();
+        let Planned { account, full_name, plan } = self.plan(node, jid.clone(), present.clone()).await?;
+        let is_renamed = full_name.is_some() && full_name != node.accounts.full_name(&jid);
+        let differs = is_renamed || present.as_ref() != Some(&account) || pages(node, &jid).await? != plan.pages();
         // The file's password may be that of another person with the same name.
         if differs && account.is_admin {
             let text = "the account is a console admin, which no file replaces; run `conclave user admin --revoke` first";
@@ -76,6 +84,9 @@ impl ImportAccount {
                 // The clients have the old roster, and may belong to another person.
                 node.hub.tell_push(&jid, PushRequest::Revoke(jid.clone(), None)).await;
                 in_time(node.hub.close_sessions(&jid)).await?;
+            }
+            if is_renamed {
+                node.accounts.rename(&jid, full_name).await?;
             }
         }
         // The user has chosen such a password and keeps it, unlike one that an exporter has written in the clear.
@@ -99,7 +110,7 @@ impl ImportAccount {
     }
 
     /// Uses a blocking thread, because PBKDF2 and a long roster take milliseconds of CPU time.
-    async fn plan(self, node: &Node, jid: BareJid, present: Option<Account>) -> Result<(Account, AccountPlan), AdminError> {
+    async fn plan(self, node: &Node, jid: BareJid, present: Option<Account>) -> Result<Planned, AdminError> {
         let fresh = node.accounts.fresh_decoy();
         let feature_level = node.hub.service().feature_level;
         let planned = spawn_blocking(move || -> Result<_, String> {
@@ -107,7 +118,12 @@ impl ImportAccount {
             let (account, loss) = login::read(&jid, &user, present.as_ref(), fresh)?;
             let mut plan = AccountPlan::of(jid, &user, ticks::wall_clock(), feature_level);
             plan.losses.extend(loss);
-            Ok((account, plan))
+
+            let full_name = read_full_name(&user, feature_level).unwrap_or_else(|cause| {
+                plan.losses.insert(format!("the full name: {cause}"));
+                None
+            });
+            Ok(Planned { account, full_name, plan })
         });
         planned.await.map_err(|cause| AdminError::unavailable(cause.to_string()))?.map_err(AdminError::invalid)
     }
@@ -117,12 +133,21 @@ impl ExportAccount {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let jid = node.accounts.account(&self.name)?;
         let mut page = UserExport { name: self.name, page: None }.run(node).await?;
+        let full_name = node.accounts.full_name(&jid);
         let account = node.accounts.get(&jid).ok_or(AccountError::Refused(AccountRefusal::Absent(jid)))?;
         if let AdminResponse::Exported { xml, .. } = &mut page {
-            xml.push_str(&login::write(&account, self.for_ejabberd));
+            xml.push_str(&login::write(&account, full_name.as_ref(), self.for_ejabberd));
         }
         Ok(page)
     }
+}
+
+fn read_full_name(user: &Element, feature_level: u32) -> Result<Option<FullName>, String> {
+    let name = login::full_name(user)?;
+    if name.is_some() && !Feature::FullNames.exists_at(feature_level) {
+        return Err(format!("it needs feature level {}", Feature::FullNames.level()));
+    }
+    Ok(name)
 }
 
 async fn has_name_as_password(jid: &BareJid, account: &Account) -> bool {

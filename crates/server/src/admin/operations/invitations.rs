@@ -1,13 +1,14 @@
 //! Lists and withdraws the invitations to create an account, and the resets of passwords.
 
 use conclave_accounts::AccountRefusal;
-use conclave_cluster::meta::{ApiRight, InvitationId, InvitationKind, PendingInvitation};
+use conclave_cluster::meta::{Actor, ApiRight, InvitationId, InvitationKind, PendingInvitation};
 use conclave_node::Node;
 use conclave_node::membership::accounts::AccountError;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::names;
 use crate::admin::pages::page;
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, Reason};
 use crate::http::api::calls::{Call, Verb};
@@ -35,6 +36,9 @@ pub struct InvitationLine {
     /// The ids of the groups that the new account joins
     #[serde(default)]
     pub groups: Vec<u64>,
+    /// The full name of the new account, if the invitation has one. Only with the permission `names`
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub full_name: Option<String>,
 }
 
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -45,8 +49,8 @@ pub enum LinkKind {
     Reset,
 }
 
-impl From<PendingInvitation> for InvitationLine {
-    fn from(PendingInvitation { id, invitation, is_open }: PendingInvitation) -> InvitationLine {
+impl InvitationLine {
+    fn of(PendingInvitation { id, invitation, is_open }: PendingInvitation, shows_name: bool) -> InvitationLine {
         InvitationLine {
             id: id.to_string(),
             until: invitation.until(),
@@ -59,6 +63,7 @@ impl From<PendingInvitation> for InvitationLine {
             },
             issuer: invitation.issuer.map(|issuer| issuer.to_string()),
             groups: invitation.teams,
+            full_name: invitation.full_name.filter(|_| shows_name).map(|name| name.to_string()),
         }
     }
 }
@@ -71,8 +76,9 @@ pub struct UserInvitations {
 }
 
 impl UserInvitations {
-    pub(crate) fn run(self, node: &Node) -> AdminResponse {
-        let lines = node.accounts.pending_invitations().into_iter().map(InvitationLine::from);
+    pub(crate) fn run(self, node: &Node, actor: &Actor) -> AdminResponse {
+        let shows_names = names::may_read(node, actor);
+        let lines = node.accounts.pending_invitations().into_iter().map(|pending| InvitationLine::of(pending, shows_names));
         let (invitations, more) = page(lines, self.after.as_deref());
         AdminResponse::Invitations { invitations, more }
     }

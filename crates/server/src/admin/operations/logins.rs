@@ -11,10 +11,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::names;
 use super::teams::{self, WhichGroup};
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{AccountName, GroupId, SourceName, Subject};
+use crate::http::api::schema::{AccountName, GroupId, PersonName, SourceName, Subject};
 
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -126,13 +127,21 @@ pub struct UserInvite {
     #[schemars(with = "Vec<GroupId>", extend("example" = []))]
     #[schemars(description = "The ids of the groups that the new account joins. Requires the permission `groups` too")]
     pub groups: Vec<WhichGroup>,
+    /// The person's full name. If omitted, the invitation's page asks for it
+    #[arg(long, value_name = "TEXT")]
+    #[schemars(with = "Option<PersonName>")]
+    #[schemars(description = "The person's full name. If omitted, the page asks for it. Requires the permission `names` too")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub full_name: Option<String>,
 }
 
 impl UserInvite {
     pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
         check_takes_invitations(node)?;
+        let full_name = names::parse(self.full_name.as_deref())?;
         let teams = teams::for_invitation(node, &self.groups).await?;
-        let terms = InvitationTerms { name: self.name, issuer: Issuer::of(actor), teams, ..InvitationTerms::default() };
+        let terms =
+            InvitationTerms { name: self.name, issuer: Issuer::of(actor), teams, full_name, ..InvitationTerms::default() };
         let NewInvitation { id, token, uri, url, until } = node.accounts.invite(terms).await?;
         let qr = url.as_deref().and_then(qr_code);
         Ok(AdminResponse::Invitation(InvitationMade { id: id.to_string(), uri, token, until, url, qr }))
@@ -166,6 +175,7 @@ pub(crate) fn calls() -> Vec<Call> {
             .named("invite_user", "user invite", "Create a link with which one person can create an account")
             .gives::<InvitationMade>(made)
             .restricts("groups", ApiRight::Groups)
+            .restricts("full_name", ApiRight::Names)
             .fails(&[404, 409, 422]),
     ]
 }

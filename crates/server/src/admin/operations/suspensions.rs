@@ -13,6 +13,7 @@ use serde_json::json;
 
 use super::accounts::UserList;
 use super::logins::SourceKind;
+use super::names;
 use crate::admin::{AdminRequest, AdminResponse, AdminResult, LIST_MAX};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, SourceName};
@@ -29,24 +30,34 @@ pub struct AccountLine {
     /// Whether it is a console admin
     #[serde(default)]
     pub admin: bool,
+    /// Its full name, if it has one. Only with the permission `names`
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub full_name: Option<String>,
 }
 
 impl AccountLine {
-    fn of(node: &Node, jid: &BareJid) -> Option<AccountLine> {
+    fn of(node: &Node, jid: &BareJid, actor: &Actor) -> Option<AccountLine> {
         let account = node.accounts.get(jid)?;
         let source = match account.source {
             Source::Password => SourceKind::Password,
             Source::Ldap(_) => SourceKind::Ldap,
             Source::Token(_) => SourceKind::Token,
         };
-        Some(AccountLine { account: jid.to_string(), source, suspended: account.is_suspended, admin: account.is_admin })
+        let full_name = node.accounts.full_name(jid).filter(|_| names::may_read(node, actor)).map(|name| name.to_string());
+        Some(AccountLine {
+            account: jid.to_string(),
+            source,
+            suspended: account.is_suspended,
+            admin: account.is_admin,
+            full_name,
+        })
     }
 }
 
 impl UserList {
-    pub(crate) fn lines(self, node: &Node) -> AdminResponse {
+    pub(crate) fn lines(self, node: &Node, actor: &Actor) -> AdminResponse {
         let jids = self.jids(node);
-        let accounts = jids.iter().take(LIST_MAX).filter_map(|jid| AccountLine::of(node, jid)).collect();
+        let accounts = jids.iter().take(LIST_MAX).filter_map(|jid| AccountLine::of(node, jid, actor)).collect();
         AdminResponse::AccountLines { accounts, more: jids.len() > LIST_MAX }
     }
 }
@@ -68,9 +79,10 @@ impl UserSuspension {
         Ok(AdminResponse::Done { account: account.to_string() })
     }
 
-    pub(crate) fn show(self, node: &Node) -> AdminResult {
+    pub(crate) fn show(self, node: &Node, actor: &Actor) -> AdminResult {
         let jid = node.accounts.account(&self.name)?;
-        Ok(AdminResponse::AccountLine(AccountLine::of(node, &jid).ok_or(AccountError::Refused(AccountRefusal::Absent(jid)))?))
+        let line = AccountLine::of(node, &jid, actor).ok_or(AccountError::Refused(AccountRefusal::Absent(jid)))?;
+        Ok(AdminResponse::AccountLine(line))
     }
 }
 

@@ -24,13 +24,14 @@ pub(super) fn list(form: &AsJson, node: &WhichNode) -> Result<String, CliError> 
 
     listing::print(&lines, form, "there are no unused invitations", |line| {
         let account = line.account.as_deref().unwrap_or("any name");
+        let person = line.full_name.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
         let inviter = line.inviter.as_deref().or(line.issuer.as_deref()).unwrap_or("an operator");
         let purpose = if line.kind == LinkKind::Reset { "resets" } else { "for" };
         let until = Timestamp(line.until.saturating_mul(1000));
         let remark = if line.usable { "" } else { "; not usable now" };
         let ids: Vec<String> = line.groups.iter().map(u64::to_string).collect();
         let groups = if ids.is_empty() { String::new() } else { format!("; groups: {}", ids.join(", ")) };
-        format!("{} {purpose} {account}, from {inviter}, until {until}{groups}{remark}", line.id)
+        format!("{} {purpose} {account}{person}, from {inviter}, until {until}{groups}{remark}", line.id)
     })
 }
 

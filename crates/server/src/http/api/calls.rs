@@ -16,7 +16,7 @@ use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{
     accounts, affiliations, announcements, archive, audit, cluster, feed, invitation_preview, invitations, lockouts, logins,
-    messages, mutes, occupants, remote_settings, resets, rooms, sessions, suspensions, teams,
+    messages, mutes, names, occupants, remote_settings, resets, rooms, sessions, suspensions, teams,
 };
 
 /// The maximum number of items in a page. The admin socket has the same limit.
@@ -111,6 +111,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             resets::calls,
             lockouts::calls,
             logins::calls,
+            names::calls,
             suspensions::calls,
             teams::calls,
             sessions::calls,

@@ -177,6 +177,8 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
         AdminResponse::Messages(page) => Ok(Reply::json(json!(page))),
         AdminResponse::Message(message) => Ok(Reply::json(json!(message))),
         AdminResponse::AccountLine(line) => Ok(Reply::json(json!(line))),
+        AdminResponse::Name(line) => Ok(Reply::json(json!(line))),
+        AdminResponse::Names { names, more } => page("names", names, more, limit),
         AdminResponse::Source(shown) => Ok(Reply::json(json!(shown))),
         AdminResponse::Invitation(made) => Ok(Reply::json(json!(made))),
         AdminResponse::Reset(made) => Ok(Reply::json(json!(made))),

@@ -62,6 +62,8 @@ schemas! {
     GroupId = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": u64::MAX, "description": "The id of the group", "example": 1};
     /// Meta has the stricter rules, and explains them.
     GroupName = address(), {"example": "Gardeners"};
+    /// A full name, whose parser has the stricter rules. It is not logged, because reading it needs its own permission.
+    PersonName = text(JID_CHARS_MAX), {"example": "Romeo Montague"};
     Nick = address(), {"example": "Romeo"};
     ReservedNick = address(), {"minLength": 0, "example": "Juliet"};
     After = address(), {"description": "The `next` value of the previous page; omit it for the first page"};

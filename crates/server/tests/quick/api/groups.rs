@@ -7,7 +7,7 @@ use std::thread;
 use super::{Api, JSON, Said, ask};
 
 /// A request below `/v1`, its body, the status of the answer, and a part of the answer.
-type Step<'a> = (&'a str, &'a str, u16, &'a str);
+pub(super) type Step<'a> = (&'a str, &'a str, u16, &'a str);
 
 const LIFE: &[Step] = &[
     ("POST /accounts", r#"{"name": "ann", "password": "password"}"#, 201, ""),
@@ -79,12 +79,12 @@ const GUARDED: [(&str, &str, Option<&str>); 12] = [
     ("PUT /accounts/ann/source", r#"{"source": "ldap"}"#, Some("accounts")),
 ];
 
-fn call(address: &str, token: &str, request: &str, body: &str) -> Said {
+pub(super) fn call(address: &str, token: &str, request: &str, body: &str) -> Said {
     let mut stream = BufReader::new(TcpStream::connect(address).unwrap());
     ask(&mut stream, &request.replace(" /", " /v1/"), &[token, JSON], body.as_bytes())
 }
 
-fn check(address: &str, token: &str, (request, body, status, part): Step) {
+pub(super) fn check(address: &str, token: &str, (request, body, status, part): Step) {
     let said = call(address, token, request, body);
     assert!(said.status == status && said.body.contains(part), "{request} {body}: {said:?}");
 }

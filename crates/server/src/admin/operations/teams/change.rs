@@ -25,7 +25,7 @@ pub enum WhichGroup {
 }
 
 impl WhichGroup {
-    pub(super) fn find<'a>(&self, meta: &'a Meta) -> Result<&'a Team, AdminError> {
+    pub(crate) fn find<'a>(&self, meta: &'a Meta) -> Result<&'a Team, AdminError> {
         let teams = meta.teams();
         let (by_name, by_id) = match self {
             WhichGroup::Id(id) => (None, teams.get(*id)),

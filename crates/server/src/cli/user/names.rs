@@ -1,0 +1,47 @@
+//! `conclave user name` and `conclave user names`.
+
+use clap::Args;
+
+use crate::admin::call::{CliError, obtain};
+use crate::admin::operations::names::{NameLine, UserName, UserNames, UserSetName};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::args::{WhichNode, WithJson};
+use crate::cli::listing;
+use crate::terminal;
+
+#[derive(Args, Clone, Debug)]
+pub struct NameArgs {
+    /// romeo or romeo@example.org
+    pub name: String,
+    /// The new full name, such as "Romeo Montague"
+    pub full_name: Option<String>,
+    /// Remove the full name
+    #[arg(long, conflicts_with = "full_name")]
+    pub remove: bool,
+}
+
+pub(super) fn show_or_set(WithJson { request, form }: &WithJson<NameArgs>, node: &WhichNode) -> Result<String, CliError> {
+    let NameArgs { name, full_name, remove } = request.clone();
+    let request = if remove || full_name.is_some() {
+        AdminRequest::UserSetName(UserSetName { name, full_name })
+    } else {
+        AdminRequest::UserName(UserName { name })
+    };
+
+    let AdminResponse::Name(line) = obtain(node, &request)? else { return Err(CliError::strange()) };
+    if form.json { listing::json(&line) } else { Ok(terminal::line(&describe(&line))) }
+}
+
+pub(super) fn list(WithJson { request, form }: &WithJson<UserNames>, node: &WhichNode) -> Result<String, CliError> {
+    let lines: Vec<NameLine> = listing::all(node, |after| AdminRequest::UserNames(UserNames { after, ..request.clone() }))?;
+    listing::print(&lines, form, "there are no full names", describe)
+}
+
+fn describe(NameLine { account, full_name, nick }: &NameLine) -> String {
+    match (full_name, nick) {
+        (None, _) => format!("{account} has no full name"),
+        (Some(name), None) => format!("{account}: {name}; this gives no valid nick, so the client chooses one"),
+        (Some(name), Some(nick)) if name != nick => format!("{account}: {name}; nick: {nick}"),
+        (Some(name), Some(_)) => format!("{account}: {name}"),
+    }
+}
