@@ -236,6 +236,8 @@ features! {
     FeedOnlyMessages = 20,
     /// Registrations that end with the membership of their domain.
     DomainMembers = 20,
+    /// Certificates by ACME.
+    Acme = 20,
     /// Full names of accounts.
     FullNames = 20,
     /// Lockouts of an account's devices.

@@ -49,6 +49,7 @@ impl Meta {
             MetaRequest::DeleteApiToken { name } => return self.delete_api_token(name),
             MetaRequest::AddAuditRows(rows) => return self.add_audit_rows(rows),
             MetaRequest::Console(request) => return self.decide_console(request),
+            MetaRequest::Acme(next) => return self.decide_acme(next),
             MetaRequest::BackedUp { seconds } => {
                 // Record the backup's time only from this feature level on, because older nodes cannot decode
                 // `MetaChange::BackedUp`.

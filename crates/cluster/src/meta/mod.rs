@@ -7,6 +7,7 @@
 mod absence;
 mod account_invitations;
 mod account_requests;
+mod acme;
 mod actor;
 mod api_tokens;
 mod audit;
@@ -58,6 +59,7 @@ pub use absence::{Absence, AbsenceTimers, DueAbsences};
 pub use account_invitations::{
     AccountInvitation, InvitationDigest, InvitationId, InvitationKind, InvitationUse, PendingInvitation,
 };
+pub use acme::{Acme, AcmeAccount, AcmeCertificate, AcmeFailure, AcmeKey, AcmeOrder, AcmeTarget};
 pub use actor::Actor;
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use audit::{ActorKind, AuditOutcome, AuditRow, AuditTrail};
@@ -117,6 +119,7 @@ pub struct Meta {
     pub(crate) invitations: Arc<BTreeMap<InvitationDigest, AccountInvitation>>,
     /// When the last backup was made, in seconds since 1970; 0 if there was none.
     pub(crate) last_backup: u64,
+    pub(crate) acme: Arc<Acme>,
 }
 
 /// The cluster's CA, which signs the certificates of nodes. A holder of its key can impersonate any node.
@@ -190,6 +193,8 @@ pub enum MetaChange {
     TokenDeletion(BareJid, Option<u64>),
     /// A change of the teams. Since feature level 19.
     Team(TeamChange),
+    /// Replaces the record of ACME. Since feature level 20.
+    Acme(Arc<Acme>),
     /// Sets the row of the audit trail with this number; `None` evicts it. Since feature level 20.
     AuditRow(u64, Option<AuditRow>),
 }
@@ -296,6 +301,7 @@ impl Meta {
             MetaChange::ConsoleLogin(digest, login) => self.set_console_login(digest, login.as_ref()),
             MetaChange::AuditRow(number, Some(row)) => self.audit_trail.put(*number, row),
             MetaChange::AuditRow(number, None) => self.audit_trail.remove(*number),
+            MetaChange::Acme(acme) => self.acme = acme.clone(),
             MetaChange::BackedUp(seconds) => self.last_backup = *seconds,
             MetaChange::TokenDeletion(account, time) => self.token_deletions.set(account, *time),
             MetaChange::Invitation(digest, Some(new)) => drop(Arc::make_mut(&mut self.invitations).insert(*digest, new.clone())),

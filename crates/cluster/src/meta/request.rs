@@ -1,12 +1,13 @@
 //! Requests to the meta group, and their outcomes.
 
 use std::fmt;
+use std::sync::Arc;
 
 use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::BareJid;
 
 use super::{
-    AccountInvitation, ApiToken, AuditRow, Authority, ConsoleRequest, Deletion, FirstLogin, InvitationDigest, InvitationId,
+    AccountInvitation, Acme, ApiToken, AuditRow, Authority, ConsoleRequest, Deletion, FirstLogin, InvitationDigest, InvitationId,
     InvitationUse, Location, Lockout, Move, OwnChange, ServiceSettings, TeamRefusal, TeamRequest,
 };
 use crate::incarnation::Incarnation;
@@ -190,6 +191,8 @@ pub enum MetaRequest {
     Console(Box<ConsoleRequest>),
     /// Adds rows to the audit trail, or outcomes to its rows.
     AddAuditRows(Vec<AuditRow>),
+    /// Replaces the record of ACME, if this is its next revision.
+    Acme(Arc<Acme>),
     /// A backup of the cluster was made.
     BackedUp {
         /// When the backup was made, in seconds since 1970.
@@ -304,6 +307,8 @@ pub enum MetaRefusal {
     },
     /// The node with this id is down or has not joined, so it cannot be drained.
     NotServing(u32),
+    /// The record of ACME has changed since the sender read it.
+    AcmeChanged,
     /// Meta refuses an `AccountRequest`, for the given reason.
     Account(AccountRefusal),
     /// Meta refuses a `TeamRequest`, for the given reason.
@@ -396,6 +401,7 @@ impl fmt::Display for MetaRefusal {
             MetaRefusal::SettingChanged { key, value } => {
                 write!(f, "`{key}` was changed meanwhile, and is {value:?} now; check that value, and try again")
             }
+            MetaRefusal::AcmeChanged => f.write_str("another node or a command has changed the order of the certificate"),
             MetaRefusal::NotServing(node) => write!(f, "node {node} is not running, so it cannot be drained"),
             MetaRefusal::Lasting(key) => {
                 write!(f, "`{key}` cannot be changed after the cluster is created: it is part of every account or room address")

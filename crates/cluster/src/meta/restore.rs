@@ -75,13 +75,15 @@ impl Meta {
     }
 }
 
-/// The value to back up for a record of meta. Omits the CA, so that a backup cannot be used to issue node certificates.
+/// The value to back up for a record of meta. Omits the CA and the record of ACME, so that a backup cannot be used to
+/// impersonate a node or the site.
 pub fn for_backup(key: &[u8], value: &[u8]) -> Result<Vec<u8>, Undecodable> {
     if key != HEAD {
         return Ok(value.to_vec());
     }
     let mut meta = Meta::read(&[(key, value)])?;
     meta.authority = meta.authority.map(|_| Authority { certificate: String::new(), key: String::new() });
+    meta.acme = Default::default();
     Ok(wire::meta::encode_head(&meta))
 }
 

@@ -1,5 +1,6 @@
 //! The log entries and stored records of the meta group as bytes (`proto/meta.proto`). The generated types never leave this module.
 
+mod acme;
 mod audit;
 mod console;
 mod logins;
@@ -61,6 +62,7 @@ fn encode_change(change: &MetaChange) -> proto::change::Change {
         MetaChange::ConsoleLogin(digest, None) => To::ConsoleLoginGone(digest.to_vec()),
         MetaChange::AuditRow(number, Some(row)) => To::AuditRow(audit::encode_change(*number, row)),
         MetaChange::AuditRow(number, None) => To::AuditRowGone(*number),
+        MetaChange::Acme(record) => To::Acme(acme::encode(record)),
         MetaChange::BackedUp(seconds) => To::BackedUp(*seconds),
         MetaChange::TokenDeletion(account, time) => To::TokenDeletion(logins::encode_token_deletion(account, *time)),
         MetaChange::Invitation(digest, Some(invitation)) => To::AccountInvitation(logins::encode_invitation(digest, invitation)),
@@ -104,6 +106,7 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         From::ConsoleLoginGone(digest) => MetaChange::ConsoleLogin(decode_digest(digest)?, None),
         From::AuditRow(row) => audit::decode_change(row)?,
         From::AuditRowGone(number) => MetaChange::AuditRow(number, None),
+        From::Acme(record) => MetaChange::Acme(acme::decode(record)),
         From::BackedUp(seconds) => MetaChange::BackedUp(seconds),
         From::TokenDeletion(deletion) => logins::decode_token_deletion(deletion),
         From::AccountInvitation(invitation) => {
@@ -300,7 +303,9 @@ pub(crate) fn encode_head(meta: &Meta) -> Vec<u8> {
     let service = encode_service(&meta.service);
     let Meta { feature_level, last_node, deletions, last_backup, .. } = *meta;
     let team_revision = meta.teams.revision();
-    proto::Head { begin, feature_level, last_node, meta_voters, service, deletions, last_backup, team_revision }.encode_to_vec()
+    let acme = (meta.acme.revision != 0).then(|| acme::encode(&meta.acme));
+    proto::Head { begin, feature_level, last_node, meta_voters, service, deletions, last_backup, team_revision, acme }
+        .encode_to_vec()
 }
 
 pub(crate) fn decode_head(bytes: &[u8], meta: &mut Meta) -> Decoded<()> {
@@ -312,6 +317,7 @@ pub(crate) fn decode_head(bytes: &[u8], meta: &mut Meta) -> Decoded<()> {
     (meta.feature_level, meta.last_node, meta.meta_voters) = (head.feature_level, head.last_node, head.meta_voters);
     (meta.deletions, meta.last_backup) = (head.deletions, head.last_backup);
     meta.service = decode_service(head.service);
+    meta.acme = head.acme.map(acme::decode).unwrap_or_default();
     meta.teams.apply(&TeamChange::Revision(head.team_revision));
     Ok(())
 }

@@ -1,0 +1,86 @@
+//! Meta's record of ACME.
+
+use std::sync::Arc;
+
+use super::proto;
+use crate::meta::{Acme, AcmeAccount, AcmeCertificate, AcmeFailure, AcmeKey, AcmeOrder, AcmeTarget};
+
+pub(super) fn encode(acme: &Acme) -> proto::Acme {
+    let acme = acme.clone();
+    proto::Acme {
+        revision: acme.revision,
+        account: acme.account.map(|AcmeAccount { directory, url, key }| proto::AcmeAccount { directory, url, key: key.0 }),
+        certificate: acme.certificate.map(encode_certificate),
+        order: acme.order.map(encode_order),
+        attempted: Some(encode_target(acme.attempted)),
+        starts: acme.starts,
+        next_attempt: acme.next_attempt,
+        failure: acme.failure.map(|AcmeFailure { since, error, retry_after }| proto::AcmeFailure { since, error, retry_after }),
+        is_renewal_requested: acme.is_renewal_requested,
+        is_new_account_requested: acme.is_new_account_requested,
+    }
+}
+
+pub(super) fn decode(acme: proto::Acme) -> Arc<Acme> {
+    Arc::new(Acme {
+        revision: acme.revision,
+        account: acme.account.map(|proto::AcmeAccount { directory, url, key }| AcmeAccount { directory, url, key: AcmeKey(key) }),
+        certificate: acme.certificate.map(decode_certificate),
+        order: acme.order.map(decode_order),
+        attempted: decode_target(acme.attempted),
+        starts: acme.starts,
+        next_attempt: acme.next_attempt,
+        failure: acme.failure.map(|proto::AcmeFailure { since, error, retry_after }| AcmeFailure { since, error, retry_after }),
+        is_renewal_requested: acme.is_renewal_requested,
+        is_new_account_requested: acme.is_new_account_requested,
+    })
+}
+
+fn encode_target(target: AcmeTarget) -> proto::AcmeTarget {
+    proto::AcmeTarget { directory: target.directory, names: target.names.into_iter().collect() }
+}
+
+fn decode_target(target: Option<proto::AcmeTarget>) -> AcmeTarget {
+    let target = target.unwrap_or_default();
+    AcmeTarget { directory: target.directory, names: target.names.into_iter().collect() }
+}
+
+fn encode_certificate(certificate: AcmeCertificate) -> proto::AcmeCertificate {
+    proto::AcmeCertificate {
+        target: Some(encode_target(certificate.target)),
+        chain: certificate.chain,
+        key: certificate.key.0,
+        not_before: certificate.validity.start,
+        not_after: certificate.validity.end,
+        suggested_renewal: certificate.suggested_renewal,
+    }
+}
+
+fn decode_certificate(certificate: proto::AcmeCertificate) -> AcmeCertificate {
+    AcmeCertificate {
+        target: decode_target(certificate.target),
+        chain: certificate.chain,
+        key: AcmeKey(certificate.key),
+        validity: certificate.not_before..certificate.not_after,
+        suggested_renewal: certificate.suggested_renewal,
+    }
+}
+
+fn encode_order(order: AcmeOrder) -> proto::AcmeOrder {
+    let challenge = |(token, key_authorization)| proto::AcmeChallenge { token, key_authorization };
+    proto::AcmeOrder {
+        target: Some(encode_target(order.target)),
+        url: order.url,
+        challenges: order.challenges.into_iter().map(challenge).collect(),
+        key: order.key.map(|key| key.0),
+    }
+}
+
+fn decode_order(order: proto::AcmeOrder) -> AcmeOrder {
+    AcmeOrder {
+        target: decode_target(order.target),
+        url: order.url,
+        challenges: order.challenges.into_iter().map(|challenge| (challenge.token, challenge.key_authorization)).collect(),
+        key: order.key.map(AcmeKey),
+    }
+}
