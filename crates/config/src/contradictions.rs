@@ -31,6 +31,7 @@ impl Settings {
         }
         for (prefix, main, is_set) in [
             ("proxy_protocol_", "proxy_protocol_from", !self.proxy_protocol_from.is_empty()),
+            ("acme_", "acme_directory", self.acme_directory.is_some()),
             ("api_", "api", !self.api.is_empty()),
             ("ldap_", "ldap_urls", !self.ldap_urls.is_empty()),
             ("token_", "token_issuer", self.token_issuer.is_some()),

@@ -10,6 +10,9 @@ use crate::{AccountsAt, C2S_TLS_PORT, CertificateFiles, Entering, Limits, PlainW
 /// The default of `unauthenticated_bytes_max` with tokens. A token that lists a user's groups can have 16 KiB.
 const LOGIN_BYTES_WITH_TOKENS: usize = 32 * 1024;
 
+/// The port to which a CA connects for HTTP-01 (RFC 8555 §8.3).
+const ACME_PORT: u16 = 80;
+
 pub(super) struct Draft {
     settings: Settings,
     /// The keys that got a valid value from the settings file, the environment or a flag.
@@ -44,7 +47,8 @@ impl Draft {
         self.settings.certificate = self.certificate_files(&mut complain);
         self.fill_in();
         let Settings { c2s, c2s_tls, websocket, api, certificate_file, key_file, .. } = &self.settings;
-        let lacks_certificate = certificate_file.is_none() && key_file.is_none();
+        let has_acme = self.settings.acme_directory.is_some() || self.wrong.contains(&"acme_directory");
+        let lacks_certificate = certificate_file.is_none() && key_file.is_none() && !has_acme;
         let has_no_clients = c2s.is_empty() && c2s_tls.is_empty() && websocket.addresses.is_empty();
         let serves_rooms_only = has_no_clients && self.settings.accounts == AccountsAt::Host;
         if lacks_certificate && !serves_rooms_only {
@@ -91,7 +95,13 @@ impl Draft {
         if !self.valid.contains(&"c2s") && is_hosted {
             settings.c2s.clear();
         }
-        if !self.valid.contains(&"c2s_tls") && settings.certificate.is_some() && !is_hosted {
+        let has_acme = settings.acme_directory.is_some();
+        if !has_acme {
+            settings.acme_listen.clear();
+        } else if !self.valid.contains(&"acme_listen") {
+            settings.acme_listen = vec![everywhere(ACME_PORT)];
+        }
+        if !self.valid.contains(&"c2s_tls") && (settings.certificate.is_some() || has_acme) && !is_hosted {
             settings.c2s_tls = vec![everywhere(C2S_TLS_PORT)];
         }
         if !self.valid.contains(&"initial_nodes") {

@@ -252,6 +252,15 @@ settings! {
     /// The private key of `certificate`, PEM [default: none]
     pub(crate) key_file as "key": Option<PathBuf> = None,
         optional(path("a PEM file with the private key of `certificate`")), Node, Tls;
+    /// The directory of the ACME CA from which the cluster gets its certificate. Setting it agrees to the CA's terms of service.
+    /// Give all nodes the same. `certificate` is then optional, and serves until the CA has issued one [default: none]
+    pub acme_directory: Option<String> = None,
+        optional(text(word, "an https URL, such as \"https://acme-v02.api.letsencrypt.org/directory\"")), Node, Tls;
+    /// Addresses on which the node answers the CA's HTTP-01 challenges. Other requests are redirected to `web_url` [default: port
+    /// 80 on all addresses if `acme_directory` is set]
+    pub acme_listen: Vec<SocketAddr> = vec![], list(address, "a list of IP addresses with ports, such as \"[::]:80\""), Node, Tls;
+    /// The CA certificates to trust for `acme_directory`, or that server's own certificate [default: the system's]
+    pub acme_ca_file: Option<PathBuf> = None, optional(path("a PEM file with CA certificates")), Node, Tls;
     /// Whether clients on loopback may log in without TLS, for testing: never or loopback [default: never]
     pub plain_without_tls: PlainWithoutTls = PlainWithoutTls::Never,
         choice(&[("never", PlainWithoutTls::Never), ("loopback", PlainWithoutTls::Loopback)]), Node, Tls;

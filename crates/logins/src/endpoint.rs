@@ -120,7 +120,7 @@ impl fmt::Display for Endpoint {
 }
 
 /// RFC 9110 §10.2.3: seconds or a date. A date counts from the response's own, because the two clocks may differ.
-fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
+pub fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
     if let Ok(seconds) = headers.get(RETRY_AFTER)?.to_str().ok()?.parse() {
         return Some(Duration::from_secs(seconds));
     }

@@ -70,18 +70,18 @@ impl Http {
 }
 
 /// The client follows no redirect, which could take a token to another host or out of TLS.
-pub(crate) fn builder(tls: ClientConfig) -> ClientBuilder {
+pub fn builder(tls: ClientConfig) -> ClientBuilder {
     Client::builder().tls_backend_preconfigured(tls).redirect(Policy::none()).no_proxy().user_agent("conclave")
 }
 
 /// Names the URL and the root cause. `ca_key` is the setting with the CAs.
-pub(crate) fn explain(url: &Url, error: &reqwest::Error, ca_key: &str) -> String {
+pub fn explain(url: &Url, error: &reqwest::Error, ca_key: &str) -> String {
     let cause = std::iter::successors(Some(error as &dyn Error), |&error| error.source()).last();
     pinning::with_advice(format!("{url}: {}", cause.unwrap_or(error)), ca_key)
 }
 
 /// `None` if the body exceeds `bytes_max`.
-pub(crate) async fn body(mut response: Response, bytes_max: usize) -> reqwest::Result<Option<Vec<u8>>> {
+pub async fn body(mut response: Response, bytes_max: usize) -> reqwest::Result<Option<Vec<u8>>> {
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await? {
         body.extend_from_slice(&chunk);
@@ -92,7 +92,7 @@ pub(crate) async fn body(mut response: Response, bytes_max: usize) -> reqwest::R
     Ok(Some(body))
 }
 
-pub(crate) fn secure_url(key: &str, text: &str) -> Result<Url, String> {
+pub fn secure_url(key: &str, text: &str) -> Result<Url, String> {
     let url = setup::url(key, text)?;
     let is_secure = url.scheme() == "https" || url.scheme() == "http" && setup::is_loopback(&url);
     if is_secure { Ok(url) } else { Err(format!("`{key}`: {text:?} must use https, because its host is not on loopback")) }

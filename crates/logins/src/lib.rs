@@ -1,7 +1,7 @@
 //! Verifies logins with an LDAP directory or an issuer of tokens.
 //!
 //! The crate says who a person is, and knows nothing of accounts. It caches no password, and no error quotes a password or a token.
-//! Its HTTP client also serves the calls to an application's backend.
+//! Its HTTP client also serves the calls to an application's backend and to an ACME CA.
 
 mod addresses;
 mod claims;
@@ -27,10 +27,11 @@ mod tests;
 use conclave_config::Settings;
 
 pub use claims::Bearer;
-pub use endpoint::{Endpoint, EndpointSettings, HttpResponse, NoResponse};
+pub use endpoint::{Endpoint, EndpointSettings, HttpResponse, NoResponse, retry_after};
+pub use http::{body as read_body, builder as http_client, explain as explain_http, secure_url};
 pub use issuer::{Issuer, is_jwt};
 pub use ldap::{Directory, Person};
-pub use setup::{LiveFile, authorities};
+pub use setup::{LiveFile, authorities, tls as client_tls};
 
 /// The maximum length of a source's id for a person (OpenID Connect Core §2). Every node keeps it in memory.
 pub const SUBJECT_BYTES_MAX: usize = 255;

@@ -64,7 +64,7 @@ pub fn authorities(key: &str, file: Option<&Path>) -> Result<RootCertStore, Stri
 }
 
 /// A TLS client that trusts the CAs and the servers in `file`, or else the system's CAs.
-pub(crate) fn tls(key: &str, file: Option<&Path>) -> Result<ClientConfig, String> {
+pub fn tls(key: &str, file: Option<&Path>) -> Result<ClientConfig, String> {
     let builder = ClientConfig::builder_with_provider(provider());
     let builder = builder.with_safe_default_protocol_versions().map_err(|cause| cause.to_string())?;
     let builder = match file {

@@ -1,4 +1,4 @@
-//! TLS for clients: versions 1.3 and 1.2, with a certificate from PEM files.
+//! TLS for clients: versions 1.3 and 1.2, with a certificate from PEM files or from meta.
 
 mod end_point;
 mod flaws;
@@ -86,6 +86,11 @@ impl Tls {
         Tls::of(&PemContents::read(files)?, files)
     }
 
+    /// Loads a chain and its key that are in no file.
+    pub fn from_pem(chain: &str, key: &str) -> Result<Tls, TlsError> {
+        Tls::of(&PemContents::new(chain, key), &in_meta())
+    }
+
     fn of(contents: &PemContents, files: &CertificateFiles) -> Result<Tls, TlsError> {
         let chain = contents.chain(&files.certificate)?;
         let key = contents.private_key(&files.key)?;
@@ -120,14 +125,25 @@ impl Tls {
         matches!(parsed.extended_key_usage(), Ok(Some(purposes)) if !purposes.value.client_auth)
     }
 
+    /// When the certificate becomes valid; `None` if that cannot be read.
+    pub fn start(&self) -> Option<SystemTime> {
+        lifetime::start_of(&self.leaf)
+    }
+
     /// When the certificate expires; `None` if that cannot be read.
     pub fn end(&self) -> Option<SystemTime> {
         lifetime::end_of(&self.leaf)
     }
 
     pub fn expiry(&self) -> Option<CertificateExpiry> {
-        Some(lifetime::expiry(lifetime::start_of(&self.leaf).unwrap_or(SystemTime::UNIX_EPOCH), self.end()?))
+        Some(lifetime::expiry(self.start().unwrap_or(SystemTime::UNIX_EPOCH), self.end()?))
     }
+}
+
+/// What messages say in place of file names, for a certificate from ACME.
+fn in_meta() -> CertificateFiles {
+    let place = PathBuf::from("the cluster's metadata");
+    CertificateFiles { certificate: place.clone(), key: place }
 }
 
 fn config(

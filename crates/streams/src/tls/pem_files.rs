@@ -21,6 +21,10 @@ pub struct PemContents {
 }
 
 impl PemContents {
+    pub(super) fn new(chain: &str, key: &str) -> PemContents {
+        PemContents { certificate: chain.into(), key: key.into() }
+    }
+
     pub fn read(files: &CertificateFiles) -> Result<PemContents, TlsError> {
         Ok(PemContents { certificate: text(&files.certificate)?, key: text(&files.key)? })
     }
