@@ -1,5 +1,6 @@
 //! The program: its arguments and commands, administration, HTTP, and one node from its start to its end.
 
+mod acme;
 pub mod admin;
 pub mod args;
 mod backend;

@@ -7,6 +7,7 @@ use clap::Parser;
 use conclave_config::Settings;
 use conclave_streams::tls::Tls;
 
+use crate::acme::Ca;
 use crate::args::Serve;
 
 /// The only command whose process is a node.
@@ -21,6 +22,7 @@ pub(crate) fn check() -> Result<(), String> {
         return Err("its process is not `conclave serve`".to_owned());
     };
     let settings = Settings::load(serve.config.as_deref(), env::vars_os(), &serve.settings).map_err(|error| error.to_string())?;
+    Ca::load(&settings)?;
     settings.certificate.as_ref().map(Tls::load).transpose().map(drop).map_err(|error| error.to_string())
 }
 

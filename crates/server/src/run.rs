@@ -48,7 +48,7 @@ use crate::admin::startup::Early;
 use crate::backend::Backend;
 use crate::http::{self, api};
 use crate::run::health::{Health, StartStage};
-use crate::{admin, restart};
+use crate::{acme, admin, restart};
 use parts::Parts;
 use signals::{closed, stdin_pipe};
 
@@ -155,8 +155,8 @@ impl Running {
         let sources = Sources::load(&settings).map_err(StartError::Logins)?;
         let metrics = Arc::new(Metrics::new());
         let backend = Backend::load(&settings, metrics.clone()).map_err(StartError::Backend)?;
-        let renewal = settings.certificate.as_ref().map(|files| Renewal::begin(files, settings.domain.as_str()));
-        let renewal = renewal.transpose().map_err(StartError::Tls)?;
+        let ca = acme::Ca::load(&settings).map_err(StartError::Acme)?;
+        let renewal = acme::initial_certificate(&settings)?;
         let tls = renewal.as_ref().map(Renewal::current);
         let setup = Setup::load(&settings, tls.as_ref()).map_err(StartError::Peers)?;
         setup.warnings.iter().for_each(|warning| warn!("{warning}"));
@@ -167,6 +167,7 @@ impl Running {
         let c2s_tls = bind(&settings.c2s_tls, admission.as_ref()).await?;
         let websocket = bind(&settings.websocket.addresses, admission.as_ref()).await?;
         let http = listen(&settings.http).await?;
+        let for_challenges = listen(&settings.acme_listen).await?;
         let of = |listeners: &[TcpListener]| listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
         let mut addresses = Addresses {
             c2s: c2s.iter().map(Port::address).collect(),
@@ -254,11 +255,16 @@ impl Running {
             tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(warning));
             let comparing = health.clone().follow_certificates(running.node.clone(), renewal.current());
             tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(comparing));
-            let renewing = renewal.follow(hangups, running.node.metrics.clone());
+            let meta = ca.is_some().then(|| running.node.cluster.meta());
+            let renewing = renewal.follow(hangups, meta, running.node.metrics.clone());
             tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(renewing));
         }
         let caught_up = health.clone().follow_replicas(running.node.clone());
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(caught_up));
+        if let Some((ca, tls)) = ca.zip(tls.clone()) {
+            acme::start(&running.node, ca, for_challenges);
+            acme::await_certificate(&running.node, tls, &health).await;
+        }
         health.waits("for homes of its shards".to_owned());
         running.await_homes().await;
         // A large archive may take longer. The node then serves, and the status says what it still loads.

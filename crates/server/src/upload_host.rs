@@ -14,6 +14,11 @@ pub(crate) const SETTING: &str = "files_url";
 
 /// The warning for a node with these settings. `covers` says whether its certificate is valid for a host.
 pub(crate) fn warning(settings: &Settings, files_url: &str, covers: impl Fn(&str) -> bool) -> Option<String> {
+    // The cluster orders a certificate for that host, and reports a failure itself.
+    if settings.acme_directory.is_some() {
+        return None;
+    }
+
     let is_served_here = !settings.websocket.is_behind_proxy && !settings.websocket.addresses.is_empty();
     let host = https_host(files_url).filter(|host| is_served_here && !covers(host))?;
     Some(format!(
@@ -51,7 +56,7 @@ pub(crate) async fn follow(node: Arc<Node>, mut tls: watch::Receiver<Tls>) {
     }
 }
 
-fn https_host(url: &str) -> Option<String> {
+pub(crate) fn https_host(url: &str) -> Option<String> {
     let url: Uri = url.parse().ok()?;
     let host = url.host().filter(|_| url.scheme_str() == Some("https"))?;
     // A certificate has an IPv6 address without the brackets.

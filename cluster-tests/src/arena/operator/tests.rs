@@ -10,7 +10,7 @@ use super::plan::{Check, Purpose, Step};
 use super::{Plan, shrink};
 
 /// Commands, or groups of them, that no plan has.
-const EXCUSED: [(&str, &[&str]); 5] = [
+const EXCUSED: [(&str, &[&str]); 6] = [
     (
         "only reads",
         &["cluster status", "cluster events", "settings list", "backup extract", "export", "events", "audit", "health"],
@@ -18,6 +18,7 @@ const EXCUSED: [(&str, &[&str]); 5] = [
     ("touches no cluster", &["dev", "demo", "prepare", "setup", "generate"]),
     ("changes nothing that is stored", &["reload", "log", "session", "announce"]),
     ("is an ordinary write, like a message", &["room", "user", "group", "token", "file"]),
+    ("needs a CA, which the server's tests `acme` have", &["certificate"]),
     ("needs a wrong clock, which `processes::clocks` has", &["cluster repair-time"]),
 ];
 

@@ -19,6 +19,7 @@ use tracing::{debug, info, warn};
 
 use super::backup::Uploads;
 use super::operations::accounts::UserExport;
+use super::operations::certificate;
 use super::operations::feed::FeedRead;
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Reason, backup};
 use crate::terminal;
@@ -118,6 +119,10 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
             Ok(AdminRequest::Backup) => return backup::send(stream, node, Uploads::Never).await,
             Ok(AdminRequest::BackupWithFiles) => return backup::send(stream, node, Uploads::Always).await,
             Ok(AdminRequest::BackupWithin(space)) => return backup::send(stream, node, Uploads::Within(space)).await,
+            Ok(ask @ AdminRequest::ClusterStatus) => match certificate::awaited(node) {
+                Some(starting) => starting,
+                None => ask.answer(node).await,
+            },
             // The request runs without a timeout, because cancelling it could leave a change half done.
             Ok(ask) => carry_out(ask, node).await,
             Err(cause) => malformed(&cause),

@@ -12,6 +12,7 @@ use super::message_json::MessageJson;
 use super::operations::admins::{AdminGranted, GrantAdmin, RevokeAdmin};
 use super::operations::announcements::{AnnouncementReport, SendAnnouncement};
 use super::operations::audit::{AuditLine, AuditList};
+use super::operations::certificate::{self, CertificateRenew, CertificateStatus};
 use super::operations::feed::{FeedPage, FeedRead};
 use super::operations::files::FileDelete;
 use super::operations::invitation_preview::{InvitationPreview, PreviewInvitations};
@@ -77,6 +78,8 @@ pub enum AdminRequest {
     Log(upkeep::SetLogLevel),
     /// Reloads the TLS certificate that the node shows to clients.
     Reload,
+    CertificateStatus,
+    CertificateRenew(CertificateRenew),
     Remove(cluster::RemoveNode),
     /// Also removes a node that is down, and may have the only copy of some data.
     RemoveAcceptingLoss(cluster::RemoveNode),
@@ -182,6 +185,8 @@ pub enum AdminResponse {
     BackupFollows,
     /// The response to `FileDelete`, `Linger`, `Log`, `Reload` and `RepairTime`. The text tells the operator what was done.
     Obeyed { text: String },
+    /// The response to `CertificateStatus` and `CertificateRenew`.
+    Certificate(CertificateStatus),
     /// The response to `Verify`.
     Scrubs { nodes: Vec<verify::NodeScrub> },
     /// The response to `Upgrade`.
@@ -363,6 +368,8 @@ impl AdminRequest {
                 Err(AdminError::unavailable("a backup is available only on the admin socket"))
             }
             Self::Log(request) => request.run(&target.node().settings, &target.node().ended),
+            Self::CertificateStatus => certificate::status(target.node()),
+            Self::CertificateRenew(request) => request.run(target.node()).await,
             Self::Reload => upkeep::reload(target.node()).await,
             Self::Remove(request) => request.run(target.node(), false).await,
             Self::RemoveAcceptingLoss(request) => request.run(target.node(), true).await,

@@ -85,6 +85,9 @@ pub enum Command {
     Export(super::moving::export::ExportArgs),
     /// Show what uses the disk of this node. The node need not run.
     Disk(crate::cli::disk::DiskArgs),
+    /// Show or renew the certificate that the cluster gets by ACME.
+    #[command(after_help = NODE_HELP)]
+    Certificate(super::certificate::CertificateArgs),
     /// Reload the certificate of a running node, as SIGHUP does. Exits with 1 if the node refuses the new one.
     Reload {
         #[command(flatten)]

@@ -3,7 +3,7 @@
 mod drain;
 mod events;
 mod figures;
-mod polling;
+pub(super) mod polling;
 mod remove;
 mod roll;
 mod startup;

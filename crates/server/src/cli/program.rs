@@ -17,8 +17,8 @@ use crate::admin::call::obey;
 use crate::args::Serve;
 use crate::cli::args::{Command, ConclaveArgs};
 use crate::cli::{
-    announce, audit, backup, cluster, disk, events, file, generate, group, health, moving, prepare, room, session, settings,
-    setup, token, user,
+    announce, audit, backup, certificate, cluster, disk, events, file, generate, group, health, moving, prepare, room, session,
+    settings, setup, token, user,
 };
 use crate::complaint::complain;
 use crate::dev::{self, demo};
@@ -56,6 +56,7 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
         Command::Import(asked) => moving::import::run(&asked, out)?,
         Command::Export(asked) => moving::export::run(&asked, out)?,
         Command::Disk(asked) => disk::run(&asked, out)?,
+        Command::Certificate(asked) => certificate::run(&asked, out)?,
         Command::Reload { node } => obey(&node, &AdminRequest::Reload, out)?,
         Command::Log { request, node } => obey(&node, &AdminRequest::Log(request), out)?,
         Command::Health { node } => health::run(&node)?,

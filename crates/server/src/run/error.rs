@@ -22,6 +22,8 @@ pub enum StartError {
     Backend(String),
     #[error("{0}")]
     Tls(TlsError),
+    #[error("{0}")]
+    Acme(String),
     /// A file for the host, components or other servers cannot be used.
     #[error("{0}")]
     Peers(String),

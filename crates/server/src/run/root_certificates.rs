@@ -14,6 +14,7 @@ pub(crate) fn findings(settings: &Settings, sources: &Sources) -> Vec<Result<Str
         (calls_directory && settings.ldap_ca_file.is_none(), "the LDAP server", "`ldap_ca_file`"),
         (calls_issuer && settings.token_ca_file.is_none(), "the token issuer", "`token_ca_file`"),
         (is_https(settings.backend_url.as_deref()) && settings.backend_ca_file.is_none(), "the backend", "`backend_ca_file`"),
+        (is_https(settings.acme_directory.as_deref()) && settings.acme_ca_file.is_none(), "the ACME CA", "`acme_ca_file`"),
         (is_https(settings.files_s3.as_deref()), "the server of `files_s3`", "the variable SSL_CERT_FILE"),
     ];
     let finding = |(_, peer, setting)| match authorities(setting, None)?.len() {

@@ -19,7 +19,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 const STALL_SECONDS_MAX: u64 = 600;
 
 #[derive(Clone, Copy)]
-pub(super) struct Timeout {
+pub(crate) struct Timeout {
     pub seconds: u64,
     /// Whether the time starts again when a replica has fetched more.
     follows_progress: bool,
@@ -36,7 +36,7 @@ impl Timeout {
 
 /// The reason why a command is still waiting for the cluster.
 #[derive(Default)]
-pub(super) struct Pending {
+pub(crate) struct Pending {
     /// The command prints it whenever it changes.
     pub why: String,
     /// Advice such as "remove the node". It is printed only after the wait times out. Until then, the node may just be
@@ -105,7 +105,7 @@ impl Waiting {
 }
 
 /// Calls `look` until it succeeds or the time is up, and prints the reasons for waiting.
-pub(super) fn poll<T>(timeout: Timeout, out: &mut impl Write, look: impl Fn() -> Result<T, Pending>) -> Result<T, CliError> {
+pub(crate) fn poll<T>(timeout: Timeout, out: &mut impl Write, look: impl Fn() -> Result<T, Pending>) -> Result<T, CliError> {
     let mut waiting = Waiting::begin(timeout);
     loop {
         let Pending { why, advice, progress } = match look() {

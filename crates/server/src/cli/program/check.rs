@@ -20,6 +20,7 @@ use conclave_streams::peers::Setup;
 use conclave_streams::tls::Tls;
 use conclave_streams::web_chat::WebChat;
 
+use crate::acme::Ca;
 use crate::admin::operations::settings::BACKEND_MISSING;
 use crate::backend::Backend;
 use crate::run::root_certificates;
@@ -110,6 +111,16 @@ fn table(settings: &[InForce]) -> Vec<String> {
 
 fn certificate(settings: &Settings, files_url: &str, findings: &mut Findings) {
     const TOPIC: &str = "certificate";
+    if let Some(directory) = &settings.acme_directory {
+        match Ca::load(settings) {
+            Ok(_) => findings.ok(TOPIC, format!("the cluster orders it from {directory}; the CA was not contacted")),
+            Err(cause) => findings.fail(TOPIC, cause),
+        }
+        if settings.certificate.is_none() {
+            return;
+        }
+    }
+
     let Some(files) = &settings.certificate else {
         let is_hosted = settings.accounts == AccountsAt::Host;
         return findings.ok(

@@ -77,7 +77,7 @@ fn judge(address: SocketAddr, bound: io::Result<()>, is_own: Option<bool>) -> io
 fn addresses(settings: &Settings, member: Option<&Member>) -> Vec<(&'static str, SocketAddr)> {
     let peer = settings.peer_listen.or_else(|| listener_for(known_as(settings, member)?));
     let enter = settings.entering.as_ref().map(|entering| entering.address());
-    let lists: [(_, &[SocketAddr]); 10] = [
+    let lists: [(_, &[SocketAddr]); 11] = [
         ("c2s", &settings.c2s),
         ("c2s_tls", &settings.c2s_tls),
         ("websocket", &settings.websocket.addresses),
@@ -88,6 +88,7 @@ fn addresses(settings: &Settings, member: Option<&Member>) -> Vec<(&'static str,
         ("enter_listen", enter.as_slice()),
         ("peer_listen", peer.as_slice()),
         ("api", &settings.api),
+        ("acme_listen", &settings.acme_listen),
     ];
     lists.into_iter().flat_map(|(key, list)| list.iter().map(move |address| (key, *address))).collect()
 }

@@ -1,0 +1,117 @@
+//! The cluster's certificate from an ACME CA: its status, and its renewal on request.
+
+use clap::Args;
+use conclave_cluster::meta::{AcmeCertificate, MetaRefusal};
+use conclave_node::Node;
+use conclave_node::membership::MetaError;
+use conclave_xmpp::{Feature, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use super::in_time;
+use crate::acme::{self, Record};
+use crate::admin::identity::IdentitySummary;
+use crate::admin::startup::Starting;
+use crate::admin::{AdminError, AdminResponse, AdminResult};
+
+/// Times are in seconds since 1970.
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct CertificateStatus {
+    pub directory: String,
+    /// The names of the present certificate; empty if there is none.
+    pub names: Vec<String>,
+    pub expires_at: Option<u64>,
+    pub renews_at: Option<u64>,
+    /// Whether an attempt is due or in progress.
+    pub is_ordering: bool,
+    /// Why the latest attempt failed.
+    pub error: Option<String>,
+    pub retries_at: Option<u64>,
+}
+
+impl CertificateStatus {
+    /// The error says why this node cannot use ACME.
+    pub(crate) fn of(node: &Node) -> Result<CertificateStatus, String> {
+        if node.settings.acme_directory.is_none() {
+            return Err("this node orders no certificates; set `acme_directory` on all nodes, and restart them".to_owned());
+        }
+        let meta = node.cluster.meta().borrow().clone();
+        meta.check_level(Feature::Acme).map_err(|refusal| refusal.to_string())?;
+
+        let now = acme::now();
+        let wanted = acme::target(&node.settings, meta.service());
+        let state = meta.acme();
+        let certificate = state.certificate.as_ref();
+        let is_ordering = state.is_attempt_due(&wanted, now);
+        Ok(CertificateStatus {
+            names: certificate.iter().flat_map(|certificate| certificate.target.names.clone()).collect(),
+            expires_at: certificate.map(|certificate| certificate.validity.end),
+            renews_at: certificate.map(AcmeCertificate::renewal),
+            is_ordering,
+            error: state.failure.as_ref().map(|failure| failure.error.clone()),
+            retries_at: (state.failure.is_some() && !is_ordering).then(|| state.earliest_attempt(&wanted, now)),
+            directory: wanted.directory,
+        })
+    }
+
+    /// The error, and what happens next.
+    pub(crate) fn failure(&self) -> Option<String> {
+        let error = self.error.as_ref()?;
+        Some(match self.retries_at {
+            Some(seconds) => format!("{error}; the next attempt is at {}", time(seconds)),
+            None => format!("{error}; retrying now"),
+        })
+    }
+}
+
+pub(crate) fn time(seconds: u64) -> String {
+    Timestamp(seconds.saturating_mul(1000)).to_string().replace(".000", "")
+}
+
+pub(crate) fn status(node: &Node) -> AdminResult {
+    CertificateStatus::of(node).map(AdminResponse::Certificate).map_err(AdminError::unavailable)
+}
+
+/// Replaces the cluster's status while the node lacks its first certificate. A cluster that admits no clients is not healthy.
+pub(crate) fn awaited(node: &Node) -> Option<AdminResponse> {
+    let waits = acme::waits_for(node)?;
+
+    // With the peers, the command would advise on a lost majority.
+    let mut identity = IdentitySummary::read(&node.settings.dir);
+    identity.iter_mut().for_each(|identity| identity.peers.clear());
+    Some(AdminResponse::Starting(Starting { waits, identity, http: node.addresses.http.clone() }))
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[group(skip)]
+pub struct CertificateRenew {
+    /// Also replace the account at the CA, and deactivate the old one. A removed node knows the old keys
+    #[arg(long)]
+    pub new_keys: bool,
+    /// Do nothing if the cluster has a certificate
+    #[arg(long, conflicts_with = "new_keys")]
+    pub if_missing: bool,
+}
+
+impl CertificateRenew {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        status(node)?;
+        in_time(self.commit(node)).await?;
+        status(node)
+    }
+
+    async fn commit(&self, node: &Node) -> Result<(), String> {
+        loop {
+            node.cluster.confirmed_meta().await.ok_or("the leader of meta does not answer; check the cluster's status")?;
+            let mut record = Record::read(&node.cluster);
+            if self.if_missing && (record.state.certificate.is_some() || record.state.starts > 0) {
+                return Ok(());
+            }
+
+            match record.commit(|acme| acme.request_renewal(self.new_keys)).await {
+                Err(MetaError::Refused(MetaRefusal::AcmeChanged)) => {}
+                outcome => return outcome.map_err(|error| error.to_string()),
+            }
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! `conclave certificate`: shows and renews the certificate from the ACME CA.
+
+use std::io::Write;
+
+use clap::{Args, Subcommand};
+
+use crate::admin::call::{self, CliError};
+use crate::admin::operations::certificate::{CertificateRenew, CertificateStatus, time};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::args::{AsJson, WhichNode};
+use crate::cli::cluster::polling::{Pending, Timeout, poll};
+use crate::cli::listing;
+use crate::terminal;
+
+/// How long a new node may take to register with meta.
+const START_SECONDS_MAX: u64 = 120;
+
+/// How long the command waits for an attempt. That covers the timeouts of the validation and of the issuance.
+const ATTEMPT_SECONDS_MAX: u64 = 300;
+
+#[derive(Args, Debug)]
+pub struct CertificateArgs {
+    #[command(subcommand)]
+    pub command: CertificateCommand,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum CertificateCommand {
+    /// Show the certificate's names, its expiry, its renewal, and the CA's last error
+    Status(AsJson),
+    /// Order a certificate now, and wait for it. Exits with 1 if that fails; the cluster then keeps trying
+    Renew(CertificateRenew),
+}
+
+pub fn run(CertificateArgs { command, node }: &CertificateArgs, out: &mut impl Write) -> Result<(), CliError> {
+    match command {
+        CertificateCommand::Renew(request) => renew(request, node, out),
+        CertificateCommand::Status(form) => {
+            let status = ask(node, &AdminRequest::CertificateStatus)?;
+            let text = if form.json { listing::json(&status)? } else { for_people(&status) };
+            out.write_all(text.as_bytes()).map_err(CliError::Output)
+        }
+    }
+}
+
+/// Waits for a starting node, and then for the cluster's first certificate.
+pub fn obtain(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    poll(Timeout::of(Some(START_SECONDS_MAX)), out, || call::obtain(node, &AdminRequest::Status).map_err(pending))?;
+    renew(&CertificateRenew { new_keys: false, if_missing: true }, node, out)
+}
+
+fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    let suffices = |status: &CertificateStatus| request.if_missing && status.expires_at.is_some();
+    ask(node, &AdminRequest::CertificateRenew(request.clone()))?;
+
+    let status = poll(Timeout::of(Some(ATTEMPT_SECONDS_MAX)), out, || {
+        let status = ask(node, &AdminRequest::CertificateStatus).map_err(pending)?;
+        if !status.is_ordering || suffices(&status) {
+            return Ok(status);
+        }
+
+        let advice = vec!["only the leader of meta orders, so check that every node has `acme_directory`".to_owned()];
+        Err(Pending { advice, ..pending(format!("ordering a certificate from {}", status.directory)) })
+    })?;
+
+    match status.failure().filter(|_| !suffices(&status)) {
+        Some(failure) => Err(CliError::NotNow(failure)),
+        None => out.write_all(for_people(&status).as_bytes()).map_err(CliError::Output),
+    }
+}
+
+fn ask(node: &WhichNode, request: &AdminRequest) -> Result<CertificateStatus, CliError> {
+    let AdminResponse::Certificate(status) = call::obtain(node, request)? else { return Err(CliError::strange()) };
+    Ok(status)
+}
+
+fn pending(why: impl ToString) -> Pending {
+    Pending { why: why.to_string(), ..Pending::default() }
+}
+
+fn for_people(status: &CertificateStatus) -> String {
+    let mut lines = match status.expires_at.zip(status.renews_at) {
+        Some((expiry, renewal)) => vec![
+            format!("the certificate is valid for {}", status.names.join(", ")),
+            format!("it expires at {}; the cluster renews it from {}", time(expiry), time(renewal)),
+        ],
+        None => vec!["the cluster has no certificate from the CA yet".to_owned()],
+    };
+    lines.extend(status.is_ordering.then(|| format!("ordering a certificate from {}", status.directory)));
+    lines.extend(status.failure().map(|failure| format!("the last attempt failed: {failure}")));
+    lines.iter().map(|line| terminal::line(line)).collect()
+}
