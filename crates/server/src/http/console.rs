@@ -47,6 +47,7 @@ const FILES: &[File] = embed![
     "pages/invitations.js",
     "pages/login.js",
     "pages/moderation.js",
+    "pages/names.js",
     "pages/people.js",
     "pages/person.js",
     "pages/room.js",

@@ -107,6 +107,18 @@ const inConsole = {
     await gone("tr", text);
   },
 
+  async rename(name, full_name) {
+    await visit("People", `${name}@localhost`);
+    await press("Edit name");
+    await audit();
+    await submit("Save", { full_name });
+    await find("[data-column='Full name']", full_name);
+
+    await visit("People");
+    await find("[data-column=Account]", full_name);
+    await audit();
+  },
+
   async removeMember(group, name) {
     await visit("Groups", group);
     await audit();
@@ -200,6 +212,11 @@ const inChat = {
   async findColleague(group, name) {
     await find(".open-room", group);
     await find(`.roster-group:has(.both.online [data-jid^=${name}])`, group);
+    await find(".occupant-nick", name);
+  },
+
+  async seeName(name) {
+    await find(".open-chat", name);
     await find(".occupant-nick", name);
   },
 

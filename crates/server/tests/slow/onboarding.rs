@@ -57,6 +57,9 @@ fn an_admin_invites_two_people_who_talk_while_a_node_dies() {
     ann.does("seeRetraction", &[MARKUP]);
     bob.does("seeRetraction", &[MARKUP]);
 
+    admin.does("rename", &["bob", MARKUP]);
+    ann.does("seeName", &[MARKUP]);
+
     admin.does("removeMember", &[GROUP, "bob"]);
     bob.does("loseRoom", &[]);
     ann.does("loseColleague", &["bob"]);

@@ -9,6 +9,7 @@ import { loader, pageOf, pagedList } from "../ui/loader.js";
 import { banner, button, card, empty, heading, itemLink, table } from "../ui/widgets.js";
 import { addMembers, attachRoom, deleteGroup, detachRoom, editGroup, newGroupRoom, removeMember } from "./group_actions.js";
 import { invite } from "./invitations.js";
+import { namesOfMembers, withName } from "./names.js";
 import { roomLink } from "./room_actions.js";
 
 /** @import { Group } from "./group_actions.js" */
@@ -35,6 +36,7 @@ export function groupPage(id) {
       members.element.hidden = true;
       throw error;
     });
+    const names = await namesOfMembers(group.id);
     if (!isNewest()) return null;
 
     clearTimeout(timer);
@@ -43,7 +45,7 @@ export function groupPage(id) {
     title.data = group.name;
     summary.data = describe(group);
     keepFocus(actions, () => fill(actions, groupButtons(group)));
-    members.show(group);
+    members.show(group, names);
     return el("div", { class: "stack" }, shortfalls(group), roomList(group));
   });
 
@@ -95,16 +97,17 @@ function roomList(group) {
 
 /** The list outlives each reload of the group, and so keeps its search and its page. */
 function memberList() {
-  /** @type {{ group: Group, account: string }[]} */
+  /** @type {{ group: Group, account: string, name: string }[]} */
   let members = [];
 
   const search = searchBox("Find a member", () => list.restart());
-  const matches = () => members.filter(({ account }) => account.includes(search.value.trim().toLowerCase()));
+  const typed = () => search.value.trim().toLowerCase();
+  const matches = () => members.filter(({ account, name }) => `${name} ${account}`.toLowerCase().includes(typed()));
   const list = pagedList({
     columns: ["Account", "Actions"],
     fetch: async (paging) => pageOf(matches(), paging),
-    cells: ({ group, account }) => [
-      may("accounts") ? itemLink("people", account) : account,
+    cells: ({ group, account, name }) => [
+      withName(may("accounts") ? itemLink("people", account) : account, name),
       button("Remove", () => removeMember(group, account), { kind: "danger", subject: account }),
     ],
     whenEmpty: () => (search.value ? empty("No member matches") : empty("No members yet", "Invite new people, or add accounts.")),
@@ -113,9 +116,9 @@ function memberList() {
   const element = card("Members", list.element, search);
   element.hidden = true;
 
-  /** @param {Group} group */
-  function show(group) {
-    members = group.members.map((account) => ({ group, account }));
+  /** @param {Group} group @param {Map<string, string>} names */
+  function show(group, names) {
+    members = group.members.map((account) => ({ group, account, name: names.get(account) ?? "" }));
     element.hidden = false;
     list.reload();
   }

@@ -10,6 +10,7 @@ import { showLink } from "../ui/link.js";
 import { loader, pagedList } from "../ui/loader.js";
 import { badge, button, card, empty, heading, row, small } from "../ui/widgets.js";
 import { allGroups } from "./group_actions.js";
+import { fullNameField, withName } from "./names.js";
 import { inviteManyButton } from "./spreadsheet.js";
 
 /** @import { GroupName } from "./group_actions.js" */
@@ -18,6 +19,7 @@ import { inviteManyButton } from "./spreadsheet.js";
  * @property {string} id
  * @property {string} kind
  * @property {string | null} account
+ * @property {string} [full_name]
  * @property {string | null} inviter
  * @property {string | null} issuer
  * @property {number[]} [groups]
@@ -49,14 +51,19 @@ export function invite(group) {
 
   ask({
     title: group ? `Invite a person to ${group.name}` : "Invite a person",
-    fields: [field("Name (optional)", input("name"), hint), !group && may("groups") && loader(groupChoice).element],
+    fields: [
+      field("Login name (optional)", input("name"), hint),
+      may("names") && fullNameField("Leave it empty to let the person enter it."),
+      !group && may("groups") && loader(groupChoice).element,
+    ],
     verb: "Make link",
     async submit(form) {
       const name = optional(form, "name");
+      const person = { name, full_name: optional(form, "full_name") };
       const groups = group ? [group.id] : form.getAll("groups").map(Number);
 
       /** @type {{ uri: string, url?: string, qr?: string[], until: number }} */
-      const { uri, url, qr, until } = await call("POST", "/invitations", groups.length ? { name, groups } : { name });
+      const { uri, url, qr, until } = await call("POST", "/invitations", groups.length ? { ...person, groups } : person);
 
       showLink(name ? `Invitation for ${name}` : "Invitation", { uri, url, qr, expires: until }, () => invite(group));
     },
@@ -72,10 +79,11 @@ async function groupChoice() {
 }
 
 /** @param {Invitation} invitation @param {GroupName[]} known */
-function invitationCells({ id, kind, account, inviter, issuer, groups = [], until, usable }, known) {
+function invitationCells({ id, kind, account, full_name, inviter, issuer, groups = [], until, usable }, known) {
   const names = groups.map((id) => known.find((group) => group.id === id)?.name ?? `group ${id}`);
+  const person = withName(account ?? "Any name", full_name);
   return [
-    row(account ?? "Any name", kind === "reset" && badge("password reset", "accent"), !usable && badge("unusable", "warn")),
+    row(person, kind === "reset" && badge("password reset", "accent"), !usable && badge("unusable", "warn")),
     names.join(", "),
     inviter ?? issuer ?? "A command or the API",
     dateTime(until),

@@ -11,6 +11,7 @@ import { notify } from "../ui/notice.js";
 import { button, card, empty, heading, itemLink } from "../ui/widgets.js";
 import { SOURCES, accountActions, accountBadges } from "./account_actions.js";
 import { invite } from "./invitations.js";
+import { withName } from "./names.js";
 
 /** @import { Account } from "./account_actions.js" */
 
@@ -28,14 +29,14 @@ export function peoplePage() {
 }
 
 function accountList() {
-  const search = searchBox("Name starts with", () => list.restart());
+  const search = searchBox("Address starts with", () => list.restart());
   const list = pagedList({
     columns: ["Account", "Logs in with", "Status", "Actions"],
     fetch: (paging) => getPage("/accounts", "details", { ...paging, prefix: search.value.trim() }),
     cells: accountCells,
     whenEmpty: () =>
       search.value
-        ? empty("No account matches", "The search looks at the start of the name.")
+        ? empty("No account matches", "The search looks at the start of the address.")
         : empty("No accounts yet", "Invite people, and they choose their own passwords."),
   });
   return card("Accounts", list.element, search);
@@ -43,7 +44,8 @@ function accountList() {
 
 /** @param {Account} line */
 function accountCells(line) {
-  return [itemLink("people", line.account), SOURCES[line.source], accountBadges(line), accountActions(line)];
+  const person = withName(itemLink("people", line.account), line.full_name);
+  return [person, SOURCES[line.source], accountBadges(line), accountActions(line)];
 }
 
 function addAccount() {
@@ -51,7 +53,7 @@ function addAccount() {
     title: "Add an account",
     text: "To let a person choose the password, send an invitation instead.",
     fields: [
-      field("Name", input("name", { required: true }), `The part before @${session.domain}.`),
+      field("Login name", input("name", { required: true }), `The part before @${session.domain}.`),
       field("Password", newPassword("password"), "At least 8 characters."),
     ],
     verb: "Add account",

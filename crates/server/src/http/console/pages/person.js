@@ -3,11 +3,13 @@
 import { call, get, getPage, path } from "../api.js";
 import { may } from "../session.js";
 import { ask } from "../ui/dialog.js";
+import { el } from "../ui/dom.js";
 import { localPart, number } from "../ui/format.js";
 import { loader, pagedList } from "../ui/loader.js";
 import { button, card, empty, heading, itemLink, table } from "../ui/widgets.js";
 import { SOURCES, accountActions, accountBadges } from "./account_actions.js";
 import { removeMember } from "./group_actions.js";
+import { nameTable } from "./names.js";
 import { roomLink } from "./room_actions.js";
 
 /** @import { Account } from "./account_actions.js" */
@@ -31,7 +33,9 @@ async function summary(account) {
   const line = details.find((line) => line.account === account);
   if (!line) return empty("This account does not exist", "It may have been deleted.");
 
-  return table(["Status", "Logs in with", "Actions"], [[accountBadges(line), SOURCES[line.source], accountActions(line)]]);
+  const name = may("names") && nameTable(await get(path`/accounts/${account}/name`));
+  const state = table(["Status", "Logs in with", "Actions"], [[accountBadges(line), SOURCES[line.source], accountActions(line)]]);
+  return el("div", {}, name, state);
 }
 
 /** @param {string} account */
