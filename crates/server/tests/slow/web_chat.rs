@@ -3,6 +3,7 @@
 mod delivery;
 mod lists;
 mod logins;
+mod names;
 mod omemo;
 mod tab;
 

@@ -15,16 +15,25 @@ interface Client {
   state: {
     chatboxes: Collection<Chat>;
     roster: Collection<Model<{ jid: string; subscription?: string; requesting?: boolean }>>;
-    bookmarks?: Collection<Model<{ autojoin: boolean }>> & { fetchBookmarksFromServer(): void };
+    bookmarks?: Collection<Model<Bookmark>> & { fetchBookmarksFromServer(): void };
   };
   exports: Record<"ChatBox" | "MUC" | "MUCOccupant", { prototype: Chat }> & {
     MUCOccupants: { prototype: Occupants };
+    getDefaultMUCNickname(): string;
     handleMessageStanza(stanza: Element): Promise<void>;
   };
 }
 
+interface Bookmark {
+  jid: string;
+  autojoin?: boolean;
+  nick?: string;
+  extensions?: string[];
+}
+
 interface Api {
   listen: Record<"on" | "once", <T extends unknown[]>(event: string, listener: (...values: T) => unknown) => void>;
+  bookmarks: { set(changes: Bookmark, ...options: unknown[]): Promise<void> };
   connection: { get(): Connection; authenticated(): boolean };
   disco: { own: { features: { add(feature: string): void } } };
   rooms: { open(room: string, attributes: object, show: boolean): Promise<unknown> };
@@ -70,6 +79,7 @@ interface Model<Attributes = Record<string, unknown>> {
 interface Collection<Item> extends Pick<Item[], "filter" | "forEach"> {
   get(id: string | null): Item | undefined;
   where(attributes: object): Item[];
+  on(event: string, listener: (item: Item) => void): void;
 }
 
 type Session = Model<{
@@ -91,8 +101,11 @@ interface Chat extends Model {
   occupants?: Occupants;
   session?: Model<{ connection_status: number }>;
   clearOccupantsCache?(): void;
+  join?(nick: string): void;
+  onNicknameClash?(presence: Element): void;
   registerHandlers?(): void;
   rejoin?(): void;
+  setNickname?(nick: string): void;
 }
 
 interface Occupants extends Collection<Chat> {
