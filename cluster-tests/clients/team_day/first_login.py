@@ -28,12 +28,14 @@ from .waiting import PATIENCE, until
 GROUP = "Sales"
 ROOM = f"general@{ROOMS}"
 TITLE = "General"
+# Both people have this name.
+NAME = "Kim Lee"
 
 
 def register(cluster: Cluster, user: str, token: str) -> None:
     """Sends what the invitation's page sends (XEP-0445). Neither client can do that."""
     header = f"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='{DOMAIN}' version='1.0'>"
-    fields = f"<username>{user}</username><password>{PASSWORD}</password>"
+    fields = f"<username>{user}</username><password>{PASSWORD}</password><name>{NAME}</name>"
     answers = {
         header: b"</stream:features>",
         f"<iq type='set' id='token'><preauth xmlns='urn:xmpp:pars:0' token='{token}'/></iq>": b"type='result'",
@@ -74,6 +76,11 @@ def await_group(member: Client, colleague: Client) -> None:
     await_room(member, ROOM)
 
 
+def check_nicks(cluster: Cluster) -> None:
+    nicks = [occupant["nick"] for occupant in json.loads(cluster.run("room", "occupants", ROOM, "--json"))]
+    assert nicks == [NAME, f"{NAME} (dino)"], f"the room has {nicks}"
+
+
 def greet(speaker: Client, reader: Client) -> None:
     text = f"Hello from {speaker}"
     speaker.open_chat(ROOM)
@@ -102,6 +109,7 @@ def play(devices: Devices) -> None:
         await_group(dino, gajim)
         for client in gajim, dino:
             client.find("label", TITLE)
+        check_nicks(cluster)
 
     with step(devices, "02-talk", gajim, dino):
         greet(dino, gajim)
