@@ -7,6 +7,7 @@ mod common;
 
 mod account_data;
 mod accounts;
+mod acme;
 mod addresses;
 mod administering;
 mod api;
