@@ -9,7 +9,7 @@ import { showLink } from "../ui/link.js";
 import { warn } from "../ui/notice.js";
 import { badge, button, row, small } from "../ui/widgets.js";
 
-/** @typedef {{ account: string, source: keyof typeof SOURCES, suspended: boolean, admin: boolean }} Account */
+/** @typedef {{ account: string, source: keyof typeof SOURCES, suspended: boolean, admin: boolean, full_name?: string }} Account */
 
 export const SOURCES = { password: "Password", ldap: "LDAP", token: "An issuer's token" };
 
