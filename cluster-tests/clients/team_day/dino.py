@@ -12,6 +12,8 @@ PLAIN, OMEMO = 0, 2  # in Dino's enum Encryption
 
 
 class Dino(GtkClient):
+    # The nick in its bookmarks, if a group gives one.
+    nick = ""
     application = "im.dino.Dino"
     shown = VISIBLE  # GTK 4.8 sets SHOWING only for windows
     fixed_port = 5222
@@ -135,7 +137,7 @@ class Dino(GtkClient):
         self.join()
 
     def is_in(self, room: str) -> bool:
-        own = self.presences(f"from='{room}/{self.user}'")
+        own = self.presences(f"from='{room}/{self.nick or self.user}'")
         # A refusal and a removal have a type.
         return bool(self.stored("active", room) and own) and "type=" not in own[-1]
 

@@ -30,6 +30,7 @@ ROOM = f"general@{ROOMS}"
 TITLE = "General"
 # Both people have this name.
 NAME = "Kim Lee"
+SECOND_NICK = f"{NAME} (dino)"
 
 
 def register(cluster: Cluster, user: str, token: str) -> None:
@@ -78,7 +79,7 @@ def await_group(member: Client, colleague: Client) -> None:
 
 def check_nicks(cluster: Cluster) -> None:
     nicks = [occupant["nick"] for occupant in json.loads(cluster.run("room", "occupants", ROOM, "--json"))]
-    assert nicks == [NAME, f"{NAME} (dino)"], f"the room has {nicks}"
+    assert nicks == [NAME, SECOND_NICK], f"the room has {nicks}"
 
 
 def greet(speaker: Client, reader: Client) -> None:
@@ -101,6 +102,7 @@ def play(devices: Devices) -> None:
     cluster.run("group", "create", GROUP, "--room", ROOM)
     gajim = invite(devices, Gajim, SURVIVORS[0])
     dino = invite(devices, Dino, SURVIVORS[1])
+    dino.nick = SECOND_NICK
 
     with step(devices, "01-login", gajim, dino):
         gajim.start()
