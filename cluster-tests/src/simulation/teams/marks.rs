@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use conclave_accounts::features::pep::Item;
+use conclave_accounts::features::pep::{Item, Payload};
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::teams::BookmarkOrigin;
 use conclave_accounts::{AccountData, FullName};
@@ -105,7 +105,8 @@ impl ShardContent {
     fn add_nick(&mut self, account: &BareJid, room: &BareJid, nick: Option<&Nick>, item: &Item) {
         self.marks.extend(nick.map(|nick| Mark::Nick { account: account.clone(), room: room.clone(), nick: nick.clone() }));
 
-        let conference = stanzas::parse(item.inline().expect("bookmarks are inline").as_str().as_bytes());
+        let Payload::Inline(xml) = &item.payload else { panic!("the bookmark of {room} is not inline") };
+        let conference = stanzas::parse(xml.as_str().as_bytes());
         let written = conference.child("nick", ns::BOOKMARKS).map(Element::text);
 
         // Only the groups' bookmarks have autojoin.
