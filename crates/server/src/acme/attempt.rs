@@ -35,7 +35,7 @@ impl Attempt<'_> {
         if let Some(former) = self.record.state.fallback(wanted, now()).filter(|_| self.record.state.starts > 0) {
             self.try_order(&former).await?;
         }
-        self.record.commit(|acme| acme.starts = 0).await
+        Ok(())
     }
 
     /// Commits a certificate or an error.
@@ -50,12 +50,13 @@ impl Attempt<'_> {
             Err(AcmeError::Interrupted(cause)) => Err(cause),
             Err(error) => {
                 warn!(name: "certificate_order_failed", "cannot get a certificate for {}: {error}", listed(target));
-                self.commit_error(&error).await
+                self.commit_error(target, &error).await
             }
         }
     }
 
-    async fn commit_error(&mut self, error: &AcmeError) -> Result<(), MetaError> {
+    /// Ends the attempt in the same entry, unless a fallback remains. So a successor does not repeat the failed order.
+    async fn commit_error(&mut self, target: &AcmeTarget, error: &AcmeError) -> Result<(), MetaError> {
         let committed = self.record.commit(|acme| {
             if let AcmeError::Unavailable { why, retry_after } = error {
                 acme.fail(why, retry_after.map(|wait| wait.as_secs().saturating_add(1)), now());
@@ -64,6 +65,10 @@ impl Attempt<'_> {
             } else {
                 acme.fail(&error.to_string(), None, now());
                 acme.order = None;
+            }
+
+            if acme.fallback(target, now()).is_none() {
+                acme.starts = 0;
             }
         });
         committed.await
