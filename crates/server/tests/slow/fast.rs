@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::common::account::use_link;
 use crate::common::resumption::{enable, resume};
 use crate::common::tls::Secure;
-use crate::common::{CONCLAVE, DevServer, FEW_SHARDS, LIMIT, RawClient, between};
+use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient, between};
 
 const NONE: &str = "HT-SHA-256-NONE";
 const FAST: &str = "<fast xmlns='urn:xmpp:fast:0'/>";
@@ -91,8 +91,7 @@ fn a_reset_ends_tokens_and_parked_sessions_even_with_the_same_password() {
 
 #[test]
 fn after_a_lockout_no_node_takes_the_password_a_token_or_a_resumption() {
-    let settings = [FEW_SHARDS, &[("CONCLAVE_LOGIN_FAILURES_PER_MINUTE", "0")]].concat();
-    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &settings);
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[("CONCLAVE_LOGIN_FAILURES_PER_MINUTE", "0")]);
     let client = |node, steps, resource: &str| RawClient::after(server.dev.address(node, "c2s"), steps, "user", resource);
     let resumption = |parked: &str| format!("<resume xmlns='urn:xmpp:sm:3' previd='{parked}' h='0'/>");
 

@@ -94,6 +94,11 @@ fn a_preview_names_what_keeps_a_sheet_from_working() {
 
     directory.state().fault = Some(Fault::Closes);
     check("login\nann", 503, "the directory cannot say");
+
+    for other in ["groups", "names"] {
+        let token = api.token(other, &format!("accounts,{other}"));
+        assert_eq!(api.ask("POST /v1/invitations/preview", &[&token, JSON], br#"{"csv": ""}"#).status, 403, "{other}");
+    }
 }
 
 #[test]
