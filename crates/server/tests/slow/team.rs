@@ -1,4 +1,5 @@
-//! Follows docs/team.md with its own commands, up to the first message. Needs `haproxy`, `openssl` and `npm`.
+//! Follows "Three machines with HAProxy and certbot" of docs/install.md, up to the first message.
+//! Needs `haproxy`, `openssl` and `npm`.
 
 mod machine;
 
@@ -22,6 +23,9 @@ type TlsStream = StreamOwned<ClientConnection, TcpStream>;
 const PASSWORD: &str = "a long password";
 
 const CLIENT_PORTS: [u16; 3] = [443, 5222, 5223];
+
+/// `.ci/converse` has downloaded the archive.
+const CONVERSE_FROM_FILE: &str = "--converse \"$DOWNLOADS\"/converse.js-*.tgz --web-chat-dir /opt/converse";
 
 struct Site {
     machines: [Machine; 3],
@@ -76,9 +80,9 @@ fn in_an_outage_a_machine_refuses_clients_and_keeps_the_console() {
 }
 
 fn steps() -> Vec<Section> {
-    let mut steps = Section::all("team.md");
-    steps.retain(|section| section.title.starts_with(char::is_numeric));
-    steps
+    let sections = Section::all("install.md").into_iter();
+    let layout = sections.skip_while(|section| section.title != "Three machines with HAProxy and certbot");
+    layout.skip(1).take_while(|section| section.title.starts_with(char::is_numeric)).collect()
 }
 
 impl Site {
@@ -99,7 +103,8 @@ impl Site {
         for machine in &mut self.machines {
             // The test's host has all three addresses.
             let addresses = format!("{nodes} --address {}", machine.address);
-            machine.run(&step.script("setup").with("10.0.0.1,10.0.0.2,10.0.0.3", addresses));
+            let script = step.script("setup").with("10.0.0.1,10.0.0.2,10.0.0.3", addresses);
+            machine.run(&script.with("--converse", CONVERSE_FROM_FILE));
             machine.start_haproxy();
         }
     }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Stands in for the programs of docs/team.md that would reach beyond the test. The working directory is the machine's root.
+# Stands in for the programs of docs/install.md that would reach beyond the test. The working directory is the machine's root.
 
 scp() { cp "$1" "$2" "../$(echo "${3#root@}" | tr -d :)"; }
 
@@ -7,9 +7,6 @@ apt() { [ "$1" = update ] || { [ -e "$2" ] && mkdir -p etc/conclave etc/haproxy 
 
 # The test has no group `conclave`.
 install() { command install "$1" "$2" "$5" "$6"; }
-
-# .ci/converse has downloaded the package.
-npm() { echo "$DOWNLOADS/$(echo "$3" | tr @ -).tgz"; }
 
 conclave() { env -u CONCLAVE_OLD CONCLAVE_DIR="$PWD/data" "$PROGRAM" "$@"; }
 
