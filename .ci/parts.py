@@ -32,7 +32,11 @@ DENY = cargo_tool("cargo-deny", "0.19.0", Queue.TOOLS)
 PROGRAMS = Step(
     "install-programs",
     Queue.TOOLS,
-    ".ci/packages chromium coturn haproxy iproute2 libnginx-mod-stream nginx restic slapd; .ci/converse; .ci/axe",
+    """
+        .ci/packages chromium coturn haproxy iproute2 libnginx-mod-stream lua-unbound nginx pebble prosody restic slapd
+        .ci/converse
+        .ci/axe
+    """,
     lacks=LACKS_APT,
 )
 
@@ -106,6 +110,12 @@ def peers() -> list[Step]:
     return [Step("peers", Queue.TESTS, f".ci/peers --conclave {OPTIMISED_PROGRAM}", [install, BUILD, OPTIMISED], LACKS_APT)]
 
 
+def site() -> list[Step]:
+    """The cases mostly wait for the timeouts of clients."""
+    install = Step("install-site", Queue.TOOLS, ".ci/site --install")
+    return [Step("site", Queue.LIGHT_TESTS, f".ci/site {OPTIMISED_PROGRAM}", [install, OPTIMISED], LACKS_APT)]
+
+
 def deploy() -> list[Step]:
     install = Step("install-deploy", Queue.TOOLS, ".ci/deploy --install")
     return [Step("deploy", Queue.TESTS, ".ci/deploy", [install, BUILD, OPTIMISED], LACKS_APT or LACKS_CONDA)]
@@ -171,6 +181,7 @@ FULL = {
     "rest": slow("rest", PROGRAMS),
     "upgrades": upgrade("upgrade") + upgrade("upgrade-0.12.0", OLDEST_RELEASE),
     "peers": peers(),
+    "site": site(),
     "deploy": deploy(),
     "oldest": oldest(),
     "simulation": slow("simulation", queue=Queue.COMPUTE),

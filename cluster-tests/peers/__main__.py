@@ -13,11 +13,8 @@ from pathlib import Path
 
 from . import network
 from .cases import CASES, SELECTION
-from .lab import ROOT, Lab
+from .lab import ROOT, UNSHARE, Lab
 from .parts.bridge import pictures
-
-# When the first process of a PID namespace exits, the kernel ends all others. So no server outlives its case.
-UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
 
 def parse() -> argparse.Namespace:

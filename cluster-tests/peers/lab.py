@@ -13,6 +13,9 @@ ROOT = HERE.parent.parent
 PASSWORD = "password"
 SECRET = "the-secret-of-a-test-that-has-no-way-out"
 
+# When the first process of a PID namespace exits, the kernel ends all others. So no server outlives its case.
+UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+
 # Enough for a start or a failover of debug builds on a busy machine.
 WAIT_SECONDS_MAX = 60
 POLL_SECONDS = 0.05

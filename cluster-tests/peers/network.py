@@ -1,5 +1,7 @@
 """A switch without a way out. Each node has a namespace of its own on it; the peers and the clients share that of the case."""
 
+import subprocess
+
 from .lab import call, spawn, write
 
 NETWORK = "10.40.0.0/24"
@@ -63,6 +65,6 @@ def records(domains: list[str], service: tuple[str, int], hosts: list[str]) -> l
     return srv + [f"--host-record={name},{host}" for host, name in names.items()]
 
 
-def serve_names(known: list[str]) -> None:
+def serve_names(known: list[str]) -> subprocess.Popen[bytes]:
     flags = ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--local=/#/", "--log-queries"]
-    spawn("dnsmasq", "dnsmasq", *flags, *known)
+    return spawn("dnsmasq", "dnsmasq", *flags, *known)

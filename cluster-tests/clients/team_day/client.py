@@ -1,11 +1,12 @@
 """What the day asks of each client."""
 
+import os
 from abc import ABC, abstractmethod
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-DOMAIN = "localhost"
+DOMAIN = os.environ.get("TEAM_DAY_DOMAIN", "localhost")
 ROOMS = f"conference.{DOMAIN}"
 
 
@@ -25,7 +26,7 @@ class NotOffered(Exception):
 class Device:
     user: str
     password: str
-    port: int  # of the user's load balancer on 127.0.0.1
+    port: int  # of the user's load balancer on 127.0.0.1; with 0, the client asks DNS for the domain
     home: Path  # survives a restart of the client
     log: Path
     cleanup: ExitStack

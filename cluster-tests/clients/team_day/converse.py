@@ -4,7 +4,7 @@ import base64
 import os
 import shutil
 from contextlib import ExitStack
-from functools import cache, partial
+from functools import cache, cached_property, partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from threading import Thread
@@ -49,6 +49,8 @@ def serve(directory: Path, cleanup: ExitStack) -> str:
 
 class Converse(Client):
     uses_websocket = True
+    resolver_rules = "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"
+    checks_certificates = False  # Chromium does not read the system's CAs
     page: Page
 
     def __init__(self, device: Device) -> None:
@@ -57,22 +59,27 @@ class Converse(Client):
         self.browser = playwright().chromium.launch_persistent_context(
             device.home,
             executable_path=shutil.which("chromium"),
-            args=["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"],
-            # Chromium does not read the system's CAs.
-            ignore_https_errors=True,
+            args=["--disable-gpu", "--disable-quic", f"--host-resolver-rules={self.resolver_rules}"],
+            ignore_https_errors=not self.checks_certificates,
             viewport={"width": WIDTH, "height": HEIGHT},
             reduced_motion="reduce",
         )
         device.cleanup.callback(self.browser.close)
         self.browser.set_default_timeout(PATIENCE * 1000)
-        self.url = serve(device.home / "site", device.cleanup)
 
-    def start(self) -> None:
+    @cached_property
+    def url(self) -> str:
+        return serve(self.device.home / "site", self.device.cleanup)
+
+    def open_tab(self, url: str) -> None:
         self.page = self.browser.new_page()
         self.page.on("console", lambda line: print("console", line.text, file=self.log))
         self.page.on("pageerror", lambda error: print("exception", error.message, file=self.log))
         self.page.on("websocket", self.trace)
-        self.page.goto(self.url)
+        self.page.goto(url)
+
+    def start(self) -> None:
+        self.open_tab(self.url)
         settings = {
             "jid": self.jid,
             "password": self.device.password,

@@ -10,9 +10,11 @@ from .waiting import PATIENCE, end, until
 WIDTH, HEIGHT = 1280, 1000
 
 # Unlike the standard configuration, this starts no services such as keyrings and portals.
+# A client in its own user namespace cannot prove its user. Only the owner of the home directory reaches the socket.
 BUS = """<busconfig>
   <type>session</type>
   <listen>{address}</listen>
+  <allow_anonymous/>
   <policy context="default"><allow send_destination="*"/><allow receive_sender="*"/><allow own="*"/></policy>
 </busconfig>"""
 

@@ -1,6 +1,7 @@
 """Gajim 1.7 with its OMEMO plugin."""
 
 import json
+import os
 from pathlib import Path
 from typing import Any
 
@@ -9,6 +10,9 @@ from .gtk import ON_SCREEN, ROOT, SHOWING, GtkClient, Widget, query
 from .waiting import until
 
 ACCOUNT = "team"
+
+# Gajim refuses to run as root.
+AS_USER = ["unshare", "--map-user=1000", "--map-group=1000"] if os.getuid() == 0 else []
 
 # Gajim's own code writes its settings, because their format is private.
 SET_UP = """
@@ -55,14 +59,14 @@ class Gajim(GtkClient):
             "name": self.user,
             "hostname": DOMAIN,
             "password": device.password,
-            "use_custom_host": True,
+            "use_custom_host": device.port != 0,
             "custom_host": "127.0.0.1",
             "custom_port": device.port,
         }
         self.desktop.run("python3", "-c", SET_UP, json.dumps([str(self.data), ACCOUNT, GENERAL, personal]))
 
     def start(self) -> None:
-        self.launch("gajim", f"--config-path={self.data}", "--loglevel=.nbxmpp.connection=INFO")
+        self.launch(*AS_USER, "gajim", f"--config-path={self.data}", "--loglevel=.nbxmpp.connection=INFO")
         until(f"{self} is online", self.is_online)
 
     def confirm_quit(self) -> None:
