@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args, value_parser};
-use conclave_config::DIRECTORY_DEFAULT;
+use reqwest::Url;
 
 use super::retention::Retention;
 use super::{converse, network};
@@ -42,7 +42,7 @@ pub struct SetupArgs {
     #[arg(long, requires = "acme")]
     pub(super) agree_tos: bool,
     /// The ACME directory of the CA [default: that of Let's Encrypt]
-    #[arg(long, value_name = "URL", requires = "acme")]
+    #[arg(long, value_name = "URL", value_parser = https_url, requires = "acme")]
     pub(super) acme_directory: Option<String>,
     /// A PEM file with the CAs to trust for --acme-directory [default: the system's]
     #[arg(long, value_name = "FILE", requires = "acme_directory")]
@@ -81,12 +81,6 @@ pub struct SetupArgs {
     /// The timeout for the node's replicas to become whole, in seconds [default: 600 without progress]
     #[arg(long, value_name = "SECONDS", requires = "starts_node")]
     pub(super) timeout: Option<u64>,
-    /// For tests: the node's data directory.
-    #[arg(long, hide = true, default_value = DIRECTORY_DEFAULT)]
-    pub(super) data_dir: PathBuf,
-    /// For tests: the directory that gets systemd's drop-ins.
-    #[arg(long, hide = true)]
-    pub(super) units_dir: Option<PathBuf>,
 }
 
 impl SetupArgs {
@@ -106,4 +100,9 @@ impl SetupArgs {
     pub(super) fn web_chat_folder(&self) -> &Path {
         self.web_chat_dir.as_deref().unwrap_or(Path::new("/opt/converse"))
     }
+}
+
+fn https_url(text: &str) -> Result<String, String> {
+    let url = Url::parse(text).ok().filter(|url| url.scheme() == "https");
+    url.map(String::from).ok_or_else(|| "expected an https URL".to_owned())
 }

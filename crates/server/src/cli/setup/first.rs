@@ -3,6 +3,8 @@
 use std::io::Write;
 use std::net::IpAddr;
 
+use conclave_config::DIRECTORY_DEFAULT;
+
 use super::files::{self, NamedFiles};
 use super::machine::Machine;
 use super::{Outcome, SetupArgs, converse, network, retention, say, settings};
@@ -83,7 +85,7 @@ fn check_is_new(site: &SetupArgs, domain: &str, former: Option<&toml::Table>) ->
             "{} names the cluster {cluster}, but {} is empty: is its disk mounted? If the data is lost, return to the other \
              machines with --join, or restore a backup",
             site.settings_file().display(),
-            site.data_dir.display()
+            DIRECTORY_DEFAULT
         ));
     }
 

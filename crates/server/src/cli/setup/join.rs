@@ -5,6 +5,7 @@ use std::io::Write;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, absolute};
 
+use conclave_config::DIRECTORY_DEFAULT;
 use toml::{Table, Value};
 
 use super::machine::Machine;
@@ -15,7 +16,7 @@ use crate::cli::cluster;
 const HEADER: &str = "# Written by `conclave setup`, and yours to edit. `man conclave-serve` explains each setting.";
 
 /// These settings describe only the machine that shared them.
-const NOT_COPIED: [&str; 4] = ["zone", "machine", "certificate", "key"];
+const NOT_COPIED: [&str; 5] = ["dir", "zone", "machine", "certificate", "key"];
 
 const LISTENERS: [&str; 9] = ["c2s", "c2s_tls", "websocket", "api", "http", "s2s", "s2s_tls", "component_listen", "acme_listen"];
 
@@ -41,8 +42,8 @@ pub(super) fn run(site: &SetupArgs, source: &Path, out: &mut impl Write) -> Outc
 fn install(site: &SetupArgs, share: &Share, machine: &Machine<'_>, out: &mut impl Write) -> Outcome {
     let cluster = machine.cluster()?;
     if let Some(other) = cluster.as_ref().filter(|cluster| **cluster != share.cluster) {
-        let dir = site.data_dir.display();
-        return Err(format!("{dir} belongs to another cluster, {other}; stop its node, and move the directory away first").into());
+        let advice = "stop its node, and move the directory away first";
+        return Err(format!("{DIRECTORY_DEFAULT} belongs to another cluster, {other}; {advice}").into());
     }
 
     // The check refuses unknown keys, so the shared files get no other names than those of settings.
@@ -109,7 +110,6 @@ fn own_settings(site: &SetupArgs, share: &Share, machine: &Machine<'_>) -> Outco
     set("peer_listen", at(own, port::PEERS));
     set("peer_advertise", at(own, port::PEERS));
 
-    set("dir", path_value(&site.data_dir)?);
     for key in share.files.keys() {
         set(key, path_value(&site.file_of(key))?);
     }

@@ -11,6 +11,8 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use conclave_config::DIRECTORY_DEFAULT;
+
 use super::args::DIR_DEFAULT;
 use super::files::{self, NamedFiles, NewFile, cannot};
 use super::{Outcome, SetupArgs, network, port, say};
@@ -46,7 +48,7 @@ pub(super) struct Machine<'a> {
 
 impl Machine<'_> {
     pub fn open(site: &SetupArgs, address: IpAddr) -> Outcome<Machine<'_>> {
-        if site.units_dir.is_none() && absolute(&site.dir)? != Path::new(DIR_DEFAULT) {
+        if absolute(&site.dir)? != Path::new(DIR_DEFAULT) {
             return Err(format!("the service reads its settings from {DIR_DEFAULT}, and not from {}", site.dir.display()).into());
         }
         if !network::is_local(&address) {
@@ -56,14 +58,14 @@ impl Machine<'_> {
             return Err("--calls needs coturn; run `apt install coturn`".into());
         }
 
-        let node = WhichNode { dir: Some(site.data_dir.clone()), config: None };
+        let node = WhichNode { dir: Some(DIRECTORY_DEFAULT.into()), config: None };
         let relay = site.calls.map(Relay::at).transpose()?;
         Ok(Machine { site, address, node, relay, user: id("-u")?, group: id("-g")?, _lock: lock(&site.dir)? })
     }
 
     /// The cluster to which the data directory belongs; `None` if the directory is unused.
     pub fn cluster(&self) -> Result<Option<String>, String> {
-        let dir = &self.site.data_dir;
+        let dir = Path::new(DIRECTORY_DEFAULT);
         if let Some(node) = identity::removed(dir) {
             return Err(format!("{} belongs to node {node}, which was removed from its cluster; empty it first", dir.display()));
         }
@@ -77,7 +79,7 @@ impl Machine<'_> {
 
     /// Runs `cluster init` as the node's user, and returns the cluster's name.
     pub fn create_cluster(&self) -> Outcome<String> {
-        let dir = &self.site.data_dir;
+        let dir = Path::new(DIRECTORY_DEFAULT);
         let made = DirBuilder::new().recursive(true).mode(0o700).create(dir);
         made.and_then(|()| chown(dir, Some(self.user), Some(self.group))).map_err(|cause| cannot("create", dir, &cause))?;
 
@@ -94,23 +96,18 @@ impl Machine<'_> {
 
     /// All files but the settings. `named` has the texts of those that the settings name.
     pub fn files(&self, domain: &str, mut named: NamedFiles) -> Outcome<Vec<NewFile>> {
-        let mut all = vec![self.drop_in("conclave.service.d/low-ports.conf", LOW_PORTS.to_owned())];
+        let mut all = vec![drop_in("conclave.service.d/low-ports.conf", LOW_PORTS.to_owned())];
 
         if let Some(relay) = &self.relay {
             let secret = named.entry("turn_secret_file".to_owned()).or_insert(self.secret("turn_secret_file")?);
             let path = absolute(self.site.dir.join("turnserver.conf"))?;
             let unit = format!(include_str!("coturn.conf.in"), path = path.display());
             all.push(NewFile::secret(path, relay.config(domain, secret.trim()), self.group));
-            all.push(self.drop_in("coturn.service.d/conclave.conf", unit));
+            all.push(drop_in("coturn.service.d/conclave.conf", unit));
         }
 
         all.extend(named.into_iter().map(|(key, text)| NewFile::secret(self.site.file_of(&key), text, self.group)));
         Ok(all)
-    }
-
-    fn drop_in(&self, name: &str, text: String) -> NewFile {
-        let units = self.site.units_dir.as_deref().unwrap_or(Path::new("/etc/systemd/system"));
-        NewFile::public(units.join(name), text)
     }
 
     /// Call this after all other files are written: from now on, the service starts at each boot.
@@ -157,6 +154,10 @@ impl Machine<'_> {
     fn is_running(&self) -> bool {
         call::connect(&self.node).is_ok()
     }
+}
+
+fn drop_in(name: &str, text: String) -> NewFile {
+    NewFile::public(Path::new("/etc/systemd/system").join(name), text)
 }
 
 fn lock(dir: &Path) -> Result<File, String> {

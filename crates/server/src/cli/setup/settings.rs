@@ -75,7 +75,6 @@ pub(super) fn with_acme(
     Ok(format!(
         include_str!("acme.toml.in"),
         domain = domain,
-        data_dir = quoted(&site.data_dir)?,
         web_chat_dir = quoted(site.web_chat_folder())?,
         directory = json!(site.acme_directory.as_deref().unwrap_or(LETS_ENCRYPT)),
         ca_file = ca_file,
