@@ -78,7 +78,7 @@ fn calls_have_examples_that_they_take_and_names_of_their_own() {
             assert!(conforms(schema, example), "{}", call.id);
         }
     }
-    assert_eq!(ids.len(), 60);
+    assert_eq!(ids.len(), 63);
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn what_is_told_to_the_log_has_no_secret() {
     assert_eq!(logged("add_account"), r#"name="romeo""#);
     assert_eq!(
         logged("set_affiliation"),
-        r#"room="garden" jid="juliet@example.org" affiliation="member" nick="Juliet" seconds=1 domain=false"#
+        r#"room="garden" jid="juliet@example.org" affiliation="member" domain=false nick="Juliet" seconds=1"#
     );
 }
 
