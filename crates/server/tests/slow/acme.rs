@@ -130,23 +130,24 @@ fn killing_the_leader_after_any_step_issues_one_certificate() {
 
 #[test]
 fn a_site_switches_from_files_node_by_node_and_a_drained_node_answers_challenges() {
-    let mut site = Site::new(2, NINETY_DAYS);
+    let mut site = Site::new(3, NINETY_DAYS);
     let own = SelfSigned::of("localhost");
     site.ca.roots.add(own.certificate.der().clone()).unwrap();
     site.cluster.all().for_each(|machine| own.store(&site.cluster[machine].home));
     site.cluster.settings = format!("{SETTINGS}certificate = 'cert.pem'\nkey = 'key.pem'\n");
-    site.cluster.grow([1, 2]);
+    site.cluster.grow(1..=3);
     site.cluster.admin(1).fails("certificate renew", "set `acme_directory` on all nodes");
 
-    site.inject("/dir", Fault::Down);
+    site.ca.proxy.state().is_down = true;
     site.cluster.settings += &site.ca.settings();
-    for machine in [1, 2] {
+    for machine in 1..=3 {
         site.cluster.stop([machine]);
         site.cluster.start([machine]);
     }
     within(LIMIT, "the first attempt", || site.status()["retries_at"].as_u64());
     assert_eq!(site.await_certificate(&[]), own.certificate.der().to_vec());
 
+    site.ca.proxy.state().is_down = false;
     site.cluster.run(1, "certificate renew").success();
     site.await_certificate(own.certificate.der());
 

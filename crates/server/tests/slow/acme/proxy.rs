@@ -24,6 +24,7 @@ pub enum Fault {
 pub struct State {
     /// Hits the next request whose path begins so.
     pub fault: Option<(&'static str, Fault)>,
+    pub is_down: bool,
     /// Whether the CA offers ARI, and asks for the immediate renewal of its first certificate.
     pub recalls_first: bool,
     /// The identifier of that certificate.
@@ -90,7 +91,8 @@ impl Proxy {
         let path = request.head.split(' ').nth(1)?;
         let mut state = self.state();
 
-        match state.fault.take_if(|(prefix, _)| path.starts_with(*prefix)).map(|(_, fault)| fault) {
+        let fault = state.fault.take_if(|(prefix, _)| path.starts_with(*prefix)).map(|(_, fault)| fault);
+        match fault.or(state.is_down.then_some(Fault::Down)) {
             Some(Fault::LoseRequest) => None,
             Some(Fault::LoseResponse) => self.forward(path, request, &mut state).and(None),
             Some(Fault::Down) => Some(Message::response("503 Service Unavailable", "<h1>Maintenance</h1>")),
