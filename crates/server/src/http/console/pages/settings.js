@@ -58,6 +58,7 @@ function retentionCard(settings) {
   const files = limit("account_files_max");
   const quota = [limit("account_files_bytes_max"), files && `${files} files`].filter(Boolean).join(" or ");
   const notes = [
+    "Change these here, or with `conclave settings set`. A node's file sets them only for a new cluster.",
     "Shortening a time deletes what is older, for good.",
     archives && `A node also deletes its oldest messages when they exceed ${archives}.`,
     `Even with "forever", a full disk stops new messages and files.${quota && ` An account can keep at most ${quota}.`}`,
@@ -65,7 +66,7 @@ function retentionCard(settings) {
   ];
 
   const periods = [period("Messages", named("archive_days")), period("Uploaded files", named("files_days"))];
-  const items = notes.map((note) => note && el("li", {}, note));
+  const items = notes.map((note) => note && el("li", {}, prose(note)));
   return card("Retention", el("div", { class: "stack retention" }, periods, el("ul", { class: "muted" }, items)));
 }
 
@@ -149,6 +150,9 @@ async function save(setting, value) {
   try {
     await call("PUT", path`/settings/${key}`, { value, old });
   } catch (error) {
+    if (setting.unit && messageOf(error).includes(setting.allowed)) {
+      throw new Error(`This cannot be ${shown(setting, value)}. Allowed: ${allowedValues(setting)}.`, { cause: error });
+    }
     throw hasStatus(error, 409) ? new Error(`${messageOf(error)} Close this form first, which loads the new value.`) : error;
   }
 }
