@@ -1,13 +1,18 @@
 """Each step of the page first goes wrong. The command must name the cause, and succeed when it is repeated without it."""
 
+import socket
+
 from ..client import DOMAIN
-from ..waiting import until
+from ..waiting import PATIENCE, until
 from . import image, internet
 from .machine import Machine
 from .team_site import Site
 
 SETTINGS = "/etc/conclave/conclave.toml"
 DATA = "/var/lib/conclave"
+
+# TURN's request for a UDP relay, without credentials (RFC 8656 §7.1).
+ALLOCATE = bytes.fromhex("0003 0008 2112a442") + b"twelve bytes" + bytes.fromhex("0019 0004 11000000")
 
 
 def mistakes(site: Site) -> None:
@@ -25,6 +30,8 @@ def mistakes(site: Site) -> None:
 
     assert process_of(site.first) == process, "the first node has restarted"
     assert internet.certificates_issued() == 1, f"the site took {internet.certificates_issued()} certificates"
+
+    restore(site, setup)
 
 
 def fails(machine: Machine, script: str, *causes: str) -> None:
@@ -90,12 +97,21 @@ def repetitions(first: Machine, setup: str) -> None:
     assert first.run(files) == before, "a repetition has changed the files"
 
     assert_secrets_are_closed(first)
+    assert_relay_asks_for_password(first)
     fails(first, "script -qec 'conclave setup --share' /dev/null", "refuses a terminal")
 
 
 def assert_secrets_are_closed(machine: Machine) -> None:
     modes = machine.run("cd /etc/conclave; stat -c '%a %U %G' cluster-secret turn-secret turnserver.conf")
     assert modes == "640 root conclave\n" * 3, modes
+
+
+def assert_relay_asks_for_password(machine: Machine) -> None:
+    """Coturn also starts if it cannot read its settings, and then relays for everybody."""
+    with socket.create_connection((machine.public, 3478), PATIENCE) as relay:
+        relay.sendall(ALLOCATE)
+        answer = relay.recv(1500)
+    assert b"Unauthorized" in answer and DOMAIN.encode() in answer, answer
 
 
 def wrong_machine(site: Site, setup: str) -> None:
@@ -127,6 +143,8 @@ def joining(site: Site) -> None:
     assert_untouched(second)
 
     second.iptables("-I INPUT -p tcp --dport 7400 -j REJECT")
+    # The command ends when its output closes, as after the loss of an SSH connection.
+    fails(second, f"{join} | head -n 2", "Broken pipe")
     fails(second, f"{join} --timeout 5", "timed out", "in both directions")
     until("the second node has its identity", (second.root / "var/lib/conclave/identity/node.json").exists)
     # The first machine must not depend on one that it cannot reach.
@@ -142,3 +160,18 @@ def joining(site: Site) -> None:
     assert_secrets_are_closed(second)
     settings = second.run(f"cat {SETTINGS}")
     assert "s2s_push_only" in settings and second.public in settings and first.public not in settings, settings
+
+
+def restore(site: Site, setup: str) -> None:
+    """All disks are lost, and the site returns on one machine."""
+    first = site.first
+    first.run("conclave backup create /tmp/backup; chown conclave /tmp/backup")
+    for machine in site.second, first:
+        machine.run(f"systemctl stop conclave; rm -r {DATA} /etc/conclave/*")
+
+    as_node = "setpriv --reuid=conclave --regid=conclave --clear-groups"
+    first.run(f"install -d -o conclave {DATA}; {as_node} conclave backup restore /tmp/backup --peer {first.private}:7400")
+
+    printed = first.run(setup)
+    assert "Messages are kept forever" in printed, printed
+    assert "Meanwhile" in first.run("conclave group list")

@@ -21,12 +21,8 @@ pub(super) fn run(site: &SetupArgs, domain: &str, out: &mut impl Write) -> Outco
     install(site, domain, &machine, out)?;
     machine.start(out)?;
 
-    certificate::obtain(&machine.node, out).map_err(|cause| {
-        format!(
-            "{cause}\n{doubts}The CA must reach port 80 of this machine by both names. The node keeps trying; repeat this command \
-             to try at once"
-        )
-    })?;
+    certificate::obtain(&machine.node, out)
+        .map_err(|cause| format!("{cause}\n{doubts}The node keeps trying; repeat this command to try at once"))?;
     cluster::await_local_node(&machine.node, site.timeout, out)?;
 
     retention::report(&machine.node, out)?;
