@@ -141,7 +141,7 @@ pub fn granted(teams: &Teams) -> BTreeSet<Mark> {
         for account in &team.members {
             for contact in team.members.iter().filter(|contact| team.has_contacts && *contact != account) {
                 marks.insert(Mark::Contact { account: account.clone(), contact: contact.clone(), team: team.name.clone() });
-                let name = teams.full_name(contact).cloned();
+                let name = teams.contact_name(contact);
                 marks.extend(name.map(|name| Mark::FullName { account: account.clone(), contact: contact.clone(), name }));
             }
             for (room, created) in &team.rooms {

@@ -260,7 +260,7 @@ fn grants_of(teams: &Teams, account: &BareJid) -> TeamGrants {
         }
     }
 
-    let named = grants.contacts.keys().filter_map(|contact| Some((contact.clone(), teams.full_name(contact)?.clone())));
+    let named = grants.contacts.keys().filter_map(|contact| Some((contact.clone(), teams.contact_name(contact)?)));
     grants.full_names = named.collect();
     grants
 }

@@ -64,6 +64,15 @@ impl Teams {
         self.name_record(account)?.nick.as_ref()
     }
 
+    /// The name of an account in the rosters of its teams. A namesake has its nick there, or people would write to the wrong one.
+    pub fn contact_name(&self, account: &BareJid) -> Option<FullName> {
+        let record = self.name_record(account)?;
+        match &record.nick {
+            Some(nick) if nick.as_str().ends_with(&namesake_suffix(account)) => Some(FullName::from_stored(nick.to_string())),
+            _ => record.full_name.clone(),
+        }
+    }
+
     /// The records of names from `start` on, ascending by account.
     pub fn name_records(&self, start: Bound<BareJid>) -> impl Iterator<Item = (&BareJid, &NameRecord)> {
         self.names.by_account.range::<BareJid, _>((start, Bound::Unbounded))
@@ -117,7 +126,7 @@ impl Meta {
             !is_given && !self.is_login_of_another(nick, account)
         };
 
-        let candidates = [name.to_string(), format!("{name} ({})", account.local()?)];
+        let candidates = [name.to_string(), format!("{name}{}", namesake_suffix(account))];
         candidates.iter().filter_map(|text| assignable_nick(text)).find(is_free)
     }
 
@@ -126,4 +135,8 @@ impl Meta {
         let Ok(other) = BareJid::parse(&format!("{nick}@{}", account.domain())) else { return false };
         other != *account && other.local() == Some(nick.as_str()) && self.accounts.get(&other).is_some()
     }
+}
+
+fn namesake_suffix(account: &BareJid) -> String {
+    format!(" ({})", account.local().unwrap_or_default())
 }
