@@ -3,7 +3,6 @@
 import { call, get, getPage, path } from "../api.js";
 import { may } from "../session.js";
 import { ask } from "../ui/dialog.js";
-import { el } from "../ui/dom.js";
 import { localPart, number } from "../ui/format.js";
 import { loader, pagedList } from "../ui/loader.js";
 import { button, card, empty, heading, itemLink, table } from "../ui/widgets.js";
@@ -20,6 +19,7 @@ export function personPage(account) {
   return [
     heading(localPart(account), account),
     card("Account", loader(() => summary(account)).element),
+    may("names") && card("Name", loader(async () => nameTable(await get(path`/accounts/${account}/name`))).element),
     sessions(account),
     may("groups") && groups(account),
     rooms(account),
@@ -33,9 +33,7 @@ async function summary(account) {
   const line = details.find((line) => line.account === account);
   if (!line) return empty("This account does not exist", "It may have been deleted.");
 
-  const name = may("names") && nameTable(await get(path`/accounts/${account}/name`));
-  const state = table(["Status", "Logs in with", "Actions"], [[accountBadges(line), SOURCES[line.source], accountActions(line)]]);
-  return el("div", {}, name, state);
+  return table(["Status", "Logs in with", "Actions"], [[accountBadges(line), SOURCES[line.source], accountActions(line)]]);
 }
 
 /** @param {string} account */
