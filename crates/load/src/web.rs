@@ -29,6 +29,9 @@ const IDLE: Duration = Duration::from_secs(45);
 /// The four accounts may have 256.
 const OPEN_UPLOADS: usize = 200;
 
+/// An open upload stops after this many bytes. The node has then written its buffer once, and almost filled it again.
+const OPEN_BYTES: usize = 29 * RECORD_BYTES;
+
 /// Enough for the node to read what the open uploads have sent.
 const SETTLE: Duration = Duration::from_secs(2);
 
@@ -126,7 +129,6 @@ impl Side {
         }
     }
 
-    /// Each upload stops just before its end, when its buffers are full.
     async fn open_uploads(&self) -> Result<f64> {
         self.uploads(1, MIB, None).await?;
         let slots = self.port.slots(OPEN_UPLOADS, MIB).await?;
@@ -136,14 +138,14 @@ impl Side {
         let mut uploads = Vec::new();
         for slot in &slots {
             let mut upload = self.port.begin_upload(slot).await?;
-            upload.send_body(MIB - RECORD_BYTES, None).await?;
+            upload.send_body(OPEN_BYTES, None).await?;
             uploads.push(upload);
         }
         sleep(SETTLE).await;
         let growth = self.growth_since(before, OPEN_UPLOADS)?;
 
         for upload in uploads {
-            upload.finish_upload(RECORD_BYTES, None).await?;
+            upload.finish_upload(MIB - OPEN_BYTES, None).await?;
         }
         Ok(growth)
     }

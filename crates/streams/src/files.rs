@@ -17,7 +17,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 
 use crate::connection::Terms;
-use crate::http::{HttpConnection, Reply};
+use crate::http::{HEAD_BYTES_MAX, HttpConnection, Reply};
 use crate::web::WebConnection;
 pub(crate) use request::FileRequest;
 use request::{Area, Wanted};
@@ -31,6 +31,9 @@ const IDLE_MAX: Duration = Duration::from_secs(5);
 
 /// The maximum number of requests on a connection. A stranger could otherwise keep it for ever.
 const REQUESTS_MAX: usize = 100;
+
+/// How much of an upload goes to the disk at a time. With hyper's read buffer, it takes the memory of a download's piece.
+const WRITE_BYTES: usize = PIECE_BYTES - HEAD_BYTES_MAX;
 
 /// A connection whose request is for a file.
 pub(crate) struct FileCall {
@@ -81,7 +84,7 @@ impl FileCall {
 
         loop {
             // One more byte shows that the chunks exceed the slot.
-            let length = upload.missing().saturating_add(1).min(PIECE_BYTES as u64) as usize;
+            let length = upload.missing().saturating_add(1).min(WRITE_BYTES as u64) as usize;
             let piece = self.connection.http.receive(length).await.map_err(Failure::of_body)?;
             if piece.is_empty() {
                 break;
