@@ -33,7 +33,8 @@ impl Setup {
         let Some(tls) = tls.filter(|_| settings.has_s2s()) else { return Ok(setup) };
         let trust = Trust::new(tls.clone(), files::authorities(settings)?);
         let rooms = &settings.service_domain;
-        if !tls.borrow().is_for(rooms.as_str()) {
+        // With ACME, the cluster orders a certificate that has this name.
+        if settings.acme_directory.is_none() && !tls.borrow().is_for(rooms.as_str()) {
             setup
                 .warnings
                 .push(format!("`certificate` is not valid for {rooms}; add that name, or other servers will reject the rooms"));
