@@ -5,7 +5,6 @@ use std::net::{SocketAddr, TcpStream};
 
 use conclave_testkit::loopback::own_address;
 use conclave_testkit::{CLUSTER_LIMIT, Cluster, net, within};
-use conclave_xmpp::FullJid;
 use rustix::process::Signal;
 
 use crate::common::resumption::{enable, resumed};
@@ -17,7 +16,7 @@ fn is_closed(port: SocketAddr) -> bool {
 
 fn log_in(port: SocketAddr, steps: usize) -> RawClient {
     within(CLUSTER_LIMIT, "the open port", || TcpStream::connect(port).ok());
-    RawClient::logging_in(port, steps, &FullJid::parse("user@localhost/phone").unwrap(), "secret")
+    RawClient::after(port, steps, "user", "phone")
 }
 
 #[test]
