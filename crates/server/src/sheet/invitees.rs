@@ -43,8 +43,7 @@ pub fn parse(text: &str) -> Result<Invitees, String> {
         format!("no line is a header with one column of login names; head that column with login name, {}", NAME.join(", "))
     })?;
 
-    let single_line: Vec<usize> = columns.full_name.into_iter().chain(columns.mail).collect();
-    let rows = sheet.rows(&columns.header, columns.name, &single_line, |record| columns.invitee(record));
+    let rows = sheet.rows(&columns.header, columns.name, &[], |record| columns.invitee(record));
     Ok(Invitees { rows, ignored: columns.ignored() })
 }
 
@@ -112,6 +111,7 @@ mod tests {
             ("login,full name\n#REF!,Ann\n,Bob", "2 the spreadsheet has read|3 the login name is missin"),
             ("login,full name\nann,Lee, Ann\nzoe,Zo\u{fffd}", "2 the row has more cells t|3 the full name is not in "),
             ("login,display name\nann,\"Ann\nbob,Bob", "2 a quotation mark is not |3 bob/Bob//"),
+            ("full name,login\n\"Ann\nLee\",ann", "2 ann/Ann\nLee//"),
         ] {
             let rows: Vec<String> = parse(text).unwrap().rows.into_iter().map(shown).collect();
             assert_eq!(rows.join("|"), expected, "{text:?}");

@@ -58,7 +58,33 @@ fn wrong_rows_are_named_by_line_and_the_others_get_links_that_work() {
     assert_eq!(run(&api, "user invitations").success().lines().count(), 1);
 
     let (_, said) = run(&api, "user invite --from staff.csv").outcome();
-    expect![[""]].assert_eq(&said);
+    expect![[r#"
+        the links are in links.csv; send them privately, and then delete the file
+        warning: few clients can open the links; for links that work in a browser, set `web_url` first
+          staff.csv
+        warning: only login name, full name, groups and mail are read, not Desk
+          staff.csv
+        left out: an invitation is open, but links.csv lacks its link; --renew replaces it
+          line   8: sent@localhost
+        left out: the account exists
+          line   7: old@localhost
+        refused: "Kitchen" is not one mail address
+          line  14: fay@localhost
+        refused: a full name must not contain the character U+202E
+          line  13: eve@localhost
+        refused: line 10 has the same login name
+          line   9: twin@localhost
+        refused: line 9 has the same login name
+          line  10: twin@localhost
+        refused: the login name is invalid: "Gus Lee@localhost" is not a JID: ' ' (U+0020) is not allowed before the @
+          line  15
+        refused: the login name is listed in `admins`; choose another, or invite this person alone
+          line  11: root@localhost
+        refused: there is no group "\u{1b}[2J"; create it first
+          line  12: dan@localhost
+        invitations: 2 new, 2 skipped, 7 refused
+        conclave: not everything was accepted; see the lines that begin with "refused"
+    "#]].assert_eq(&said);
 
     let links = fs::read_to_string(dir.join("links.csv")).unwrap();
     assert_eq!(fs::metadata(dir.join("links.csv")).unwrap().permissions().mode() & 0o777, 0o600);
