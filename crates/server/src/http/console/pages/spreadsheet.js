@@ -6,7 +6,7 @@ import { ask, form, showDialog } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
 import { checkbox, field, input } from "../ui/fields.js";
 import { localPart, messageOf, plural, prose, sentence } from "../ui/format.js";
-import { warn } from "../ui/notice.js";
+import { clearNotice, warn } from "../ui/notice.js";
 import { badge, banner, button, row, small, table } from "../ui/widgets.js";
 import { allGroups } from "./group_actions.js";
 import { linksAsCsv, readSheet } from "./spreadsheet_files.js";
@@ -35,6 +35,9 @@ const STATES = /** @type {const} */ ({
 });
 
 const FILE_NAME = "links.csv";
+
+/** How many calls are under way. A browser opens six connections to a server, and the page needs some too. */
+const CALLS_MAX = 4;
 
 export function inviteManyButton() {
   return ["accounts", "groups", "names"].every(may) && button("Invite from a spreadsheet", chooseFile);
@@ -79,6 +82,7 @@ function showPreview({ rows, warnings }, groups) {
       const invitees = rows.filter(({ state }) => state === "new" || (state === "invited" && values.has("renew")));
       if (!invitees.length) throw new Error("No row needs a link.");
 
+      clearNotice();
       addEventListener("beforeunload", keepTab);
       try {
         await inviteAll(invitees, progress);
@@ -104,11 +108,16 @@ function keepTab(event) {
  * @param {Person[]} invitees @param {HTMLElement} progress
  */
 async function inviteAll(invitees, progress) {
-  for (const [index, person] of invitees.entries()) {
+  for (let start = 0; start < invitees.length; start += CALLS_MAX) {
     if (!progress.isConnected) return;
 
-    progress.textContent = `Link ${index + 1} of ${invitees.length}`;
-    if (!person.link) await invite(person);
+    progress.textContent = `Link ${start + 1} of ${invitees.length}`;
+    const people = invitees.slice(start, start + CALLS_MAX).filter(({ link }) => !link);
+
+    // A failure waits for the other calls, so that their links are saved.
+    for (const outcome of await Promise.allSettled(people.map(invite))) {
+      if (outcome.status === "rejected") throw outcome.reason;
+    }
   }
 }
 
