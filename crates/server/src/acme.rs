@@ -48,7 +48,7 @@ pub(crate) fn initial_certificate(settings: &Settings) -> Result<Option<Renewal>
 pub(crate) fn start(node: &Arc<Node>, ca: Ca, listeners: Vec<TcpListener>) {
     let challenges = Arc::new(Challenges::new(node.cluster.clone()));
     for socket in listeners {
-        tasks::spawn(listener::serve(socket, challenges.clone(), node.ended.clone()));
+        tasks::spawn(listener::serve_public(socket, challenges.clone(), node.ended.clone()));
     }
 
     let node = node.clone();
