@@ -67,7 +67,7 @@ def replace_first_disk(site: Site) -> None:
 
     def waits() -> bool:
         status = first.attempt("conclave cluster status")
-        return "no seed is a member" in status.stdout + status.stderr
+        return "waits for a member of the cluster" in status.stdout
 
     until("the wiped node waits for its former cluster", waits)
     fails(first, site.installation(), "--join")
