@@ -6,6 +6,10 @@ use super::{FULL_NAME, Header, NAME, Record, Row, Sheet, check_intact};
 
 const LOGIN_NAME: &str = "loginname";
 
+const FIRST_NAME: [&str; 3] = ["firstname", "givenname", "forename"];
+
+const LAST_NAME: [&str; 3] = ["lastname", "surname", "familyname"];
+
 const MAIL: [&str; 4] = ["mailaddress", "emailaddress", "mail", "email"];
 
 /// A sheet may have several such columns, also numbered ones.
@@ -29,7 +33,8 @@ pub struct Invitee {
 struct Columns {
     header: Header,
     name: usize,
-    full_name: Option<usize>,
+    /// One column, or those of the first and the last name.
+    full_name: Vec<usize>,
     mail: Option<usize>,
     groups: Vec<usize>,
 }
@@ -50,7 +55,7 @@ pub fn parse(text: &str) -> Result<Invitees, String> {
 impl Columns {
     fn of(header: Header) -> Option<Columns> {
         let name = header.column(&[&[LOGIN_NAME][..], &NAME].concat())?;
-        let full_name = header.column(&FULL_NAME).or_else(|| header.column(&["name"])).filter(|column| *column != name);
+        let full_name = full_name_columns(&header, name);
         let mail = header.column(&MAIL);
 
         let has_groups = |column: &usize| GROUPS.contains(&header.headings[*column].trim_end_matches(char::is_numeric));
@@ -59,7 +64,7 @@ impl Columns {
     }
 
     fn used(&self) -> impl Iterator<Item = usize> {
-        [self.name].into_iter().chain(self.full_name).chain(self.mail).chain(self.groups.iter().copied())
+        [self.name].into_iter().chain(self.full_name.iter().copied()).chain(self.mail).chain(self.groups.iter().copied())
     }
 
     fn ignored(&self) -> Vec<String> {
@@ -78,13 +83,24 @@ impl Columns {
             let text = column.and_then(|column| record.text(column));
             text.map(|text| check_intact(what, text).map(|()| text.to_owned())).transpose()
         };
-        let groups = self.groups.iter().filter_map(|column| cell("a group", Some(*column)).transpose());
+        let cells = |what: &str, columns: &[usize]| -> Result<Vec<String>, String> {
+            columns.iter().filter_map(|column| cell(what, Some(*column)).transpose()).collect()
+        };
+
         Ok(Invitee {
             name: cell("the login name", Some(self.name))?.ok_or("the login name is missing")?,
-            full_name: cell("the full name", self.full_name)?,
+            full_name: Some(cells("the full name", &self.full_name)?.join(" ")).filter(|name| !name.is_empty()),
             mail: cell("the mail address", self.mail)?,
-            groups: groups.collect::<Result<_, _>>()?,
+            groups: cells("a group", &self.groups)?,
         })
+    }
+}
+
+fn full_name_columns(header: &Header, login_name: usize) -> Vec<usize> {
+    match (header.column(&FULL_NAME), header.column(&FIRST_NAME), header.column(&LAST_NAME)) {
+        (Some(full), _, _) => vec![full],
+        (None, Some(first), Some(last)) => vec![first, last],
+        _ => Vec::from_iter(header.column(&["name"]).filter(|column| *column != login_name)),
     }
 }
 
@@ -112,6 +128,7 @@ mod tests {
             ("login,full name\nann,Lee, Ann\nzoe,Zo\u{fffd}", "2 the row has more cells t|3 the full name is not in "),
             ("login,display name\nann,\"Ann\nbob,Bob", "2 a quotation mark is not |3 bob/Bob//"),
             ("full name,login\n\"Ann\nLee\",ann", "2 ann/Ann\nLee//"),
+            ("Surname,First name,login\nLee,Ann,ann\n,Bob,bob", "2 ann/Ann Lee//|3 bob/Bob//"),
         ] {
             let rows: Vec<String> = parse(text).unwrap().rows.into_iter().map(shown).collect();
             assert_eq!(rows.join("|"), expected, "{text:?}");
