@@ -5,6 +5,7 @@
 
 pub(crate) mod api;
 mod board;
+pub(crate) mod challenges;
 pub(crate) mod console;
 pub(crate) mod listener;
 mod page;

@@ -1,5 +1,6 @@
 //! Starts, runs and stops one node.
 
+pub(crate) mod certificate;
 pub(crate) mod data_directory;
 mod dependencies;
 pub mod drain;
@@ -156,7 +157,7 @@ impl Running {
         let metrics = Arc::new(Metrics::new());
         let backend = Backend::load(&settings, metrics.clone()).map_err(StartError::Backend)?;
         let ca = acme::Ca::load(&settings).map_err(StartError::Acme)?;
-        let renewal = acme::initial_certificate(&settings)?;
+        let renewal = certificate::initial(&settings)?;
         let tls = renewal.as_ref().map(Renewal::current);
         let setup = Setup::load(&settings, tls.as_ref()).map_err(StartError::Peers)?;
         setup.warnings.iter().for_each(|warning| warn!("{warning}"));
@@ -262,8 +263,8 @@ impl Running {
         let caught_up = health.clone().follow_replicas(running.node.clone());
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(caught_up));
         if let Some((ca, tls)) = ca.zip(tls.clone()) {
-            acme::start(&running.node, ca, for_challenges);
-            acme::await_certificate(&running.node, tls, &health).await;
+            certificate::start_acme(&running.node, ca, for_challenges);
+            certificate::await_first(&running.node, tls, &health).await;
         }
         health.waits("for homes of its shards".to_owned());
         running.await_homes().await;

@@ -148,7 +148,8 @@ const NODE_LAYERS: &[&[&str]] = &[
 
 /// The same for `server`. `admin` and `http` share a layer, because an operation has its route beside its handler.
 const SERVER_LAYERS: &[&[&str]] = &[
-    &["args", "terminal", "upload_host"],
+    &["args", "coturn", "sheet", "terminal", "upload_host"],
+    &["acme"],
     &["complaint", "restart"],
     &["admin", "http"],
     &["backend"],

@@ -29,7 +29,8 @@ struct Duties<'a> {
     next_window_request: Instant,
 }
 
-pub(super) async fn follow(node: &Node, ca: &Ca) {
+/// Does the duties whenever this node leads meta.
+pub(crate) async fn follow(node: &Node, ca: &Ca) {
     let Some(group) = node.cluster.meta_group() else { return };
     let mut leader = group.leader();
     let mut duties = Duties { node, ca, next_window_request: Instant::now() };

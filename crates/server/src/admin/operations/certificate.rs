@@ -71,9 +71,22 @@ pub(crate) fn status(node: &Node) -> AdminResult {
     CertificateStatus::of(node).map(AdminResponse::Certificate).map_err(AdminError::unavailable)
 }
 
+/// Says why the node admits no clients, if it has no certificate files and the cluster has no certificate yet.
+pub(crate) fn waits_for(node: &Node) -> Option<String> {
+    node.settings.acme_directory.as_ref().filter(|_| node.settings.certificate.is_none())?;
+    let status = match CertificateStatus::of(node) {
+        Ok(status) if status.expires_at.is_some() => return None,
+        Ok(status) => status,
+        Err(why) => return Some(format!("for its first certificate; {why}")),
+    };
+
+    let failure = status.failure().map(|failure| format!("; {failure}")).unwrap_or_default();
+    Some(format!("for its first certificate from {}{failure}", status.directory))
+}
+
 /// Replaces the cluster's status while the node lacks its first certificate. A cluster that admits no clients is not healthy.
 pub(crate) fn awaited(node: &Node) -> Option<AdminResponse> {
-    let waits = acme::waits_for(node)?;
+    let waits = waits_for(node)?;
 
     // With the peers, the command would advise on a lost majority.
     let mut identity = IdentitySummary::read(&node.settings.dir);

@@ -20,7 +20,7 @@ use conclave_streams::peers::Setup;
 use conclave_streams::tls::Tls;
 use conclave_streams::web_chat::WebChat;
 
-use crate::acme::{self, Ca};
+use crate::acme::Ca;
 use crate::admin::operations::settings::BACKEND_MISSING;
 use crate::backend::Backend;
 use crate::run::root_certificates;
@@ -186,7 +186,7 @@ fn web_chat(settings: &Settings, findings: &mut Findings) {
 fn peers(settings: &Settings, findings: &mut Findings) {
     const TOPIC: &str = "gateway";
     let tls = settings.certificate.as_ref().and_then(|files| Tls::load(files).ok()).map(|tls| tokio::sync::watch::channel(tls).1);
-    let tls = tls.or_else(|| Some(acme::initial_certificate(settings).ok()??.current()));
+    let tls = tls.or_else(|| Some(crate::run::certificate::initial(settings).ok()??.current()));
     match Setup::load(settings, tls.as_ref()) {
         Err(cause) => findings.fail(TOPIC, cause),
         Ok(setup) if setup.warnings.is_empty() && settings.has_gateway(settings.accounts) => {

@@ -11,14 +11,14 @@ use hyper::{Response, StatusCode, Uri};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-use crate::http::listener::Routes;
+use super::listener::Routes;
 
 const PREFIX: &str = "/.well-known/acme-challenge/";
 
 /// The pause between two questions to meta's leader. Anybody can ask for unknown tokens.
 const CONFIRM_PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) struct Challenges {
+pub(crate) struct Challenges {
     cluster: Cluster,
     /// When the last question to meta's leader began. Held during a question.
     asked_at: Mutex<Option<Instant>>,
