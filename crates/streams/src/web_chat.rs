@@ -43,6 +43,7 @@ impl WebChat {
         let html = page::html(settings.domain.as_str(), settings.service_domain.as_str(), websocket_url.as_deref());
         assets.insert(String::new(), Asset::new("text/html; charset=utf-8", html.into()));
         assets.insert("conclave.js".to_owned(), Asset::new(JAVASCRIPT, include_str!("web_chat/conclave.js").into()));
+        assets.insert("conclave-nicks.js".to_owned(), Asset::new(JAVASCRIPT, include_str!("web_chat/conclave-nicks.js").into()));
 
         Ok(Some(WebChat { assets, websocket_url }))
     }

@@ -1,6 +1,8 @@
 // Starts Converse.js 14 with the settings of the page. A plugin mends the faults of that version that a team would meet.
 // The types are in converse.d.ts. The slow tests `web_chat::` and `onboarding::` show each fault.
 
+import { fallBackToLoginName, followBookmarkedNicks } from "./conclave-nicks.js";
+
 /** After this silence Converse pings the node. Only so does it notice a machine that has lost power. */
 const PING_SECONDS = 20;
 
@@ -259,55 +261,6 @@ function joinBookmarkedRooms({ api, state }) {
 
   // `keepEventHandlers` carries this handler to later connections.
   api.listen.on("connected", () => api.connection.get().addHandler(onEvent, BOOKMARKS, "message", "headline"));
-}
-
-/**
- * Converse keeps the nick with which it first joined, and writes it into the bookmark at each join. That would undo a new full name.
- * @param {Client} client
- */
-function followBookmarkedNicks({ api, state }) {
-  /** @param {Model<{ jid: string }>} roomOrBookmark */
-  function follow(roomOrBookmark) {
-    const jid = roomOrBookmark.get("jid");
-    const room = state.chatboxes.get(jid);
-    const nick = state.bookmarks?.get(jid)?.get("nick");
-
-    const isJoined = room?.session?.get("connection_status") === converse.ROOMSTATUS.ENTERED;
-    if (isJoined && nick && nick !== room?.get("nick")) room?.setNickname?.(nick);
-  }
-
-  const { set } = api.bookmarks;
-  api.bookmarks.set = async (changes, ...options) => {
-    await api.waitUntil("bookmarksInitialized");
-
-    // Only the call after a change of the nick has `extensions`.
-    const isEcho = !changes.extensions && changes.nick === state.chatboxes.get(changes.jid)?.get("nick");
-    const nick = state.bookmarks?.get(changes.jid)?.get("nick");
-    return set(isEcho && nick ? { ...changes, nick } : changes, ...options);
-  };
-
-  api.listen.on("enteredNewRoom", follow);
-  api.listen.on("bookmarksInitialized", () => {
-    state.bookmarks?.on("change:nick", follow);
-    state.bookmarks?.forEach(follow);
-  });
-}
-
-/**
- * If a full name is taken in a room, Converse looks for a number in it, and joins as "NaN".
- * @param {Client} client
- */
-function fallBackToLoginName({ exports }) {
-  const { prototype } = exports.MUC;
-  const { onNicknameClash } = prototype;
-
-  prototype.onNicknameClash = function (presence) {
-    const taken = Strophe.getResourceFromJid(presence.getAttribute("from")) ?? "";
-    const usual = exports.getDefaultMUCNickname();
-
-    if (taken === usual || /-\d+$/.test(taken)) onNicknameClash?.call(this, presence);
-    else this.join?.(usual);
-  };
 }
 
 /**
