@@ -71,12 +71,13 @@ impl ArchiveQuery for Query {
     }
 
     fn filters(&self, selection: &Selection) -> bool {
-        wanted_sender(self, selection).is_some() || selection.contains.is_some()
+        wanted_sender(self, selection).is_some() || !selection.words.is_empty() || selection.contains.is_some()
     }
 
     fn matches(&self, selection: &Selection, kept: &ArchivedMessage) -> bool {
         is_of(self, selection, kept)
-            && selection.contains.as_deref().is_none_or(|text| search::contains(&kept.message.content, text))
+            && selection.words.are_in(kept.message.content.as_str())
+            && selection.contains.as_deref().is_none_or(|text| archive::contains_phrase(&kept.message.content, text))
     }
 
     fn hides(&self, kept: &ArchivedMessage) -> bool {

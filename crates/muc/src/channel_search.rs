@@ -1,10 +1,11 @@
 //! XEP-0433, the search for public rooms: the search form, its parsing, and the results.
 
+use conclave_xmpp::archive::searchable;
 use conclave_xmpp::{
     Condition, DataForm, Element, ErrorKind, Field, FieldKind, FormError, FormKind, StanzaError, ns, result_set,
 };
 
-use crate::listing::{Listing, ListingDetails, RoomOrder, RoomQuery, WordPlaces, page_asked, searchable};
+use crate::listing::{Listing, ListingDetails, RoomOrder, RoomQuery, WordPlaces, page_asked};
 
 const BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
 const BY_OCCUPANTS: &str = "{urn:xmpp:channel-search:0:order}nusers";

@@ -7,9 +7,9 @@ use std::borrow::Cow;
 use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
 
+use conclave_xmpp::archive::searchable;
 use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 use conclave_xmpp::{BareJid, Condition, Element, StanzaError};
-use unicode_normalization::UnicodeNormalization;
 
 use crate::room::Room;
 
@@ -200,12 +200,6 @@ impl RoomQuery {
         let texts: Vec<String> = texts.into_iter().flatten().map(searchable).collect();
         self.words.iter().all(|word| texts.iter().any(|text| text.contains(word.as_str())))
     }
-}
-
-/// Normalizes a string for searching: lower case and NFC. Keyboards differ in whether they send accents precomposed or combining.
-pub(crate) fn searchable(text: &str) -> String {
-    let lower = text.to_lowercase();
-    if unicode_normalization::is_nfc(&lower) { lower } else { lower.nfc().collect() }
 }
 
 impl RoomOrder {

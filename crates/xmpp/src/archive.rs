@@ -4,6 +4,7 @@
 mod account_message;
 mod page;
 mod request;
+mod search;
 mod source;
 mod ties;
 
@@ -14,7 +15,8 @@ use crate::{
 };
 pub use account_message::AccountMessage;
 use page::Found;
-pub use request::{ArchiveRequest, InvalidQuery, PagePosition, Selection, form};
+pub use request::{ArchiveRequest, InvalidQuery, PagePosition, SEARCH_FIELDS, Selection, form, search_offer};
+pub use search::{Words, contains_phrase, searchable};
 use source::Retained;
 pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted, scan};
 
@@ -37,7 +39,7 @@ pub trait ArchiveRecord: Clone {
 pub trait ArchiveQuery {
     /// The messages of the archive.
     type Record: ArchiveRecord;
-    /// The maximum number of messages that one query scans for matches.
+    /// The maximum number of messages that one query scans for matches, unless it has words.
     const SCANNED_MAX: usize;
     /// The room or account that has the archive, and the archive's id.
     fn archive(&self) -> (&BareJid, u64);
@@ -45,7 +47,7 @@ pub trait ArchiveQuery {
     fn iq(&self) -> &Iq;
     /// Whether `matches` can reject a message.
     fn filters(&self, selection: &Selection) -> bool;
-    /// Whether a message passes the filters `with` and `contains`.
+    /// Whether a message passes the filters `with`, `words` and `contains`.
     fn matches(&self, selection: &Selection, record: &Self::Record) -> bool;
     /// Whether no query may return this message. Such messages are rare, so each just leaves its page shorter.
     fn hides(&self, _record: &Self::Record) -> bool {

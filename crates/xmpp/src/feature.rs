@@ -246,6 +246,8 @@ features! {
     PeopleRights = 20,
     /// The audit trail.
     AuditTrail = 20,
+    /// Searches in archives.
+    Search = 20,
 }
 
 impl Feature {

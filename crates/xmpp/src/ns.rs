@@ -155,6 +155,8 @@ namespaces! {
     FORWARD = "urn:xmpp:forward:0";
     /// XEP-0313 archives.
     MAM = "urn:xmpp:mam:2";
+    /// XEP-0431 full-text search in archives.
+    FULLTEXT = "urn:xmpp:fulltext:0";
     /// XEP-0308 last message correction.
     CORRECT = "urn:xmpp:message-correct:0";
     /// XEP-0333 displayed markers.

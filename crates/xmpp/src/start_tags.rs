@@ -1,7 +1,72 @@
 //! Finds child elements in the output of [`Element::write`] without parsing it. This works because that writer escapes angle
 //! brackets, and writes `xmlns` as the first attribute.
 
-use crate::{Element, Fragment, stanza_text};
+use std::borrow::Cow;
+
+use crate::{Element, Fragment, ns, stanza_text};
+
+/// An element as it was written, in the content of a stanza.
+pub(crate) struct RawElement<'a> {
+    pub xml: &'a str,
+    /// The start tag, without its angle brackets and the slash of an empty element.
+    tag: &'a str,
+    content: &'a str,
+}
+
+impl<'a> RawElement<'a> {
+    pub fn name(&self) -> &'a str {
+        self.tag.split_once(' ').map_or(self.tag, |(name, _)| name)
+    }
+
+    pub fn namespace(&self) -> &'a str {
+        let declared = self.tag[self.name().len()..].strip_prefix(" xmlns='");
+        declared.and_then(|declared| declared.split('\'').next()).unwrap_or(ns::CLIENT)
+    }
+
+    /// The same as [`Element::text`].
+    pub fn text(&self) -> Cow<'a, str> {
+        if self.content.contains('<') {
+            return self.parse().map(|element| element.text()).unwrap_or_default().into();
+        }
+        quick_xml::escape::unescape(self.content).unwrap_or_default()
+    }
+
+    pub fn parse(&self) -> Option<Element> {
+        stanza_text::element(self.xml.as_bytes()).ok()
+    }
+}
+
+/// The top-level elements in `content`. The end tag of their parent may follow them.
+pub(crate) fn elements(mut content: &str) -> impl Iterator<Item = RawElement<'_>> {
+    std::iter::from_fn(move || {
+        content = &content[content.find('<')?..];
+        let element = first_element(content)?;
+        content = &content[element.xml.len()..];
+        Some(element)
+    })
+}
+
+/// `xml` begins with a tag.
+fn first_element(xml: &str) -> Option<RawElement<'_>> {
+    let content_start = xml.find('>')? + 1;
+    let mut depth = 0_usize;
+    let mut end = 0;
+
+    loop {
+        let start = end + xml[end..].find('<')?;
+        end = start + xml[start..].find('>')? + 1;
+        if xml[start..].starts_with("</") {
+            depth = depth.checked_sub(1)?;
+        } else if !xml[..end].ends_with("/>") {
+            depth += 1;
+        }
+
+        if depth == 0 {
+            let tag = xml[1..content_start - 1].trim_end_matches('/');
+            return Some(RawElement { xml: &xml[..end], tag, content: xml.get(content_start..start).unwrap_or_default() });
+        }
+    }
+}
 
 /// Finds the first top-level element in `content` that is called `name` and declares `namespace`. Returns its start tag without
 /// the angle brackets.
@@ -9,21 +74,7 @@ pub(crate) fn find<'a>(content: &'a str, name: &str, namespace: &str) -> Option<
     if !content.contains(namespace) {
         return None;
     }
-    let is_wanted = |tag: &str| {
-        let declared = tag.strip_prefix(name).and_then(|rest| rest.strip_prefix(" xmlns='"));
-        declared.and_then(|declared| declared.split('\'').next()) == Some(namespace)
-    };
-    let mut depth = 0_usize;
-    for tag in content.split('>').filter_map(|piece| Some(piece.split_once('<')?.1)) {
-        if tag.starts_with('/') {
-            depth = depth.saturating_sub(1);
-        } else if depth == 0 && is_wanted(tag) {
-            return Some(tag.trim_end_matches('/'));
-        } else if !tag.ends_with('/') {
-            depth += 1;
-        }
-    }
-    None
+    elements(content).find(|element| element.name() == name && element.namespace() == namespace).map(|element| element.tag)
 }
 
 impl Fragment {
@@ -40,7 +91,7 @@ mod tests {
     use super::*;
 
     fn any_element() -> impl Strategy<Value = Element> {
-        let leaf = ("[ab]", "urn:[xy]", "[<>/'&a ]{0,6}", "[<>/'a]{0,4}");
+        let leaf = ("[ab]", "urn:[xy]|jabber:client", "[<>/'&a ]{0,6}", "[<>/'&\räa]{0,4}");
         let leaf = leaf.prop_map(|(name, namespace, id, text)| Element::new(&name, &namespace).with("id", &id).with_text(&text));
         leaf.clone().prop_recursive(3, 12, 3, move |inner| {
             (leaf.clone(), prop::collection::vec(inner, 0..3)).prop_map(|(element, children)| element.with_children(children))
@@ -48,6 +99,14 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn a_raw_element_has_the_name_and_the_text_of_the_written_one(written in prop::collection::vec(any_element(), 0..5)) {
+            let content = format!("{}</message>", Fragment::of(&written).as_str());
+            let found = elements(&content).map(|raw| (raw.name(), raw.namespace(), raw.text().into_owned()));
+            let expected = written.iter().map(|element| (element.name(), element.namespace(), element.text()));
+            prop_assert_eq!(Vec::from_iter(found), Vec::from_iter(expected));
+        }
+
         #[test]
         fn the_scan_finds_what_a_parser_finds(elements in prop::collection::vec(any_element(), 0..5)) {
             let found = Fragment::of(&elements).start_tag("a", "urn:x");

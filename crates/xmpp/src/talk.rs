@@ -23,7 +23,7 @@ pub(crate) fn is_text(payload: &Element) -> bool {
 }
 
 /// No scheme requires a fallback body, or the element of XEP-0380.
-fn is_ciphertext(payload: &Element) -> bool {
+pub(crate) fn is_ciphertext(payload: &Element) -> bool {
     match (payload.name(), payload.namespace()) {
         // XEP-0384: a message without a payload only maintains the keys.
         ("encrypted", omemo @ ("eu.siacs.conversations.axolotl" | "urn:xmpp:omemo:1" | "urn:xmpp:omemo:2")) => {

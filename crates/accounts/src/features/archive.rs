@@ -92,7 +92,7 @@ fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
     }
     match ArchiveRequest::parse(query.request.iq.kind, query.payload, |_| false)? {
         Some(request) => Ok(QueryOutcome::Archive(request)),
-        None => query.result(&archive::form()),
+        None => query.result(&archive::form(query.feature_level)),
     }
 }
 
@@ -137,6 +137,14 @@ pub struct OwnArchiveQuery<'a> {
     pub archive: u64,
 }
 
+impl OwnArchiveQuery<'_> {
+    /// XEP-0313 §4.1.1: the account's own bare JID matches only its messages to itself.
+    fn is_with(&self, with: &Jid, message: &AccountMessage) -> bool {
+        let (from, to) = (covers(with, &message.from), covers(with, &message.to));
+        if self.request.account == *with { from && to } else { from || to }
+    }
+}
+
 impl ArchiveQuery for OwnArchiveQuery<'_> {
     type Record = AccountMessage;
     /// Clients ask for the messages of each chat that they open, and few follow the cursor of an empty page. So this limit is ten
@@ -152,14 +160,11 @@ impl ArchiveQuery for OwnArchiveQuery<'_> {
     }
 
     fn filters(&self, selection: &Selection) -> bool {
-        selection.with.is_some()
+        selection.with.is_some() || !selection.words.is_empty()
     }
 
-    /// XEP-0313 §4.1.1: the account's own bare JID matches only its messages to itself.
     fn matches(&self, selection: &Selection, message: &AccountMessage) -> bool {
-        let Some(with) = &selection.with else { return true };
-        let (from, to) = (covers(with, &message.from), covers(with, &message.to));
-        if self.request.account == *with { from && to } else { from || to }
+        selection.with.as_ref().is_none_or(|with| self.is_with(with, message)) && message.has_words(&selection.words)
     }
 
     fn write(&self, message: &AccountMessage, out: &mut String) {

@@ -1,5 +1,6 @@
 //! Service discovery at an account (XEP-0030, XEP-0163 §6).
 
+use conclave_xmpp::archive::search_offer;
 use conclave_xmpp::result_set::PageAnchor;
 use conclave_xmpp::{Element, Feature, StanzaError, ns};
 
@@ -35,12 +36,15 @@ fn info(feature_level: u32) -> Element {
     Element::new("query", ns::DISCO_INFO)
         .with_children([identity("account", "registered"), identity("pubsub", "pep")])
         .with_children(FEATURES.iter().flat_map(|of| of.of_account).map(|var| feature(var)))
+        .with_children(Feature::Search.exists_at(feature_level).then(|| feature(ns::FULLTEXT)))
         .with_children(pep::PUBSUB_FEATURES.iter().chain(&roster).map(|name| feature(&format!("{}#{name}", ns::PUBSUB))))
 }
 
 /// What an account's own sessions see. `has_push` says whether a push service can be reached.
 pub fn own_info(has_push: bool, feature_level: u32) -> Element {
-    info(feature_level).with_children(has_push.then(|| feature(ns::PUSH)))
+    info(feature_level)
+        .with_children(has_push.then(|| feature(ns::PUSH)))
+        .with_children(Feature::Search.exists_at(feature_level).then(search_offer))
 }
 
 fn get_info(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {

@@ -25,6 +25,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "sha2",
             "stringprep",
             "subtle",
+            "unicode-normalization",
         ],
     ),
     ("conclave-muc", &["compact_str", "conclave-xmpp", "rpds", "unicode-normalization"]),

@@ -1,8 +1,7 @@
 //! The service's search in a room's archive. It is a query of XEP-0313 with one more filter, for text.
 
-use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormKind, Fragment, Jid, Nick, Timestamp, ns, stanza_text};
+use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormKind, Fragment, Jid, Nick, Timestamp, ns};
 
-use crate::listing::searchable;
 use crate::message_view::{MessageView, is_tombstone};
 use crate::service_request::NS;
 
@@ -99,53 +98,4 @@ fn read_result(result: &Element) -> Option<MessageView> {
         retracted: is_tombstone(&content),
         ..MessageView::of_content(&content)
     })
-}
-
-/// Whether a body, a subject or a JSON container has the text `wanted`, which is already [`searchable`].
-pub(super) fn contains(content: &Fragment, wanted: &str) -> bool {
-    let payloads = stanza_text::elements(content.as_str().as_bytes()).unwrap_or_default();
-    let has_it = |text: &str| searchable(text).contains(wanted);
-
-    payloads.iter().any(|payload| match (payload.name(), payload.namespace()) {
-        ("body" | "subject", ns::CLIENT) => has_it(&payload.text()),
-        ("json", ns::JSON) => {
-            let json = payload.text();
-            has_it(&json) || (json.contains('\\') && has_it(&unescaped(&json)))
-        }
-        _ => false,
-    })
-}
-
-/// Replaces the escapes in JSON with their characters (RFC 8259 §7). An invalid escape stays.
-fn unescaped(json: &str) -> String {
-    // Two escapes can form one character, as a surrogate pair.
-    let mut units: Vec<u16> = Vec::with_capacity(json.len());
-    let mut rest = json;
-
-    while let Some((plain, escape)) = rest.split_once('\\') {
-        let (unit, after) = split_escape(escape).unwrap_or((b'\\'.into(), escape));
-        units.extend(plain.encode_utf16());
-        units.push(unit);
-        rest = after;
-    }
-    String::from_utf16_lossy(&units) + rest
-}
-
-/// Splits the text after a backslash into the escaped UTF-16 code unit and the rest.
-fn split_escape(text: &str) -> Option<(u16, &str)> {
-    let (letter, rest) = text.split_at_checked(1)?;
-    let byte = match letter.as_bytes() {
-        b"u" => {
-            let (digits, rest) = rest.split_at_checked(4)?;
-            return Some((u16::from_str_radix(digits, 16).ok()?, rest));
-        }
-        b"b" => 0x08,
-        b"f" => 0x0c,
-        b"n" => b'\n',
-        b"r" => b'\r',
-        b"t" => b'\t',
-        &[itself @ (b'"' | b'\\' | b'/')] => itself,
-        _ => return None,
-    };
-    Some((byte.into(), rest))
 }

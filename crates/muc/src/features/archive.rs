@@ -1,6 +1,6 @@
 //! XEP-0313, the archive: which messages it stores, and who may read it.
 
-use conclave_xmpp::archive::form;
+use conclave_xmpp::archive::{form, searchable};
 use conclave_xmpp::{Feature, Head, Iq, ns};
 
 use crate::affiliation::Affiliation;
@@ -9,7 +9,6 @@ use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
 use crate::features::access::{self, Viewer};
 use crate::features::{announcement, retention, retraction};
-use crate::listing::searchable;
 use crate::moving::ImportedMessage;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
@@ -31,7 +30,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
     access::check(existing, Viewer::of(room, existing, request, context))?;
     let Some(asked) = ArchiveRequest::parse(iq.stanza.kind, payload, |id| existing.has_sealed(id))? else {
-        return Ok(iq.result(Some(&form())));
+        return Ok(iq.result(Some(&form(iq.context.service.feature_level))));
     };
     Ok(read(iq, asked, None))
 }

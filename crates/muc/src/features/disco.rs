@@ -95,7 +95,8 @@ fn of_room(iq: &RoomIq) -> Element {
         .with("type", "text")
         .with("name", &room.name_of(existing));
     let feature = |var: &str| Element::new("feature", ns::DISCO_INFO).with("var", var);
-    let served = SERVED.iter().chain(archive).copied().chain(features_of_level(&context.service));
+    let search = (archive::is_there(existing, context) && context.service.has(Feature::Search)).then_some(ns::FULLTEXT);
+    let served = SERVED.iter().chain(archive).copied().chain(search).chain(features_of_level(&context.service));
     Element::new("query", ns::DISCO_INFO)
         .with_child(identity)
         .with_children(served.chain(kind_of_room(existing)).map(feature))

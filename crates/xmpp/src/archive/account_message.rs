@@ -1,6 +1,6 @@
 //! The records of an account's archive.
 
-use super::ArchiveRecord;
+use super::{ArchiveRecord, Words};
 use crate::{BareJid, Encoded, Jid, Timestamp};
 
 /// A message that an account has sent or received.
@@ -22,6 +22,14 @@ pub struct AccountMessage {
     pub to: Jid,
     /// The message, without a `<stanza-id/>`.
     pub stanza: Encoded,
+}
+
+impl AccountMessage {
+    /// Whether the message has all the words.
+    pub fn has_words(&self, words: &Words) -> bool {
+        let content = || Some(str::from_utf8(&self.stanza.rest).ok()?.split_once('>')?.1);
+        words.is_empty() || content().is_some_and(|content| words.are_in(content))
+    }
 }
 
 impl ArchiveRecord for AccountMessage {

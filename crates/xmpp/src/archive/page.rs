@@ -15,6 +15,9 @@ const PAGE_BYTES_MAX: usize = 256 * 1024;
 /// messages could keep the reading thread busy for seconds.
 const LOOKED_AT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// The maximum number of messages that one page scans for words. Few clients follow the cursor of an empty page.
+const SEARCHED_MAX: usize = 100_000;
+
 /// A page of results under construction.
 pub(super) struct Found<'a, Q> {
     query: &'a Q,
@@ -42,24 +45,28 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
         source: &Retained<S>,
     ) -> Result<Found<'a, Q>, S::Damage> {
         let (query, selection) = (self.query, self.selection);
-        let max = if query.filters(selection) { Q::SCANNED_MAX } else { selection.max };
+        let max = if query.filters(selection) { self.scanned_max() } else { selection.max };
         let (complete, reached) = search(wanted, max, source, |page| self.add_matches(page, wanted.newest, source.all))?;
         let count = source.extent.count.filter(|_| selection.takes_all());
         Ok(Found { complete, reached, count, ..self })
     }
 
-    /// Counts the query's matches on all pages. Gives up at the scan limit `SCANNED_MAX`, and then leaves the count unknown.
+    /// Counts the query's matches on all pages. Gives up at the scan limit, and then leaves the count unknown.
     pub fn counted<S: MessageSource<Record = Q::Record>>(
         self,
         wanted: Wanted,
         source: &Retained<S>,
     ) -> Result<Found<'a, Q>, S::Damage> {
         let mut count = 0;
-        let (is_all, _) = search(wanted, Q::SCANNED_MAX, source, |page| {
+        let (is_all, _) = search(wanted, self.scanned_max(), source, |page| {
             count += page.iter().filter(|kept| self.takes(kept)).count() as u64;
             Ok(true)
         })?;
         Ok(Found { complete: is_all && count == 0, count: is_all.then_some(count), ..self })
+    }
+
+    fn scanned_max(&self) -> usize {
+        if self.selection.words.is_empty() { Q::SCANNED_MAX } else { SEARCHED_MAX }
     }
 
     fn takes(&self, kept: &Q::Record) -> bool {

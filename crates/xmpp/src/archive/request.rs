@@ -1,9 +1,10 @@
 //! Parses archive queries (XEP-0313 §4), and offers their form.
 
+use super::Words;
 use crate::stanza::ID_BYTES_MAX;
 use crate::{
-    Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, IqKind, Jid, Limit, Stamp, StanzaError, TooLong, ns,
-    result_set,
+    Condition, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, IqKind, Jid, Limit, Stamp, StanzaError,
+    TooLong, ns, result_set,
 };
 
 /// The default and the maximum number of messages on a page of an archive query. The default suits a chat client's screen; the
@@ -16,6 +17,12 @@ const PAGE_MAX: usize = 250;
 const QUERY_ID: Limit = Limit::bytes("a queryid", ID_BYTES_MAX);
 
 const MESSAGE_ID: Limit = Limit::bytes("a message id", ID_BYTES_MAX);
+
+const SEARCH_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
+const FLUUX_SEARCH_FIELD: &str = "fulltext";
+
+/// The names of the form field with the words of a search: that of XEP-0431, ejabberd's older one, and Fluux's.
+pub const SEARCH_FIELDS: [&str; 3] = [SEARCH_FIELD, "withtext", FLUUX_SEARCH_FIELD];
 
 /// The kinds of archive requests.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -46,6 +53,8 @@ pub struct Selection {
     pub ids: Vec<String>,
     /// Selects only the messages from this sender in a room, or those exchanged with this JID in an account.
     pub with: Option<Jid>,
+    /// Selects only the messages with all these words.
+    pub words: Words,
     /// Selects only the messages with this text, in lower case and NFC. Only the service can ask a room for it.
     pub contains: Option<String>,
     /// The maximum number of messages on the page.
@@ -60,7 +69,7 @@ impl Selection {
     /// Whether the query has no filters. Paging does not count as a filter.
     pub(super) fn takes_all(&self) -> bool {
         let bounds = self.since.is_some() || self.until.is_some() || self.after_id.is_some() || self.before_id.is_some();
-        !bounds && self.ids.is_empty() && self.with.is_none() && self.contains.is_none()
+        !bounds && self.ids.is_empty() && self.with.is_none() && self.words.is_empty() && self.contains.is_none()
     }
 }
 
@@ -83,7 +92,7 @@ pub enum PagePosition {
 pub enum InvalidQuery {
     /// A field of its form is at fault.
     Form(FormError),
-    /// An id exceeds its limit.
+    /// An id or a search exceeds its limit.
     TooLong(TooLong),
     /// Any other fault, with the text for the client.
     Other(Condition, String),
@@ -116,6 +125,11 @@ fn invalid(condition: Condition, text: impl Into<String>) -> InvalidQuery {
 }
 
 impl ArchiveRequest {
+    /// Whether a client searches for words.
+    pub fn is_search(&self) -> bool {
+        matches!(self, ArchiveRequest::Messages(selection) if !selection.words.is_empty())
+    }
+
     /// Parses the payload of an IQ. `None` means that the client asks for the [`form`]. `is_issued` tells whether a stanza id
     /// proves by itself that it belongs to this archive.
     pub fn parse(
@@ -145,9 +159,11 @@ const FILTERS: [(&str, FieldKind, &str); 5] = [
 ];
 
 /// The form that lists all filters of an archive query. XEP-0313 §4.1.5: `ids` is a list that takes any value (XEP-0122).
-pub fn form() -> Element {
-    let fields = FILTERS.map(|(var, kind, label)| Field::multi(kind, var, []).label(label));
-    let form = fields.into_iter().fold(DataForm::new(FormKind::Form, ns::MAM), DataForm::field);
+pub fn form(feature_level: u32) -> Element {
+    let search = (SEARCH_FIELD, FieldKind::TextSingle, "Only messages with all these words");
+    let filters = FILTERS.into_iter().chain(Feature::Search.exists_at(feature_level).then_some(search));
+    let fields = filters.map(|(var, kind, label)| Field::multi(kind, var, []).label(label));
+    let form = fields.fold(DataForm::new(FormKind::Form, ns::MAM), DataForm::field);
     let open = Element::new("validate", ns::DATA_VALIDATE)
         .with("datatype", "xs:string")
         .with_child(Element::new("open", ns::DATA_VALIDATE));
@@ -155,13 +171,29 @@ pub fn form() -> Element {
     Element::new("query", ns::MAM).with_child(form.to_element().with_child(ids))
 }
 
+/// Fluux searches at the server only if the discovery of its own account has this form (XEP-0128).
+pub fn search_offer() -> Element {
+    DataForm::new(FormKind::Result, ns::MAM).field(Field::multi(FieldKind::TextSingle, FLUUX_SEARCH_FIELD, [])).to_element()
+}
+
+fn is_known(var: &str) -> bool {
+    ["FORM_TYPE", "ids"].contains(&var) || SEARCH_FIELDS.contains(&var) || FILTERS.iter().any(|(known, ..)| *known == var)
+}
+
+fn words(form: &DataForm) -> Result<Words, InvalidQuery> {
+    let mut fields = form.fields.iter().filter(|field| SEARCH_FIELDS.contains(&field.var.as_str()));
+    match (fields.next(), fields.next()) {
+        (None, _) => Ok(Words::default()),
+        (Some(field), None) => Ok(Words::parse(field.value()?)?),
+        (Some(_), Some(second)) => Err(FormError::new(&second.var, "is a second search; put all words into one field").into()),
+    }
+}
+
 fn selection(query: &Element, is_issued: impl Fn(&str) -> bool) -> Result<Selection, InvalidQuery> {
     QUERY_ID.check(query.attribute("queryid").unwrap_or_default())?;
     let form = query.child("x", ns::DATA).map(|x| DataForm::submitted(x, ns::MAM)).transpose()?;
     // §4.1.5: refuse unknown filters, because the client could not tell that one was ignored.
-    let is_unknown =
-        |field: &&Field| field.var != "FORM_TYPE" && field.var != "ids" && FILTERS.iter().all(|(var, ..)| *var != field.var);
-    if let Some(unknown) = form.iter().flat_map(|form| &form.fields).find(is_unknown) {
+    if let Some(unknown) = form.iter().flat_map(|form| &form.fields).find(|field| !is_known(&field.var)) {
         return Err(invalid(Condition::FeatureNotImplemented, format!("unknown archive filter {:?}", unknown.var)));
     }
     let field = |var: &str| match &form {
@@ -198,6 +230,7 @@ fn selection(query: &Element, is_issued: impl Fn(&str) -> bool) -> Result<Select
         before_id,
         ids,
         with,
+        words: form.as_ref().map(words).transpose()?.unwrap_or_default(),
         contains: None,
         max,
         page,

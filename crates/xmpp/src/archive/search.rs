@@ -1,0 +1,169 @@
+//! Matches the text of archived messages. A search reads up to 100,000 of them, so it builds no elements.
+
+use unicode_normalization::UnicodeNormalization;
+
+use crate::start_tags::{RawElement, elements};
+use crate::talk::{ENCRYPTION_HINTS, is_ciphertext};
+use crate::{Fragment, Limit, TooLong, ns};
+
+/// Each word is looked for in each message.
+const WORDS: Limit = Limit::items("a search", 10, "words");
+
+/// This is ample for ten words.
+const TEXT: Limit = Limit::chars("a search", 500);
+
+/// The words of a client's search (XEP-0431). Without any, all messages match.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Words(Vec<String>);
+
+impl Words {
+    /// Splits at white space. No other character is special.
+    pub fn parse(text: &str) -> Result<Words, TooLong> {
+        TEXT.check(text.trim())?;
+        WORDS.check_len(text.split_whitespace().count())?;
+        Ok(Words(text.split_whitespace().map(folded).collect()))
+    }
+
+    /// Whether there is no word.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether each word is part of a body or a subject. `content` has the payloads of a stored message.
+    pub fn are_in(&self, content: &str) -> bool {
+        if self.is_empty() {
+            return true;
+        }
+
+        let texts: Vec<String> = elements(content).filter(is_text).map(|payload| folded(&payload.text())).collect();
+        let has_all = self.0.iter().all(|word| texts.iter().any(|text| text.contains(word)));
+        has_all && !elements(content).any(|payload| makes_body_a_fallback(&payload))
+    }
+}
+
+/// Normalizes a string for searching: lower case and NFC. Keyboards differ in whether they send accents precomposed or combining.
+pub fn searchable(text: &str) -> String {
+    let lower = text.to_lowercase();
+    if lower.is_ascii() || unicode_normalization::is_nfc(&lower) { lower } else { lower.nfc().collect() }
+}
+
+/// Whether a body, a subject or a JSON container has the `phrase`, which is already [`searchable`].
+pub fn contains_phrase(content: &Fragment, phrase: &str) -> bool {
+    let has_it = |text: &str| searchable(text).contains(phrase);
+
+    elements(content.as_str()).any(|payload| match (payload.name(), payload.namespace()) {
+        ("json", ns::JSON) => {
+            let json = payload.text();
+            has_it(&json) || (json.contains('\\') && has_it(&unescaped(&json)))
+        }
+        _ => is_text(&payload) && has_it(&payload.text()),
+    })
+}
+
+/// The lower case of Σ differs at the end of a word, but a searched word may be the start of a longer one.
+fn folded(text: &str) -> String {
+    let text = searchable(text);
+    if text.contains('ς') { text.replace('ς', "σ") } else { text }
+}
+
+fn is_text(payload: &RawElement) -> bool {
+    matches!(payload.name(), "body" | "subject") && payload.namespace() == ns::CLIENT
+}
+
+/// A client that knows such a payload does not show the body, so nobody has written its words.
+fn makes_body_a_fallback(payload: &RawElement) -> bool {
+    match (payload.name(), payload.namespace()) {
+        ("reactions", ns::REACTIONS) | ("retract", ns::RETRACT) => true,
+        ("apply-to", ns::FASTEN) => payload.xml.contains(ns::RETRACT_OLD),
+        _ => {
+            let may_be_encrypted = ENCRYPTION_HINTS.iter().any(|hint| payload.xml.contains(hint));
+            may_be_encrypted && payload.parse().is_some_and(|payload| is_ciphertext(&payload))
+        }
+    }
+}
+
+/// Replaces the escapes in JSON with their characters (RFC 8259 §7). An invalid escape stays.
+fn unescaped(json: &str) -> String {
+    // Two escapes can form one character, as a surrogate pair.
+    let mut units: Vec<u16> = Vec::with_capacity(json.len());
+    let mut rest = json;
+
+    while let Some((plain, escape)) = rest.split_once('\\') {
+        let (unit, after) = split_escape(escape).unwrap_or((b'\\'.into(), escape));
+        units.extend(plain.encode_utf16());
+        units.push(unit);
+        rest = after;
+    }
+    String::from_utf16_lossy(&units) + rest
+}
+
+/// Splits the text after a backslash into the escaped UTF-16 code unit and the rest.
+fn split_escape(text: &str) -> Option<(u16, &str)> {
+    let (letter, rest) = text.split_at_checked(1)?;
+    let byte = match letter.as_bytes() {
+        b"u" => {
+            let (digits, rest) = rest.split_at_checked(4)?;
+            return Some((u16::from_str_radix(digits, 16).ok()?, rest));
+        }
+        b"b" => 0x08,
+        b"f" => 0x0c,
+        b"n" => b'\n',
+        b"r" => b'\r',
+        b"t" => b'\t',
+        &[itself @ (b'"' | b'\\' | b'/')] => itself,
+        _ => return None,
+    };
+    Some((byte.into(), rest))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn finds(words: &str, content: &str) -> bool {
+        Words::parse(words).unwrap().are_in(content)
+    }
+
+    #[test]
+    fn words_match_in_any_order_case_and_composition() {
+        for (words, body) in [
+            ("TEA  green", "Green teapot"),
+            ("r&d <b>", "R&amp;D &lt;b&gt;"),
+            ("CAFÉ", "cafe\u{301}"),
+            ("cafe\u{301}", "CAFÉ"),
+            ("ΠΡΟΣ", "προσοχή"),
+            ("会議\u{3000}明日", "明日の会議です"),
+            ("\"5%*\"", "\"5%*\""),
+            ("encrypted", "not encrypted"),
+        ] {
+            assert!(finds(words, &format!("<body>{body}</body>")), "{words}");
+        }
+        assert!(finds("tea tee plan", "<subject>plan</subject><body>tea</body><body xml:lang='de'>Tee</body>"));
+    }
+
+    #[test]
+    fn markup_other_payloads_and_patterns_match_nothing() {
+        let content = "<body xml:lang='nl'>tea &amp; <i>inner</i>cake</body><subject>plan</subject><thread>yarn</thread>\
+                       <body xmlns='urn:other'>alien</body><x xmlns='urn:x'><body xmlns='jabber:client'>nested</body></x>";
+        assert!(finds("tea & cake", content));
+
+        for words in ["body", "nl", "amp", "inner", "yarn", "alien", "nested", "cakeplan", "tea milk", "t*", "t%", "\"tea\""] {
+            assert!(!finds(words, content), "{words}");
+        }
+    }
+
+    #[test]
+    fn a_fallback_body_matches_only_the_phrase_of_the_service() {
+        for payload in [
+            "<encrypted xmlns='urn:xmpp:omemo:2'><payload>AA</payload></encrypted>",
+            "<encryption xmlns='urn:xmpp:eme:0' namespace='urn:xmpp:otr:0'/>",
+            "<reactions xmlns='urn:xmpp:reactions:0' id='1'/>",
+            "<retract xmlns='urn:xmpp:message-retract:1' id='1'/>",
+            "<apply-to xmlns='urn:xmpp:fasten:0' id='1'><retract xmlns='urn:xmpp:message-retract:0'/></apply-to>",
+        ] {
+            let content = format!("<body>unsupported</body>{payload}");
+            assert!(!finds("unsupported", &content), "{payload}");
+            assert!(contains_phrase(&Fragment::from_stored(&content), "unsupported"), "{payload}");
+        }
+    }
+}
