@@ -18,6 +18,7 @@ mod leftovers;
 mod listing;
 mod merging;
 mod names;
+mod readers;
 mod records;
 mod repair;
 mod replica;
@@ -56,6 +57,8 @@ pub(crate) use gaps::ArchiveState;
 use gaps::{Gaps, Lack};
 use names::Named;
 pub(crate) use names::{Owner, OwnerNames};
+use readers::Readers;
+pub use readers::Requester;
 pub(crate) use records::{Wipe, is_message, records_of};
 use source::{Account, Room, Source, Unreadable};
 pub use transfer::ArchivesServer;
@@ -86,6 +89,8 @@ pub struct Archives {
     jobs: Sender<Job>,
     writer: Thread,
     reading: Arc<Semaphore>,
+    searching: Arc<Readers>,
+    counting: Arc<Readers>,
     /// Limits the concurrent archive reads for message retractions. Queries have a separate semaphore, so they cannot delay a
     /// moderator's retraction.
     looking_up: Arc<Semaphore>,
@@ -132,6 +137,8 @@ impl Archives {
             jobs,
             writer,
             reading: Arc::new(Semaphore::new(READING_MAX)),
+            searching: Arc::new(Readers::for_searches()),
+            counting: Arc::new(Readers::for_counts()),
             looking_up: Arc::new(Semaphore::new(READING_MAX)),
             reading_feed: Arc::new(Semaphore::new(feed::READS_MAX)),
             scanning: Arc::new(Semaphore::new(transfer::SCANS_MAX)),
@@ -212,14 +219,17 @@ impl Archives {
     }
 
     /// Answers an archive query. Fails if the archive cannot be read.
-    pub async fn answer(&self, shard: u16, query: Query) -> Result<Vec<Encoded>, StanzaError> {
-        self.read(shard, &self.reading, move |reader| answer_from(reader, &query)).await
+    pub async fn answer(&self, shard: u16, query: Query, requester: &Requester) -> Result<Vec<Encoded>, StanzaError> {
+        let readers = self.own_readers(query.asked.is_search(), query.is_count());
+        self.read_for(shard, readers, requester, move |reader| answer_from(reader, &query)).await
     }
 
     /// Reads from the archive of an account. Fails if the archive cannot be read.
     pub async fn read_account(&self, shard: u16, job: ArchiveJob, retention: Retention) -> Result<ReadResult, StanzaError> {
+        let readers = self.own_readers(job.is_search(), job.is_count());
+        let requester = Requester::local(job.account.clone());
         let read = move |reader| job.run(&Source { reader, owner: Account(&job.account), archive: job.archive }, retention);
-        self.read(shard, &self.reading, read).await
+        self.read_for(shard, readers, &requester, read).await
     }
 
     /// Finds a message and its corrections, for a retraction. If the archive is damaged, returns an empty list instead of an
@@ -232,14 +242,40 @@ impl Archives {
         self.read(shard, &self.looking_up, read).await.unwrap_or_default()
     }
 
+    /// `None` for the queries that share `reading`.
+    fn own_readers(&self, is_search: bool, is_count: bool) -> Option<&Readers> {
+        if is_search { Some(&*self.searching) } else { is_count.then_some(&*self.counting) }
+    }
+
+    async fn read_for<T: Send + 'static>(
+        &self,
+        shard: u16,
+        readers: Option<&Readers>,
+        requester: &Requester,
+        read: impl FnOnce(ArchiveReader) -> Result<T, Unreadable> + Send + 'static,
+    ) -> Result<T, StanzaError> {
+        match readers {
+            Some(readers) => readers.run(requester, self.read_now(shard, read)).await,
+            None => self.read(shard, &self.reading, read).await,
+        }
+    }
+
     async fn read<T: Send + 'static>(
         &self,
         shard: u16,
         permits: &Semaphore,
         read: impl FnOnce(ArchiveReader) -> Result<T, Unreadable> + Send + 'static,
     ) -> Result<T, StanzaError> {
+        let _turn = permits.acquire().await;
+        self.read_now(shard, read).await
+    }
+
+    async fn read_now<T: Send + 'static>(
+        &self,
+        shard: u16,
+        read: impl FnOnce(ArchiveReader) -> Result<T, Unreadable> + Send + 'static,
+    ) -> Result<T, StanzaError> {
         let ends = || StanzaError::wait("this node is shutting down");
-        let _turn = permits.acquire().await.map_err(|_| ends())?;
         let reader = self.ask(move |files| files.reader(shard)).await.ok_or_else(ends)?;
         let read = tokio::task::spawn_blocking(move || read(reader)).await.map_err(|_| ends())?;
         read.map_err(|damage| {

@@ -125,6 +125,11 @@ pub enum ReadResult {
 }
 
 impl ArchiveJob {
+    /// Whether the account searches for words.
+    pub fn is_search(&self) -> bool {
+        matches!(&self.wanted, ArchiveWanted::Page(_, asked) if asked.is_search())
+    }
+
     /// Reads from `source`, which has the messages of the job's archive.
     pub fn run<S: MessageSource<Record = AccountMessage>>(
         &self,

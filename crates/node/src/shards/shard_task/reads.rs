@@ -16,6 +16,7 @@ use tokio::sync::Mutex;
 use super::{ShardTask, ToShard};
 use crate::shards::backend::NoVerdict;
 use crate::shards::home_terms::backend_settings_of;
+use crate::storage::archives::Requester;
 use crate::tasks;
 use crate::ticks;
 
@@ -38,9 +39,10 @@ impl ShardTask {
 
     pub(super) fn read(&self, reading: Reading) {
         let (archives, shard) = (self.shared.archives.clone(), self.shard);
-        self.when_done(
-            async move { ToShard::WasRead { stanzas: archives.answer(shard, (*reading.query).clone()).await, reading } },
-        );
+        let query = (*reading.query).clone();
+        let account = query.iq.head.from.as_ref().map_or_else(|| query.room.clone(), |from| from.to_bare());
+        let requester = Requester::of(account, &self.shared.terms.borrow().service);
+        self.when_done(async move { ToShard::WasRead { stanzas: archives.answer(shard, query, &requester).await, reading } });
     }
 
     pub(super) fn read_feed(&self, read: Box<FeedRead>) {

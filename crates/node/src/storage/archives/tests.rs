@@ -1,6 +1,7 @@
 mod events;
 mod feed_only;
 mod replicas;
+mod searches;
 mod wipes;
 
 use std::sync::Arc;
@@ -84,7 +85,7 @@ async fn reply(archives: &Archives, selection: Selection) -> Result<String, Stan
         retention: Retention::default(),
         asked: ArchiveRequest::Messages(Box::new(Selection { max: 10, ..selection })),
     };
-    let stanzas = archives.answer(7, query).await?;
+    let stanzas = archives.answer(7, query, &Requester::local(room())).await?;
     Ok(stanzas.iter().map(|stanza| format!("{stanza:?}")).collect())
 }
 
