@@ -33,6 +33,7 @@ mod processes;
 mod resumed;
 mod room;
 mod sasl;
+mod search;
 mod site;
 mod slot;
 mod spectator;
@@ -120,6 +121,8 @@ enum What {
     /// Groups on three nodes, up to their limits, while a room of each shard talks. Fails if a member lacks a contact, its bookmark
     /// or its room, or if a message is lost or duplicated
     Teams(teams::Teams),
+    /// The CPU time of a search in 100,000 messages, and what 20 searching clients cost the others, on one node
+    Search,
     /// Memory per idle session
     Idle,
     /// CPU time and memory of uploads, downloads and idle WebSockets, with TLS, on one node. Takes 700 MB in TMPDIR for each program
@@ -180,6 +183,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Day(day) => day.measure(&clusters, rounds(1)).await,
             What::Backend(backend) => backend.measure(&clusters).await,
             What::Teams(teams) => teams.measure(&clusters).await,
+            What::Search => search::measure(&clusters, rounds(5)).await,
             What::Idle => idle::measure(&clusters, arguments.resumable).await,
             What::Web { against } => web::measure(&clusters, clusters.of_other(against)?, rounds(3)).await,
             What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,

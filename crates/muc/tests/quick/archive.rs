@@ -123,7 +123,7 @@ fn what_makes_no_sense_is_named() {
     let said: String = [
         form("start", "yesterday"),
         form("with", "@"),
-        form("withtext", "tea"),
+        form("colour", "tea"),
         page(&format!("<before>{}</before>", stage.kept[0].message.stanza_id)),
         page(&format!("<after>{}</after>", stage.kept[5].message.stanza_id)),
         page(&format!("<after>{}</after>", of_another_room())),
@@ -142,7 +142,7 @@ fn what_makes_no_sense_is_named() {
     expect![[r#"
          type='modify'><bad-request/><text>start must be a timestamp such as 2026-01-31T14:05:09Z</text>
          type='modify'><bad-request/><text>with "@" is not a JID: nodepart empty despite the presence of a @</text>
-         type='cancel'><feature-not-implemented/><text>unknown archive filter "withtext"</text>
+         type='cancel'><feature-not-implemented/><text>unknown archive filter "colour"</text>
          complete='true'><set><count>6</count></set>
          complete='true'><set><count>6</count></set>
          type='cancel'><item-not-found/><text>there is no message "0000000000000004ba29a1b03d6bd131" in this archive</text>

@@ -124,6 +124,8 @@ const LIMITS: &[Row] = &[
     ("must have 1 to N addresses", 100, |_, n| destroy_rooms("s", &form([("rooms", values("r@c", n))]))),
     ("the maximum of N tokens", 50, |stage, n| each(n, |_| set(stage, "request", ns::INVITE_TOKENS, ""))),
     ("a queryid may have at most N bytes", 1024, |stage, n| set(stage, &format!("query queryid='{}'", id(n)), ns::MAM, "")),
+    ("a search may have at most N words", 10, |stage, n| set(stage, "query", ns::MAM, &form([("withtext", "a ".repeat(n))]))),
+    ("a search may have at most N characters", 500, |stage, n| set(stage, "query", ns::MAM, &form([("withtext", text(n))]))),
     ("ids must have at most N ids", 250, |stage, n| set(stage, "query", ns::MAM, &form([("ids", values("x", n))]))),
     ("a message id may have at most N bytes", 1024, |stage, n| set(stage, "query", ns::MAM, &form([("ids", id(n))]))),
     ("a message id may have at most N bytes", 1024, |stage, n| set(stage, "query", ns::MAM, &form([("after-id", id(n))]))),

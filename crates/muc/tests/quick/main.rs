@@ -35,6 +35,7 @@ mod retracting;
 mod returning;
 mod rights;
 mod running;
+mod searching;
 mod service_archive;
 mod service_commands;
 mod slow_mode;

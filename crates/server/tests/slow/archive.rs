@@ -6,7 +6,7 @@ use std::path::Path;
 use conclave_testkit::{CLUSTER_LIMIT, Cluster, Serving, WITHOUT_TLS, within};
 use rustix::process::Signal;
 
-use crate::common::{CONCLAVE, LIMIT, RawClient, Reach};
+use crate::common::{CONCLAVE, LIMIT, RawClient, Reach, between};
 
 /// The room is persistent, so that it outlives the node.
 const OPEN: &str = "<iq type='set' id='o' to='annals@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#owner'>\
@@ -156,4 +156,33 @@ fn no_checkpoint_passes_an_archive_whose_disk_is_full() {
     // Only the log can bring the message back, and only if no checkpoint has passed it.
     std::fs::remove_dir_all(node.dir.join("archive")).unwrap();
     assert_eq!(texts(&mut log_in(&CONCLAVE.serve(machine.path(), &settings))), "night");
+}
+
+/// One hit for "needle" after the message with the id `after`. Repeats the query while the room has no home.
+fn next_hit(client: &mut RawClient, after: &str) -> String {
+    let query = format!(
+        "<iq type='set' id='s' to='annals@conference.localhost'><query xmlns='urn:xmpp:mam:2'>\
+         <x xmlns='jabber:x:data' type='submit'><field var='withtext'><value>needle</value></field></x>\
+         <set xmlns='http://jabber.org/protocol/rsm'><max>1</max><after>{after}</after></set></query></iq>"
+    );
+    within(CLUSTER_LIMIT, "a page of hits", || Some(client.ask(&query, "</iq>")).filter(|page| !page.contains("type='wait'")))
+}
+
+#[test]
+fn a_search_goes_on_after_its_home_is_killed_between_two_pages() {
+    let mut cluster = CONCLAVE.cluster(3, "shards = 1");
+    let shown: serde_json::Value = serde_json::from_str(&cluster.run(1, "room show --json annals").success()).unwrap();
+    let home = cluster.all().find(|machine| shown["home"] == cluster.node_number(*machine)).unwrap();
+
+    let mut owner = make_room(cluster.node(home % 3 + 1));
+    for text in ["first needle", "hay", "second needle", "more hay"] {
+        owner.say("annals", text);
+    }
+
+    let first = next_hit(&mut owner, "");
+    assert!(first.contains("first needle") && !first.contains("complete="), "{first}");
+
+    cluster.crash([home]);
+    let second = next_hit(&mut owner, &between(&first, "<last>", "<"));
+    assert!(second.contains("second needle") && second.contains("complete='true'"), "{second}");
 }
