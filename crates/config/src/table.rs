@@ -434,8 +434,9 @@ settings! {
     /// Sustained rate of stanzas that a session may send; a faster session is throttled. Messages without a body, such as chat
     /// states and markers, are counted separately. So are IQs to accounts, which may be five times as many.
     session_stanzas_per_second: u32 = 10, number(0..=1_000_000, "stanzas per second; 0 for no limit"), Node, Rates;
-    /// Number of stanzas that a session may send in a burst before `session_stanzas_per_second` applies. A client joins all its
-    /// rooms when it starts.
+    /// Number of stanzas that a session may send in a burst before `session_stanzas_per_second` applies. For its login, an
+    /// account's session has a separate burst, 20 times as large. That covers the first join of each room here, and IQs that read
+    /// such a room, except for archive queries by sender or text.
     session_stanzas_burst: u32 = 100, number(1..=1_000_000, "stanzas"), Node, Rates;
     /// Maximum rate of messages in one room, from all occupants together. A long message counts as several. Four markers,
     /// reactions or presence changes count as one, separately from chat messages. For members, admins and owners only invitations

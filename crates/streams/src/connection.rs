@@ -364,7 +364,7 @@ impl Connection {
     async fn route(&mut self, stanza: Stanza) -> io::Result<Option<StreamError>> {
         // Ignores the stanza if the session has ended or the node is stopping.
         let Some(session) = self.session.as_mut().filter(|session| session.is_heard()) else { return Ok(None) };
-        self.meter.count(&stanza);
+        self.meter.count_local(&stanza, &self.terms.hub.service_domain);
         let handle = session.handle().clone();
         let OpenSession { requests, outflow, .. } = session;
         let (asks_for_page, terms) = (backpressure::asks_for_page(&stanza), &*self.terms);

@@ -1,16 +1,23 @@
 //! The rate limit of a session: a sustained number of stanzas a second, and a burst.
 //!
 //! Messages without a text have a separate budget of the same size. Clients send chat states and markers automatically, and these
-//! must not delay the messages that users type.
+//! must not delay the messages that users type. Nor must a login, in which a client enters all its rooms.
+
+mod entering;
 
 use std::time::Duration;
 
 use conclave_config::Limits;
-use conclave_xmpp::{Head, Stanza};
+use conclave_xmpp::{BareJid, Head, Stanza};
 use tokio::time::Instant;
+
+use entering::{Entering, is_search};
 
 /// IQs to accounts have a budget that is this many times as large. For OMEMO in a room of fifty, a client fetches some 200 items.
 const ACCOUNT_IQS_FACTOR: u32 = 5;
+
+/// Entering rooms has a burst that is this many times as large. A client sends three to seven stanzas to each room at its login.
+const ENTERING_BURST_FACTOR: u32 = 20;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
@@ -23,6 +30,11 @@ pub struct Pace {
 impl Pace {
     pub fn of(limits: &Limits) -> Pace {
         Pace { per_second: limits.session_stanzas_per_second, burst: limits.session_stanzas_burst }
+    }
+
+    /// How long this many stanzas take at the sustained rate; `None` without a limit.
+    fn time_for(self, stanzas: u32) -> Option<Duration> {
+        Duration::from_secs(stanzas.into()).checked_div(self.per_second)
     }
 }
 
@@ -37,6 +49,9 @@ pub struct Meter {
     signals: Instant,
     /// When the leaky bucket for IQs to accounts will be empty.
     account_iqs: Instant,
+    /// When the leaky bucket for entering rooms will be empty.
+    entries: Instant,
+    entering: Entering,
 }
 
 fn is_for_account(Head { to, from, .. }: &Head) -> bool {
@@ -47,40 +62,53 @@ fn is_for_account(Head { to, from, .. }: &Head) -> bool {
 
 impl Meter {
     pub fn new(pace: Pace) -> Meter {
-        Meter { pace, level: Instant::now(), signals: Instant::now(), account_iqs: Instant::now() }
+        let now = Instant::now();
+        Meter { pace, level: now, signals: now, account_iqs: now, entries: now, entering: Entering::default() }
+    }
+
+    /// Counts a stanza from a client of this node. Guests get no budget for entering, because anybody can be many guests.
+    pub fn count_local(&mut self, stanza: &Stanza, service_domain: &BareJid) {
+        let is_account = stanza.head().from.as_ref().is_some_and(|from| !from.has_guest_name());
+        if is_account && self.entering.takes(stanza, service_domain) {
+            fill(&mut self.entries, self.pace.time_for(1));
+        } else {
+            self.count(stanza);
+        }
     }
 
     pub fn count(&mut self, stanza: &Stanza) {
         let (level, factor) = match stanza {
             Stanza::Message(message) if !message.is_talk() => (&mut self.signals, 1),
-            Stanza::Iq(iq) if is_for_account(&iq.head) => (&mut self.account_iqs, ACCOUNT_IQS_FACTOR),
+            Stanza::Iq(iq) if is_for_account(&iq.head) && !is_search(iq) => (&mut self.account_iqs, ACCOUNT_IQS_FACTOR),
             _ => (&mut self.level, 1),
         };
-        if self.pace.per_second > 0 {
-            *level = (*level).max(Instant::now()) + Duration::from_secs(1) / self.pace.per_second / factor;
-        }
+        fill(level, self.pace.time_for(1).map(|cost| cost / factor));
     }
 
     /// Counts an oversized stanza as this many `stanzas`, so that it buys no more bytes a second than others do.
     pub fn count_skipped(&mut self, stanzas: u32) {
-        if let Some(cost) = Duration::from_secs(stanzas.into()).checked_div(self.pace.per_second) {
-            self.level = self.level.max(Instant::now()) + cost;
-        }
+        fill(&mut self.level, self.pace.time_for(stanzas));
     }
 
     /// The time until which the server must not read from the session; `None` if the session is within its rate limit.
     pub fn pause(&self) -> Option<Instant> {
-        if self.pace.per_second == 0 {
-            return None;
-        }
-        let burst = Duration::from_secs(1) * self.pace.burst / self.pace.per_second;
-        let free = self.level.max(self.signals).max(self.account_iqs).checked_sub(burst)?;
-        (free > Instant::now()).then_some(free)
+        let burst = self.pace.time_for(self.pace.burst)?;
+        let for_entries = self.entries.checked_sub(burst * ENTERING_BURST_FACTOR);
+        let for_others = self.level.max(self.signals).max(self.account_iqs).checked_sub(burst);
+        for_entries.max(for_others).filter(|free| *free > Instant::now())
+    }
+}
+
+fn fill(bucket: &mut Instant, cost: Option<Duration>) {
+    if let Some(cost) = cost {
+        *bucket = (*bucket).max(Instant::now()) + cost;
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use conclave_xmpp::archive::SEARCH_FIELDS;
+
     use super::*;
 
     fn message(payload: &str) -> Stanza {
@@ -115,6 +143,49 @@ mod tests {
         assert_eq!(meter.pause(), None);
         meter.count(&typing);
         assert!(meter.pause().is_some(), "nor are they without a limit");
+    }
+
+    /// How many such stanzas pass at once with the default limits. `#` stands for the stanza's number.
+    fn burst_of(from: &str, template: &str) -> usize {
+        let mut meter = Meter::new(Pace { per_second: 10, burst: 100 });
+        let template = template.replacen(' ', &format!(" xmlns='jabber:client' id='1' from='{from}' "), 1);
+        let passes = |number: &u32| {
+            let stanza = Stanza::from_text(template.replace('#', &number.to_string()).as_bytes()).unwrap();
+            meter.count_local(&stanza, &BareJid::from_stored("c"));
+            meter.pause().is_none()
+        };
+        (0..5_000).take_while(passes).count()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_first_joins_and_plain_reads_of_our_rooms_get_the_burst_for_entering() {
+        for (template, expected) in [
+            ("<iq type='get' to='r@c'><query xmlns='x'/></iq>", 2_000),
+            ("<iq type='set' to='r@c'><query xmlns='x'/></iq>", 100),
+            ("<iq type='get' to='r@c/nick'><query xmlns='x'/></iq>", 100),
+            ("<iq type='get' to='c'><query xmlns='x'/></iq>", 100),
+            ("<presence to='r#@c/nick'/>", 2_100),
+            ("<presence to='r@c/nick#'/>", 101),
+            ("<presence to='r#@c/nick' type='unavailable'/>", 100),
+            ("<presence to='r#@elsewhere/nick'/>", 100),
+        ] {
+            assert_eq!(burst_of("ann@h/desk", template), expected, "{template}");
+        }
+        assert_eq!(burst_of(&format!("guest-{}@h/page", "0".repeat(32)), "<presence to='r#@c/nick'/>"), 100);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_search_counts_as_talk_in_any_archive() {
+        let bursts = |filter: &str| {
+            let query = format!("<query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data'><field var='{filter}'/></x></query>");
+            ["r@c", "ann@h"].map(|to| burst_of("ann@h/desk", &format!("<iq type='set' to='{to}'>{query}</iq>")))
+        };
+
+        assert_eq!(bursts("start"), [2_000, 500]);
+        assert_eq!(bursts("with"), [100, 500]);
+        for filter in SEARCH_FIELDS {
+            assert_eq!(bursts(filter), [100, 100], "{filter}");
+        }
     }
 
     #[tokio::test(start_paused = true)]

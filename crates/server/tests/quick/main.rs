@@ -31,6 +31,7 @@ mod invited;
 mod links;
 mod logins;
 mod long_values;
+mod many_rooms;
 mod monitoring;
 mod moving_accounts;
 mod moving_rooms;
