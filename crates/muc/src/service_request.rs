@@ -3,6 +3,7 @@
 //! The room gives the service an owner's rights. Some requests go beyond those rights; `features::by_service` handles them.
 
 pub mod post;
+mod seats;
 
 use std::collections::BTreeMap;
 
@@ -20,6 +21,7 @@ pub use crate::features::mediated_invitation::invitation_from;
 pub use crate::features::subject::SUBJECT;
 use crate::moving::BATCH_MESSAGES_MAX;
 use crate::{Affiliation, Context, Outcome, Refusal, RequestBody, Room, RoomRequest};
+pub use seats::ListedSeat;
 
 /// The XML namespace of the requests that only the MUC service itself sends to rooms. They never leave the cluster.
 pub const NS: &str = "urn:conclave:service:1";
@@ -106,6 +108,8 @@ pub enum ServiceRequest {
         after: Option<String>,
         /// The maximum number of rows.
         max: usize,
+        /// Whether each row also has its [seats](ListedSeat).
+        seats: bool,
     },
     /// Give an occupant a role.
     GiveRole {
@@ -242,8 +246,9 @@ impl ServiceRequest {
                     affiliation_item(jid, affiliation).with_some("nick", nick.as_deref()).with_children(admin_reason(reason));
                 (IqKind::Set, admin(item.with_children(seconds.map(ends_after))))
             }
-            ServiceRequest::ListOccupants { after, max } => {
-                (IqKind::Get, own("occupants").with_some("after", after.as_deref()).with("max", &max.to_string()))
+            ServiceRequest::ListOccupants { after, max, seats } => {
+                let page = own("occupants").with_some("after", after.as_deref()).with("max", &max.to_string());
+                (IqKind::Get, page.with_some("seats", seats.then_some("true")))
             }
             ServiceRequest::GiveRole { nick, role, reason, seconds } => {
                 let item = Element::new("item", ns::MUC_ADMIN).with("nick", nick).with("role", role);

@@ -13,6 +13,7 @@ use crate::features::{
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
 use crate::room::{Outcome, Room};
+use crate::service_request::ListedSeat;
 
 pub(crate) fn decide(
     room: &Room,
@@ -65,7 +66,12 @@ fn affiliations(iq: &RoomIq) -> impl Iterator<Item = Element> {
 fn occupants(iq: &RoomIq) -> impl Iterator<Item = Element> {
     let existing = iq.existing;
     let after = Nick::from_stored(iq.payload.attribute("after").unwrap_or_default());
-    existing.occupants.after(after).map(move |occupant| role_change::listed(existing, occupant))
+    let wants_seats = iq.payload.attribute("seats").is_some();
+
+    existing.occupants.after(after).map(move |occupant| {
+        let seats = occupant.seats.iter().filter(|_| wants_seats);
+        role_change::listed(existing, occupant).with_children(seats.map(ListedSeat::write))
+    })
 }
 
 /// Refuses the request if the cluster's feature level is too low: older nodes could not read the request's log entry.

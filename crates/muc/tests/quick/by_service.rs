@@ -71,7 +71,7 @@ fn a_room_is_made_as_a_whole_or_not_at_all() {
             create(&[("persistentroom", &["0"])], &[]),
             create(&[], &[("owner@h", "owner"), ("bob@h", "friend")]),
             create(&[], &[("h", "owner")]),
-            ServiceRequest::ListOccupants { after: None, max: 9 },
+            ServiceRequest::ListOccupants { after: None, max: 9, seats: false },
             create(
                 &[
                     ("roomname", &["Garden"]),
@@ -220,9 +220,9 @@ fn the_service_sees_everybody_and_all_options() {
         bob@h/2 Some("Bob") member Some("participant")
         owner@h/1 Some("Owner") owner Some("moderator")
     "#]]
-    .assert_eq(&lines(answer(&mut stage, &ServiceRequest::ListOccupants { after: None, max: 9 })));
+    .assert_eq(&lines(answer(&mut stage, &ServiceRequest::ListOccupants { after: None, max: 9, seats: false })));
     for (after, expected) in [("A", &["bob@h/2"][..]), ("Bob", &["owner@h/1"]), ("Owner", &[])] {
-        let page = answer(&mut stage, &ServiceRequest::ListOccupants { after: Some(after.to_owned()), max: 1 });
+        let page = answer(&mut stage, &ServiceRequest::ListOccupants { after: Some(after.to_owned()), max: 1, seats: false });
         let jids: Vec<String> = Listed::read(&page).into_iter().map(|row| row.jid).collect();
         assert_eq!(jids, expected, "after {after}");
     }

@@ -3,6 +3,7 @@
 
 pub(super) mod handovers;
 mod installed;
+pub(crate) mod parked;
 pub(crate) mod readiness;
 pub(super) mod witness;
 
@@ -108,6 +109,11 @@ impl wire::standing_server::Standing for StandingService {
         let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
         let hung = Probes::try_disks(&node.cluster, &request.get_ref().nodes).await;
         Ok(Response::new(wire::TryDisksReply { hung }))
+    }
+
+    async fn parked(&self, request: Request<wire::ParkedRequest>) -> Result<Response<wire::ParkedReply>, Status> {
+        let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        Ok(Response::new(parked::answer(&node, request.get_ref())))
     }
 
     async fn readiness(&self, _: Request<wire::ReadinessRequest>) -> Result<Response<wire::ReadinessReply>, Status> {

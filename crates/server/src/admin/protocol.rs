@@ -388,7 +388,7 @@ impl AdminRequest {
             Self::RoomOptions(request) => request.options(target.rooms()).await,
             Self::RoomAffiliations(request) => request.run(target.rooms()).await,
             Self::RoomAffiliate(request) => request.run(target.rooms()).await,
-            Self::RoomOccupants(request) => request.run(target.rooms()).await,
+            Self::RoomOccupants(request) => request.run(target.node()).await,
             Self::RoomMute(request) => request.run(target.rooms()).await,
             Self::RoomUnmute(request) => request.run(target.rooms()).await,
             Self::RoomRole(request) => request.run(target.rooms()).await,

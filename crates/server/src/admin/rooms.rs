@@ -118,6 +118,9 @@ pub struct OccupantLine {
     pub affiliation: String,
     /// When a muted occupant regains voice, in Unix seconds. Null: the occupant has no timed mute.
     pub until: Option<u64>,
+    /// Only on request: whether all sessions of the occupant have lost their connections. Null: unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "super::node_states::parked::read_field")]
+    pub parked: Option<Option<bool>>,
 }
 
 /// An entry of the moderation log: a change of a role or an affiliation.

@@ -5,6 +5,7 @@ use std::io::Write;
 use clap::{Args, Subcommand};
 
 use crate::admin::call::{CliError, obtain};
+use crate::admin::node_states::parked::remark;
 use crate::admin::operations::sessions::{SessionEnd, SessionLine, SessionList};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::{AsJson, WhichNode};
@@ -25,6 +26,9 @@ pub enum SessionCommand {
         /// Only the sessions of this account
         #[arg(long, value_name = "NAME")]
         account: Option<String>,
+        /// Also say whether each session is parked: it has lost its connection, and waits for its client
+        #[arg(long)]
+        parked: bool,
         #[command(flatten)]
         form: AsJson,
     },
@@ -34,10 +38,12 @@ pub enum SessionCommand {
 
 pub fn run(asked: &SessionArgs, out: &mut impl Write) -> Result<(), CliError> {
     let text = match &asked.command {
-        SessionCommand::List { account, form } => {
-            let request = |after| AdminRequest::SessionList(SessionList { after, account: account.clone() });
+        SessionCommand::List { account, parked, form } => {
+            let request = |after| AdminRequest::SessionList(SessionList { after, account: account.clone(), parked: *parked });
             let sessions: Vec<SessionLine> = listing::all(&asked.node, request)?;
-            listing::print(&sessions, form, "there are no sessions", |line| format!("{} on node {}", line.jid, line.node))?
+            listing::print(&sessions, form, "there are no sessions", |line| {
+                format!("{} on node {}{}", line.jid, line.node, remark(line.parked))
+            })?
         }
         SessionCommand::End(request) => {
             let ask = AdminRequest::SessionEnd(request.clone());

@@ -56,6 +56,7 @@ mod onboarding;
 mod open_files;
 mod outside_logins;
 mod page;
+mod parked;
 mod peer_listeners;
 mod permissions;
 mod proxies;

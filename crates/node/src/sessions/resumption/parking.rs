@@ -126,6 +126,10 @@ impl Parking {
         Some((token, Ticket { handle, seconds, acks, place }))
     }
 
+    pub(super) fn is_parked(&self, session: u64) -> bool {
+        self.holders.locked().get(&session).is_some_and(|holder| holder.parked.is_some())
+    }
+
     /// Registers the caller as the session's first owner on this node. `None` if the session is already owned or claimed here.
     fn first_place(self: &Arc<Self>, session: u64) -> Option<ClaimTicket> {
         let (holder, claims) = oneshot::channel();

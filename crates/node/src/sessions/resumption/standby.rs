@@ -75,6 +75,11 @@ impl Standby {
         let _ = self.0.parking.set(Arc::downgrade(parking));
     }
 
+    /// Whether this node holds the session with this id, without a connection.
+    pub fn is_parked_here(&self, session: u64) -> bool {
+        self.parking().is_some_and(|parking| parking.is_parked(session))
+    }
+
     pub(super) fn parking(&self) -> Option<Arc<Parking>> {
         self.0.parking.get().and_then(Weak::upgrade)
     }

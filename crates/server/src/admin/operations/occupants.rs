@@ -2,13 +2,15 @@
 
 use clap::Args;
 use conclave_cluster::meta::ApiRight;
-use conclave_muc::service_request::{Listed, ServiceRequest};
-use conclave_xmpp::Jid;
+use conclave_muc::service_request::{Listed, ListedSeat, ServiceRequest};
+use conclave_node::Node;
+use conclave_xmpp::{BareJid, Element, Jid};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::unix_seconds;
+use crate::admin::node_states::parked::{self, RowSessions};
 use crate::admin::pages::{HOME_ROWS_ASKED, page_from_home};
 use crate::admin::rooms::{OccupantLine, Rooms};
 use crate::admin::{AdminRequest, AdminResponse, AdminResult};
@@ -26,21 +28,46 @@ pub struct RoomOccupants {
     #[serde(rename = "behind")]
     #[schemars(with = "Option<After>")]
     pub after: Option<String>,
+    /// Also say whether each occupant is parked: all its sessions have lost their connections
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub parked: bool,
 }
 
 impl RoomOccupants {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        let request = ServiceRequest::ListOccupants { after: self.after.clone(), max: HOME_ROWS_ASKED };
-        let listed = rooms.read(&self.room, request, Listed::read).await?;
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let rooms: &dyn Rooms = node;
+        let request = ServiceRequest::ListOccupants { after: self.after.clone(), max: HOME_ROWS_ASKED, seats: self.parked };
+        let (_, answer) = rooms.send(&self.room, request).await?;
+
+        let listed = answer.as_ref().map(Listed::read).unwrap_or_default();
         let row = |Listed { jid, affiliation, nick, role, until, .. }| OccupantLine {
             nick: nick.unwrap_or_default(),
             jid: Jid::parse_lenient(&jid).map_or(jid, |jid| jid.to_bare().to_string()),
             role: role.unwrap_or_default(),
             affiliation,
             until: until.map(unix_seconds),
+            parked: None,
         };
-        let (occupants, more) = page_from_home(listed.into_iter().map(row), self.after.as_deref());
+        let (mut occupants, more) = page_from_home(listed.into_iter().map(row), self.after.as_deref());
+
+        if let Some(answer) = answer.filter(|_| self.parked) {
+            mark_parked(node, &mut occupants, &answer).await;
+        }
         Ok(AdminResponse::Occupants { occupants, more })
+    }
+}
+
+async fn mark_parked(node: &Node, lines: &mut [OccupantLine], answer: &Element) {
+    let mut seats = ListedSeat::by_nick(answer);
+    let sessions = |line: &OccupantLine| RowSessions {
+        account: BareJid::from_stored(&line.jid),
+        seats: seats.remove(&line.nick).unwrap_or_default(),
+    };
+    let rows: Vec<RowSessions> = lines.iter().map(sessions).collect();
+
+    for (line, is_parked) in lines.iter_mut().zip(parked::gather(node, &rows).await) {
+        line.parked = Some(is_parked);
     }
 }
 

@@ -4,6 +4,7 @@ use clap::Args;
 use conclave_cluster::delivery::answer::BoundAt;
 use conclave_cluster::delivery::request::WhichSessions;
 use conclave_cluster::meta::ApiRight;
+use conclave_muc::service_request::ListedSeat;
 use conclave_node::Node;
 use conclave_xmpp::FullJid;
 use schemars::JsonSchema;
@@ -12,6 +13,7 @@ use serde_json::json;
 
 use super::in_time;
 use crate::admin::cluster::ranges;
+use crate::admin::node_states::parked::{self, RowSessions};
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, Reason};
 use crate::http::api::calls::{Call, Verb};
@@ -24,6 +26,9 @@ pub struct SessionLine {
     pub jid: String,
     /// The node that the client is connected to.
     pub node: u32,
+    /// Only on request: whether the session has lost its connection. Null: unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "parked::read_field")]
+    pub parked: Option<Option<bool>>,
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -36,6 +41,9 @@ pub struct SessionList {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Address>", extend("example" = "romeo@example.org"))]
     pub account: Option<String>,
+    /// Also say whether each session is parked: it has lost its connection, and waits for its client
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub parked: bool,
 }
 
 impl SessionList {
@@ -48,11 +56,25 @@ impl SessionList {
         }
 
         // Fetch one extra session to find out whether another page follows.
-        let sessions = in_time(bound(node, WhichSessions { of, after, max: LIST_MAX as u32 + 1 })).await?;
+        let mut sessions = in_time(bound(node, WhichSessions { of, after, max: LIST_MAX as u32 + 1 })).await?;
         let more = sessions.len() > LIST_MAX;
-        let row = |bound: BoundAt| SessionLine { jid: bound.session.jid.to_string(), node: bound.node };
-        Ok(AdminResponse::Sessions { sessions: sessions.into_iter().take(LIST_MAX).map(row).collect(), more })
+        sessions.truncate(LIST_MAX);
+
+        let row = |bound: &BoundAt| SessionLine { jid: bound.session.jid.to_string(), node: bound.node, parked: None };
+        let mut lines: Vec<SessionLine> = sessions.iter().map(row).collect();
+        if self.parked {
+            let rows: Vec<RowSessions> = sessions.iter().map(row_sessions).collect();
+            for (line, is_parked) in lines.iter_mut().zip(parked::gather(node, &rows).await) {
+                line.parked = Some(is_parked);
+            }
+        }
+        Ok(AdminResponse::Sessions { sessions: lines, more })
     }
+}
+
+fn row_sessions(bound: &BoundAt) -> RowSessions {
+    let seat = ListedSeat { session: bound.session.id, node: (!bound.is_detached).then_some(bound.node) };
+    RowSessions { account: bound.session.jid.to_bare(), seats: vec![seat] }
 }
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]

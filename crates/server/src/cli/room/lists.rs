@@ -3,6 +3,7 @@
 use super::of_room;
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::utc;
+use crate::admin::node_states::parked::remark;
 use crate::admin::operations::affiliations::{RoomAffiliations, RoomModerations};
 use crate::admin::operations::occupants::RoomOccupants;
 use crate::admin::operations::rooms::{RoomList, RoomShow};
@@ -48,7 +49,7 @@ pub(super) fn occupants(request: &RoomOccupants, node: &WhichNode, form: &AsJson
         listing::all(node, |after| AdminRequest::RoomOccupants(RoomOccupants { after, ..request.clone() }))?;
     listing::print(&all, form, "this room has no occupants", |line| {
         let rank = if line.affiliation == "none" { String::new() } else { format!(", {}", line.affiliation) };
-        format!("{}: {}, {}{}{rank}", line.nick, line.jid, line.role, until(line.until))
+        format!("{}: {}, {}{}{rank}{}", line.nick, line.jid, line.role, until(line.until), remark(line.parked))
     })
 }
 

@@ -24,6 +24,7 @@ pub fn arguments(call: &Call, path: Texts, query: Vec<(String, String)>, body: O
         let value = match call.fields(place).find(|field| field.name == name) {
             Some(_) if values.contains_key(&name) => Err("is given more than once".to_owned()),
             Some(field) if type_of(&field.schema) == "integer" => check(&field.schema, &text.parse::<u64>().ok().into()),
+            Some(field) if type_of(&field.schema) == "boolean" => check(&field.schema, &text.parse::<bool>().ok().into()),
             Some(field) => check(&field.schema, &text.into()),
             None => Err(match names(call, place).as_str() {
                 "" => "is an unknown parameter; this request takes no query parameters".to_owned(),
