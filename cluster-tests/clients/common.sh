@@ -35,7 +35,7 @@ install_npm() {
 # Starts a new cluster in $dir/cluster. Its log is $dir/log.
 start_cluster() {
   rm -rf "$dir/cluster"
-  "$conclave" dev --nodes 3 --port 0 --dir "$dir/cluster" > "$dir/log" 2>&1 &
+  "$conclave" dev --limits --nodes 3 --port 0 --dir "$dir/cluster" > "$dir/log" 2>&1 &
   cluster=$!
   for _ in $(seq 600); do
     if [ -e "$dir/cluster/nodes.json" ]; then return; fi

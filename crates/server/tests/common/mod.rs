@@ -68,6 +68,12 @@ impl DevServer {
         DevServer::of(CONCLAVE.dev_in(dir, &["--nodes", &nodes.to_string()], &[FEW_SHARDS, settings].concat()))
     }
 
+    /// Starts a server with the default rate limits, as real clients meet it.
+    pub fn with_limits(nodes: u16, settings: &[(&str, &str)]) -> DevServer {
+        let flags = ["--limits", "--nodes", &nodes.to_string()];
+        DevServer::of(CONCLAVE.dev_in(tempfile::tempdir().unwrap(), &flags, &[FEW_SHARDS, settings].concat()))
+    }
+
     pub fn of(dev: Dev) -> DevServer {
         let websocket = dev.nodes()[0]["websocket"].as_str().unwrap().to_owned();
         DevServer { c2s: dev.address(0, "c2s"), c2s_tls: dev.address(0, "c2s_tls"), websocket, pid: dev.node(), dev }

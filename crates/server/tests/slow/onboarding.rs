@@ -23,7 +23,7 @@ fn an_admin_invites_two_people_who_talk_while_a_node_dies() {
     let browser = Chromium::start();
     let chat_dir = converse();
     let settings = [("CONCLAVE_WEB_CHAT_DIR", chat_dir.as_str()), ("CONCLAVE_SHARDS", "3")];
-    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &settings);
+    let server = DevServer::with_limits(3, &settings);
 
     let mut admin = Person::opens(&browser, &server.dev.nodes()[0]["console"]);
     admin.does("logInToConsole", &["admin"]);

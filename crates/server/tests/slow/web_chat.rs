@@ -28,8 +28,7 @@ pub fn converse() -> String {
 #[test]
 fn the_chat_works_under_its_policy_and_outlives_its_node() {
     let mut page = Chromium::start();
-    let server =
-        DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[("CONCLAVE_WEB_CHAT_DIR", &converse()), ("CONCLAVE_SHARDS", "3")]);
+    let server = DevServer::with_limits(3, &[("CONCLAVE_WEB_CHAT_DIR", &converse()), ("CONCLAVE_SHARDS", "3")]);
     let mut phone = RawClient::after(server.dev.address(2, "c2s"), 4, "user", "phone");
     let mut witness = RawClient::after(server.dev.address(2, "c2s"), 4, "user2", "desk");
     witness.create_room("hall", "Witness");

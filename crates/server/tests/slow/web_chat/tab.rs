@@ -18,7 +18,7 @@ pub struct Tab {
 
 impl Team {
     pub fn start() -> Team {
-        let team = Team(DevServer::start_with(&[("CONCLAVE_WEB_CHAT_DIR", &converse())]));
+        let team = Team(DevServer::with_limits(1, &[("CONCLAVE_WEB_CHAT_DIR", &converse())]));
         team.run("group create Team --room hall");
         team.run("group add Team user user2 user3");
         team
