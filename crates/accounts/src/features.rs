@@ -8,6 +8,7 @@ pub mod blocking;
 pub(crate) mod bookmarks;
 pub mod caps;
 pub(crate) mod carbons;
+pub mod conversations;
 mod deletion;
 pub mod discovery;
 pub mod export;

@@ -13,6 +13,7 @@ mod uploads;
 
 use std::sync::Arc;
 
+use conclave_accounts::features::conversations::ListRequest;
 use conclave_accounts::features::registration::Registration;
 use conclave_accounts::{AccountIq, own, vcard};
 use conclave_muc::Service;
@@ -66,6 +67,8 @@ pub enum Destination {
     Registration(Registration, Iq),
     /// Answer the IQ with the STUN and TURN servers (XEP-0215).
     ExternalServices(Iq),
+    /// Answer the IQ with the list of the sender's conversations.
+    Conversations(Box<ListRequest>, Iq),
     /// Broadcast the sender's presence to the sessions of its account.
     Broadcast {
         /// The presence to broadcast. It has no `to`.
@@ -88,6 +91,9 @@ pub fn route(sender: &FullJid, mut stanza: Stanza, context: &RoutingContext) -> 
         return Destination::Reply(stanza.error_reply(&error));
     }
 
+    if let Some(destination) = accounts::conversations(sender, &stanza, context) {
+        return destination;
+    }
     if let Some(reply) = guests::intercept(sender, &stanza, context) {
         return reply;
     }

@@ -22,6 +22,8 @@ pub struct Guard {
     pub messages: bool,
     /// The answer to the question of this request; `None` before it was asked.
     pub verdict: Option<Verdict>,
+    /// Whether a backend reads this room for the user, who then needs no password and no guarded join.
+    pub is_vouched_for: bool,
 }
 
 /// A request that the room would accept if the backend did.

@@ -69,6 +69,7 @@ pub enum Verdict {
     /// The bound sessions that match the request's filter.
     Sessions(Vec<BoundAt>),
     /// The result or error for an IQ to an account. Used when the IQ needs no log entry.
+    /// A room's count for a list of conversations comes in this way too.
     AccountReply(Encoded),
     /// The vCard of an account, if it has one.
     VCard(Option<Fragment>),

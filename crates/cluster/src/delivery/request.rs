@@ -66,7 +66,8 @@ pub enum RequestKind {
     /// An administrator ends these sessions. Their clients may log in again. The request is not logged, so a session may survive
     /// if its node is unreachable.
     EndSessions(Vec<Session>),
-    /// A vCard IQ of a session without the account features. Since feature level 8.
+    /// A vCard IQ of a session without the account features, or the query that begins a list of conversations. The node gets the
+    /// reply. Since feature level 8.
     LegacyVCardIq(Box<AccountIq>),
     /// Reads an account's vCard. From feature level 8 on, it serves only queries that are addressed to a room occupant; other
     /// queries use [`RequestKind::LegacyVCardIq`]. At levels 4 to 7 it serves all vCard queries.
@@ -108,6 +109,19 @@ pub enum RequestKind {
     BackendSettings,
     /// Asks how far the shard has followed the groups. Since feature level 19.
     Teams(Box<TeamQuery>),
+    /// Counts the session's unread messages in a room, for its node. Since feature level 20.
+    Unread(UnreadRequest),
+}
+
+/// One room of a list of conversations.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct UnreadRequest {
+    /// The room.
+    pub room: BareJid,
+    /// The id of the last message that the user has read.
+    pub after: Option<String>,
+    /// Whether a backend has named the room, which waives its password and its guarded joins.
+    pub is_vouched_for: bool,
 }
 
 /// A node's request to take over a session from another node (XEP-0198).
@@ -180,6 +194,7 @@ impl RequestKind {
             | RequestKind::Events(_)
             | RequestKind::BackendSettings
             | RequestKind::Teams(_)
+            | RequestKind::Unread(_)
             | RequestKind::EndSessions(_) => None,
         }
     }

@@ -138,7 +138,7 @@ impl HomeContext<'_> {
     /// What `room` guards at the place of the next entry.
     pub fn guard(&self, room: &BareJid) -> Guard {
         let settings = self.backend_settings();
-        Guard { joins: settings.guarded_joins.covers(room), messages: settings.guarded_messages.covers(room), verdict: None }
+        Guard { joins: settings.guarded_joins.covers(room), messages: settings.guarded_messages.covers(room), ..Guard::default() }
     }
 
     /// Call this at the end of each event that decides requests, so that no question waits for a tick.

@@ -73,6 +73,7 @@ impl Parts {
                 Some(account) => home.tell(asking, Verdict::AskAccount(account)),
                 None => self.rooms.ask_room(home, room, stanza, found, asking, context),
             },
+            RequestKind::Unread(asked) => self.rooms.count_unread(home, asked, asking, context),
             RequestKind::LeaveRooms(presence) => self.rooms.leave_all(home, presence, asking, context),
             RequestKind::DirectStanza(_, stanza) if context.disk_full && full_disk::is_message(stanza) => {
                 let error = home.refuse_for_disk();

@@ -12,6 +12,7 @@ mod questions;
 mod requests;
 mod retried_posts;
 mod shared_whispers;
+mod unread_counts;
 
 use std::collections::BTreeMap;
 

@@ -1,11 +1,12 @@
 //! Routes the stanzas that a session with the account features sends to accounts and their sessions.
 
 use conclave_accounts::AccountIq;
+use conclave_accounts::features::conversations::ListRequest;
 use conclave_accounts::features::registration::Registration;
 use conclave_accounts::features::{self, caps, discovery, invitation, messages};
 use conclave_xmpp::{Condition, Feature, FullJid, Iq, IqKind, Stanza, StanzaError, ns};
 
-use super::{Destination, RoutingContext, to_own_account};
+use super::{Destination, RoutingContext, account_at, to_own_account};
 
 /// Queries go to the shard of the queried account. Everything else passes the sender's own shard, and so keeps its order.
 pub(super) fn route(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Destination {
@@ -59,6 +60,26 @@ fn request_to_account(request: &AccountIq, stanza: Stanza, context: &RoutingCont
         Err(_) if *account == own => to_own_account(sender, stanza),
         Err(error) => Destination::Reply(stanza.error_reply(&error)),
     }
+}
+
+/// Routes a request for an account's list of conversations; `None` for any other stanza.
+pub(super) fn conversations(sender: &FullJid, stanza: &Stanza, context: &RoutingContext) -> Option<Destination> {
+    let Stanza::Iq(iq) = stanza else { return None };
+    let payload = iq.payload().filter(|payload| iq.is_request() && payload.namespace() == ns::UNREAD)?;
+    let account = account_at(iq.head.to.as_ref(), sender, context)?;
+
+    let service = (context.service)();
+    let has_list = context.has_account_features && service.has(Feature::UnreadCounts) && !service.is_guest(sender);
+    let request = match iq.kind {
+        _ if !has_list || account != sender.to_bare() => Err(StanzaError::new(Condition::ServiceUnavailable)),
+        IqKind::Get => ListRequest::parse(payload),
+        _ => Err(StanzaError::new(Condition::BadRequest).text("this request must be an IQ get")),
+    };
+
+    Some(match request {
+        Ok(request) => Destination::Conversations(Box::new(request), Iq { payloads: Vec::new(), ..iq.clone() }),
+        Err(error) => Destination::Reply(stanza.error_reply(&error)),
+    })
 }
 
 /// Routes a request of XEP-0077, which a client sends to its server or to its own account; `None` for any other IQ.

@@ -172,6 +172,7 @@ fn describe(destination: Destination) -> String {
             format!("broadcast {priority:?}, leave {:?}", leave_rooms.map(|payloads| payloads.len()))
         }
         Destination::Command(admin, ..) => format!("command {admin}"),
+        Destination::Conversations(..) => "conversations".to_owned(),
         Destination::RoomList(..) => "room list".to_owned(),
     }
 }

@@ -21,7 +21,7 @@ use prost::encoding::{WireType, encode_key, encode_varint};
 
 use self::blocking::PreviousBlocklist;
 use crate::delivery::frame::Direct;
-use crate::delivery::request::{Request, RequestKind, Resume, Search, WhichSessions};
+use crate::delivery::request::{Request, RequestKind, Resume, Search, UnreadRequest, WhichSessions};
 use crate::delivery::room_list::WhichRooms;
 use crate::delivery::{EncodedFrame, RoomEvent, SharedFrame};
 use crate::incarnation::Incarnation;
@@ -357,6 +357,9 @@ fn encode_request(request: &Request) -> proto::Request {
         RequestKind::RemoteSessions(after) => To::RemoteSessions(after.as_ref().map(ToString::to_string).unwrap_or_default()),
         RequestKind::Events(query) => To::Events(events::pages::encode_query(query).into()),
         RequestKind::BackendSettings => To::BackendSettings(proto::Nothing {}),
+        RequestKind::Unread(UnreadRequest { room, after, is_vouched_for }) => {
+            To::Unread(proto::UnreadRequest { room: room.to_string(), after: after.clone(), is_vouched_for: *is_vouched_for })
+        }
         RequestKind::Teams(query) => To::Teams(teams::encode_query(query)),
         RequestKind::Gap(gap) => To::Gap(proto::Gap { domain: gap.domain.as_ref().map(ToString::to_string), age_ms: gap.age_ms }),
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
@@ -456,6 +459,9 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::RemoteSessions(after) => RequestKind::RemoteSessions(FullJid::from_stored(&after)),
         From::Events(query) => RequestKind::Events(events::pages::decode_query(&query)?),
         From::BackendSettings(_) => RequestKind::BackendSettings,
+        From::Unread(proto::UnreadRequest { room, after, is_vouched_for }) => {
+            RequestKind::Unread(UnreadRequest { room: BareJid::from_stored(&room), after, is_vouched_for })
+        }
         From::Teams(query) => RequestKind::Teams(Box::new(teams::decode_query(&query))),
         From::Gap(gap) => RequestKind::Gap(Gap { domain: gap.domain.as_deref().map(BareJid::from_stored), age_ms: gap.age_ms }),
         From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),

@@ -14,6 +14,8 @@ pub(crate) enum Viewer {
     Admitted,
     /// A user who is neither an occupant nor a service admin, with its affiliation in the room.
     Outside(Affiliation),
+    /// Such a user, for whom a backend reads. Only a ban and members-only apply.
+    VouchedFor(Affiliation),
     /// A guest, if the room admits none.
     Barred,
     /// Any other user, if joins are guarded. Not even an owner can join without the backend.
@@ -29,6 +31,8 @@ impl Viewer {
         let is_admitted = room.occupant_of(&request.session).is_some() || context.service.is_run_by(&jid);
         if is_admitted {
             Viewer::Admitted
+        } else if request.guard.is_vouched_for {
+            Viewer::VouchedFor(existing.affiliation(&jid))
         } else if request.guard.joins {
             Viewer::Unapproved
         } else {
@@ -45,13 +49,15 @@ pub(crate) fn check(existing: &Existing, viewer: Viewer) -> Result<(), Refusal> 
     match viewer {
         Viewer::Barred => Err(guests::barred()),
         Viewer::Unapproved => Err(Refusal::forbidden("join this room before you read its archive")),
-        Viewer::Outside(Affiliation::Outcast) => Err(Refusal::forbidden("you are banned from this room")),
-        Viewer::Outside(Affiliation::None) if existing.config.members_only => {
+        Viewer::Outside(Affiliation::Outcast) | Viewer::VouchedFor(Affiliation::Outcast) => {
+            Err(Refusal::forbidden("you are banned from this room"))
+        }
+        Viewer::Outside(Affiliation::None) | Viewer::VouchedFor(Affiliation::None) if existing.config.members_only => {
             Err(Refusal::forbidden("only members may read the archive of this room"))
         }
         Viewer::Outside(affiliation) if affiliation < Affiliation::Owner && existing.config.secret.is_some() => {
             Err(Refusal::forbidden("this room is password-protected: join it before you read its archive"))
         }
-        Viewer::Outside(_) | Viewer::Admitted => Ok(()),
+        Viewer::Outside(_) | Viewer::VouchedFor(_) | Viewer::Admitted => Ok(()),
     }
 }

@@ -8,6 +8,7 @@ pub mod ack_counter;
 pub mod arrival;
 pub mod binding;
 pub(crate) mod budget;
+pub mod conversations;
 mod departure;
 pub mod handle;
 mod late_leave;

@@ -42,6 +42,7 @@ impl AdminRequest {
             Self::RoomKick(kick) => format!("kick {:?} from the room {}", kick.nick, kick.room),
             Self::RoomSay(say) => format!("send a message to the room {}", say.room),
             Self::RoomInvite(invite) => format!("invite {} into the room {}", invite.jid, invite.room),
+            Self::UserConversations(read) => format!("read the conversations of the account {:?}", read.name),
             Self::RoomMessages(read) => format!("read the archive of the room {}", read.room),
             Self::RoomMessage(read) => format!("read the message {:?} in the room {}", read.id, read.room),
             Self::RoomRetract(retract) => format!("retract the message {:?} in the room {}", retract.id, retract.room),

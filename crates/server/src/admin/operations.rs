@@ -15,6 +15,7 @@ pub mod archive;
 pub mod audit;
 pub mod certificate;
 pub mod cluster;
+pub mod conversations;
 pub mod feed;
 pub mod files;
 pub mod invitation_preview;

@@ -13,6 +13,7 @@ use super::operations::admins::{AdminGranted, GrantAdmin, RevokeAdmin};
 use super::operations::announcements::{AnnouncementReport, SendAnnouncement};
 use super::operations::audit::{AuditLine, AuditList};
 use super::operations::certificate::{self, CertificateRenew, CertificateStatus};
+use super::operations::conversations::{ConversationPage, UserConversations};
 use super::operations::feed::{FeedPage, FeedRead};
 use super::operations::files::FileDelete;
 use super::operations::invitation_preview::{InvitationPreview, PreviewInvitations};
@@ -113,6 +114,7 @@ pub enum AdminRequest {
     RoomIdle(rooms::RoomIdle),
     UserCheck(accounts::UserPassword),
     UserRooms(accounts::UserRooms),
+    UserConversations(UserConversations),
     UserExport(accounts::UserExport),
     GroupList(teams::GroupList),
     GroupCreate(teams::GroupCreate),
@@ -217,6 +219,8 @@ pub enum AdminResponse {
     Moderations { moderations: Vec<ModerationLine>, more: bool },
     /// A page of a room's messages.
     Messages(archive::MessagePage),
+    /// The response to `UserConversations`.
+    Conversations(ConversationPage),
     /// The response to `RoomMessage`.
     Message(Box<MessageJson>),
     /// A page of idle rooms, sorted by JID.
@@ -402,6 +406,7 @@ impl AdminRequest {
             Self::RoomIdle(request) => request.run(target.rooms()).await,
             Self::UserCheck(request) => request.check(target.node(), actor).await,
             Self::UserRooms(request) => request.run(target.node()).await,
+            Self::UserConversations(request) => request.run(target.node()).await,
             Self::UserExport(request) => request.run(target.node()).await,
             Self::Announce(request) => request.run(target.node()).await,
             Self::GroupList(request) => request.run(target.node()),

@@ -1,6 +1,7 @@
 //! `conclave user`: the accounts of a running node.
 
 mod admins;
+mod conversations;
 mod invitations;
 mod link_file;
 mod links;
@@ -19,6 +20,7 @@ use conclave_config::Need;
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
 use crate::admin::operations::accounts::{UserDel, UserExport, UserList, UserPassword, UserRooms};
+use crate::admin::operations::conversations::UserConversations;
 use crate::admin::operations::lockouts::UserLockout;
 use crate::admin::operations::logins::{SourceKind, UserSetSource, UserSource};
 use crate::admin::operations::names::UserNames;
@@ -67,6 +69,8 @@ pub enum UserCommand {
     Check(WithPassword),
     /// List the rooms that an account has joined or is affiliated with
     Rooms(WithJson<UserRooms>),
+    /// List the unread counts and last messages of an account's bookmarked rooms, or of its direct chats
+    Conversations(WithJson<UserConversations>),
     /// Write the contacts, stored data and messages of an account to standard output, as XML (XEP-0227)
     Export(UserExport),
     /// Show or set who verifies the logins of an account: its password, LDAP, or the issuer of tokens
@@ -127,6 +131,7 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
         UserCommand::Export(request) => return export(request.clone(), node, out),
         UserCommand::Check(account) => check(account.read(Typed::Once)?, node)?,
         UserCommand::Rooms(asked) => rooms(asked, node)?,
+        UserCommand::Conversations(asked) => conversations::list(asked, node)?,
         UserCommand::Name(asked) => names::show_or_set(asked, node)?,
         UserCommand::Names(asked) => names::list(asked, node)?,
         UserCommand::Source(asked) => source(asked, node)?,

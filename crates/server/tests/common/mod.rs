@@ -6,6 +6,7 @@ pub mod account;
 pub mod api;
 pub mod commands;
 pub mod components;
+pub mod conversations;
 pub mod fetching;
 pub mod files;
 pub mod hall;

@@ -15,6 +15,7 @@ mod checking;
 mod components;
 mod console;
 mod containers;
+mod conversations;
 mod destroying;
 mod dev;
 mod dev_page;

@@ -22,6 +22,7 @@ mod certificate;
 mod chromium;
 mod components;
 mod console;
+mod conversations;
 mod demo;
 mod dependencies;
 mod dev;

@@ -5,6 +5,7 @@ use conclave_xmpp::{Attachment, Condition, Encoded, Session, Stanza, StanzaError
 
 use super::Rooms;
 use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::request::RequestKind;
 use crate::home::answers::{Asking, direct};
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
@@ -19,6 +20,8 @@ pub struct Reading {
     number: u64,
     /// The session's attachment at the time of the query.
     at: Attachment,
+    /// Whether the session's node gets the reply, in place of the client.
+    is_for_node: bool,
 }
 
 impl Reading {
@@ -46,14 +49,15 @@ impl Rooms {
         let session = request.session.clone();
         let number = request.number;
         home.shared.reading.insert((session.id, number));
-        let unlogged = Unlogged { reading: Some(Reading { query, session, number, at }), ..Unlogged::default() };
+        let is_for_node = matches!(request.kind, RequestKind::Unread(_));
+        let unlogged = Unlogged { reading: Some(Reading { query, session, number, at, is_for_node }), ..Unlogged::default() };
         home.queue(unlogged);
         home.begin_barrier();
     }
 
     /// Answers a query with the stanzas read from the archive, or with the read error.
     pub fn was_read(&mut self, home: &mut HomeContext, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>) {
-        let Reading { query, session, number, at } = reading;
+        let Reading { query, session, number, at, is_for_node } = reading;
         // If the query is not in `reading`, it began in an earlier activation. Drop the result, because the edge will retry
         // the query.
         if !home.shared.reading.remove(&(session.id, number)) {
@@ -61,7 +65,14 @@ impl Rooms {
         }
 
         let refused = |error| Stanza::Iq(query.iq.clone()).error_reply(&error).into_iter().collect();
-        let stanzas = stanzas.unwrap_or_else(refused);
+        let mut stanzas = stanzas.unwrap_or_else(refused);
+        if is_for_node {
+            // The read began after a barrier, and its result has no place among the session's stanzas.
+            let verdict = stanzas.pop().map_or(Verdict::Declined, Verdict::AccountReply);
+            let answers = vec![(Answer { session: session.id, number, verdict }, at)];
+            return home.send_now(Unlogged { answers, ..Unlogged::default() });
+        }
+
         let bytes = |stanza: Encoded| (direct(session.clone(), at, stanza.for_receiver(session.jid.as_str())), at);
         let answer = Answer { session: session.id, number, verdict: Verdict::Done };
         let unlogged = Unlogged {

@@ -14,7 +14,7 @@ use conclave_xmpp::{BareJid, Stanza};
 
 use super::AttachedTeams;
 use super::agenda::{Job, Target};
-use crate::delivery::request::{Request, RequestKind};
+use crate::delivery::request::{Request, RequestKind, UnreadRequest};
 use crate::delivery::teams::Unfit;
 use crate::home::Parts;
 use crate::home::context::HomeContext;
@@ -82,7 +82,7 @@ impl Parts {
     pub fn reconcile_for(&mut self, home: &mut HomeContext, request: &Request, context: &Context) {
         match &request.kind {
             RequestKind::Room(_, stanza) if matches!(**stanza, Stanza::Message(_)) => {}
-            RequestKind::Room(room, _) if self.teams.follow_meta(home) => {
+            RequestKind::Room(room, _) | RequestKind::Unread(UnreadRequest { room, .. }) if self.teams.follow_meta(home) => {
                 let is_named = home.shared.directory.teams.of_room(room).next().is_some();
                 if is_named || !self.teams.agenda.is_empty() {
                     // Users may join at a full disk, and one membership is smaller than a seat.

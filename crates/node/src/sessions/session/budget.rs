@@ -1,6 +1,7 @@
 //! The budgets of an account on this node: a byte rate for sending, and memory for queues and replies. The account's sessions
 //! share them.
 
+mod lists;
 #[cfg(test)]
 mod tests;
 
@@ -20,6 +21,7 @@ use crate::locks::Locked;
 use crate::shards::home_terms::HomeTerms;
 use crate::telemetry::metrics::{Metrics, Refused};
 use crate::ticks;
+use lists::ListLimit;
 
 /// The budget table removes unused budgets only when it has at least this many accounts.
 const SWEEP_MIN: usize = 64;
@@ -59,6 +61,7 @@ pub(crate) struct Budget {
     /// freed.
     sessions: Mutex<Vec<Weak<SessionHandle>>>,
     replies: Arc<Semaphore>,
+    pub lists: Mutex<ListLimit>,
 }
 
 impl BudgetTable {
@@ -88,7 +91,14 @@ impl BudgetTable {
         }
         let budget = accounts.entry(account).or_insert_with_key(|account| {
             let (account, node, replies) = (account.clone(), self.node.clone(), Arc::new(Semaphore::new(PERMITS as usize)));
-            Arc::new(Budget { account, node, rate: Mutex::default(), sessions: Mutex::default(), replies })
+            Arc::new(Budget {
+                account,
+                node,
+                rate: Mutex::default(),
+                sessions: Mutex::default(),
+                replies,
+                lists: Mutex::default(),
+            })
         });
         let mut sessions = budget.sessions.locked();
         sessions.retain(|session| session.strong_count() > 0);
@@ -161,7 +171,8 @@ impl Budget {
     }
 
     fn is_rested(&self) -> bool {
-        self.rate.locked().is_rested(self.limits().bytes_per_minute, ticks::now())
+        let now = ticks::now();
+        self.rate.locked().is_rested(self.limits().bytes_per_minute, now) && self.lists.locked().is_rested(now)
     }
 
     fn limits(&self) -> Budgets {

@@ -1,5 +1,6 @@
 //! A session's requests to the homes, in the order in which its client sent the stanzas.
 
+mod conversations;
 mod park_notice;
 mod signals;
 mod vcards;

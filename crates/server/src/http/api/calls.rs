@@ -15,8 +15,8 @@ use super::schema::{CallField, fields_of, schema_of};
 use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{
-    accounts, affiliations, announcements, archive, audit, cluster, feed, invitation_preview, invitations, lockouts, logins,
-    messages, mutes, names, occupants, remote_settings, resets, rooms, sessions, suspensions, teams,
+    accounts, affiliations, announcements, archive, audit, cluster, conversations, feed, invitation_preview, invitations,
+    lockouts, logins, messages, mutes, names, occupants, remote_settings, resets, rooms, sessions, suspensions, teams,
 };
 
 /// The maximum number of items in a page. The admin socket has the same limit.
@@ -106,6 +106,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             messages::calls,
             login::calls,
             accounts::calls,
+            conversations::calls,
             invitations::calls,
             invitation_preview::calls,
             resets::calls,

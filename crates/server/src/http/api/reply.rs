@@ -174,6 +174,7 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
             Ok(done("rooms", &room, RoomCreated { room: room.clone() }, gives))
         }
         AdminResponse::Exported { xml, next } => Ok(Reply::json(json!(Exported { xml, next }))),
+        AdminResponse::Conversations(page) => Ok(Reply::json(json!(page))),
         AdminResponse::Messages(page) => Ok(Reply::json(json!(page))),
         AdminResponse::Message(message) => Ok(Reply::json(json!(message))),
         AdminResponse::AccountLine(line) => Ok(Reply::json(json!(line))),

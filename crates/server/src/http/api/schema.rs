@@ -58,6 +58,8 @@ schemas! {
     /// A JID or a part of a JID, such as a room name.
     Address = address(), {};
     RoomName = address(), {"example": "garden"};
+    /// The head of a request bounds it.
+    RoomNames = text(super::HEAD_BYTES_MAX), {"example": "garden"};
     AccountName = address(), {"example": "romeo"};
     GroupId = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": u64::MAX, "description": "The id of the group", "example": 1};
     /// Meta has the stricter rules, and explains them.

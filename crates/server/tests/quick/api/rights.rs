@@ -28,6 +28,7 @@ const CALLS: &[Call] = &[
     ("PUT /v1/settings/rooms_max", r#"{"old": "1", "value": "2"}"#, "settings", 409),
     ("POST /v1/announcements", r#"{"text": "a"}"#, "announce", 200),
     ("POST /v1/rooms/garden/messages", r#"{"body": "a", "from": "romeo"}"#, "messages rooms", 404),
+    ("GET /v1/accounts/romeo/conversations", "", "accounts archive", 404),
     ("GET /v1/audit", "", "audit", 200),
     ("GET /v1/login", "", "", 200),
     ("POST /v1/accounts/romeo/reset", "", "accounts", 404),

@@ -84,20 +84,19 @@ fn get(hub: &Hub, request: &AccountIq) -> HomeDecision {
 }
 
 async fn answer_get(handle: &Arc<SessionHandle>, request: AccountIq, decision: HomeDecision) {
-    let outcome = match decision.await {
-        Ok(Some(Verdict::AccountReply(reply))) => Some(Ok(reply)),
-        Ok(Some(Verdict::VCard(vcard))) => Some(vcard::show(vcard.as_ref(), &request)),
-        _ => None,
-    };
-    // If the reply does not fit into the client's queue, send an error instead. Otherwise many vCards with avatars could overflow
-    // a slow client's queue and end its session.
-    let fits = |reply: &Encoded| handle.outbound().takes_reply(Amount { stanzas: 1, bytes: reply.rest.len() });
-    let result = match outcome {
-        Some(Ok(reply)) => Some(reply).filter(fits).ok_or_else(crowded),
-        Some(Err(error)) => Err(error),
+    let result = match decision.await {
+        Ok(Some(Verdict::AccountReply(reply))) => Ok(reply),
+        Ok(Some(Verdict::VCard(vcard))) => vcard::show(vcard.as_ref(), &request),
         _ => Err(StanzaError::wait("the account's nodes cannot be reached at the moment; try again")),
     };
-    answer(handle, request.iq, result);
+    answer_if_it_fits(handle, request.iq, result);
+}
+
+/// Sends an error in place of a reply that does not fit into the client's queue. Otherwise many long replies could overflow a slow
+/// client's queue and end its session.
+pub(super) fn answer_if_it_fits(handle: &Arc<SessionHandle>, iq: Iq, result: Result<Encoded, StanzaError>) {
+    let fits = |reply: &Encoded| handle.outbound().takes_reply(Amount { stanzas: 1, bytes: reply.rest.len() });
+    answer(handle, iq, result.and_then(|reply| Some(reply).filter(fits).ok_or_else(crowded)));
 }
 
 fn answer(handle: &Arc<SessionHandle>, iq: Iq, result: Result<Encoded, StanzaError>) {
