@@ -93,6 +93,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         ("backend_unreachable", "allow") => Some(Feature::Guards),
         ("shard_replicas", "5") => Some(Feature::ReplicaCount),
         ("direct_messages", "false") => Some(Feature::DirectMessageSwitch),
+        ("activity_notices", "true") => Some(Feature::ActivityNotices),
         ("guests", "true") => Some(Feature::Guests),
         ("sasl_mechanisms", _) => Some(Feature::MechanismChoice),
         ("room_defaults", _) | ("room_lock_seconds_max", "0") => Some(Feature::RoomDefaults),

@@ -376,6 +376,9 @@ settings! {
     /// Whether users may reach each other outside rooms: by messages, subscriptions, directed presences and calls. If not, they
     /// cannot use other servers either. Components and invitations from rooms still work
     pub direct_messages: bool = true, switch(), Service, Permissions;
+    /// Whether members-only rooms tell their members' apps of new messages without a join. Only sessions that opt in get these
+    /// notices. A busy room then sends a request to each member's shard every 2 s
+    pub activity_notices: bool = false, switch(), Service, Permissions;
     /// The options that new rooms start with. Their owners can change them, and existing rooms are not affected.
     /// `persistent_rooms` and `public_rooms` take precedence [default: none; new rooms are temporary, hidden and semi-anonymous]
     pub room_defaults: RoomDefaults = RoomDefaults::default(),

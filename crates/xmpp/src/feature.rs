@@ -242,6 +242,8 @@ features! {
     FullNames = 20,
     /// Lockouts of an account's devices.
     Lockouts = 20,
+    /// `activity_notices`.
+    ActivityNotices = 20,
     /// The token permissions `names` and `audit`.
     PeopleRights = 20,
     /// The audit trail.

@@ -201,6 +201,8 @@ namespaces! {
     PRESENCE_VERSIONS = "urn:xmpp:muc-presence-versioning:0";
     /// XEP-0463 versions of the affiliations in a room.
     AFFILIATION_VERSIONS = "urn:xmpp:muc:affiliations:1";
+    /// XEP-0437 activity in rooms. Only its payload is used.
+    ROOM_ACTIVITY = "urn:xmpp:rai:0";
     /// XEP-0444 reactions.
     REACTIONS = "urn:xmpp:reactions:0";
     /// XEP-0033 extended addresses.

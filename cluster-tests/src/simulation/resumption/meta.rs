@@ -87,7 +87,7 @@ impl Meta {
             accounts: self.accounts.clone(),
             being_deleted: deleted.clone(),
             domains,
-            teams: Default::default(),
+            ..Directory::default()
         };
         KnownAccounts { directory, deleted }
     }

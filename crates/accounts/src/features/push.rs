@@ -2,6 +2,7 @@
 //! registrations; `rule` says what wakes a phone, `wakes` which registrations get the push,
 //! and `notifications` sends it.
 
+mod activity;
 mod notifications;
 mod rule;
 mod wakes;
@@ -12,6 +13,7 @@ use conclave_xmpp::{BareJid, Condition, Element, Fragment, Jid, Limit, Session, 
 
 use super::{AccountFeature, bad_request, jid_of};
 use crate::{AccountData, AccountIq, BoundSession, DataChange, Decision};
+pub use activity::ActivityNotices;
 pub use notifications::{PushId, PushOutcome};
 pub use rule::{Notify, PhoneRooms, WakeRule};
 pub use wakes::PushRequest;

@@ -22,6 +22,8 @@ pub struct Directory {
     pub domains: OwnDomains,
     /// The groups of accounts.
     pub teams: Teams,
+    /// The setting `activity_notices`.
+    pub has_activity_notices: bool,
 }
 
 impl Directory {
@@ -35,6 +37,7 @@ impl Directory {
             being_deleted,
             domains,
             teams: meta.teams().clone(),
+            has_activity_notices: meta.service().get("activity_notices").is_some_and(|value| value == "true"),
         }
     }
 }
@@ -49,6 +52,7 @@ impl Default for Directory {
             being_deleted: OpenDeletions::default(),
             domains: OwnDomains::default(),
             teams: Teams::default(),
+            has_activity_notices: false,
         }
     }
 }

@@ -78,7 +78,7 @@ impl Rooms {
         if commit.is_ours {
             let letters = letters::to_mentioned(home, commit);
             home.out.extend(letters);
-            self.note_talk(home, commit.change);
+            self.member_wakes.note_talk(home, commit.change);
         }
 
         for room in &commit.applied.rooms {
@@ -87,7 +87,7 @@ impl Rooms {
     }
 
     pub fn tick(&mut self, home: &mut HomeContext, now: u64) {
-        self.end_pauses(home);
+        self.member_wakes.end_pauses(home);
         self.expire_seats(home, now);
     }
 
@@ -111,6 +111,6 @@ impl Rooms {
         if !grace.is_empty() || ending_scan.is_running() {
             return Some(NEXT_TICK);
         }
-        [endings.next(), member_wakes.pauses.next()].into_iter().flatten().min()
+        [endings.next(), member_wakes.next_deadline()].into_iter().flatten().min()
     }
 }

@@ -2,8 +2,8 @@
 
 use conclave_cluster::delivery::request::{RequestKind, Resume};
 use conclave_cluster::home::Directory;
-use conclave_muc::OwnDomains;
-use conclave_xmpp::{BareJid, Element, ns};
+use conclave_muc::{BackendSettings, OwnDomains, RoomPrefixes};
+use conclave_xmpp::{BareJid, Element, Feature, ns};
 
 use crate::bench::{Bench, admin, configure, finds, item, join, open, request, say, to_room};
 
@@ -35,6 +35,53 @@ fn a_private_group_announces_its_talk_to_the_other_members_twice_a_minute() {
         let time = bench.context.now;
         assert_eq!(woken(bench.run(|replica, out| replica.tick(round * 30_000, time, out))), later, "round {round}");
     }
+}
+
+/// A site without push. Ann owns the room, Bob is a member with a seat, and Cat one without.
+fn private_group(mut bench: Bench, has_activity_notices: bool) -> Bench {
+    let [accounts, rooms] = ["h", "c"].map(BareJid::from_stored);
+    let domains = OwnDomains { accounts, rooms, has_accounts: true, has_gateway: false };
+    bench.replica.note_directory(Directory { domains, has_activity_notices, ..Directory::default() });
+
+    let members = admin([item("bob@h", "member"), item("cat@h", "member")]);
+    bench.ask_each("ann", [join("Ann"), configure("muc#roomconfig_membersonly", "1"), members]);
+    bench.ask_each("bob", [join("Bob")]);
+    bench
+}
+
+fn notified(bench: &mut Bench) -> String {
+    woken(bench.ask_together([("bob", say("hi"))]))
+}
+
+#[test]
+fn activity_notices_pause_two_seconds_and_skip_a_member_removed_meanwhile() {
+    let mut bench = private_group(Bench::new(), true);
+    assert_eq!(notified(&mut bench), "ann@h cat@h");
+    assert_eq!(notified(&mut bench), "");
+    bench.ask_each("ann", [admin([item("cat@h", "none")])]);
+
+    let time = bench.context.now;
+    let later = [1_999, 2_000, 4_000].map(|now| woken(bench.run(|replica, out| replica.tick(now, time, out))));
+    assert_eq!(later, ["", "ann@h", ""]);
+}
+
+#[test]
+fn activity_notices_need_the_setting_the_feature_level_and_access_to_the_archive() {
+    assert_eq!(notified(&mut private_group(Bench::new(), false)), "");
+    assert_eq!(notified(&mut private_group(Bench::at_level(Feature::ActivityNotices.level() - 1), true)), "");
+
+    for (option, value, expected) in [("roomsecret", "hush", "ann@h"), ("enablearchiving", "0", ""), ("membersonly", "0", "")] {
+        let mut bench = private_group(Bench::new(), true);
+        bench.ask_each("ann", [configure(&format!("muc#roomconfig_{option}"), value)]);
+        assert_eq!(notified(&mut bench), expected, "{option}");
+    }
+
+    let mut bench = private_group(Bench::new(), true);
+    let settings =
+        BackendSettings { guarded_joins: RoomPrefixes::from_stored(vec!["r".to_owned()]), ..BackendSettings::default() };
+    bench.run(|replica, out| replica.note_backend_settings(settings, out));
+    bench.commit_all();
+    assert_eq!(notified(&mut bench), "");
 }
 
 #[test]

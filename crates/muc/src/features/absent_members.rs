@@ -1,4 +1,4 @@
-//! The members of a private group hear of its talk by a push, even if their phones have left the room.
+//! The members of a private group hear of its talk by a push or an activity notice, even if they have no seat in the room.
 
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::urgency::Urgency;
@@ -6,6 +6,8 @@ use conclave_xmpp::{BareJid, StanzaName, StanzaWriter};
 
 use crate::affiliation::Affiliation;
 use crate::change::Change;
+use crate::features::access::{self, Viewer};
+use crate::features::teams::RoomTeams;
 use crate::room::{Existing, Room};
 
 /// A larger room is no private group, and one message would cause too many pushes.
@@ -32,6 +34,26 @@ impl Room {
         affiliates
             .filter(|(jid, affiliate)| affiliate.affiliation >= Affiliation::Member && jid.local().is_some())
             .map(|(jid, _)| jid)
+    }
+
+    /// The members that get activity notices: those who could read the talk in the archive, without a seat.
+    pub fn members_to_notify(&self, teams: &dyn RoomTeams, guards_joins: bool) -> Vec<&BareJid> {
+        let Some(existing) = self.private_group().filter(|existing| existing.config.archiving) else { return Vec::new() };
+
+        let viewer = |member: &BareJid| {
+            let is_of_team = existing.affiliates.get(member).is_some_and(|affiliate| affiliate.is_of_team);
+            if guards_joins {
+                Viewer::Unapproved
+            } else if member.has_guest_name() && existing.config.guests.is_none() {
+                Viewer::Barred
+            } else if is_of_team && teams.name_for(member).is_none() {
+                // The account has left the group, and the room has yet to follow.
+                Viewer::Outside(Affiliation::None)
+            } else {
+                Viewer::Outside(existing.affiliation(member))
+            }
+        };
+        self.members_to_wake().filter(|member| access::check(existing, viewer(member)).is_ok()).collect()
     }
 
     fn private_group(&self) -> Option<&Existing> {

@@ -8,6 +8,7 @@ mod common;
 mod account_data;
 mod accounts;
 mod acme;
+mod activity;
 mod addresses;
 mod administering;
 mod api;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, Jid, Nick, Session, Stanza};
 
-use super::{PhoneRooms, WakeRule, notifications, pass_on, registrations, remove, session_of};
+use super::{ActivityNotices, PhoneRooms, WakeRule, notifications, pass_on, registrations, remove, session_of};
 use crate::features::bookmarks;
 use crate::planted::{self, Bug};
 use crate::{AccountData, AccountStep, BoundSession, Decision};
@@ -20,6 +20,8 @@ pub enum PushRequest {
     /// Somebody has talked in this members-only room, which has these members in the shard. The last list has the addresses of each
     /// speaker; it is empty if the speakers are unknown.
     Talk(BareJid, Vec<BareJid>, Vec<Vec<Jid>>),
+    /// The same for the sessions that want activity notices. It names only the members that may read the talk.
+    Activity(BareJid, Vec<BareJid>, Vec<Vec<Jid>>),
     /// The password of this account was changed, by the session with this id or by an administrator.
     Revoke(BareJid, Option<u64>),
 }
@@ -29,7 +31,7 @@ impl PushRequest {
     pub fn accounts(&self) -> Vec<BareJid> {
         match self {
             PushRequest::Wake(session, _) | PushRequest::Closed(session) => vec![session.jid.to_bare()],
-            PushRequest::Talk(_, members, _) => members.clone(),
+            PushRequest::Talk(_, members, _) | PushRequest::Activity(_, members, _) => members.clone(),
             PushRequest::Revoke(account, _) => vec![account.clone()],
         }
     }
@@ -37,12 +39,12 @@ impl PushRequest {
 
 impl Decision {
     /// Decides a request for one of its accounts.
-    pub fn push_request(&mut self, account: &BareJid, request: &PushRequest) {
+    pub fn push_request(&mut self, account: &BareJid, request: &PushRequest, notices: &mut ActivityNotices) {
         match request {
             PushRequest::Wake(..) if planted::is(Bug::ParkedPhonesGetNoPush) => {}
             PushRequest::Wake(session, urgency) => wake_session(self, session, *urgency),
             PushRequest::Closed(session) => pass_on(self, session, None),
-            PushRequest::Talk(.., speakers) if ignores_all(self, account, speakers) => {}
+            PushRequest::Talk(.., speakers) | PushRequest::Activity(.., speakers) if ignores_all(self, account, speakers) => {}
             // Without the bookmark, a stranger could wake people by making them members.
             PushRequest::Talk(room, ..) => {
                 let data = self.data(account);
@@ -50,6 +52,8 @@ impl Decision {
                     note_arrival(self, account, Some(Urgency::Message));
                 }
             }
+            PushRequest::Activity(room, ..) if self.state.blocks(account, room) => {}
+            PushRequest::Activity(room, ..) => notices.notify(self, account, room),
             PushRequest::Revoke(_, by) => remove(self, account, |_, one| by.is_none() || one.session != *by),
         }
     }

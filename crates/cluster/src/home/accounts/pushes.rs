@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_accounts::byte_rate::ByteRate;
-use conclave_accounts::features::push::{PushId, PushOutcome, PushRequest};
+use conclave_accounts::features::push::{ActivityNotices, PushId, PushOutcome, PushRequest};
 use conclave_accounts::{AccountStep, DataChange, Decision};
 use conclave_muc::ClockTime;
 use conclave_xmpp::{BareJid, Iq, StanzaError};
@@ -31,6 +31,7 @@ const EARLY_ANSWERS_MAX: usize = 64;
 #[derive(Debug, Default)]
 pub(super) struct Pushes {
     pub deadlines: Deadlines,
+    pub notices: ActivityNotices,
     /// The account of each recent push.
     recent: BTreeMap<PushId, BareJid>,
     /// Answers to the former home's pushes, for accounts that the scan for timers has yet to reach.
@@ -99,13 +100,13 @@ impl Accounts {
     pub fn ask_push(&mut self, home: &mut HomeContext, request: &PushRequest, asking: Asking<'_>) {
         let mut accounts = request.accounts();
         while !accounts.is_empty() {
-            self.decide(home, |decision| {
-                while decision.weight() < BATCH_BYTES
-                    && let Some(account) = accounts.pop()
-                {
-                    decision.push_request(&account, request);
-                }
-            });
+            let mut decision = self.decision(home, false);
+            while decision.weight() < BATCH_BYTES
+                && let Some(account) = accounts.pop()
+            {
+                decision.push_request(&account, request, &mut self.pushes.notices);
+            }
+            self.log_decision(home, decision, None);
         }
         home.done(asking);
     }

@@ -2,7 +2,7 @@
 
 use conclave_accounts::{AccountIq, SessionChange, vcard};
 use conclave_muc::Context;
-use conclave_xmpp::{BareJid, Feature, Fragment, Stanza};
+use conclave_xmpp::{BareJid, Feature, Fragment, Stanza, ns};
 
 use super::Accounts;
 use super::queries::Query;
@@ -13,6 +13,10 @@ use crate::unsaved::size::RECORD_BYTES;
 
 impl Accounts {
     pub fn ask_account(&mut self, home: &mut HomeContext, request: &AccountIq, asking: Asking<'_>, context: &Context) {
+        if request.iq.payload().is_some_and(|payload| payload.namespace() == ns::UNREAD) {
+            self.pushes.notices.note_list(&asking.request.session);
+        }
+
         if request.is_query() {
             self.query(home, Query::OfNode(request.clone()), asking);
             return home.begin_barrier();

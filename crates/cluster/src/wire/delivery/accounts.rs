@@ -82,30 +82,33 @@ pub(super) fn decode_untaken(proto::Untaken { account, index, bytes, is_copy }: 
 pub(super) fn encode_push(request: &PushRequest) -> proto::Push {
     use proto::push::What;
     let of = |what| proto::Push { what: Some(what), ..proto::Push::default() };
+    let of_room = |what, members: &[BareJid], speakers: &[Vec<Jid>]| proto::Push {
+        members: members.iter().map(BareJid::to_string).collect(),
+        speakers: speakers.iter().map(encode_addresses).collect(),
+        ..of(what)
+    };
+
     match request {
         PushRequest::Wake(asleep, Urgency::Message) => of(What::Message(session(asleep))),
         PushRequest::Wake(asleep, Urgency::Call) => of(What::Call(session(asleep))),
         PushRequest::Closed(closed) => of(What::Closed(session(closed))),
-        PushRequest::Talk(room, members, speakers) => proto::Push {
-            members: members.iter().map(BareJid::to_string).collect(),
-            speakers: speakers.iter().map(encode_addresses).collect(),
-            ..of(What::Talk(room.to_string()))
-        },
+        PushRequest::Talk(room, members, speakers) => of_room(What::Talk(room.to_string()), members, speakers),
+        PushRequest::Activity(room, members, speakers) => of_room(What::Activity(room.to_string()), members, speakers),
         PushRequest::Revoke(account, by) => proto::Push { by: *by, ..of(What::Revoke(account.to_string())) },
     }
 }
 
 pub(super) fn decode_push(proto::Push { what, members, by, speakers }: proto::Push) -> Decoded<PushRequest> {
     use proto::push::What;
+    let members = members.iter().map(|jid| BareJid::from_stored(jid)).collect();
+    let speakers = speakers.iter().map(decode_addresses).collect();
+
     Ok(match what.ok_or_else(|| Undecodable::lacks("a known request about pushes"))? {
         What::Message(asleep) => PushRequest::Wake(read_session(Some(asleep))?, Urgency::Message),
         What::Call(asleep) => PushRequest::Wake(read_session(Some(asleep))?, Urgency::Call),
         What::Closed(closed) => PushRequest::Closed(read_session(Some(closed))?),
-        What::Talk(room) => PushRequest::Talk(
-            BareJid::from_stored(&room),
-            members.iter().map(|jid| BareJid::from_stored(jid)).collect(),
-            speakers.iter().map(decode_addresses).collect(),
-        ),
+        What::Talk(room) => PushRequest::Talk(BareJid::from_stored(&room), members, speakers),
+        What::Activity(room) => PushRequest::Activity(BareJid::from_stored(&room), members, speakers),
         What::Revoke(account) => PushRequest::Revoke(BareJid::from_stored(&account), by),
     })
 }

@@ -1,6 +1,7 @@
 //! Accounts on two shards: messages, contacts and PEP, under crashes and delays.
 
 mod activation;
+mod activity;
 mod appendix_a;
 mod blocking;
 mod bookkeeping;

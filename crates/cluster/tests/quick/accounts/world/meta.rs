@@ -108,6 +108,7 @@ impl World {
                 being_deleted,
                 domains,
                 teams,
+                ..Directory::default()
             });
             replica.note_deleted_accounts(deleted);
             replica.living(lives, out);
