@@ -125,9 +125,18 @@ impl Clusters {
 
     /// The same with these settings, as variables of the environment.
     pub async fn start_with(&self, nodes: usize, settings: &[(&str, &str)]) -> Result<MeasuredCluster> {
+        self.start_dev(nodes, &[], settings).await
+    }
+
+    /// The same with the default rate limits, which `conclave dev` otherwise turns off.
+    pub async fn start_with_limits(&self, nodes: usize, settings: &[(&str, &str)]) -> Result<MeasuredCluster> {
+        self.start_dev(nodes, &["--limits"], settings).await
+    }
+
+    async fn start_dev(&self, nodes: usize, flags: &[&str], settings: &[(&str, &str)]) -> Result<MeasuredCluster> {
         let dir = tempfile::tempdir()?;
         let mut command = Command::new(&self.program);
-        command.arg("dev").args(["--nodes", &nodes.to_string(), "--port", "0", "--dir"]).arg(dir.path());
+        command.arg("dev").args(flags).args(["--nodes", &nodes.to_string(), "--port", "0", "--dir"]).arg(dir.path());
         // The clients answer no pings.
         command.env("CONCLAVE_PING_AFTER_SECONDS", "0");
         // All clients come from one address and share four accounts.

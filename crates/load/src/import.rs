@@ -1,6 +1,6 @@
 //! The speed and the memory of `conclave import`, and its result after kills.
 
-mod rooms;
+pub mod rooms;
 
 use std::fs;
 use std::io;

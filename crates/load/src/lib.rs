@@ -12,6 +12,7 @@ mod client;
 mod cluster;
 mod columns;
 mod compare;
+mod conversations;
 mod crowd;
 mod day;
 mod etcd;
@@ -123,6 +124,8 @@ enum What {
     Teams(teams::Teams),
     /// The CPU time of a search in 100,000 messages, and what 20 searching clients cost the others, on one node
     Search,
+    /// The list of 200 conversations on three nodes with the default limits, with short and long archives. Fails if a count is wrong
+    Conversations,
     /// Memory per idle session
     Idle,
     /// CPU time and memory of uploads, downloads and idle WebSockets, with TLS, on one node. Takes 700 MB in TMPDIR for each program
@@ -184,6 +187,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Backend(backend) => backend.measure(&clusters).await,
             What::Teams(teams) => teams.measure(&clusters).await,
             What::Search => search::measure(&clusters, rounds(5)).await,
+            What::Conversations => conversations::measure(&clusters, rounds(5)).await,
             What::Idle => idle::measure(&clusters, arguments.resumable).await,
             What::Web { against } => web::measure(&clusters, clusters.of_other(against)?, rounds(3)).await,
             What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
