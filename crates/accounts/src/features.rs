@@ -10,6 +10,7 @@ pub mod caps;
 pub(crate) mod carbons;
 pub mod conversations;
 mod deletion;
+pub mod direct_chats;
 pub mod discovery;
 pub mod export;
 pub mod import;
@@ -40,6 +41,7 @@ pub const FEATURES: &[AccountFeature] = &[
     archive::FEATURE,
     blocking::FEATURE,
     carbons::FEATURE,
+    direct_chats::FEATURE,
     discovery::INFO,
     discovery::ITEMS,
     last_activity::FEATURE,

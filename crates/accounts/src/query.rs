@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use conclave_xmpp::archive::ArchiveRequest;
 use conclave_xmpp::{BareJid, Condition, Element, Encoded, Fragment, FullJid, Iq, IqKind, StanzaError, Timestamp, ns};
 
+use crate::features::direct_chats::DirectChats;
 use crate::features::pep::{Item, Payload};
 use crate::{AccountData, AccountDirectory, BoundSessions, Serial, features};
 
@@ -80,6 +81,8 @@ pub enum QueryOutcome {
     Reply(Encoded),
     /// Read the account's archive.
     Archive(ArchiveRequest),
+    /// List the direct chats in the account's archive.
+    DirectChats(Box<DirectChats>),
 }
 
 /// A query, with everything that is needed to answer it.

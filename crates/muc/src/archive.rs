@@ -8,11 +8,13 @@ mod search;
 
 use std::sync::Arc;
 
+use conclave_xmpp::archive::unread::ScannedMessage;
 use conclave_xmpp::archive::{self, ArchiveQuery};
 pub use conclave_xmpp::archive::{
     ArchiveRequest, Extent, InMemory, MessagePage, MessageSource, PagePosition, Retention, Selection, Wanted,
 };
-use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, ns};
+use conclave_xmpp::content::classify;
+use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, Nick, ns};
 
 use crate::moving;
 use crate::render::occupant_id;
@@ -58,6 +60,13 @@ pub fn answer<S: MessageSource<Record = ArchivedMessage>>(query: &Query, all: &S
     archive::answer(query, &query.asked, query.retention, all)
 }
 
+impl Query {
+    /// Whether it asks for an unread count.
+    pub fn is_count(&self) -> bool {
+        matches!(self.asked, ArchiveRequest::Unread { .. })
+    }
+}
+
 impl ArchiveQuery for Query {
     type Record = ArchivedMessage;
     const SCANNED_MAX: usize = LOOKED_AT_MAX;
@@ -71,17 +80,36 @@ impl ArchiveQuery for Query {
     }
 
     fn filters(&self, selection: &Selection) -> bool {
-        wanted_sender(self, selection).is_some() || !selection.words.is_empty() || selection.contains.is_some()
+        wanted_sender(self, selection).is_some()
+            || selection.content_kind.is_some()
+            || !selection.words.is_empty()
+            || selection.contains.is_some()
     }
 
     fn matches(&self, selection: &Selection, kept: &ArchivedMessage) -> bool {
         is_of(self, selection, kept)
+            && selection.content_kind.is_none_or(|kind| classify(&kept.payloads()).kind == kind)
             && selection.words.are_in(kept.message.content.as_str())
             && selection.contains.as_deref().is_none_or(|text| archive::contains_phrase(&kept.message.content, text))
     }
 
     fn hides(&self, kept: &ArchivedMessage) -> bool {
         self.fetched != Some(kept.index) && feed_only::is_archived_despite_hint(&kept.message.content)
+    }
+
+    fn scanned<'a>(&self, kept: &'a ArchivedMessage) -> ScannedMessage<'a> {
+        let message = &kept.message;
+        let nick = message.nick.as_ref().map(Nick::as_str);
+
+        ScannedMessage {
+            // An imported message may lack the occupant id.
+            sender: message.occupant_id.as_deref().or(nick).unwrap_or_default(),
+            nick,
+            is_own: message.occupant_id.as_ref() == Some(&self.asker),
+            is_groupchat: true,
+            client_id: message.id.as_deref().map(str::to_owned),
+            payloads: kept.payloads(),
+        }
     }
 
     fn write(&self, kept: &ArchivedMessage, out: &mut String) {

@@ -2,6 +2,7 @@
 //!
 //! A word filter must see all text. So a payload stays in `xml` unless a field holds all of it.
 
+use conclave_xmpp::content::{Classified, ContentKind, classify};
 use conclave_xmpp::{BareJid, Element, Fragment, Nick, Timestamp, ns, stanza_text};
 
 use crate::archive::ArchivedMessage;
@@ -21,6 +22,10 @@ pub struct MessageView {
     pub jid: Option<BareJid>,
     /// The sender's occupant id (XEP-0421).
     pub occupant_id: Option<String>,
+    /// What the message is for.
+    pub content_kind: ContentKind,
+    /// The id of the message that it refers to, as the sender wrote it.
+    pub target: Option<String>,
     /// The text of the first body.
     pub body: Option<String>,
     /// The text of the first subject.
@@ -57,11 +62,23 @@ impl MessageView {
             return MessageView { xml: content.clone(), ..MessageView::default() };
         };
 
+        let Classified { kind: content_kind, target } = classify(&payloads);
+        let target = target.map(str::to_owned);
+
         let body = take_text(&mut payloads, "body", ns::CLIENT);
         let subject = take_text(&mut payloads, "subject", ns::CLIENT);
         let json = take_text(&mut payloads, "json", ns::JSON);
         let replaces = take_replaced_id(&mut payloads);
-        MessageView { body, subject, json, replaces, xml: Fragment::of(&payloads), ..MessageView::default() }
+        MessageView {
+            content_kind,
+            target,
+            body,
+            subject,
+            json,
+            replaces,
+            xml: Fragment::of(&payloads),
+            ..MessageView::default()
+        }
     }
 }
 

@@ -225,7 +225,7 @@ impl Room {
             ("query", ns::DISCO_INFO) => disco::info(iq),
             (_, ns::INVITE_TOKENS) => invite_token::decide(iq),
             ("moderate", ns::MODERATE) | ("apply-to", ns::FASTEN) => retraction::decide(iq),
-            (_, ns::MAM) => archive::decide(iq),
+            (_, ns::MAM) | ("unread", ns::UNREAD) => archive::decide(iq),
             ("query", ns::DISCO_ITEMS) => disco::items(iq),
             ("vCard", ns::VCARD) => avatar::decide(iq),
             ("command", ns::COMMANDS) => commands::decide(iq),

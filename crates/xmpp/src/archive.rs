@@ -7,6 +7,7 @@ mod request;
 mod search;
 mod source;
 mod ties;
+pub mod unread;
 
 use std::collections::BTreeMap;
 
@@ -19,6 +20,7 @@ pub use request::{ArchiveRequest, InvalidQuery, PagePosition, SEARCH_FIELDS, Sel
 pub use search::{Words, contains_phrase, searchable};
 use source::Retained;
 pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted, scan};
+use unread::ScannedMessage;
 
 /// Every stanza id begins with its log index, in this many hexadecimal digits.
 const PLACE_DIGITS: usize = 16;
@@ -53,6 +55,8 @@ pub trait ArchiveQuery {
     fn hides(&self, _record: &Self::Record) -> bool {
         false
     }
+    /// What an unread count needs to know of a message.
+    fn scanned<'a>(&self, record: &'a Self::Record) -> ScannedMessage<'a>;
     /// Writes the `<message/>` inside `<forwarded/>`.
     fn write(&self, record: &Self::Record, out: &mut String);
 }
@@ -77,6 +81,11 @@ pub fn answer<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     let source = &Retained { all, extent: all.extent(retention)? };
     let selection = match asked {
         ArchiveRequest::Metadata => return metadata(query, source).map(|answer| vec![answer]),
+        ArchiveRequest::Unread { after } => {
+            let retained = Wanted { after: source.extent.after, ..Wanted::default() };
+            let count = unread::count(query, after.clone(), retained, all)?;
+            return Ok(vec![query.iq().result(Some(&count))]);
+        }
         ArchiveRequest::Messages(selection) => selection,
     };
     Ok(match find(query, selection, source)? {

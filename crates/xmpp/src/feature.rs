@@ -240,6 +240,10 @@ features! {
     Acme = 20,
     /// Full names of accounts.
     FullNames = 20,
+    /// Unread counts.
+    UnreadCounts = 20,
+    /// Searches by the kind of a message.
+    ContentKinds = 20,
     /// Lockouts of an account's devices.
     Lockouts = 20,
     /// `activity_notices`.

@@ -13,6 +13,7 @@ pub mod client_state;
 pub mod commands;
 pub mod component;
 pub mod contacts;
+pub mod content;
 pub mod data_form;
 pub mod delay;
 mod dot_segment;

@@ -205,12 +205,16 @@ namespaces! {
     ROOM_ACTIVITY = "urn:xmpp:rai:0";
     /// XEP-0444 reactions.
     REACTIONS = "urn:xmpp:reactions:0";
+    /// XEP-0490 read markers.
+    MDS = "urn:xmpp:mds:displayed:0";
     /// XEP-0033 extended addresses.
     ADDRESS = "http://jabber.org/protocol/address";
     /// XEP-0191 blocking.
     BLOCKING = "urn:xmpp:blocking";
     /// Conclave's own extension: timed bans and mutes, and the moderation audit log.
     MODERATION = "urn:conclave:moderation:1";
+    /// Conclave's own extension: unread counts, and the list of conversations.
+    UNREAD = "urn:conclave:unread:1";
     /// RFC 7395: `<open/>` and `<close/>` of a stream over WebSocket.
     FRAMING = "urn:ietf:params:xml:ns:xmpp-framing";
     /// XEP-0352 client state indication.

@@ -3,10 +3,11 @@
 //! Their records have an archive id of their own. So no user's query finds or counts them, and they push no message out of a
 //! room's limit. A retraction and the end of the room wipe them like other messages.
 
+use conclave_xmpp::content::retracted_id;
 use conclave_xmpp::{Feature, Fragment, Head, Message, MessageKind, ns, stanza_text};
 
 use crate::change::Change;
-use crate::features::{retraction, subject};
+use crate::features::subject;
 
 /// The ids of rooms' archives are log indexes, which never get this high.
 const FEED_ONLY: u64 = 1 << 62;
@@ -61,7 +62,7 @@ pub(super) fn is_archived_despite_hint(content: &Fragment) -> bool {
 
     let payloads = stanza_text::elements(content.as_str().as_bytes()).unwrap_or_default();
     let message = Message { head: Head::default(), kind: MessageKind::Groupchat, payloads };
-    !subject::is_subject(&message) && message.payloads.iter().all(|payload| retraction::target(payload).is_none())
+    !subject::is_subject(&message) && message.payloads.iter().all(|payload| retracted_id(payload).is_none())
 }
 
 fn forbids_storing(content: &Fragment) -> bool {

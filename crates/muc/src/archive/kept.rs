@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
-use conclave_xmpp::{BareJid, FullJid, Timestamp};
+use conclave_xmpp::{BareJid, Element, FullJid, Timestamp, stanza_text};
 
 use super::room_archive;
 use crate::affiliation::Affiliation;
@@ -137,6 +137,10 @@ impl ArchiveRecord for ArchivedMessage {
 }
 
 impl ArchivedMessage {
+    pub(super) fn payloads(&self) -> Vec<Element> {
+        stanza_text::elements(self.message.content.as_str().as_bytes()).unwrap_or_default()
+    }
+
     /// Returns this record as it is after a retraction: the placeholder `tombstone` replaces the message, and the sender is
     /// removed. The log index and the time stay the same.
     #[must_use]

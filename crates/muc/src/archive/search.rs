@@ -1,5 +1,6 @@
 //! The service's search in a room's archive. It is a query of XEP-0313 with one more filter, for text.
 
+use conclave_xmpp::content::ContentKind;
 use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormKind, Fragment, Jid, Nick, Timestamp, ns};
 
 use crate::message_view::{MessageView, is_tombstone};
@@ -22,6 +23,8 @@ pub struct MessageSearch {
     pub sender: Option<BareJid>,
     /// Only messages with this text in a body, a subject or a JSON container, ignoring case.
     pub contains: Option<String>,
+    /// Only messages of this kind. A home below feature level 20 may ignore it.
+    pub content_kind: Option<ContentKind>,
     /// Whether the page has the newest matches instead of the oldest.
     pub backward: bool,
     /// The maximum number of messages on the page.
@@ -56,7 +59,10 @@ impl MessageSearch {
             .with_children(self.backward.then(|| Element::new("before", ns::RSM)));
 
         let query = Element::new("query", ns::MAM).with_child(form.to_element()).with_child(set);
-        Element::new("search", NS).with_some("contains", self.contains.as_deref()).with_child(query)
+        Element::new("search", NS)
+            .with_some("contains", self.contains.as_deref())
+            .with_some("content-kind", self.content_kind.map(ContentKind::as_str))
+            .with_child(query)
     }
 
     /// Reads the payloads of all stanzas of the answer. `None` if they are not a whole page.

@@ -1,6 +1,7 @@
 //! XEP-0313, the archive: which messages it stores, and who may read it.
 
 use conclave_xmpp::archive::{form, searchable};
+use conclave_xmpp::content::ContentKind;
 use conclave_xmpp::{Feature, Head, Iq, ns};
 
 use crate::affiliation::Affiliation;
@@ -29,6 +30,12 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         return Err(Refusal::service_unavailable("this room has no archive"));
     }
     access::check(existing, Viewer::of(room, existing, request, context))?;
+
+    if payload.namespace() == ns::UNREAD {
+        context.check_level(Feature::UnreadCounts)?;
+        return Ok(read(iq, ArchiveRequest::parse_unread(iq.stanza.kind, payload)?, None));
+    }
+
     let Some(asked) = ArchiveRequest::parse(iq.stanza.kind, payload, |id| existing.has_sealed(id))? else {
         return Ok(iq.result(Some(&form(iq.context.service.feature_level))));
     };
@@ -46,6 +53,9 @@ pub(super) fn decide_search(iq: &RoomIq) -> Result<Outcome, Refusal> {
     };
 
     selection.contains = iq.payload.attribute("contains").map(searchable);
+    let content_kind = iq.payload.attribute("content-kind").map(ContentKind::parse);
+    selection.content_kind = content_kind.transpose().map_err(Refusal::bad_request)?;
+
     let fetched = selection.ids.first().and_then(|id| place_of(id));
     Ok(read(iq, ArchiveRequest::Messages(selection), fetched))
 }

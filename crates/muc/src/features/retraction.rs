@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use compact_str::CompactString;
+use conclave_xmpp::content::retracted_id;
 use conclave_xmpp::{
     BareJid, Condition, Element, Feature, Fragment, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns,
 };
@@ -21,12 +22,6 @@ use crate::request::{Context, RoomIq, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::stanza_id;
-
-/// The id that a payload retracts, in either version of XEP-0424.
-pub(crate) fn target(payload: &Element) -> Option<&str> {
-    let is_old = payload.is("apply-to", ns::FASTEN) && payload.child("retract", ns::RETRACT_OLD).is_some();
-    payload.attribute("id").filter(|_| is_old || payload.is("retract", ns::RETRACT))
-}
 
 /// XEP-0425 §5: refuses a client's message that contains a moderation notice or a tombstone. Only the room may create those.
 pub(crate) fn check_not_forged(stanza: &MessageStanza) -> Result<(), Refusal> {
@@ -55,7 +50,7 @@ pub(crate) fn named(
     stanza: &MessageStanza,
 ) -> Result<Option<Lookup>, Refusal> {
     let (mut retracted, mut given) = (None, None);
-    for id in stanza.payloads.iter().filter_map(target) {
+    for id in stanza.payloads.iter().filter_map(retracted_id) {
         let is_own = match shown(existing, id) {
             Some(message) => message.occupant_id.as_ref() == Some(&occupant.id),
             None if existing.has_sealed(id) => existing.is_sent_by(id, &occupant.id),

@@ -44,4 +44,5 @@ mod stage;
 mod stanza_ids;
 mod talking;
 mod timed;
+mod unread;
 mod versions;

@@ -3,6 +3,7 @@
 use conclave_muc::archive::{MessageSearch, SearchPage};
 use conclave_muc::message_view::MessageView;
 use conclave_muc::service_request::ServiceRequest;
+use conclave_xmpp::content::ContentKind;
 use conclave_xmpp::{BareJid, Element, stanza_text};
 
 use crate::large_archive::with_messages;
@@ -67,6 +68,8 @@ fn each_filter_selects_its_messages() {
         (MessageSearch { max: 2, backward: true, before: id(3), ..all() }, vec![1, 2], id(1)),
         (MessageSearch { after: id(0), before: id(3), ..all() }, vec![1, 2], None),
         (MessageSearch { start: time(2), end: time(3), ..all() }, vec![2, 3], None),
+        (MessageSearch { content_kind: Some(ContentKind::Text), ..all() }, vec![0, 1, 2], None),
+        (MessageSearch { content_kind: Some(ContentKind::Correction), max: 1, ..all() }, vec![4], None),
         (MessageSearch { id: id(2), ..all() }, vec![2], None),
         (MessageSearch { sender: bob(), ..all() }, vec![1, 2], None),
         (MessageSearch { sender: bob(), ..containing("tea") }, vec![2], None),

@@ -1,6 +1,7 @@
 //! Parses archive queries (XEP-0313 §4), and offers their form.
 
 use super::Words;
+use crate::content::ContentKind;
 use crate::stanza::ID_BYTES_MAX;
 use crate::{
     Condition, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, IqKind, Jid, Limit, Stamp, StanzaError,
@@ -31,6 +32,11 @@ pub enum ArchiveRequest {
     Metadata,
     /// A request for one page of messages.
     Messages(Box<Selection>),
+    /// A request for the number of unread messages, and the last message.
+    Unread {
+        /// The stanza id up to which the requester has read.
+        after: Option<String>,
+    },
 }
 
 /// The filters and paging parameters of an archive query.
@@ -57,6 +63,8 @@ pub struct Selection {
     pub words: Words,
     /// Selects only the messages with this text, in lower case and NFC. Only the service can ask a room for it.
     pub contains: Option<String>,
+    /// Selects only the messages of this kind. Only the service can ask a room for it.
+    pub content_kind: Option<ContentKind>,
     /// The maximum number of messages on the page.
     pub max: usize,
     /// Which page of the results to return.
@@ -69,7 +77,12 @@ impl Selection {
     /// Whether the query has no filters. Paging does not count as a filter.
     pub(super) fn takes_all(&self) -> bool {
         let bounds = self.since.is_some() || self.until.is_some() || self.after_id.is_some() || self.before_id.is_some();
-        !bounds && self.ids.is_empty() && self.with.is_none() && self.words.is_empty() && self.contains.is_none()
+        !bounds
+            && self.content_kind.is_none()
+            && self.ids.is_empty()
+            && self.with.is_none()
+            && self.words.is_empty()
+            && self.contains.is_none()
     }
 }
 
@@ -125,6 +138,17 @@ fn invalid(condition: Condition, text: impl Into<String>) -> InvalidQuery {
 }
 
 impl ArchiveRequest {
+    /// Parses the payload `<unread/>`.
+    pub fn parse_unread(kind: IqKind, payload: &Element) -> Result<ArchiveRequest, InvalidQuery> {
+        if kind != IqKind::Get {
+            return Err(invalid(Condition::BadRequest, "a request for an unread count must be an IQ get"));
+        }
+
+        let after = payload.attribute("after").filter(|id| !id.is_empty());
+        MESSAGE_ID.check(after.unwrap_or_default()).map_err(|long| invalid(Condition::BadRequest, long.to_string()))?;
+        Ok(ArchiveRequest::Unread { after: after.map(str::to_owned) })
+    }
+
     /// Whether a client searches for words.
     pub fn is_search(&self) -> bool {
         matches!(self, ArchiveRequest::Messages(selection) if !selection.words.is_empty())
@@ -232,6 +256,7 @@ fn selection(query: &Element, is_issued: impl Fn(&str) -> bool) -> Result<Select
         with,
         words: form.as_ref().map(words).transpose()?.unwrap_or_default(),
         contains: None,
+        content_kind: None,
         max,
         page,
         flipped: query.child("flip-page", ns::MAM).is_some(),

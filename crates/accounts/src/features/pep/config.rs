@@ -67,7 +67,7 @@ pub enum LastItem {
 /// Bookmarks have the passwords of rooms, and read markers (XEP-0490) name every chat. So no client can open these nodes to
 /// others, or make one item evict another.
 pub(super) fn is_private(node: &str) -> bool {
-    matches!(node, ns::BOOKMARKS | ns::BOOKMARKS_OLD | "urn:xmpp:mds:displayed:0") && !planted::is(Bug::BookmarksShared)
+    matches!(node, ns::BOOKMARKS | ns::BOOKMARKS_OLD | ns::MDS) && !planted::is(Bug::BookmarksShared)
 }
 
 impl NodeConfig {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use conclave_accounts::features::archive::OwnArchiveQuery;
+use conclave_accounts::features::direct_chats::DirectChats;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::pending::OfflinePage;
 use conclave_accounts::{AccountIq, Payloads, QueryOutcome, Serial};
@@ -104,6 +105,7 @@ pub struct ArchiveJob {
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum ArchiveWanted {
     Page(Box<AccountIq>, ArchiveRequest),
+    DirectChats(Box<DirectChats>),
     Indexes(Vec<u64>),
     Offline(OfflinePage),
     ExportAfter(u64),
@@ -125,6 +127,11 @@ pub enum ReadResult {
 }
 
 impl ArchiveJob {
+    /// Whether it counts unread messages.
+    pub fn is_count(&self) -> bool {
+        matches!(self.wanted, ArchiveWanted::DirectChats(_))
+    }
+
     /// Whether the account searches for words.
     pub fn is_search(&self) -> bool {
         matches!(&self.wanted, ArchiveWanted::Page(_, asked) if asked.is_search())
@@ -141,6 +148,7 @@ impl ArchiveJob {
                 archive::answer(&OwnArchiveQuery { request, archive: self.archive }, asked, retention, source)
                     .map(ReadResult::Page)
             }
+            ArchiveWanted::DirectChats(asked) => asked.answer(source, retention).map(|list| ReadResult::Page(vec![list])),
             ArchiveWanted::ExportAfter(after) => ExportPage::archive(source, *after, retention).map(ReadResult::Exported),
             ArchiveWanted::Offline(page) => page.clone().read(source, retention).map(ReadResult::Offline),
             ArchiveWanted::Indexes(indexes) => {
@@ -244,6 +252,9 @@ impl Accounts {
                     Ok(QueryOutcome::Archive(asked)) => {
                         return self.read_page(home, request.clone(), asked, open.clone());
                     }
+                    Ok(QueryOutcome::DirectChats(asked)) => {
+                        return self.read_direct_chats(home, request.account.clone(), asked, open.clone());
+                    }
                     Err(error) => Err(error),
                 }
             }
@@ -266,6 +277,15 @@ impl Accounts {
             return self.finish_query(home, &open, Ok(QueryReply::of_stanzas(stanzas)));
         };
         let job = ArchiveJob { account, archive, wanted: ArchiveWanted::Page(Box::new(request), asked) };
+        self.read_for_query(home, open, ReadJob::Archive(job));
+    }
+
+    fn read_direct_chats(&mut self, home: &mut HomeContext, account: BareJid, asked: Box<DirectChats>, open: Box<OpenQuery>) {
+        let Some(archive) = home.shard.sessions.data(&account).archive else {
+            let Ok(list) = asked.answer(&InMemory(&[]), Retention::default());
+            return self.finish_query(home, &open, Ok(QueryReply::of_stanzas(vec![list])));
+        };
+        let job = ArchiveJob { account, archive, wanted: ArchiveWanted::DirectChats(asked) };
         self.read_for_query(home, open, ReadJob::Archive(job));
     }
 

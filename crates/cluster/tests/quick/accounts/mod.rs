@@ -7,6 +7,7 @@ mod blocking;
 mod bookkeeping;
 mod codec;
 mod deletion;
+mod direct_chats;
 mod gathering;
 mod import;
 mod limits;
