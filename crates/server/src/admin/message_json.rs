@@ -8,6 +8,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::http::api::schema::ContentKindName;
+
 /// A message of a room. Absent fields are left out.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 #[schemars(title = "Message")]
@@ -30,6 +32,14 @@ pub struct MessageJson {
     /// The id by which the occupants know the sender (XEP-0421)
     #[serde(skip_serializing_if = "Option::is_none")]
     pub occupant_id: Option<String>,
+    /// What the message is for. A message of any kind can carry text
+    // An older node sends none to the command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<ContentKindName>")]
+    pub content_kind: Option<String>,
+    /// The id of the message that a retraction, reaction, correction, marker or receipt refers to, as its sender wrote it
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub target: Option<String>,
     /// The text of the first body
     #[serde(skip_serializing_if = "Option::is_none")]
     pub body: Option<String>,
@@ -65,6 +75,8 @@ impl From<MessageView> for MessageJson {
             nick: view.nick.map(|nick| nick.to_string()),
             jid: view.jid.map(|jid| jid.to_string()),
             occupant_id: view.occupant_id,
+            content_kind: Some(view.content_kind.as_str().to_owned()),
+            target: view.target,
             body: view.body,
             subject: view.subject,
             json,
@@ -86,7 +98,7 @@ mod tests {
 
     fn fields(content: &str) -> Value {
         let mut fields = json!(MessageJson::from(MessageView::of_content(&Fragment::from_stored(content))));
-        fields.as_object_mut().unwrap().remove("time");
+        fields.as_object_mut().unwrap().retain(|name, _| name != "time" && name != "content_kind");
         fields
     }
 
@@ -97,7 +109,7 @@ mod tests {
     #[test]
     fn plain_payloads_become_fields() {
         let content = "<body>a &lt; b</body><subject>s</subject><replace xmlns='urn:xmpp:message-correct:0' id='1'/>";
-        assert_eq!(fields(content), json!({"body": "a < b", "subject": "s", "replaces": "1"}));
+        assert_eq!(fields(content), json!({"body": "a < b", "subject": "s", "replaces": "1", "target": "1"}));
         assert_eq!(fields(&container(r#"{ "a": ["\u0022", "\\"] }"#)), json!({"json": {"a": ["\"", "\\"]}}));
     }
 

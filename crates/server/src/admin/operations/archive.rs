@@ -5,6 +5,8 @@ use conclave_cluster::meta::ApiRight;
 use conclave_muc::archive::MessageSearch;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
+use conclave_xmpp::Feature;
+use conclave_xmpp::content::ContentKind;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -14,7 +16,7 @@ use crate::admin::message_json::MessageJson;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, room_actions};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{Address, DirectionName, ReasonText, RoomName, SearchText, StanzaId, Time};
+use crate::http::api::schema::{Address, ContentKindName, DirectionName, ReasonText, RoomName, SearchText, StanzaId, Time};
 use crate::http::api::work::Work;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -47,6 +49,12 @@ pub struct RoomMessages {
     #[arg(long, value_name = "TEXT")]
     #[schemars(with = "Option<SearchText>")]
     pub contains: Option<String>,
+    /// Only messages of this kind: retraction, reaction, correction, marker, receipt, text, subject or other
+    #[arg(long, value_name = "KIND")]
+    // Older nodes refuse a request that has this field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<ContentKindName>")]
+    pub content_kind: Option<String>,
     /// `forward`, the default, takes the oldest matches, and `backward` the newest. Both list them oldest first
     #[arg(long)]
     #[schemars(with = "Option<DirectionName>")]
@@ -68,7 +76,7 @@ pub enum Direction {
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 #[schemars(title = "MessagePage")]
 pub struct MessagePage {
-    /// The messages, oldest first. With `sender` or `contains`, a page can be empty although more follow
+    /// The messages, oldest first. With `sender`, `contains` or `content_kind`, a page can be empty although more follow
     pub messages: Vec<MessageJson>,
     /// Pass this as `after` to get the next page, or as `before` if the direction is `backward`. Null on the last page
     pub next: Option<String>,
@@ -80,6 +88,12 @@ impl RoomMessages {
     }
 
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let content_kind = self.content_kind.as_deref().map(ContentKind::parse).transpose().map_err(AdminError::invalid)?;
+        if content_kind.is_some() {
+            // An older home would ignore the filter.
+            node.cluster.meta().borrow().check_level(Feature::ContentKinds)?;
+        }
+
         let search = MessageSearch {
             id: None,
             backward: self.is_backward(),
@@ -89,6 +103,7 @@ impl RoomMessages {
             end: self.end,
             sender: self.sender.map(|sender| node.domains().account(&sender)).transpose()?,
             contains: self.contains,
+            content_kind,
             max: self.limit.clamp(1, LIST_MAX),
         };
         find(node, &self.room, search).await.map(AdminResponse::Messages)
@@ -156,6 +171,7 @@ pub(crate) fn calls() -> Vec<Call> {
         "time": "2026-01-31T14:05:09.120Z",
         "nick": "Romeo",
         "jid": "romeo@example.org",
+        "content_kind": "text",
         "body": "Is the garden open?",
     });
     vec![

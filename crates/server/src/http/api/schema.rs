@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 
 use conclave_muc::service_request::{REASON, SAY_ID, SUBJECT};
+use conclave_xmpp::content::ContentKind;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Value, json};
@@ -88,6 +89,7 @@ schemas! {
     StanzaId = address(), {"example": "000000000000002a5f1c0a7be2d94e63"};
     SearchText = text(SEARCH_CHARS_MAX), {"example": "garden"};
     Time = json_schema!({"type": "string"}), {"format": "date-time", "example": "2026-01-31T14:05:09Z"};
+    ContentKindName = one_of(&ContentKind::ALL.map(ContentKind::as_str)), {"example": "text"};
     DirectionName = one_of(&["forward", "backward"]), {"example": "backward"};
     IdleDays = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": 36_500};
     Role = one_of(&["moderator", "participant", "visitor"]), {"example": "visitor"};

@@ -56,6 +56,10 @@ fn a_backend_reads_searches_and_retracts() {
         (format!("DELETE {MESSAGES}/{spam}"), 204, ""),
         (format!("GET {MESSAGES}/{spam}"), 200, r#""retracted":true"#),
         (format!("GET {MESSAGES}?contains=buy"), 200, "[]"),
+        (format!("GET {MESSAGES}?content_kind=retraction"), 200, &format!(r#""target":"{spam}""#)),
+        (format!("GET {MESSAGES}?content_kind=text"), 200, r#""content_kind":"text""#),
+        (format!("GET {MESSAGES}?content_kind=reaction"), 200, "[]"),
+        (format!("GET {MESSAGES}?content_kind=poem"), 400, "must be one of"),
     ] {
         let said = api.ask(&request, &[&token], b"");
         assert!(said.status == status && said.body.contains(part), "{request}: {said:?}");
