@@ -16,8 +16,8 @@ pub const ROOMS_MAX: usize = 250;
 /// The maximum length of a cursor, which can be a bare JID.
 const CURSOR_BYTES_MAX: usize = 2047;
 
-/// The maximum size of a page's rooms. With the longest addresses, id and cursor, the stanza stays within 256 KiB.
-const PAGE_BYTES_MAX: usize = 224 * 1024;
+/// The maximum size of a page's rows. With the longest addresses, id and cursor, the stanza stays within 256 KiB.
+pub(super) const PAGE_BYTES_MAX: usize = 224 * 1024;
 
 /// The name of the payload by which a node asks for the rooms of a page. No client can send it.
 pub(super) const POSITIONS: &str = "positions";

@@ -7,7 +7,8 @@ use conclave_xmpp::archive::unread::{PREVIEW_CHARS, ScanLimit, ScannedMessage, U
 use conclave_xmpp::archive::{AccountMessage, MessageSource, Retention, Wanted};
 use conclave_xmpp::{BareJid, Element, Encoded, Feature, Iq, StanzaError, ns, stanza_text};
 
-use super::{AccountFeature, bad_request, bookmarks, check_name, unavailable};
+use super::conversations::PAGE_BYTES_MAX;
+use super::{AccountFeature, bad_request, bookmarks, check_name, conversations, unavailable};
 use crate::query::AccountQuery;
 use crate::{AccountData, QueryOutcome};
 
@@ -15,9 +16,6 @@ pub(super) const FEATURE: AccountFeature = AccountFeature { get: Some(get), ..Ac
 
 /// Weeks of a busy person's chats, and some tens of milliseconds.
 const SCAN: ScanLimit = ScanLimit { records: 10_000, bytes: 16 * 1024 * 1024 };
-
-/// The size limit of a page's chats. With the longest id and addresses around them, the stanza stays within 256 KiB.
-const PAGE_BYTES_MAX: usize = 224 * 1024;
 
 /// The most bytes of a `<chat/>` without its JID: the markup, and a preview in which each character is escaped.
 const CHAT_BYTES: usize = 160 + 6 * PREVIEW_CHARS;
@@ -35,6 +33,9 @@ pub struct DirectChats {
 fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
     if !Feature::UnreadCounts.exists_at(query.feature_level) {
         return Err(unavailable());
+    }
+    if query.payload.name() == conversations::POSITIONS {
+        return conversations::positions(query);
     }
     check_name(query.payload, "conversations")?;
 

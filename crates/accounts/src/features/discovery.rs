@@ -45,6 +45,7 @@ pub fn own_info(has_push: bool, feature_level: u32) -> Element {
     info(feature_level)
         .with_children(has_push.then(|| feature(ns::PUSH)))
         .with_children(Feature::Search.exists_at(feature_level).then(search_offer))
+        .with_children(Feature::UnreadCounts.exists_at(feature_level).then(|| feature(ns::UNREAD)))
 }
 
 fn get_info(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
