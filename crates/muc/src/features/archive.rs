@@ -16,8 +16,20 @@ use crate::request::{Context, RoomIq};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-/// The disco features of a room with an archive.
-pub(crate) const FEATURES: [&str; 3] = [ns::MAM, "urn:xmpp:mam:2#extended", "urn:xmpp:message-retract:1#tombstone"];
+/// The disco features of a room with an archive, each with what the cluster needs for it.
+const FEATURES: [(&str, Feature); 5] = [
+    (ns::MAM, Feature::Archives),
+    ("urn:xmpp:mam:2#extended", Feature::Archives),
+    ("urn:xmpp:message-retract:1#tombstone", Feature::Archives),
+    (ns::FULLTEXT, Feature::Search),
+    (ns::UNREAD, Feature::UnreadCounts),
+];
+
+/// What the room announces of its archive.
+pub(crate) fn features(existing: &Existing, context: &Context) -> impl Iterator<Item = &'static str> {
+    let offered = FEATURES.into_iter().filter(move |(_, feature)| is_there(existing, context) && context.service.has(*feature));
+    offered.map(|(namespace, _)| namespace)
+}
 
 /// Whether the room has an archive, or would start one with its next message.
 pub(crate) fn is_there(existing: &Existing, context: &Context) -> bool {

@@ -89,14 +89,12 @@ fn own_nick(existing: &Existing, request: &RoomRequest) -> Element {
 
 fn of_room(iq: &RoomIq) -> Element {
     let RoomIq { room, existing, request, context, .. } = *iq;
-    let archive: &[&str] = if archive::is_there(existing, context) { &archive::FEATURES } else { &[] };
     let identity = Element::new("identity", ns::DISCO_INFO)
         .with("category", "conference")
         .with("type", "text")
         .with("name", &room.name_of(existing));
     let feature = |var: &str| Element::new("feature", ns::DISCO_INFO).with("var", var);
-    let search = (archive::is_there(existing, context) && context.service.has(Feature::Search)).then_some(ns::FULLTEXT);
-    let served = SERVED.iter().chain(archive).copied().chain(search).chain(features_of_level(&context.service));
+    let served = SERVED.iter().copied().chain(archive::features(existing, context)).chain(features_of_level(&context.service));
     Element::new("query", ns::DISCO_INFO)
         .with_child(identity)
         .with_children(served.chain(kind_of_room(existing)).map(feature))
