@@ -34,7 +34,7 @@ jobs:
         # Each architecture builds for itself, so that the checks can run its program.
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 75
+    timeout-minutes: 150
     container:
       image: rust:1.95-bookworm
       # The check of the image mounts it.
@@ -49,7 +49,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: .ci/deploy-tools && cargo install --locked cargo-deb@3.8.0
+      - run: .ci/deploy-tools && cargo install --locked cargo-deb@3.8.0 && rustup component add llvm-tools
       - run: PATH=$PWD/target/tools/bin:$PATH deploy/release build
         env:
           REVISION: ${{ github.sha }}
