@@ -5,7 +5,7 @@ use conclave_muc::Affiliation;
 use conclave_xmpp::{DataForm, Element, Field, FieldKind, FormKind, ns};
 
 use super::{MEMBERS_ONLY, NOBODY, PERSISTENT, STAFF, Site, jid};
-use crate::bench::{admin, configure, iq, item, join};
+use crate::bench::{admin, configure, iq, item, join, say};
 
 fn register(child: Element) -> Element {
     iq("set", "r", Element::new("query", ns::REGISTER).with_child(child))
@@ -24,6 +24,17 @@ fn a_removal_unseats_a_member_who_has_registered_and_was_set_again() {
     assert!(site.tick(1).contains("code='321'"));
     assert_eq!(site.room().seat_count(), 1);
     site.refuse("bob", join("Bob"), "registration-required");
+}
+
+#[test]
+fn a_removed_member_gets_no_activity_notice_before_the_room_has_followed() {
+    let mut site = Site::with_staff(&["bob", "cat"]);
+    site.directory.has_activity_notices = true;
+    site.remove("bob");
+
+    let sent = site.ask("ann", say("hi"));
+    assert_eq!(site.marked(), ["bob", "cat"]);
+    assert!(sent.contains("woken: cat@h") && !sent.contains("woken: bob@h"), "{sent}");
 }
 
 #[test]
