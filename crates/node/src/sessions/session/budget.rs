@@ -61,7 +61,7 @@ pub(crate) struct Budget {
     /// freed.
     sessions: Mutex<Vec<Weak<SessionHandle>>>,
     replies: Arc<Semaphore>,
-    pub lists: Mutex<ListLimit>,
+    pub lists: ListLimit,
 }
 
 impl BudgetTable {
@@ -97,7 +97,7 @@ impl BudgetTable {
                 rate: Mutex::default(),
                 sessions: Mutex::default(),
                 replies,
-                lists: Mutex::default(),
+                lists: ListLimit::default(),
             })
         });
         let mut sessions = budget.sessions.locked();
@@ -172,7 +172,7 @@ impl Budget {
 
     fn is_rested(&self) -> bool {
         let now = ticks::now();
-        self.rate.locked().is_rested(self.limits().bytes_per_minute, now) && self.lists.locked().is_rested(now)
+        self.rate.locked().is_rested(self.limits().bytes_per_minute, now) && self.lists.is_rested(now)
     }
 
     fn limits(&self) -> Budgets {

@@ -1,58 +1,80 @@
 //! Limits the lists of conversations that one account gets from this node. Each costs up to 250 reads of archives.
 
-use conclave_xmpp::StanzaError;
+use std::sync::Mutex;
+use std::time::Duration;
 
-/// Enough for a list after each activity notice of a busy room.
+use conclave_xmpp::StanzaError;
+use tokio::time::timeout;
+
+use crate::locks::Locked;
+
+/// Enough for one device to list after each activity notice of a busy room. It also bounds the lists that wait.
 const PER_MINUTE_MAX: usize = 30;
 
 const MINUTE_MS: u64 = 60_000;
 
+/// How long a list waits for the account's earlier ones. An activity notice makes all devices ask at once.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+
 #[derive(Debug, Default)]
 pub(crate) struct ListLimit {
-    is_listing: bool,
-    /// When the lists of the last minute began, in milliseconds.
-    began: Vec<u64>,
+    running: tokio::sync::Mutex<()>,
+    /// When the lists of the last minute were requested, in milliseconds.
+    requested: Mutex<Vec<u64>>,
 }
 
 impl ListLimit {
-    pub fn begin(&mut self, now: u64) -> Result<(), StanzaError> {
-        if self.is_listing {
-            return Err(StanzaError::wait("another list for your account is in progress; try again"));
-        }
-        self.began.retain(|began| now < began + MINUTE_MS);
-        if self.began.len() >= PER_MINUTE_MAX {
-            return Err(StanzaError::wait(format!("an account gets at most {PER_MINUTE_MAX} lists a minute; try again later")));
-        }
+    /// The account's next list waits until the guard is dropped.
+    pub async fn begin(&self, now: u64) -> Result<tokio::sync::MutexGuard<'_, ()>, StanzaError> {
+        self.count(now)?;
 
-        self.began.push(now);
-        self.is_listing = true;
-        Ok(())
-    }
-
-    pub fn end(&mut self) {
-        self.is_listing = false;
+        let running = timeout(WAIT_MAX, self.running.lock()).await;
+        running.map_err(|_| StanzaError::wait("another list for your account is in progress; try again"))
     }
 
     pub fn is_rested(&self, now: u64) -> bool {
-        self.began.last().is_none_or(|began| now >= began + MINUTE_MS)
+        self.requested.locked().last().is_none_or(|time| now >= time + MINUTE_MS)
+    }
+
+    fn count(&self, now: u64) -> Result<(), StanzaError> {
+        let mut requested = self.requested.locked();
+        requested.retain(|time| now < time + MINUTE_MS);
+        if requested.len() >= PER_MINUTE_MAX {
+            return Err(StanzaError::wait(format!("an account gets at most {PER_MINUTE_MAX} lists a minute; try again later")));
+        }
+
+        requested.push(now);
+        Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
 
-    #[test]
-    fn an_account_gets_one_list_at_a_time_and_thirty_a_minute() {
-        let mut limit = ListLimit::default();
+    #[tokio::test(start_paused = true)]
+    async fn an_account_gets_thirty_lists_a_minute() {
+        let limit = ListLimit::default();
         for now in 0..30 {
-            limit.begin(now).unwrap();
-            assert!(limit.begin(now).is_err());
-            limit.end();
+            assert!(limit.begin(now).await.is_ok());
         }
 
-        assert!(limit.begin(MINUTE_MS - 1).is_err());
+        assert!(limit.begin(MINUTE_MS - 1).await.is_err());
         assert!(!limit.is_rested(MINUTE_MS));
-        assert!(limit.begin(MINUTE_MS).is_ok());
+        assert!(limit.begin(MINUTE_MS).await.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_second_list_waits_for_the_first_but_not_for_ever() {
+        let limit = ListLimit::default();
+        let first = limit.begin(0).await.unwrap();
+        assert!(limit.begin(0).await.is_err());
+
+        let mut second = Box::pin(limit.begin(0));
+        assert!(second.as_mut().now_or_never().is_none());
+        drop(first);
+        assert!(second.await.is_ok());
     }
 }
