@@ -40,7 +40,7 @@ fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
     check_name(query.payload, "conversations")?;
 
     let before = query.payload.attribute("after").map(str::parse::<u64>).transpose();
-    let before = before.map_err(|_| bad_request("`after` must be the `next` of the previous page of direct chats"))?;
+    let before = before.map_err(|_| bad_request("the cursor must be the `next` of a page of direct chats"))?;
     Ok(QueryOutcome::DirectChats(Box::new(DirectChats { iq: query.request.iq.clone(), data: query.data.clone(), before })))
 }
 
