@@ -5,8 +5,10 @@ import { readFile } from "node:fs/promises";
 
 /**
  * @import { IncomingHttpHeaders, IncomingMessage, RequestListener } from "node:http"
+ * @import { Members } from "./members.js"
  * @import { ChatRecord } from "./record.js"
- * @typedef {{room: string, websockets: string[], tokenSecret: string, backendSecret: string, record: ChatRecord}} Site
+ * @typedef {{tokenSecret: string, backendSecret: string}} Secrets
+ * @typedef {Secrets & {titles: Record<string, string>, websockets: string[], record: ChatRecord, members: Members}} Site
  * @typedef {{type: string, data: {jid: string, creates_room?: boolean, replaces?: string}}} Question
  * @typedef {{allow: true, nick?: string} | {allow: false, reason: string}} Verdict
  * @typedef {{status: number, type: string, body: string | Buffer}} Reply
@@ -30,6 +32,9 @@ const FILES = new Map([
   ["/", { type: "text/html", path: "page.html" }],
   ["/page.css", { type: "text/css", path: "page.css" }],
   ["/page.js", { type: "text/javascript", path: "page.js" }],
+  ["/common.js", { type: "text/javascript", path: "common.js" }],
+  ["/conversations.js", { type: "text/javascript", path: "conversations.js" }],
+  ["/room.js", { type: "text/javascript", path: "room.js" }],
   ["/xmpp.js", { type: "text/javascript", path: "node_modules/@xmpp/client/dist/xmpp.min.js" }],
 ]);
 
@@ -87,18 +92,21 @@ async function answer(request, secret) {
 /**
  * Issues a JWT. This trial believes any name; your application takes it from its own session.
  * @param {string} name
- * @param {string} secret
+ * @param {Site} site
  */
-function logIn(name, secret) {
+async function logIn(name, { tokenSecret, members }) {
   if (!/^\w{1,20}$/.test(name)) return json(400, { error: "A name has 1 to 20 letters, digits or underscores." });
 
   // Names of accounts ignore case, but `sub` does not.
-  const username = `viewer-${name.toLowerCase()}`;
+  const nick = name.toLowerCase();
+  const username = `viewer-${nick}`;
+  await members.add(`${username}@localhost`, nick);
+
   const now = Math.floor(Date.now() / 1000);
   const claims = { iss: ISSUER, aud: AUDIENCE, sub: username, iat: now, exp: now + TOKEN_SECONDS };
 
   const parts = [{ alg: "HS256", typ: "JWT" }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"));
-  const signature = createHmac("sha256", secret).update(parts.join(".")).digest("base64url");
+  const signature = createHmac("sha256", tokenSecret).update(parts.join(".")).digest("base64url");
   return json(200, { username, password: [...parts, signature].join(".") });
 }
 
@@ -113,9 +121,9 @@ async function route(request, site) {
     case "POST /questions":
       return answer(request, site.backendSecret);
     case "POST /login":
-      return logIn(searchParams.get("name") ?? "", site.tokenSecret);
+      return logIn(searchParams.get("name") ?? "", site);
     case "GET /site":
-      return json(200, { room: site.room, websockets: site.websockets, recorded: site.record.state.messages.length });
+      return json(200, { titles: site.titles, websockets: site.websockets, recorded: site.record.state.messages.length });
   }
 
   const file = FILES.get(pathname);

@@ -5,7 +5,8 @@ import { rename, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * @typedef {{id: string, nick?: string, body?: string}} Message
+ * @import { Api } from "./api.js"
+ * @typedef {{id: string, nick?: string, body?: string, content_kind?: string}} Message
  * @typedef {{type: string, room?: string, data: Message}} FeedEvent
  * @typedef {{cursor?: string, messages: Message[]}} State
  */
@@ -13,21 +14,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 /** How long a node holds a call while there are no events. */
 const WAIT_SECONDS = 10;
 
-/** A node that loses power closes no connection, so each call needs a timeout. */
-const TIMEOUT_MS = (WAIT_SECONDS + 5) * 1000;
-
 const RETRY_MS = 500;
 
 /** After these events, the feed alone does not tell the room's state. */
 const GAPS = ["events.lost", "events.reset", "events.changed"];
 
 export class ChatRecord {
-  /** @param {{file: string, room: string, apis: string[], token: string}} options */
+  /** @param {{file: string, room: string, api: Api, onEvent: (event: FeedEvent) => void}} options */
   constructor(options) {
     this.options = options;
     /** @type {State} */
     this.state = existsSync(options.file) ? JSON.parse(readFileSync(options.file, "utf8")) : { messages: [] };
-    this.calls = 0;
   }
 
   /**
@@ -48,16 +45,18 @@ export class ChatRecord {
 
   /** @returns {Promise<State>} */
   async nextState() {
+    const { api, room, onEvent } = this.options;
     const { cursor, messages } = this.state;
     /** @type {{events: FeedEvent[], next: string}} */
-    const page = await this.get("/events", cursor ? { after: cursor, wait: `${WAIT_SECONDS}` } : { after: "now" });
+    const page = await api.get("/events", cursor ? { after: cursor, wait: `${WAIT_SECONDS}` } : { after: "now" });
+    page.events.forEach(onEvent);
 
     // The list is read after the cursor, so no message falls between the two.
     if (!cursor || page.events.some((event) => GAPS.includes(event.type))) {
       return { cursor: page.next, messages: await this.list() };
     }
 
-    const events = page.events.filter((event) => event.room === this.options.room);
+    const events = page.events.filter((event) => event.room === room);
     return { cursor: page.next, messages: events.reduce(apply, messages) };
   }
 
@@ -75,40 +74,8 @@ export class ChatRecord {
   /** Reads the room's whole archive. */
   async list() {
     /** @type {Message[]} */
-    const messages = [];
-    /** @type {Record<string, string>} */
-    let query = {};
-    for (;;) {
-      /** @type {{messages: Message[], next: string | null}} */
-      const page = await this.get(`/rooms/${this.options.room}/messages`, query);
-      messages.push(...page.messages.filter((message) => message.body));
-      if (!page.next) return messages;
-      query = { after: page.next };
-    }
-  }
-
-  /**
-   * Calls the nodes in turn, until one answers. A cursor is valid at all of them.
-   * @param {string} path
-   * @param {Record<string, string>} query
-   */
-  async get(path, query) {
-    const { apis, token } = this.options;
-    const failures = [];
-    while (failures.length < apis.length) {
-      const api = apis[this.calls++ % apis.length];
-      try {
-        const response = await fetch(`${api}${path}?${new URLSearchParams(query)}`, {
-          headers: { authorization: `Bearer ${token}` },
-          signal: AbortSignal.timeout(TIMEOUT_MS),
-        });
-        if (response.ok) return await response.json();
-        failures.push(`${api}: ${await response.text()}`);
-      } catch (error) {
-        failures.push(`${api}: ${error}`);
-      }
-    }
-    throw new Error(failures.join("; "));
+    const messages = await this.options.api.list(`/rooms/${this.options.room}/messages`);
+    return messages.filter((message) => message.body);
   }
 }
 

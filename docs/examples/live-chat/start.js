@@ -8,17 +8,26 @@ import { createServer } from "node:http";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
+import { Api } from "./api.js";
 import { AUDIENCE, ISSUER, serve } from "./backend.js";
+import { Members } from "./members.js";
 import { ChatRecord } from "./record.js";
 
 const PROGRAM = process.env.CONCLAVE ?? "conclave";
-const ROOM = "live@conference.localhost";
+
+const TITLES = {
+  "live@conference.localhost": "Live chat",
+  "cast@conference.localhost": "The cast",
+  "theories@conference.localhost": "Theories",
+};
+const [LIVE_ROOM, ...MEMBERS_ROOMS] = Object.keys(TITLES);
 
 const SERVICE_SETTINGS = {
   sasl_mechanisms: "PLAIN OAUTHBEARER",
   events: "message.sent message.retracted",
   guarded_joins: "live",
-  guarded_messages: "live",
+  guarded_messages: "*",
+  activity_notices: "true",
   direct_messages: "false",
 };
 
@@ -41,7 +50,7 @@ function secret(file, prefix = "") {
  * @returns {Promise<{api: string, websocket: string}[]>}
  */
 async function startCluster(dir, flags, settings) {
-  const dev = spawn(PROGRAM, ["dev", "--nodes", "3", "--dir", dir, ...flags], {
+  const dev = spawn(PROGRAM, ["dev", "--nodes", "3", "--limits", "--dir", dir, ...flags], {
     env: { ...process.env, ...settings },
     stdio: ["ignore", "pipe", "inherit"],
   });
@@ -56,7 +65,7 @@ async function startCluster(dir, flags, settings) {
 }
 
 /**
- * Sets the service's settings and creates the room. Returns a new token for the HTTP API.
+ * Sets the service's settings and creates the rooms. Returns a new token for the HTTP API.
  * @param {string} dir
  */
 function configure(dir) {
@@ -65,10 +74,14 @@ function configure(dir) {
     execFileSync(PROGRAM, [...words, "--dir", resolve(dir, "node1")], { encoding: "utf8", stdio: "pipe" });
 
   for (const [name, value] of Object.entries(SERVICE_SETTINGS)) conclave("settings", "set", name, value);
-  if (!conclave("room", "list", "--json").includes(`"${ROOM}"`)) conclave("room", "create", ROOM, "allowpm=none");
+
+  const existing = conclave("room", "list", "--json");
+  for (const room of Object.keys(TITLES).filter((room) => !existing.includes(`"${room}"`))) {
+    conclave("room", "create", room, "allowpm=none", `membersonly=${MEMBERS_ROOMS.includes(room)}`);
+  }
 
   if (conclave("token", "list", "--json").includes('"live-chat"')) conclave("token", "del", "live-chat");
-  return conclave("token", "add", "live-chat", "--may", "events,archive").trim();
+  return conclave("token", "add", "live-chat", "--may", "events,archive,rooms,accounts").trim();
 }
 
 async function main() {
@@ -93,13 +106,16 @@ async function main() {
   const backendSecret = secret(settings.CONCLAVE_BACKEND_SECRET_FILE, "whsec_");
   const nodes = await startCluster(dir, port === "0" ? ["--port", "0"] : [], settings);
 
-  const apis = nodes.map((node) => `http://${node.api}/v1`);
-  const record = new ChatRecord({ file: resolve(dir, "record.json"), room: ROOM, apis, token: configure(dir) });
+  const api = new Api(nodes.map((node) => `http://${node.api}/v1`), configure(dir));
+  const members = new Members(api, MEMBERS_ROOMS);
+  const file = resolve(dir, "record.json");
+  const record = new ChatRecord({ file, room: LIVE_ROOM, api, onEvent: (event) => members.onEvent(event) });
+
   const websockets = nodes.map((node) => node.websocket);
-  server.on("request", serve({ room: ROOM, websockets, tokenSecret, backendSecret, record }));
+  server.on("request", serve({ titles: TITLES, websockets, tokenSecret, backendSecret, record, members }));
 
   console.log(`\nThe live chat is at ${url}`);
-  await record.follow(stop.signal);
+  await Promise.all([record.follow(stop.signal), members.sendDigests(stop.signal)]);
 }
 
 main().catch((error) => {

@@ -1,5 +1,7 @@
 //! The example of `docs/applications.md`, started by its documented command and used in real browsers.
 
+mod conversations;
+
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -23,8 +25,8 @@ const MARKUP: &str = "<img src=x onerror=alert(1)> &amp; Zoë";
 
 #[test]
 fn the_forbidden_word_reaches_nobody_and_the_record_equals_the_room_through_a_kill_of_the_home() {
-    let chat = LiveChat::start();
-    let home = chat.settled_home();
+    let chat = LiveChat::start(&[]);
+    let home = chat.settled_home("live");
     let survivor = home % 3 + 1;
     let nodes = chat.read("nodes.json");
     let mut ada = chat.viewer("Ada", home);
@@ -34,7 +36,7 @@ fn the_forbidden_word_reaches_nobody_and_the_record_equals_the_room_through_a_ki
     say(&mut ada, MARKUP);
     say(&mut bruno, "to be retracted");
     bruno.until("text('#recorded') === '2'");
-    assert_eq!(chat.settled_home(), home);
+    assert_eq!(chat.settled_home("live"), home);
 
     // The home never gets these two, so the page has to resend them, and the next home has to ask the backend.
     ada.eval(&format!("mute({})", nodes[home - 1]["websocket"]));
@@ -80,7 +82,7 @@ struct LiveChat {
 
 impl LiveChat {
     /// Runs a copy of the example, so that npm writes nothing into the sources.
-    fn start() -> LiveChat {
+    fn start(environment: &[(&str, &str)]) -> LiveChat {
         let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let manual = fs::read_to_string(project.join("docs/applications.md")).unwrap();
         let documented = manual.lines().skip_while(|line| *line != "```sh").nth(1).unwrap();
@@ -96,6 +98,7 @@ impl LiveChat {
         let output = File::create(&log).unwrap();
         let mut command = Command::new("sh");
         command.args(["-c", &format!("exec {documented} --port 0")]).env("CONCLAVE", CONCLAVE.0).current_dir(dir.path());
+        command.envs(environment.iter().copied());
         command.stdout(output.try_clone().unwrap()).stderr(output).process_group(0);
         let mut process = ProcessGroup(command.spawn().unwrap());
 
@@ -109,9 +112,9 @@ impl LiveChat {
     }
 
     /// Waits until the room's home is the node that balancing prefers, so that it stays there.
-    fn settled_home(&self) -> usize {
+    fn settled_home(&self, room: &str) -> usize {
         CONCLAVE.admin(&self.path("node1")).await_balanced();
-        self.ask(1, &["room", "show", "live"])["home"].as_u64().unwrap() as usize
+        self.ask(1, &["room", "show", room])["home"].as_u64().unwrap() as usize
     }
 
     fn viewer(&self, name: &str, node: usize) -> Chromium {
@@ -156,6 +159,10 @@ impl LiveChat {
 
     fn ask(&self, node: usize, words: &[&str]) -> Value {
         serde_json::from_str(&self.run(node, &[words, &["--json"]].concat())).unwrap()
+    }
+
+    fn printed(&self) -> String {
+        fs::read_to_string(self.dir.path().join("output")).unwrap()
     }
 
     fn read(&self, file: &str) -> Value {
