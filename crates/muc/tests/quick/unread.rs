@@ -176,6 +176,15 @@ fn a_count_that_reaches_a_limit_is_not_exact() {
 }
 
 #[test]
+fn zero_in_a_whole_archive_is_exact_without_the_read_position() {
+    let mut stage = joined();
+    assert_eq!(badge(&mut stage, "expired"), "0 true ");
+
+    say(&mut stage, "ann", 1, "<body>mine</body>");
+    assert_eq!(badge(&mut stage, "expired"), "0 true mine");
+}
+
+#[test]
 fn an_encrypted_message_shows_no_fallback() {
     let mut stage = joined();
     let id = say(&mut stage, "bob", 1, "<body>fallback</body><encrypted xmlns='urn:xmpp:omemo:2'><payload/></encrypted>");

@@ -123,7 +123,8 @@ impl UnreadCount {
     /// Adds `count`, `exact` and `<last/>` to `element`. `is_whole` says that the scan has reached the archive's start.
     pub fn fill(self, element: Element, is_whole: bool) -> Element {
         let has_position = self.after.is_some() || !self.displayed.is_empty();
-        let has_counted_all = is_whole && !has_position && self.count < COUNT_MAX;
+        // Wherever a missing position was, it cannot lower a count of zero.
+        let has_counted_all = is_whole && (!has_position || self.count == 0) && self.count < COUNT_MAX;
         let is_exact = !self.is_partial && (self.has_reached_read || has_counted_all);
 
         element.with("count", &self.count.to_string()).with("exact", &is_exact.to_string()).with_children(self.last)
