@@ -2,7 +2,8 @@
 
 use crate::bench::{Bench, HERE, join, open, say, session};
 use conclave_accounts::SessionRequest;
-use conclave_cluster::delivery::request::{Request, RequestKind};
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::{Request, RequestKind, UnreadRequest};
 use conclave_cluster::meta::{Deletion, OpenDeletions};
 use conclave_muc::steps;
 use conclave_xmpp::{BareJid, Jid, Session, Stanza, Timestamp};
@@ -92,6 +93,31 @@ fn a_session_of_a_deleted_account_is_not_taken_for_the_next_one() {
     bench.repeat(&Request { session: Session { id: 9000, ..former }, generation: 3, number: 1, floor: 1, kind });
     assert!(bench.commit_all().iter().any(|sent| sent.contains("from='r@c/Ann'")));
     assert_ne!(id(&bench), former_id);
+}
+
+#[test]
+fn a_session_of_a_deleted_account_gets_no_unread_count() {
+    let gets_reply = |bench: &mut Bench, generation, number| {
+        let kind = RequestKind::Unread(UnreadRequest { room: bench.room.clone(), after: None, is_vouched_for: false });
+        bench.repeat(&Request { session: session("ann"), generation, number, floor: number, kind });
+
+        let answer = bench.last_frame.answers.pop().unwrap();
+        assert_eq!(answer.number, number);
+        matches!(answer.verdict, Verdict::AccountReply(_))
+    };
+
+    let mut bench = Bench::new();
+    bench.ask_together([("bob", join("Bob")), ("bob", open())]);
+    assert!(gets_reply(&mut bench, 0, 1));
+
+    bench.delete(ann(), 3);
+    for now in [1000, 1100] {
+        tick(&mut bench, now);
+        bench.commit_all();
+    }
+    bench.replica.note_deleted_accounts(OpenDeletions::default());
+    assert!(!gets_reply(&mut bench, 0, 2));
+    assert!(gets_reply(&mut bench, 3, 3), "the next account of that name");
 }
 
 fn user(number: u64) -> BareJid {

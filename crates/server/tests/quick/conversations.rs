@@ -111,7 +111,9 @@ fn bookmarks_come_in_pages_and_an_account_gets_thirty_lists_a_minute() {
         assert_eq!(second.attribute("next"), None);
     }
 
-    let refusal = api.node.bind("ann", "phone").conversations(&cursor, "").unwrap_err();
+    // The bucket has leaked a little meanwhile. A bucket of its own would give the phone 30 lists.
+    let mut phone = api.node.bind("ann", "phone");
+    let refusal = (0..30).find_map(|_| phone.conversations(&cursor, "").err()).unwrap();
     assert!(refusal.contains("type='wait'") && refusal.contains("30 lists a minute"), "{refusal}");
     assert_eq!(api.node.admin().run("user conversations ann").success().lines().count(), 251);
 }

@@ -47,6 +47,7 @@ fn a_guest_uses_only_rooms_and_discovery_while_the_operator_allows_it() {
         ("type='get' to='localhost'", info, "Conclave"),
         ("type='get' to='conference.localhost'", info, "category='conference'"),
         ("type='get'", "<query xmlns='jabber:iq:roster'/>", "type='result'"),
+        ("type='get'", "<conversations xmlns='urn:conclave:unread:1'/>", "service-unavailable"),
         ("type='set'", "<vCard xmlns='vcard-temp'/>", "not-allowed"),
         ("type='set'", "<enable xmlns='urn:xmpp:push:0' jid='push.localhost' node='n'/>", "not-allowed"),
         ("type='get' to='user@localhost'", "<vCard xmlns='vcard-temp'/>", "not-allowed"),

@@ -9,9 +9,12 @@ use tokio::time::timeout;
 use crate::locks::Locked;
 
 /// Enough for one device to list after each activity notice of a busy room. It also bounds the lists that wait.
-const PER_MINUTE_MAX: usize = 30;
+const PER_MINUTE_MAX: u64 = 30;
 
 const MINUTE_MS: u64 = 60_000;
+
+/// Each list adds this to a leaky bucket that holds a minute.
+const COST_MS: u64 = MINUTE_MS / PER_MINUTE_MAX;
 
 /// How long a list waits for the account's earlier ones. An activity notice makes all devices ask at once.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -19,8 +22,8 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(crate) struct ListLimit {
     running: tokio::sync::Mutex<()>,
-    /// When the lists of the last minute were requested, in milliseconds.
-    requested: Mutex<Vec<u64>>,
+    /// When the bucket is empty, in milliseconds.
+    empty_at: Mutex<u64>,
 }
 
 impl ListLimit {
@@ -33,17 +36,17 @@ impl ListLimit {
     }
 
     pub fn is_rested(&self, now: u64) -> bool {
-        self.requested.locked().last().is_none_or(|time| now >= time + MINUTE_MS)
+        now >= *self.empty_at.locked()
     }
 
     fn count(&self, now: u64) -> Result<(), StanzaError> {
-        let mut requested = self.requested.locked();
-        requested.retain(|time| now < time + MINUTE_MS);
-        if requested.len() >= PER_MINUTE_MAX {
+        let mut empty_at = self.empty_at.locked();
+        let later = now.max(*empty_at) + COST_MS;
+        if later > now + MINUTE_MS {
             return Err(StanzaError::wait(format!("an account gets at most {PER_MINUTE_MAX} lists a minute; try again later")));
         }
 
-        requested.push(now);
+        *empty_at = later;
         Ok(())
     }
 }
@@ -55,15 +58,17 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn an_account_gets_thirty_lists_a_minute() {
+    async fn an_account_gets_thirty_lists_at_once_and_then_one_every_two_seconds() {
         let limit = ListLimit::default();
         for now in 0..30 {
             assert!(limit.begin(now).await.is_ok());
         }
 
-        assert!(limit.begin(MINUTE_MS - 1).await.is_err());
+        assert!(limit.begin(1999).await.is_err());
+        assert!(limit.begin(2000).await.is_ok());
+        assert!(limit.begin(3999).await.is_err());
         assert!(!limit.is_rested(MINUTE_MS));
-        assert!(limit.begin(MINUTE_MS).await.is_ok());
+        assert!(limit.is_rested(MINUTE_MS + 2000));
     }
 
     #[tokio::test(start_paused = true)]
