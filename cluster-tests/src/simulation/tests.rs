@@ -65,6 +65,7 @@ trials! {
     clients_that_log_in_anew_after_an_adoption_are_not_seen_leaving
     a_resumed_stream_has_no_gap_whatever_goes_wrong
     a_backend_reads_and_guards_while_everything_goes_wrong
+    a_list_silences_and_changes_no_room
     groups_survive_failovers_old_meta_and_restores
     people_chat
     people_churn

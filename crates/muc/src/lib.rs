@@ -17,6 +17,7 @@ pub mod affiliation;
 pub mod archive;
 mod authority;
 mod backend_settings;
+pub mod ban_lists;
 pub mod budgets;
 pub mod change;
 mod channel_search;

@@ -125,6 +125,8 @@ pub struct Service {
     pub admins_own_rooms: bool,
     /// The suspended accounts. They keep their affiliations, but their invite tokens admit nobody.
     pub suspended: RedBlackTreeSetSync<conclave_xmpp::BareJid>,
+    /// The shared block lists.
+    pub ban_lists: crate::ban_lists::BanLists,
     /// The setting `guests`. See [`Service::has_guests`].
     pub guests: bool,
     /// The SASL mechanisms that the operator allows.
@@ -190,6 +192,7 @@ impl Default for Service {
             admins: Vec::new(),
             admins_own_rooms: true,
             suspended: RedBlackTreeSetSync::new_sync(),
+            ban_lists: Default::default(),
             guests: false,
             sasl_mechanisms: conclave_xmpp::Mechanism::selectable().collect(),
             creation_restricted: false,

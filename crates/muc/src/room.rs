@@ -18,8 +18,8 @@ use crate::features::iq_relay::RelayedIq;
 use crate::features::room_tombstone::RoomTombstone;
 use crate::features::{
     admin, announcement, archive, audit, avatar, by_service, commands, configure, create, decline, destroy, detached_sessions,
-    disco, guard, guests, hats, history, import, invite_token, inviters, iq_relay, join, leave, message, nickname, non_groupchat,
-    presence, private_message, probe, register, retraction, subject, timed, versions,
+    disco, guard, guests, hats, history, import, invite_token, inviters, iq_relay, join, leave, listed, message, nickname,
+    non_groupchat, presence, private_message, probe, register, retraction, subject, timed, versions,
 };
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
@@ -141,6 +141,9 @@ impl Room {
     }
 
     pub(crate) fn decide_by_own_rules(&self, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
+        let restricted = listed::restricted(self, request, &context.service)?;
+        let request = restricted.as_ref().unwrap_or(request);
+
         if self.is_superseded(request) {
             return Ok(self.relay_late_bounce(request, context).unwrap_or(Outcome::Nothing));
         }

@@ -5,6 +5,7 @@ mod accounts;
 mod answers;
 mod backend;
 mod backpressure;
+mod ban_lists;
 mod blocking;
 mod gateway;
 mod packing;
@@ -91,6 +92,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(resuming::clients_that_log_in_anew_after_an_adoption_are_not_seen_leaving, 6),
     trial!(resuming::a_resumed_stream_has_no_gap_whatever_goes_wrong, 15),
     trial!(backend::a_backend_reads_and_guards_while_everything_goes_wrong, 4),
+    trial!(ban_lists::a_list_silences_and_changes_no_room, 4),
     trial!(teams::groups_survive_failovers_old_meta_and_restores, 4),
     Trial { name: "people_chat", seeds: 5, play: |seed| people(Profile::Chat, seed) },
     Trial { name: "people_churn", seeds: 5, play: |seed| people(Profile::Churn, seed) },

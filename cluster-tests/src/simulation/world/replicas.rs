@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
+use conclave_muc::ban_lists::BanLists;
 use conclave_xmpp::BareJid;
 
 use super::super::net::AgendaEvent;
@@ -54,6 +55,12 @@ impl World {
         for id in self.replica_nodes() {
             self.tell_settings(id);
         }
+    }
+
+    /// Gives the shared block lists to the replicas of `nodes`. The others keep theirs until they restart, as if their meta lagged.
+    pub fn publish_ban_lists(&mut self, lists: BanLists, nodes: &[u32]) {
+        Arc::make_mut(&mut self.service).ban_lists = lists;
+        nodes.iter().for_each(|node| self.tell_settings(*node));
     }
 
     fn tell_settings(&mut self, id: u32) {

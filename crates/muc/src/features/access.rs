@@ -2,7 +2,7 @@
 //! and forwarded mentions.
 
 use crate::affiliation::Affiliation;
-use crate::features::guests;
+use crate::features::{guests, listed};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Room};
@@ -18,7 +18,7 @@ pub(crate) enum Viewer {
     VouchedFor(Affiliation),
     /// A guest, if the room admits none.
     Barred,
-    /// Any other user, if joins are guarded. Not even an owner can join without the backend.
+    /// Any other user, if joins are guarded or a block list has it. Not even an owner can join without the backend.
     Unapproved,
 }
 
@@ -33,7 +33,7 @@ impl Viewer {
             Viewer::Admitted
         } else if request.guard.is_vouched_for {
             Viewer::VouchedFor(existing.affiliation(&jid))
-        } else if request.guard.joins {
+        } else if request.guard.joins || listed::check(room, &jid, &context.service).is_err() {
             Viewer::Unapproved
         } else {
             Viewer::Outside(existing.affiliation(&jid))

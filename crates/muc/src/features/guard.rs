@@ -3,7 +3,7 @@
 //! The room decides as any other. The guard then looks at the change, not at the stanza, so no kind of stanza gets around it. A
 //! change that needs a verdict becomes [`Outcome::Consult`], and the home asks the room again when it has one.
 
-mod stripping;
+pub(super) mod stripping;
 
 use conclave_xmpp::{Condition, ErrorKind, Feature, Nick, Stanza};
 

@@ -6,7 +6,7 @@ use conclave_xmpp::{
     keyed_hash, ns,
 };
 
-use crate::features::{disco, private_message, remote_replies};
+use crate::features::{disco, listed, private_message, remote_replies};
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
@@ -91,6 +91,7 @@ impl Room {
     pub fn account_asked(&self, iq: &Iq, asker: &Session, context: &Context) -> Option<BareJid> {
         let nick = addressed_nick(iq.head.to.as_ref()).ok()?.filter(|_| iq.kind == IqKind::Get)?;
         self.check_visible_to(asker, context).ok()?;
+        listed::check(self, &asker.jid, &context.service).ok()?;
         let (existing, _) = self.must_be_occupant(asker).ok()?;
         Some(existing.occupants.get(&nick)?.seats.first()?.session.jid.to_bare())
             .filter(|account| !context.service.domains.is_remote(account))

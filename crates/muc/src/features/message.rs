@@ -8,7 +8,7 @@ use conclave_xmpp::{Condition, Element, Fragment, Limit, Message as MessageStanz
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Said};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
-use crate::features::{correction, history, retraction, slow_mode, subject};
+use crate::features::{correction, history, listed, retraction, slow_mode, subject};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::render::{cleaned_message, is_senders_stamp, occupant_id};
@@ -36,7 +36,10 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest,
     let turn = may_speak.and_then(|()| slow_mode::check(existing, occupant, stanza, context));
     let corrected = correction::target(stanza)?;
     match retraction::named(room, existing, occupant, stanza)? {
-        Some(lookup) => return retraction::decide_own(existing, lookup, said, turn, request, context),
+        Some(lookup) => {
+            let turn = listed::check(room, &request.session.jid, &context.service).and(turn);
+            return retraction::decide_own(existing, lookup, said, turn, request, context);
+        }
         None => said.slowed = turn?,
     }
     if let Some(id) = corrected

@@ -96,6 +96,7 @@ pub(crate) mod inviters;
 pub mod iq_relay;
 pub(crate) mod join;
 pub(crate) mod leave;
+pub(crate) mod listed;
 pub(crate) mod mediated_invitation;
 pub(crate) mod members_only;
 pub(crate) mod mention;

@@ -22,6 +22,7 @@ mod invite_tokens;
 mod inviting;
 mod large_archive;
 mod limits;
+mod listed;
 mod long_values;
 mod mentioning;
 mod moderating;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use conclave_accounts::credentials::AccountSet;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, ServiceSettings};
+use conclave_muc::ban_lists::BanLists;
 use conclave_muc::{BackendSettings, Budgets, ClockGaps, OwnDomains, Service};
 use conclave_xmpp::Feature;
 use conclave_xmpp::upload::UploadTerms;
@@ -68,13 +69,21 @@ struct Inputs {
     gaps: ClockGaps,
     upload_key: [u8; 32],
     suspended: AccountSet,
+    ban_lists: BanLists,
 }
 
 impl Inputs {
     fn of(meta: &Meta, gaps: &ClockGaps) -> Inputs {
         let upload_key = meta.accounts().secret("upload").unwrap_or_default();
         let suspended = meta.accounts().suspended();
-        Inputs { upload_key, suspended, service: meta.service().clone(), feature_level: meta.feature_level(), gaps: gaps.clone() }
+        Inputs {
+            upload_key,
+            suspended,
+            ban_lists: meta.ban_lists(),
+            service: meta.service().clone(),
+            feature_level: meta.feature_level(),
+            gaps: gaps.clone(),
+        }
     }
 }
 
@@ -112,6 +121,7 @@ impl HomeTerms {
             admins,
             admins_own_rooms: admins_in_rooms == AdminsInRooms::Owners,
             suspended: inputs.suspended.clone(),
+            ban_lists: inputs.ban_lists.clone(),
             guests: terms.guests,
             sasl_mechanisms: terms.sasl_mechanisms,
             waives_verdicts: terms.backend_unreachable == BackendUnreachable::Allow,

@@ -60,7 +60,7 @@ fn without_reason(element: &Element) -> Element {
     emptied(element).with_some("to", element.attribute("to")).with_children(element.child("continue", ns::MUC_USER).cloned())
 }
 
-fn bare_error(error: &Element) -> Element {
+pub(crate) fn bare_error(error: &Element) -> Element {
     let condition = StanzaError::condition_of(error);
     let kind = error.attribute("type").filter(|kind| ERROR_KINDS.contains(kind)).unwrap_or(condition.usual_kind().as_str());
     emptied(error).with("type", kind).with_child(Element::new(condition.as_str(), ns::STANZA_ERRORS))
