@@ -251,6 +251,7 @@ impl ReplicaTask {
                 ReplicaDriverOutput::Push(to, request) => self.dispatches.push(Dispatch::Push { to, request }),
                 ReplicaDriverOutput::Letter(letter) => self.dispatches.push(Dispatch::Letter(letter)),
                 ReplicaDriverOutput::Bounce(bounce) => self.dispatches.push(Dispatch::Bounce(bounce)),
+                ReplicaDriverOutput::AbuseReported(_) => {}
                 ReplicaDriverOutput::AskMeta(request) => self.dispatches.push(Dispatch::AskMeta(request)),
                 ReplicaDriverOutput::Cleared(account, number) => self.dispatches.push(Dispatch::Cleared { account, number }),
             }

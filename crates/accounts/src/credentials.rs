@@ -15,6 +15,8 @@ pub struct Accounts {
     accounts: RedBlackTreeMapSync<BareJid, Account>,
     /// An index into `accounts`.
     suspended: AccountSet,
+    /// Another index: the console admins that are not suspended.
+    admins: AccountSet,
 }
 
 /// A set of accounts whose clones share unchanged data.
@@ -210,20 +212,27 @@ impl Accounts {
             AccountChange::Begin(secret) => self.secret = Some(secret.clone()),
             AccountChange::Put(jid, account) => {
                 self.accounts.insert_mut(jid.clone(), account.clone());
-                self.index_suspension(jid, account.is_suspended);
+                update_index(&mut self.suspended, jid, account.is_suspended);
+                update_index(&mut self.admins, jid, account.is_admin && !account.is_suspended);
             }
             AccountChange::Delete(jid) => {
                 self.accounts.remove_mut(jid);
-                self.index_suspension(jid, false);
+                update_index(&mut self.suspended, jid, false);
+                update_index(&mut self.admins, jid, false);
             }
         }
     }
 
+    /// The console admins that are not suspended, ascending.
+    pub fn admins(&self) -> impl Iterator<Item = &BareJid> {
+        self.admins.iter()
+    }
+
     /// Touches the index only if it changes, because an untouched clone compares in constant time.
-    fn index_suspension(&mut self, jid: &BareJid, is_suspended: bool) {
-        match (self.suspended.contains(jid), is_suspended) {
-            (false, true) => self.suspended.insert_mut(jid.clone()),
-            (true, false) => _ = self.suspended.remove_mut(jid),
+    fn update_index(index: &mut AccountSet, jid: &BareJid, belongs: bool) {
+        match (index.contains(jid), belongs) {
+            (false, true) => index.insert_mut(jid.clone()),
+            (true, false) => _ = index.remove_mut(jid),
             _ => {}
         }
     }

@@ -8,6 +8,7 @@ use conclave_xmpp::{
     BareJid, Element, Encoded, Feature, Jid, Session, StanzaError, StanzaName, StanzaWriter, Timestamp, keyed_hash,
 };
 
+use crate::features::reports::Reports;
 use crate::outbox::NODE_SHIFT;
 use crate::planted::{self, Bug};
 use crate::{
@@ -66,6 +67,8 @@ pub struct Decision {
     pub steps: Vec<AccountStep>,
     /// How many messages of strangers were dropped, because they could neither be delivered nor stored.
     pub dropped: u64,
+    /// The reports of spam that came with a block. The home applies its limits, and posts them.
+    pub reports: Reports,
     pub(crate) at: Circumstances,
 }
 
@@ -77,7 +80,7 @@ pub fn disk_full() -> StanzaError {
 impl Decision {
     /// Begins a decision on `state`, which includes all entries in flight.
     pub fn new(state: BoundSessions, at: Circumstances) -> Decision {
-        Decision { state, steps: Vec::new(), dropped: 0, at }
+        Decision { state, steps: Vec::new(), dropped: 0, reports: Reports::default(), at }
     }
 
     /// Adds a step, and applies it to the decision's state.

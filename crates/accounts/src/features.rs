@@ -25,6 +25,7 @@ pub mod private_xml;
 pub mod push;
 pub mod registration;
 pub mod remote_rooms;
+pub mod reports;
 pub mod roster;
 pub(crate) mod spellings;
 pub mod subscription;

@@ -37,6 +37,7 @@ use std::sync::Arc;
 
 use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushRequest;
+use conclave_accounts::features::reports::Report;
 use conclave_muc::{ClockGaps, ClockTime, Letter};
 use conclave_xmpp::{BareJid, Feature, Timestamp};
 
@@ -93,6 +94,8 @@ pub enum HomeOutput {
     Cleared(BareJid, u64),
     /// Send this request about groups to meta's leader. Nothing waits for its answer.
     AskMeta(Box<TeamRequest>),
+    /// Write this report of spam to the node's log.
+    AbuseReported(Box<Report>),
     /// Run a query on the archive files, and pass the result to [`Home::was_read`].
     Read(Reading),
     /// Read a page of the feed from the archive files, and pass it to [`crate::Replica::feed_was_read`].

@@ -94,6 +94,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         ("shard_replicas", "5") => Some(Feature::ReplicaCount),
         ("direct_messages", "false") => Some(Feature::DirectMessageSwitch),
         ("activity_notices", "true") => Some(Feature::ActivityNotices),
+        ("reports_to", _) if !text.is_empty() => Some(Feature::AbuseReports),
         ("guests", "true") => Some(Feature::Guests),
         ("sasl_mechanisms", _) => Some(Feature::MechanismChoice),
         ("room_defaults", _) | ("room_lock_seconds_max", "0") => Some(Feature::RoomDefaults),

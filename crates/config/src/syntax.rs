@@ -123,6 +123,10 @@ pub(super) fn web_chat(text: &str) -> Parsed<String> {
     (text.is_empty() || is_address && is_whole).then(|| text.to_owned()).ok_or_else(String::new)
 }
 
+pub(super) fn account_or_empty(text: &str) -> Parsed<String> {
+    if text.is_empty() { Ok(String::new()) } else { account(text).map(|jid| jid.to_string()) }
+}
+
 /// Returns the origin as browsers send it: in lower case, and without a default port. An empty value turns the setting off.
 pub(super) fn web_url(text: &str) -> Parsed<String> {
     if text.is_empty() {

@@ -30,8 +30,8 @@ use crate::parser::{
 };
 use crate::proxy_protocol::ProxiedListener;
 use crate::syntax::{
-    address, domain, exact_domain, host_and_port, ldap_url, log_filter, mechanisms, network, one_address, origin, parent_domain,
-    room_defaults, seed, web_chat, web_url, websocket_url, word,
+    account_or_empty, address, domain, exact_domain, host_and_port, ldap_url, log_filter, mechanisms, network, one_address,
+    origin, parent_domain, room_defaults, seed, web_chat, web_url, websocket_url, word,
 };
 use crate::{
     AccountsAt, AdminsInRooms, BackendUnreachable, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network,
@@ -379,6 +379,10 @@ settings! {
     /// Whether members-only rooms tell their members' apps of new messages without a join. Only sessions that opt in get these
     /// notices. A busy room then sends a request to each member's shard every 2 s
     pub activity_notices: bool = false, switch(), Service, Permissions;
+    /// A local account that gets users' reports of spam with JSON, besides the console admins. `conclave reports` lists them
+    /// [default: none]
+    pub reports_to: String = String::new(),
+        text(account_or_empty, "an account, such as \"reports@example.org\""), Service, Permissions;
     /// The options that new rooms start with. Their owners can change them, and existing rooms are not affected.
     /// `persistent_rooms` and `public_rooms` take precedence [default: none; new rooms are temporary, hidden and semi-anonymous]
     pub room_defaults: RoomDefaults = RoomDefaults::default(),

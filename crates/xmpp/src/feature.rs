@@ -244,6 +244,8 @@ features! {
     UnreadCounts = 20,
     /// Searches by the kind of a message.
     ContentKinds = 20,
+    /// Reports of spam and abuse.
+    AbuseReports = 20,
     /// Lockouts of an account's devices.
     Lockouts = 20,
     /// `activity_notices`.

@@ -185,6 +185,10 @@ namespaces! {
     INVITE_TOKENS = "urn:xmpp:muc-token-invite:0";
     /// XEP-0380 explicit encryption.
     ENCRYPTION = "urn:xmpp:eme:0";
+    /// XEP-0377 spam reporting.
+    REPORTING = "urn:xmpp:reporting:1";
+    /// XEP-0377 spam reporting, version 0.
+    REPORTING_OLD = "urn:xmpp:reporting:0";
     /// XEP-0421 occupant ids.
     OCCUPANT_ID = "urn:xmpp:occupant-id:0";
     /// XEP-0422 fastening, as version 0 of XEP-0425 uses it.

@@ -6,7 +6,7 @@ use conclave_xmpp::element::escaped_len;
 use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, Feature, Jid, Limit, PresenceKind, Stanza, StanzaError, ns};
 
 use super::subscription::Subscription;
-use super::{AccountFeature, bad_request, caps, check_name, jid_of, messages, presence, subscription};
+use super::{AccountFeature, bad_request, caps, check_name, jid_of, messages, presence, reports, subscription};
 use crate::blocklist::sender_of;
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, BoundSession, BoundSessions, Content, Decision, Delivery, QueryOutcome};
@@ -88,6 +88,7 @@ fn set(decision: &mut Decision, request: &AccountIq, payload: &Element) -> Resul
             jids.iter().for_each(|jid| after.blocked.set(jid, Some(())));
             ENTRIES.check_len(after.blocked.entries().len())?;
             BLOCKLIST.check_len(after.blocked.entries().iter().map(|(jid, ())| escaped_len(jid.as_str())).sum())?;
+            reports::collect(decision, account, payload);
         }
         // §3.5: without items, the client unblocks everybody.
         "unblock" => after.blocked.retain(|jid, ()| !jids.is_empty() && !jids.contains(jid)),

@@ -10,6 +10,7 @@ use conclave_xmpp::ns::PIE;
 use conclave_xmpp::{BareJid, Element, ns};
 
 use super::pep::{self, NodeConfig};
+use super::reports::listing::ReportCursor;
 use super::{bookmarks, private_xml};
 use crate::{AccountData, Payloads};
 
@@ -29,6 +30,8 @@ pub enum ExportCursor {
     Storage,
     /// The archived messages after this log index.
     Archive(u64),
+    /// Only the reports of spam in the archive. They are no page of the document. Since feature level 20.
+    Reports(ReportCursor),
 }
 
 /// A piece of the document.
@@ -46,6 +49,7 @@ impl ExportCursor {
         match text {
             "contacts" => Some(ExportCursor::Contacts),
             "storage" => Some(ExportCursor::Storage),
+            _ if text.starts_with("reports-") => ReportCursor::parse(text).map(ExportCursor::Reports),
             _ => text.strip_prefix("archive-")?.parse().ok().map(ExportCursor::Archive),
         }
     }
@@ -57,6 +61,7 @@ impl fmt::Display for ExportCursor {
             ExportCursor::Contacts => f.write_str("contacts"),
             ExportCursor::Storage => f.write_str("storage"),
             ExportCursor::Archive(after) => write!(f, "archive-{after}"),
+            ExportCursor::Reports(cursor) => cursor.fmt(f),
         }
     }
 }

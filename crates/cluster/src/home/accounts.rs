@@ -1,5 +1,6 @@
 //! The part of a home that serves accounts. The rules are in `conclave_accounts`.
 
+mod abuse_reports;
 mod bookkeeping;
 mod decisions;
 mod deleted_accounts;
@@ -29,6 +30,7 @@ use super::context::{Commit, HomeContext};
 use super::deadlines::{Deadlines, NEXT_TICK};
 use super::scan::Scan;
 use crate::shard::entry::ShardChange;
+use abuse_reports::AbuseReports;
 use bookkeeping::Bookkeeping;
 use decisions::Charges;
 use deleted_accounts::DeletedAccounts;
@@ -43,6 +45,7 @@ use traces::TraceSearch;
 #[derive(Debug)]
 pub(super) struct Accounts {
     charges: Charges,
+    abuse_reports: AbuseReports,
     sending: Sending,
     bookkeeping: Bookkeeping,
     confirmations: VecDeque<Confirmation>,
@@ -67,6 +70,7 @@ impl Accounts {
     pub fn new() -> Accounts {
         Accounts {
             charges: Charges::default(),
+            abuse_reports: AbuseReports::default(),
             sending: Sending::default(),
             bookkeeping: Bookkeeping::default(),
             confirmations: VecDeque::new(),
@@ -118,6 +122,7 @@ impl Accounts {
         self.expire_items(home);
         self.traces.expire(now);
         self.charges.forget_rested(home.shared.clock.0);
+        self.abuse_reports.forget_old(home.shared.clock.0);
     }
 
     /// When a tick next has work for this part. The pattern names each field, so that a new timer cannot be forgotten here.
@@ -132,6 +137,7 @@ impl Accounts {
             deleted_accounts,
             traces: _,
             charges: _,
+            abuse_reports: _,
             confirmations: _,
             gathering: _,
             fetches: _,

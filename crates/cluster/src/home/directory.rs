@@ -24,6 +24,8 @@ pub struct Directory {
     pub teams: Teams,
     /// The setting `activity_notices`.
     pub has_activity_notices: bool,
+    /// The setting `reports_to`.
+    pub reports_to: Option<BareJid>,
 }
 
 impl Directory {
@@ -38,6 +40,7 @@ impl Directory {
             domains,
             teams: meta.teams().clone(),
             has_activity_notices: meta.service().get("activity_notices").is_some_and(|value| value == "true"),
+            reports_to: meta.reports_to(),
         }
     }
 }
@@ -53,6 +56,7 @@ impl Default for Directory {
             domains: OwnDomains::default(),
             teams: Teams::default(),
             has_activity_notices: false,
+            reports_to: None,
         }
     }
 }

@@ -23,6 +23,8 @@ pub struct RefusalCounts {
     pub no_verdict: u64,
     /// Guarded messages that got no verdict, and that `backend_unreachable` spared the refusal.
     pub waived: u64,
+    /// Reports of spam that were malformed or repeated, or have missed a receiver. Their blocks have succeeded.
+    pub skipped_reports: u64,
 }
 
 impl RefusalCounts {

@@ -139,7 +139,9 @@ impl Meta {
         let is_held = || self.all_open(now).any(|other| other.account.as_ref() == Some(account));
         match &invitation.account {
             Some(fixed) if fixed != account => Err(AccountRefusal::InvitedAs(fixed.clone())),
-            None if self.is_admin(account) || is_held() => Err(AccountRefusal::Reserved(account.clone())),
+            None if self.is_admin(account) || self.gets_reports(account) || is_held() => {
+                Err(AccountRefusal::Reserved(account.clone()))
+            }
             _ => self.check_target(account, invitation).map(|()| invitation),
         }
     }

@@ -41,7 +41,7 @@ impl Meta {
         if self.accounts.get(&jid).is_none() {
             self.check_free(&jid)?;
             // Otherwise a person who can choose a name at the source could become an admin.
-            if matches!(request, AccountRequest::Admit(..)) && self.is_admin(&jid) {
+            if matches!(request, AccountRequest::Admit(..)) && (self.is_admin(&jid) || self.gets_reports(&jid)) {
                 return Err(AccountRefusal::Reserved(jid).into());
             }
         }

@@ -94,7 +94,8 @@ impl Meta {
         let knows = self.has(Feature::AccountCleanup) && !shards.is_empty();
         let deletion = Deletion { number: self.deletions + 1, shards };
         let deleted = knows.then(|| MetaChange::Deletion(account.clone(), deletion));
-        self.without_admin(account).into_iter().chain(self.teams.remove_account(account)).chain(deleted).collect()
+        let settings = self.without_admin(account).into_iter().chain(self.end_reports_to(account));
+        settings.chain(self.teams.remove_account(account)).chain(deleted).collect()
     }
 
     /// Removes the account from the administrators. Otherwise the next account of that name would be an administrator.

@@ -31,6 +31,7 @@ mod moves;
 mod placement;
 mod register;
 mod removal;
+mod reports_to;
 mod request;
 mod resets;
 mod restore;

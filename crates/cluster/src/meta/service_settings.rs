@@ -55,6 +55,7 @@ impl Meta {
         if LASTING.contains(&key) {
             return Err(MetaRefusal::Lasting(key.to_owned()));
         }
+        self.check_reports_to(key, value)?;
         let changed = ServiceSettings::from([(key.to_owned(), value.to_owned())]);
         Ok((vec![MetaChange::Service(changed)], MetaDone::Set(is.clone())))
     }

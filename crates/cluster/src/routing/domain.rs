@@ -77,6 +77,8 @@ fn info(service: &Service, has_account_features: bool) -> Element {
         false => Vec::from_iter((service.has(Feature::AccountVCards)).then_some(ns::VCARD)),
     };
     let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, ns::VERSION, ns::TIME].into_iter().chain(of_accounts);
+    let takes_reports = has_account_features && service.has(Feature::AbuseReports);
+    let features = features.chain([ns::REPORTING_OLD, ns::REPORTING].into_iter().filter(|_| takes_reports));
     let has_commands = has_account_features && service.has(Feature::AccountInvitations);
     let feature = |var| Element::new("feature", ns::DISCO_INFO).with("var", var);
     Element::new("query", ns::DISCO_INFO)

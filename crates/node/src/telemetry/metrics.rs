@@ -69,6 +69,7 @@ pub struct Metrics {
     pub remote_ghosts: Counter,
     pub remote_removals: Counter,
     pub messages_dropped: Counter,
+    pub reports_skipped: Counter,
     pub verdicts_waived: Counter,
     pub unconfirmed_age_seconds: Gauge,
     pub alarms: Alarms,
@@ -100,9 +101,20 @@ impl Metrics {
     }
 
     pub fn count_refused(&self, by_home: conclave_cluster::home::RefusalCounts) {
-        let conclave_cluster::home::RefusalCounts { full, pace, size, disk, budget, unsaved, dropped, no_verdict, waived } =
-            by_home;
+        let conclave_cluster::home::RefusalCounts {
+            full,
+            pace,
+            size,
+            disk,
+            budget,
+            unsaved,
+            dropped,
+            no_verdict,
+            waived,
+            skipped_reports,
+        } = by_home;
         self.messages_dropped.inc_by(dropped);
+        self.reports_skipped.inc_by(skipped_reports);
         self.verdicts_waived.inc_by(waived);
         for (why, number) in [
             (Refused::Full, full),
@@ -284,6 +296,7 @@ impl Metrics {
                 "Messages of strangers that were dropped, because an error would tell who is offline",
                 &self.messages_dropped,
             ),
+            ("reports_skipped", "Reports of spam that were malformed or repeated, or missed a receiver", &self.reports_skipped),
             ("verdicts_waived", "Guarded messages that were allowed because the backend failed", &self.verdicts_waived),
         ] {
             registry.register(name, help, counter.clone());

@@ -13,11 +13,11 @@ use conclave_xmpp::{BareJid, Stanza, StanzaError};
 use super::Accounts;
 use super::bookkeeping::Rider;
 use super::queries::Query;
-use crate::home::ENTRY_BYTES_MAX;
 use crate::home::ahead::RequestId;
 use crate::home::answers::{Asking, origin};
 use crate::home::context::HomeContext;
 use crate::home::proposals::too_large;
+use crate::home::{ENTRY_BYTES_MAX, HomeOutput};
 use crate::planted::{self, Bug};
 use crate::shard::entry::ShardChange;
 use crate::unsaved::size;
@@ -92,6 +92,8 @@ impl Accounts {
         if !self.propose_with_rider(home, &decision, &rider, origin) {
             return false;
         }
+
+        home.out.extend(decision.reports.valid.into_iter().map(Box::new).map(HomeOutput::AbuseReported));
 
         let steps = decision.steps;
         self.traces.note_steps(&steps);
@@ -196,6 +198,10 @@ impl Accounts {
             home.shared.refused.budget += 1;
             return home.answer_user(error, asking);
         }
+
+        // This follows the charge, because the size of a report must not fail its block.
+        self.abuse_reports.post(&mut decision, &home.shared.directory, home.shared.clock.0);
+        home.shared.refused.skipped_reports += decision.reports.skipped;
         self.conclude(home, decided.map(|()| decision), stanza, asking);
     }
 

@@ -8,6 +8,7 @@ use conclave_accounts::features::archive::OwnArchiveQuery;
 use conclave_accounts::features::direct_chats::DirectChats;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::pending::OfflinePage;
+use conclave_accounts::features::reports::listing::ReportCursor;
 use conclave_accounts::{AccountIq, Payloads, QueryOutcome, Serial};
 use conclave_xmpp::archive::{self, AccountMessage, ArchiveRequest, InMemory, MessageSource, Retention};
 use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Jid, Session, Stanza, StanzaError};
@@ -109,6 +110,7 @@ pub(super) enum ArchiveWanted {
     Indexes(Vec<u64>),
     Offline(OfflinePage),
     ExportAfter(u64),
+    Reports(ReportCursor),
 }
 
 /// What the node has read.
@@ -150,6 +152,7 @@ impl ArchiveJob {
             }
             ArchiveWanted::DirectChats(asked) => asked.answer(source, retention).map(|list| ReadResult::Page(vec![list])),
             ArchiveWanted::ExportAfter(after) => ExportPage::archive(source, *after, retention).map(ReadResult::Exported),
+            ArchiveWanted::Reports(cursor) => cursor.read(source, retention).map(ReadResult::Exported),
             ArchiveWanted::Offline(page) => page.clone().read(source, retention).map(ReadResult::Offline),
             ArchiveWanted::Indexes(indexes) => {
                 let read = |index: &u64| Ok((*index, source.at(*index)?.filter(|message| Some(message.time) >= retention.since)));
@@ -320,6 +323,10 @@ fn export(shard: &Shard, account: &BareJid, page: ExportCursor, payloads: &Paylo
     match (page, data.archive) {
         (ExportCursor::Contacts, _) => ControlFlow::Break(ExportPage::contacts(account, &data)),
         (ExportCursor::Storage, _) => ControlFlow::Break(ExportPage::storage(&data, payloads)),
+        (ExportCursor::Reports(_), None) => ControlFlow::Break(ExportPage { xml: String::new(), next: None }),
+        (ExportCursor::Reports(cursor), Some(archive)) => {
+            ControlFlow::Continue(ArchiveJob { account: account.clone(), archive, wanted: ArchiveWanted::Reports(cursor) })
+        }
         (ExportCursor::Archive(_), None) => ControlFlow::Break(ExportPage::last(String::new())),
         (ExportCursor::Archive(after), Some(archive)) => {
             ControlFlow::Continue(ArchiveJob { account: account.clone(), archive, wanted: ArchiveWanted::ExportAfter(after) })

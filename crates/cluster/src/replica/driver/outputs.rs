@@ -1,6 +1,7 @@
 //! The driver hands the home's I/O to its caller, and passes the results back to the home.
 
 use conclave_accounts::features::push::PushRequest;
+use conclave_accounts::features::reports::Report;
 use conclave_muc::archive::Revision;
 use conclave_muc::consent::{NoVerdict, Verdict};
 use conclave_muc::{BackendSettings, Letter};
@@ -46,6 +47,8 @@ pub enum ReplicaDriverOutput<O> {
     Cleared(BareJid, u64),
     /// Send this request about groups to meta's leader. Nothing waits for its answer.
     AskMeta(Box<TeamRequest>),
+    /// Write this report of spam to the node's log.
+    AbuseReported(Box<Report>),
     /// Run a query on the archive files, and pass the result to [`ReplicaDriver::was_read`].
     Read(Reading),
     /// Read a page of the feed from the archive files, and pass it to [`ReplicaDriver::feed_was_read`].
@@ -156,6 +159,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                 (home::HomeOutput::Cleared(account, number), _) => {
                     self.out.push_back(ReplicaDriverOutput::Cleared(account, number))
                 }
+                (home::HomeOutput::AbuseReported(report), _) => self.out.push_back(ReplicaDriverOutput::AbuseReported(report)),
                 (home::HomeOutput::AskMeta(request), _) => self.out.push_back(ReplicaDriverOutput::AskMeta(request)),
                 (home::HomeOutput::ReadAccount(read), _) => self.out.push_back(ReplicaDriverOutput::ReadAccount(read)),
                 (home::HomeOutput::ReadFeed(read), _) => self.out.push_back(ReplicaDriverOutput::ReadFeed(read)),

@@ -24,6 +24,7 @@ mod push;
 mod random;
 mod remote_rooms;
 mod remote_strangers;
+mod reports;
 mod sessions;
 mod stanzas;
 mod storage;

@@ -216,6 +216,7 @@ impl Bench {
                     self.frames.extend(frame.index.map(|_| self.last_frame.clone()));
                 }
                 HomeOutput::Cleared(account, _) => delivered.push(format!("cleared: {account}")),
+                HomeOutput::AbuseReported(report) => delivered.push(format!("{report:?}")),
                 HomeOutput::AskMeta(request) => delivered.push(format!("meta: {request:?}")),
                 HomeOutput::Read(reading) => {
                     let mut messages = self.kept().to_vec();

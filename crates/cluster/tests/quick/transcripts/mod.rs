@@ -313,6 +313,7 @@ impl Play {
             ReplicaDriverOutput::Push(to, _) => self.say(&format!("  node {node} wakes members in shard {to}")),
             ReplicaDriverOutput::ReadFeed(_) => self.say(&format!("  node {node} reads the feed")),
             ReplicaDriverOutput::ConfirmSettings { .. } => self.say(&format!("  node {node} confirms the settings")),
+            ReplicaDriverOutput::AbuseReported(report) => self.say(&format!("  node {node} logs {report:?}")),
             ReplicaDriverOutput::AskMeta(request) => self.say(&format!("  node {node} asks meta: {request:?}")),
             ReplicaDriverOutput::Cleared(account, _) => self.say(&format!("  node {node} has cleared {account}")),
             ReplicaDriverOutput::Envelopes(to, _) => self.say(&format!("  node {node} has envelopes for shard {to}")),

@@ -1,10 +1,12 @@
 //! Executes the outputs of the replica's driver.
 
+use conclave_accounts::features::reports::Report;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::replica::driver::ReplicaDriverOutput;
 use conclave_cluster::wire::delivery::Announcement;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::time::Instant;
+use tracing::info;
 
 use super::{Dispatch, ShardTask, group};
 use crate::shards::delivery::announcements;
@@ -38,6 +40,7 @@ impl ShardTask {
                     // report later.
                     let _ = self.shared.cleared.try_send((account, number, self.shard));
                 }
+                ReplicaDriverOutput::AbuseReported(report) => log_report(&report),
                 ReplicaDriverOutput::AskMeta(request) => self.ask_meta(*request),
                 ReplicaDriverOutput::Read(reading) => self.read(reading),
                 ReplicaDriverOutput::ReadFeed(read) => self.read_feed(read),
@@ -79,4 +82,9 @@ impl ShardTask {
             }
         }
     }
+}
+
+/// Omits the reporter's text, which is a private message.
+fn log_report(Report { reporter, jid, reason, .. }: &Report) {
+    info!(name: "abuse_reported", %reporter, jid = jid.as_str(), reason, "a user has reported an address");
 }

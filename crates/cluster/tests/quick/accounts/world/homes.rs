@@ -105,7 +105,7 @@ impl World {
                 world.batches.insert(number, shard);
             }),
             // A team keeps its rooms, although none exists here.
-            HomeOutput::AskMeta(_) => {}
+            HomeOutput::AskMeta(_) | HomeOutput::AbuseReported(_) => {}
             HomeOutput::Bounce(bounce) => self.bounce(&bounce),
             HomeOutput::Cleared(account, _) => self.note_cleared(shard, &account),
             other => panic!("there are no rooms: {other:?}"),

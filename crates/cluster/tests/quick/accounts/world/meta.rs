@@ -21,6 +21,7 @@ const SALES: TeamId = 1;
 #[derive(Default)]
 pub struct Meta {
     pub accounts: Accounts,
+    pub reports_to: Option<BareJid>,
     deletions: u64,
     teams: Teams,
     /// The number of each open deletion, and whether each shard has yet to report.
@@ -32,6 +33,12 @@ impl World {
         assert!(!self.is_being_deleted(name));
         let created = Account::new((**CREDENTIALS).clone(), self.meta.deletions, Default::default());
         self.meta.accounts.apply(&AccountChange::Put(account(name), created));
+        self.spread_meta();
+    }
+
+    pub fn make_admin(&mut self, name: &str) {
+        let admin = Account { is_admin: true, ..Account::new((**CREDENTIALS).clone(), 0, Default::default()) };
+        self.meta.accounts.apply(&AccountChange::Put(account(name), admin));
         self.spread_meta();
     }
 
@@ -97,6 +104,7 @@ impl World {
 
         let accounts = self.meta.accounts.clone();
         let teams = self.meta.teams.clone();
+        let reports_to = self.meta.reports_to.clone();
         let being_deleted = deleted.clone();
         let domains = self.context.service.domains.clone();
         let lives = Lives::new(self.nodes.values().map(|node| (node.me, node.is_living)), 2);
@@ -108,6 +116,7 @@ impl World {
                 being_deleted,
                 domains,
                 teams,
+                reports_to,
                 ..Directory::default()
             });
             replica.note_deleted_accounts(deleted);
