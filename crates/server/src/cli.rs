@@ -17,6 +17,7 @@ pub(crate) mod listing;
 pub mod moving;
 pub mod prepare;
 pub mod program;
+pub mod reports;
 pub mod room;
 pub mod session;
 pub mod settings;

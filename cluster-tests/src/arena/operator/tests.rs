@@ -13,7 +13,17 @@ use super::{Plan, shrink};
 const EXCUSED: [(&str, &[&str]); 6] = [
     (
         "only reads",
-        &["cluster status", "cluster events", "settings list", "backup extract", "export", "events", "audit", "health"],
+        &[
+            "cluster status",
+            "cluster events",
+            "settings list",
+            "backup extract",
+            "export",
+            "events",
+            "audit",
+            "reports",
+            "health",
+        ],
     ),
     ("touches no cluster", &["dev", "demo", "prepare", "setup", "generate"]),
     ("changes nothing that is stored", &["reload", "log", "session", "announce"]),

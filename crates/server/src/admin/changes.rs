@@ -130,6 +130,7 @@ impl AdminRequest {
             | Self::GroupList(_)
             | Self::GroupShow(_)
             | Self::SessionList(_)
+            | Self::ReportList(_)
             | Self::AuditList(_)
             | Self::TokenList
             | Self::ImportTerms => return None,

@@ -29,6 +29,7 @@ pub mod occupants;
 mod refusals;
 pub mod remote_settings;
 pub mod removal;
+pub mod reports;
 pub mod resets;
 pub mod room_moves;
 pub mod rooms;

@@ -20,6 +20,7 @@ use super::operations::invitation_preview::{InvitationPreview, PreviewInvitation
 use super::operations::lockouts::{LockedOut, UserLockout};
 use super::operations::remote_settings::CompareAndSet;
 use super::operations::removal::RemovalPlan;
+use super::operations::reports::{ReportList, ReportPage};
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
@@ -129,6 +130,7 @@ pub enum AdminRequest {
     SessionEnd(sessions::SessionEnd),
     Announce(SendAnnouncement),
     AuditList(AuditList),
+    ReportList(ReportList),
     TokenAdd(tokens::TokenAdd),
     TokenList,
     TokenDel(tokens::TokenDel),
@@ -272,6 +274,8 @@ pub enum AdminResponse {
     SessionsEnded { sessions: u64 },
     /// The response to `Announce`.
     Announced(AnnouncementReport),
+    /// A page of reports of spam.
+    Reports(ReportPage),
     /// A page of the audit trail, newest first.
     AuditRows { rows: Vec<AuditLine>, more: bool },
     /// The secret of a new API token. Only this response reveals the secret.
@@ -420,6 +424,7 @@ impl AdminRequest {
             Self::GroupDetach(request) => request.detach(target.node()).await,
             Self::SessionList(request) => request.run(target.node()).await,
             Self::SessionEnd(request) => request.run(target.node()).await,
+            Self::ReportList(request) => request.run(target.node()).await,
             Self::AuditList(request) => request.run(target.node()).await,
             Self::TokenAdd(request) => request.run(target.node()).await,
             Self::TokenList => Ok(tokens::list(target.node())),

@@ -17,8 +17,8 @@ use crate::admin::call::obey;
 use crate::args::Serve;
 use crate::cli::args::{Command, ConclaveArgs};
 use crate::cli::{
-    announce, audit, backup, certificate, cluster, disk, events, file, generate, group, health, moving, prepare, room, session,
-    settings, setup, token, user,
+    announce, audit, backup, certificate, cluster, disk, events, file, generate, group, health, moving, prepare, reports, room,
+    session, settings, setup, token, user,
 };
 use crate::complaint::complain;
 use crate::dev::{self, demo};
@@ -51,6 +51,7 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
         Command::Announce(asked) => announce::run(asked, out)?,
         Command::Events(asked) => events::run(&asked, out)?,
         Command::Token(asked) => token::run(&asked, out)?,
+        Command::Reports(asked) => reports::run(&asked, out)?,
         Command::Audit(asked) => audit::run(&asked, out)?,
         Command::Backup(asked) => backup::run(&asked, out)?,
         Command::Import(asked) => moving::import::run(&asked, out)?,

@@ -147,7 +147,8 @@ impl UserExport {
             Some((cursor, generation)) => (Some(cursor), generation.to_owned()),
             None => (self.page.as_deref(), generation_now().unwrap_or_default()),
         };
-        let cursor = cursor.map_or(Some(ExportCursor::Contacts), ExportCursor::parse).ok_or_else(invalid)?;
+        let cursor = cursor.map_or(Some(ExportCursor::Contacts), ExportCursor::parse);
+        let cursor = cursor.filter(|cursor| !matches!(cursor, ExportCursor::Reports(_))).ok_or_else(invalid)?;
         let failed =
             || format!("cannot export {account}: its home is not responding, cannot read the data, or is too old; retry");
         let page = in_time(async { node.hub.export(&account, cursor).await.ok_or_else(failed) }).await?;

@@ -16,7 +16,7 @@ use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{
     accounts, affiliations, announcements, archive, audit, cluster, conversations, feed, invitation_preview, invitations,
-    lockouts, logins, messages, mutes, names, occupants, remote_settings, resets, rooms, sessions, suspensions, teams,
+    lockouts, logins, messages, mutes, names, occupants, remote_settings, reports, resets, rooms, sessions, suspensions, teams,
 };
 
 /// The maximum number of items in a page. The admin socket has the same limit.
@@ -120,6 +120,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             remote_settings::calls,
             announcements::calls,
             audit::calls,
+            reports::calls,
             feed::calls,
         ];
         lists.into_iter().flat_map(|calls| calls()).collect()

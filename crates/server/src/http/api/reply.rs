@@ -163,6 +163,7 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
             Ok(Reply { status: StatusCode::ACCEPTED, ..Reply::json(json!(group)) })
         }
         AdminResponse::Group(group) | AdminResponse::GroupChanged(group) => Ok(Reply::json(json!(group))),
+        AdminResponse::Reports(page) => Ok(Reply::json(json!(page.shortened(limit)))),
         AdminResponse::AuditRows { rows, more } => page("rows", rows, more, limit),
         AdminResponse::Sessions { sessions, more } => page("sessions", sessions, more, limit),
         AdminResponse::Done { account } => Ok(done("accounts", &account, AccountCreated { account: account.clone() }, gives)),
