@@ -126,11 +126,17 @@ impl Transfers {
         Ok((download.next().await?.unwrap_or_default(), download))
     }
 
-    /// Ends a file or a slot, and returns its last record.
-    pub async fn delete(&self, path: &str) -> Result<FileRecord, TransferError> {
+    /// The record of a file or a slot that has not ended.
+    pub async fn describe(&self, path: &str) -> Result<FileRecord, TransferError> {
         let (id, shard) = self.locate(path)?;
         let found = self.ask(id, shard, FileAction::Find).await?;
-        let record = found.filter(|record| record.stage != FileStage::Ended).ok_or(TransferError::Absent)?;
+        found.filter(|record| record.stage != FileStage::Ended).ok_or(TransferError::Absent)
+    }
+
+    /// Ends a file or a slot, and returns its last record.
+    pub async fn delete(&self, path: &str) -> Result<FileRecord, TransferError> {
+        let record = self.describe(path).await?;
+        let (id, shard) = self.locate(path)?;
         self.ask(id, shard, FileAction::End).await.map(|_| record)
     }
 

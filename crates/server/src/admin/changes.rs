@@ -21,7 +21,7 @@ impl AdminRequest {
             Self::RemoveAcceptingLoss(cluster::RemoveNode { node }) => format!("remove node {node}, accepting a loss"),
             Self::CancelRemoval(cluster::RemoveNode { node }) => format!("cancel the removal of node {node}"),
             // The URL is a secret, and can carry the key of an encrypted file.
-            Self::FileDelete(_) => "delete a file".to_owned(),
+            Self::FileDelete(delete) if !delete.dry_run => "delete a file".to_owned(),
             Self::Upgrade => "raise the feature level".to_owned(),
             Self::Verify(verify) if verify.tickets.is_empty() => "verify all archives and files".to_owned(),
             Self::RepairTime(repair) if repair.accept_clocks => "accept the system clocks".to_owned(),
@@ -46,6 +46,8 @@ impl AdminRequest {
             Self::RoomMessages(read) => format!("read the archive of the room {}", read.room),
             Self::RoomMessage(read) => format!("read the message {:?} in the room {}", read.id, read.room),
             Self::RoomRetract(retract) => format!("retract the message {:?} in the room {}", retract.id, retract.room),
+            Self::SenderMessages(read) if read.cursor.is_none() => format!("read {read}"),
+            Self::Purge(purge) if purge.messages.cursor.is_none() => format!("begin to retract {}", purge.messages),
             Self::RoomDestroy(destroy) => format!("destroy the room {}", destroy.room),
             Self::ImportRoom(import) if import.step == room_moves::ImportStep::Finish => {
                 format!("import the room {}", import.room)
@@ -89,6 +91,9 @@ impl AdminRequest {
 
             // Dry runs, and the other steps of the requests above.
             Self::Verify(_)
+            | Self::FileDelete(_)
+            | Self::SenderMessages(_)
+            | Self::Purge(_)
             | Self::ImportAccount(_)
             | Self::ImportRoom(_)
             | Self::ImportMessages(_)

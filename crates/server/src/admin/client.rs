@@ -103,6 +103,7 @@ impl AdminClient {
         self.stream.get_mut().write_all(line.as_bytes())?;
         line.clear();
         let bytes_max = if let AdminRequest::RoomMessages(_)
+        | AdminRequest::SenderMessages(_)
         | AdminRequest::RoomMessage(_)
         | AdminRequest::GroupCreate(_)
         | AdminRequest::GroupShow(_)

@@ -168,7 +168,11 @@ pub(super) async fn read_line(from: &mut (impl AsyncBufRead + Unpin)) -> io::Res
 pub(super) async fn say(stream: &mut BufReader<UnixStream>, answer: &AdminResponse) -> io::Result<()> {
     let mut line = serde_json::to_vec(answer)?;
     line.push(b'\n');
-    let bytes_max = if let AdminResponse::Exported { .. } | AdminResponse::Messages(_) | AdminResponse::Message(_) = answer {
+    let bytes_max = if let AdminResponse::Exported { .. }
+    | AdminResponse::Messages(_)
+    | AdminResponse::SenderPage(_)
+    | AdminResponse::Message(_) = answer
+    {
         UserExport::ANSWER_BYTES_MAX
     } else if let AdminResponse::Feed(_) = answer {
         FeedRead::ANSWER_BYTES_MAX

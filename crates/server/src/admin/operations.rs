@@ -26,6 +26,7 @@ pub mod messages;
 pub mod mutes;
 pub mod names;
 pub mod occupants;
+pub mod purge;
 mod refusals;
 pub mod remote_settings;
 pub mod removal;

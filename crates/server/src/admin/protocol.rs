@@ -18,6 +18,7 @@ use super::operations::feed::{FeedPage, FeedRead};
 use super::operations::files::FileDelete;
 use super::operations::invitation_preview::{InvitationPreview, PreviewInvitations};
 use super::operations::lockouts::{LockedOut, UserLockout};
+use super::operations::purge::{Purge, PurgePage, SenderMessages, SenderPage};
 use super::operations::remote_settings::CompareAndSet;
 use super::operations::removal::RemovalPlan;
 use super::operations::reports::{ReportList, ReportPage};
@@ -112,6 +113,8 @@ pub enum AdminRequest {
     RoomMessages(archive::RoomMessages),
     RoomMessage(archive::RoomMessage),
     RoomRetract(archive::RoomRetract),
+    SenderMessages(SenderMessages),
+    Purge(Purge),
     RoomIdle(rooms::RoomIdle),
     UserCheck(accounts::UserPassword),
     UserRooms(accounts::UserRooms),
@@ -225,6 +228,10 @@ pub enum AdminResponse {
     Conversations(ConversationPage),
     /// The response to `RoomMessage`.
     Message(Box<MessageJson>),
+    /// The response to `SenderMessages`.
+    SenderPage(SenderPage),
+    /// The response to `Purge`.
+    PurgePage(PurgePage),
     /// A page of idle rooms, sorted by JID.
     IdleRooms { rooms: Vec<IdleRoomLine>, more: bool },
     /// A page of one user's rooms, sorted by JID.
@@ -371,7 +378,7 @@ impl AdminRequest {
             Self::StopWaits(request) => Ok(request.run(target.node())),
             Self::Events => Ok(events::answer(target.node()).await),
             Self::FeedRead(request) => request.run(target.node()).await.map(AdminResponse::Feed),
-            Self::FileDelete(request) => request.run(target.node()).await,
+            Self::FileDelete(request) => Ok(AdminResponse::Obeyed { text: request.run(target.node()).await?.to_string() }),
             Self::Backup | Self::BackupWithFiles | Self::BackupWithin(_) => {
                 Err(AdminError::unavailable("a backup is available only on the admin socket"))
             }
@@ -407,6 +414,8 @@ impl AdminRequest {
             Self::RoomMessages(request) => request.run(target.node()).await,
             Self::RoomMessage(request) => request.run(target.node()).await,
             Self::RoomRetract(request) => request.run(target.rooms()).await,
+            Self::SenderMessages(request) => request.run(target.node()).await,
+            Self::Purge(request) => request.run(target.node()).await,
             Self::RoomIdle(request) => request.run(target.rooms()).await,
             Self::UserCheck(request) => request.check(target.node(), actor).await,
             Self::UserRooms(request) => request.run(target.node()).await,

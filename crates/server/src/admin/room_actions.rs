@@ -43,7 +43,7 @@ impl NotDone {
         AdminError { reason: self.reason(), text }
     }
 
-    fn reason(&self) -> Reason {
+    pub(super) fn reason(&self) -> Reason {
         match self {
             NotDone::NoRoom | NotDone::Refused { condition: Condition::ItemNotFound, .. } => Reason::Absent,
             NotDone::Refused { condition: Condition::Conflict, .. } => Reason::Exists,

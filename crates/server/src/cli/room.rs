@@ -3,6 +3,7 @@
 mod idle;
 mod lists;
 mod messages;
+mod purge;
 #[cfg(test)]
 mod tests;
 
@@ -86,6 +87,8 @@ pub enum RoomCommand {
     Message(WithJson<RoomMessage>),
     /// Retract a message and its corrections; the occupants are notified
     Retract(RoomRetract),
+    /// List the messages of one sender in all rooms, or retract them. Files, quotes, imported messages and backups stay
+    Purge(purge::PurgeArgs),
     /// Invite a user; in a members-only room the user becomes a member
     Invite(RoomInvite),
     /// List empty persistent rooms that have had no activity for a number of days
@@ -154,6 +157,7 @@ pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Resul
         RoomCommand::Kick(kick) => change(&format!(": {} was kicked", kick.nick), AdminRequest::RoomKick(kick)),
         RoomCommand::Say(say) => change(": message sent", AdminRequest::RoomSay(say)),
         RoomCommand::Invite(invite) => change(&format!(": {} is invited", invite.jid), AdminRequest::RoomInvite(invite)),
+        RoomCommand::Purge(asked) => return asked.run(node, out),
         RoomCommand::Messages(WithJson { request, form }) => messages::list(request, node, &form),
         RoomCommand::Message(WithJson { request, form }) => messages::show(request, node, &form),
         RoomCommand::Retract(retract) => change(": message retracted", AdminRequest::RoomRetract(retract)),

@@ -8,6 +8,7 @@ mod groups;
 mod names;
 mod operating;
 mod posts;
+mod purges;
 mod reports;
 mod rights;
 mod spreadsheets;

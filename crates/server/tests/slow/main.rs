@@ -62,6 +62,7 @@ mod parked;
 mod peer_listeners;
 mod permissions;
 mod proxies;
+mod purges;
 mod push;
 mod push_only;
 mod released;

@@ -5,14 +5,15 @@ use conclave_cluster::meta::ApiRight;
 use conclave_muc::archive::MessageSearch;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
-use conclave_xmpp::Feature;
 use conclave_xmpp::content::ContentKind;
+use conclave_xmpp::{BareJid, Feature};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::in_time;
 use crate::admin::message_json::MessageJson;
+use crate::admin::room_actions::NotDone;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, room_actions};
 use crate::http::api::calls::{Call, Verb};
@@ -152,11 +153,23 @@ impl RoomRetract {
 
 async fn find(node: &Node, room: &str, search: MessageSearch) -> Result<MessagePage, AdminError> {
     let room = node.domains().room(room)?;
-    let request = ServiceRequest::Search(Box::new(search.clone()));
-    let answer = in_time(async { Ok(room_actions::ask_once(&node.hub, &room, &request).await) }).await?;
-    let payloads = answer.map_err(|why| why.refusal(&room))?;
+    search_room(node, &room, &search).await?.map_err(|why| why.refusal(&room))
+}
 
-    let page = search.read_page(&payloads).ok_or_else(incomplete)?;
+/// The outer error is a timeout, and the inner one the room's answer.
+pub(super) async fn search_room(
+    node: &Node,
+    room: &BareJid,
+    search: &MessageSearch,
+) -> Result<Result<MessagePage, NotDone>, AdminError> {
+    in_time(async { Ok(read_page(node, room, search).await) }).await
+}
+
+async fn read_page(node: &Node, room: &BareJid, search: &MessageSearch) -> Result<MessagePage, NotDone> {
+    let request = ServiceRequest::Search(Box::new(search.clone()));
+    let payloads = room_actions::ask_once(&node.hub, room, &request).await?;
+
+    let page = search.read_page(&payloads).ok_or_else(|| NotDone::Unknown(incomplete().text))?;
     Ok(MessagePage { messages: page.messages.into_iter().map(MessageJson::from).collect(), next: page.next })
 }
 
@@ -164,8 +177,8 @@ fn incomplete() -> AdminError {
     AdminError::unavailable("the room's home sent an incomplete page; retry")
 }
 
-pub(crate) fn calls() -> Vec<Call> {
-    let message = json!({
+pub(super) fn example_message() -> Value {
+    json!({
         "id": "000000000000002a5f1c0a7be2d94e63",
         "client_id": "m1",
         "time": "2026-01-31T14:05:09.120Z",
@@ -173,7 +186,11 @@ pub(crate) fn calls() -> Vec<Call> {
         "jid": "romeo@example.org",
         "content_kind": "text",
         "body": "Is the garden open?",
-    });
+    })
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    let message = example_message();
     vec![
         Call::new(Verb::Get, "/rooms/{room}/messages", ApiRight::Archive, Work::ListMessages)
             .named("list_messages", "room messages", "List or search the archived messages of a room")

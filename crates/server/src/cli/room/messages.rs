@@ -48,7 +48,7 @@ fn fetch(mut request: RoomMessages, node: &WhichNode) -> Result<Vec<MessageJson>
 }
 
 /// As in `2026-01-31T14:05:09.120Z  000000000000002a5f1c0a7be2d94e63  Romeo (romeo@example.org): Hello`.
-fn for_people(message: &MessageJson) -> String {
+pub(super) fn for_people(message: &MessageJson) -> String {
     let id = message.id.as_deref().unwrap_or_default();
     let nick = message.nick.as_deref().unwrap_or("the room");
     let jid = message.jid.as_ref().map(|jid| format!(" ({jid})")).unwrap_or_default();

@@ -15,8 +15,9 @@ use super::schema::{CallField, fields_of, schema_of};
 use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{
-    accounts, affiliations, announcements, archive, audit, cluster, conversations, feed, invitation_preview, invitations,
-    lockouts, logins, messages, mutes, names, occupants, remote_settings, reports, resets, rooms, sessions, suspensions, teams,
+    accounts, affiliations, announcements, archive, audit, cluster, conversations, feed, files, invitation_preview, invitations,
+    lockouts, logins, messages, mutes, names, occupants, purge, remote_settings, reports, resets, rooms, sessions, suspensions,
+    teams,
 };
 
 /// The maximum number of items in a page. The admin socket has the same limit.
@@ -103,6 +104,8 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             occupants::calls,
             mutes::calls,
             archive::calls,
+            purge::calls,
+            files::calls,
             messages::calls,
             login::calls,
             accounts::calls,

@@ -177,6 +177,8 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
         AdminResponse::Exported { xml, next } => Ok(Reply::json(json!(Exported { xml, next }))),
         AdminResponse::Conversations(page) => Ok(Reply::json(json!(page))),
         AdminResponse::Messages(page) => Ok(Reply::json(json!(page))),
+        AdminResponse::SenderPage(page) => Ok(Reply::json(json!(page))),
+        AdminResponse::PurgePage(page) => Ok(Reply::json(json!(page))),
         AdminResponse::Message(message) => Ok(Reply::json(json!(message))),
         AdminResponse::AccountLine(line) => Ok(Reply::json(json!(line))),
         AdminResponse::Name(line) => Ok(Reply::json(json!(line))),

@@ -94,6 +94,9 @@ schemas! {
     IdleDays = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": 36_500};
     Role = one_of(&["moderator", "participant", "visitor"]), {"example": "visitor"};
     EventCursor = text(CURSOR_CHARS_MAX), {};
+    PurgeCursor = text(CURSOR_CHARS_MAX), {};
+    /// It is not logged, because it opens the file.
+    FileUrl = text(BODY_CHARS_MAX), {"example": "https://chat.example.org/files/ID/rose.png"};
     WaitSeconds = json_schema!({"type": "integer"}), {"minimum": 0, "maximum": WAIT_SECONDS_MAX};
     SettingKey = address(), {"example": "rooms_max"};
     /// It is logged, because no service setting is secret.

@@ -14,6 +14,7 @@ use super::reply::{Cursor, Destroyed, Reply, reply, room, shorten};
 use super::schema::{After, IdleDays, JidPrefix, ReasonText};
 use crate::admin::operations::archive::RoomMessages;
 use crate::admin::operations::feed::ListEvents;
+use crate::admin::operations::files::FileDelete;
 use crate::admin::operations::rooms::{RoomDestroy, RoomIdle, RoomList, RoomShow};
 use crate::admin::{AdminError, AdminRequest, AdminResponse, Reason};
 
@@ -29,6 +30,8 @@ pub enum Work {
     ShowRoom(RoomShow),
     DestroyIdle(DestroyIdle),
     ListEvents(ListEvents),
+    /// The admin socket answers with a text, for the commands of older versions.
+    DeleteFile(FileDelete),
 }
 
 impl From<AdminRequest> for Work {
@@ -82,6 +85,7 @@ pub async fn carry_out(work: Work, gives: &Gives, limit: usize, actor: &Actor, n
         Work::ListMessages(request) => reply(RoomMessages { limit, ..request }.run(node).await?, gives, limit),
         Work::ShowRoom(request) => show_room(request, node).await,
         Work::ListEvents(request) => Ok(Reply::json(json!(request.run(node, limit).await?))),
+        Work::DeleteFile(request) => Ok(Reply::json(json!(request.run(node).await?))),
         Work::DestroyIdle(request) => destroy_idle(request, limit, actor, node).await,
     }
 }

@@ -1,0 +1,186 @@
+//! Lists or retracts the messages of one sender in all rooms, a step at a time. The node keeps no state between the steps, and a
+//! retracted message has no sender. So any node can take the next step, and repeating one is safe.
+
+mod scan;
+
+use std::fmt;
+use std::time::Duration;
+
+use conclave_cluster::meta::ApiRight;
+use conclave_muc::service_request::{REASON, ServiceRequest};
+use conclave_node::Node;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::archive::example_message;
+use super::in_time;
+use crate::admin::message_json::MessageJson;
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, Reason, room_actions};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::{AccountName, PurgeCursor, ReasonText, RoomName, Time};
+use scan::Scan;
+
+/// The maximum number of retractions in one step. They take two seconds.
+const RETRACTIONS_MAX: usize = 20;
+
+/// Each retraction reads the archive, and sends a notice to every occupant.
+const RETRACTION_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+pub struct SenderMessages {
+    /// The sender: romeo or romeo@example.org. It may be deleted, or of another server
+    #[schemars(with = "AccountName")]
+    pub account: String,
+    /// No messages before this time. An earlier account of the same name would match too
+    #[schemars(with = "Time")]
+    pub since: String,
+    /// No messages after this time
+    #[schemars(with = "Option<Time>", extend("example" = "2036-01-31T14:05:09Z"))]
+    pub until: Option<String>,
+    /// Only in this room
+    #[schemars(with = "Option<RoomName>")]
+    pub room: Option<String>,
+    /// The `next` value of the previous page; omit it for the first page
+    #[schemars(with = "Option<PurgeCursor>")]
+    pub cursor: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct Purge {
+    #[serde(flatten)]
+    pub messages: SenderMessages,
+    /// The reason shown to the occupants
+    #[schemars(with = "Option<ReasonText>", extend("example" = "spam"))]
+    pub reason: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct SenderPage {
+    /// The messages, sorted by room and then by time. A page can be empty although more follow
+    pub messages: Vec<FoundMessage>,
+    #[serde(flatten)]
+    pub end: StepEnd,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct PurgePage {
+    /// The messages that this call has retracted. A page can be empty although more follow
+    pub retracted: Vec<RetractedMessage>,
+    #[serde(flatten)]
+    pub end: StepEnd,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct StepEnd {
+    /// What could not be read or retracted. Later pages do not try it again
+    pub failures: Vec<PurgeFailure>,
+    /// Pass this as `cursor` to get the next page. Null on the last page
+    pub next: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct FoundMessage {
+    /// The address of the room
+    pub room: String,
+    pub message: MessageJson,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct RetractedMessage {
+    /// The address of the room
+    pub room: String,
+    /// The id that the room gave the message
+    pub id: String,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct PurgeFailure {
+    /// The address of the room
+    pub room: String,
+    /// The message that stays. Null if the rest of the room's archive could not be read
+    pub id: Option<String>,
+    /// The cause, for people
+    pub error: String,
+}
+
+impl SenderMessages {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let mut scan = Scan::begin(self, LIST_MAX, node).await?;
+        let mut messages = Vec::new();
+        while let Some((room, message)) = scan.next().await? {
+            messages.push(FoundMessage { room: room.to_string(), message });
+        }
+        Ok(AdminResponse::SenderPage(SenderPage { messages, end: scan.end() }))
+    }
+}
+
+impl fmt::Display for SenderMessages {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let until = self.until.as_deref().unwrap_or("now");
+        let room = self.room.as_deref().unwrap_or("all rooms");
+        write!(f, "the messages of {:?} from {} until {until} in {room}", self.account, self.since)
+    }
+}
+
+impl Purge {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        // Otherwise every message would fail with the same error.
+        if let Some(reason) = &self.reason {
+            REASON.check(reason).map_err(|cause| AdminError::invalid(cause.to_string()))?;
+        }
+
+        let mut scan = Scan::begin(self.messages, RETRACTIONS_MAX, node).await?;
+        let mut retracted = Vec::new();
+        let outcome = retract_all(&mut scan, self.reason, &mut retracted, node).await;
+
+        // The caller must learn what is gone. Its next step meets the outage again.
+        if retracted.is_empty() {
+            outcome?;
+        }
+        Ok(AdminResponse::PurgePage(PurgePage { retracted, end: scan.end() }))
+    }
+}
+
+async fn retract_all(
+    scan: &mut Scan<'_>,
+    reason: Option<String>,
+    retracted: &mut Vec<RetractedMessage>,
+    node: &Node,
+) -> Result<(), AdminError> {
+    while let Some((room, message)) = scan.next().await? {
+        let id = message.id.unwrap_or_default();
+        let request = ServiceRequest::Retract { id: id.clone(), reason: reason.clone() };
+        let asked = in_time(async { Ok(room_actions::ask_once(&node.hub, &room, &request).await) });
+        let (answer, ()) = tokio::join!(asked, sleep(RETRACTION_INTERVAL));
+
+        match answer?.map_err(|why| why.refusal(&room)) {
+            Ok(_) => retracted.push(RetractedMessage { room: room.to_string(), id }),
+            Err(error) if error.reason == Reason::Unavailable => return Err(error),
+            Err(error) => scan.note_failure(&room, Some(id), error),
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    let room = "garden@conference.example.org";
+    let message = example_message();
+    vec![
+        Call::new(Verb::Get, "/accounts/{account}/messages", ApiRight::Archive, AdminRequest::SenderMessages)
+            .named("list_messages_of_account", "room purge", "List the messages of one sender in all rooms; needs `rooms` too")
+            .restricts("account", ApiRight::Rooms)
+            .logs_reads()
+            .gives::<SenderPage>(json!({"messages": [{"room": room, "message": message}], "failures": [], "next": null})),
+        Call::new(Verb::Delete, "/accounts/{account}/messages", ApiRight::Moderate, AdminRequest::Purge)
+            .named(
+                "purge_messages",
+                "room purge --yes",
+                "Retract up to 20 messages of one sender; needs `rooms` and `archive` too",
+            )
+            .restricts("account", ApiRight::Rooms)
+            .restricts("account", ApiRight::Archive)
+            .gives::<PurgePage>(json!({"retracted": [{"room": room, "id": message["id"]}], "failures": [], "next": null})),
+    ]
+}

@@ -1,0 +1,118 @@
+//! Cleaning up after one sender: its messages in all rooms, and a file.
+
+use serde_json::{Value, json};
+
+use crate::common::api::{Api, JSON};
+use crate::common::files::{uploader, web};
+use crate::common::{CONCLAVE, Reach};
+
+const MESSAGES: &str = "/v1/accounts/user/messages?since=2020-01-01T00:00:00Z";
+
+/// Follows the cursor, and returns the list `key` of each page.
+fn pages(api: &Api, token: &str, request: &str, key: &str) -> Vec<Vec<Value>> {
+    let mut pages = Vec::new();
+    let mut cursor = String::new();
+    loop {
+        let page = api.ask(&format!("{request}{cursor}"), &[token], b"").json();
+        assert_eq!(page["failures"], json!([]), "{page}");
+        pages.push(page[key].as_array().unwrap().clone());
+
+        let Some(next) = page["next"].as_str() else { return pages };
+        cursor = format!("&cursor={next}");
+    }
+}
+
+#[test]
+fn a_purge_takes_only_the_messages_of_its_sender_and_period_in_bounded_steps() {
+    let api = Api::start();
+    let token = api.token("cleaner", "rooms,archive,moderate");
+    let run = |words: &str| api.node.admin().run(words);
+    for room in 10..33 {
+        let body = json!({"name": format!("r{room}")}).to_string();
+        assert_eq!(api.ask("POST /v1/rooms", &[&token, JSON], body.as_bytes()).status, 201);
+    }
+
+    let mut spammer = uploader(&api.node);
+    for (room, lines) in [("r30", 22), ("r32", 1)] {
+        spammer.enter(room, "Spammer");
+        (0..lines).for_each(|line| spammer.say(room, &format!("spam {line}")));
+    }
+    run("user del user").success();
+
+    // The nick does not identify the sender.
+    run("user add ann").success();
+    let mut ann = api.node.bind("ann", "desk");
+    ann.enter("r31", "Spammer");
+    ann.say("r31", "innocent");
+    ann.enter("r30", "Ann");
+    ann.say("r30", "innocent");
+
+    let list = |filter: &str| pages(&api, &token, &format!("GET {MESSAGES}{filter}"), "messages");
+    let found = list("");
+    assert!(found[0].is_empty() && found.concat().len() == 23, "{found:?}");
+    assert_eq!(list("&room=r32").concat()[0]["message"]["body"], "spam 0");
+    assert!(list("&until=2021-01-01T00:00:00Z").concat().is_empty());
+    assert_eq!(run("room purge --sender user --since 2999-01-01T00:00:00Z --yes").success(), "retracted 0 messages\n");
+    assert_eq!(run("room purge --sender user --since 2h --json").success().lines().count(), 23);
+
+    let (succeeded, said) = run("room purge --sender user --since 2h absent r32").outcome();
+    assert!(!succeeded && said.contains("there is no room absent@") && said.contains("found 1 "), "{said}");
+
+    let retracted = pages(&api, &token, &format!("DELETE {MESSAGES}&reason=advert"), "retracted");
+    assert!(retracted.iter().all(|page| page.len() <= 20) && retracted.concat().len() == 23, "{retracted:?}");
+    ann.until("advert");
+    assert!(list("").concat().is_empty());
+    for room in ["r30", "r31"] {
+        let left = run(&format!("room messages {room}")).success();
+        assert!(left.contains("innocent") && !left.contains("spam "), "{left}");
+    }
+
+    let lost = api.ask(&format!("GET {MESSAGES}&cursor=r30@conference.localhost/expired"), &[&token], b"").json();
+    assert_eq!(lost["failures"][0]["room"], "r30@conference.localhost", "{lost}");
+}
+
+#[test]
+fn a_purge_refuses_what_could_take_too_much() {
+    let api = Api::start();
+    let token = api.token("cleaner", "rooms,archive,moderate");
+    for (target, status, part) in [
+        ("/v1/accounts/user/messages".to_owned(), 400, "since is missing"),
+        (MESSAGES.replace("user", "inn@conference.localhost"), 422, "not an account"),
+        (format!("{MESSAGES}&cursor=nonsense"), 422, "the cursor"),
+        (format!("{MESSAGES}&room=inn&cursor=other@conference.localhost/1"), 422, "the cursor"),
+        (format!("{MESSAGES}&room=inn"), 404, "there is no room"),
+    ] {
+        let said = api.ask(&format!("DELETE {target}"), &[&token], b"");
+        assert!(said.status == status && said.body.contains(part), "{target}: {said:?}");
+    }
+
+    for rights in ["rooms,archive", "rooms,moderate", "archive,moderate"] {
+        let token = api.token(&rights.replace(',', "-"), rights);
+        assert_eq!(api.ask(&format!("DELETE {MESSAGES}"), &[&token], b"").status, 403, "{rights}");
+    }
+}
+
+#[test]
+fn a_dry_run_shows_the_uploader_and_nothing_records_the_url() {
+    let api = Api::with_settings("websocket = ['127.0.0.1:0']\nfiles_url = 'http://localhost/files'\n");
+    let token = api.token("cleaner", "files");
+    let web = web(&api.node);
+    let mut client = uploader(&api.node);
+    let [spam, innocent] = [(); 2].map(|()| client.upload(web, b"picture"));
+    let delete = |dry_run: bool| {
+        let body = json!({"url": format!("{}#{}", spam.url, innocent.url), "dry_run": dry_run});
+        api.ask("POST /v1/files/deletions", &[&token, JSON], body.to_string().as_bytes())
+    };
+
+    assert_eq!(delete(true).json(), json!({"name": "my café", "size": 7, "uploader": "user@localhost", "deleted": false}));
+    assert!(CONCLAVE.run(&api.node.dir, &["file", "delete", "--dry-run", &spam.url]).success().starts_with("would delete"));
+    spam.get(web).has(b"picture");
+
+    assert_eq!(delete(false).json()["deleted"], true);
+    spam.get(web).is(404, "no such file");
+    innocent.get(web).has(b"picture");
+    assert_eq!(delete(false).status, 404);
+
+    api.node.await_said("dry_run=false");
+    assert!(!api.node.said().contains(spam.url.rsplit('/').nth(1).unwrap()));
+}
