@@ -175,7 +175,7 @@ groups:
             CPU or an unreliable network.
 
       - alert: ConclaveRefusesWork
-        expr: sum by (namespace, job, why) (rate(conclave_refused_total[5m])) > 1
+        expr: sum by (namespace, job, why) (rate(conclave_refused_total{why!="banned"}[5m])) > 1
         for: 5m
         labels: {severity: ticket}
         annotations:

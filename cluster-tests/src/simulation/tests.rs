@@ -38,6 +38,7 @@ trials! {
     an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen
     a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen
     a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap
+    at_rest_exactly_the_addresses_without_a_ban_have_a_seat
     two_gateways_never_write_at_once
     a_successor_reports_the_gap_and_removes_the_ghosts
     a_gateway_that_is_wrongly_declared_dead_stops_within_its_lease

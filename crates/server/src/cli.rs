@@ -4,6 +4,7 @@ pub mod announce;
 pub mod args;
 pub mod audit;
 pub mod backup;
+pub mod ban;
 pub mod certificate;
 pub mod cluster;
 pub mod disk;

@@ -238,6 +238,10 @@ features! {
     DomainMembers = 20,
     /// Certificates by ACME.
     Acme = 20,
+    /// Bans of remote addresses.
+    Bans = 20,
+    /// The token permissions `bans`, `reports` and `files`.
+    SpamRights = 20,
     /// Full names of accounts.
     FullNames = 20,
     /// Unread counts.

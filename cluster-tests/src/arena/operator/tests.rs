@@ -27,7 +27,7 @@ const EXCUSED: [(&str, &[&str]); 6] = [
     ),
     ("touches no cluster", &["dev", "demo", "prepare", "setup", "generate"]),
     ("changes nothing that is stored", &["reload", "log", "session", "announce"]),
-    ("is an ordinary write, like a message", &["room", "user", "group", "token", "file"]),
+    ("is an ordinary write, like a message", &["room", "user", "group", "ban", "token", "file"]),
     ("needs a CA, which the server's tests `acme` have", &["certificate"]),
     ("needs a wrong clock, which `processes::clocks` has", &["cluster repair-time"]),
 ];

@@ -6,6 +6,7 @@ mod answers;
 mod backend;
 mod backpressure;
 mod ban_lists;
+mod bans;
 mod blocking;
 mod gateway;
 mod packing;
@@ -65,6 +66,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(absence::an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen, 100),
     trial!(absence::a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen, 100),
     trial!(absence::a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap, 100),
+    trial!(bans::at_rest_exactly_the_addresses_without_a_ban_have_a_seat, 20),
     trial!(gateway::two_gateways_never_write_at_once, 40),
     trial!(gateway::a_successor_reports_the_gap_and_removes_the_ghosts, 20),
     trial!(gateway::a_gateway_that_is_wrongly_declared_dead_stops_within_its_lease, 40),

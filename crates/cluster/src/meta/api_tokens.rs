@@ -49,6 +49,12 @@ pub enum ApiRight {
     Names,
     /// Allows reading the audit trail.
     Audit,
+    /// Allows reading and changing the bans of remote addresses.
+    Bans,
+    /// Allows reading users' reports of abuse.
+    Reports,
+    /// Allows deleting uploaded files.
+    Files,
 }
 
 /// An API token as meta stores it, without its secret.
@@ -64,7 +70,7 @@ pub struct ApiToken {
 
 impl ApiRight {
     /// All permissions, each with its name.
-    pub const ALL: [(&'static str, ApiRight); 13] = [
+    pub const ALL: [(&'static str, ApiRight); 16] = [
         ("rooms", ApiRight::Rooms),
         ("messages", ApiRight::Messages),
         ("accounts", ApiRight::Accounts),
@@ -78,6 +84,9 @@ impl ApiRight {
         ("announce", ApiRight::Announce),
         ("names", ApiRight::Names),
         ("audit", ApiRight::Audit),
+        ("bans", ApiRight::Bans),
+        ("reports", ApiRight::Reports),
+        ("files", ApiRight::Files),
     ];
 
     /// The name of this permission, such as `rooms`.
@@ -92,6 +101,7 @@ impl ApiRight {
             ApiRight::Archive | ApiRight::Moderate | ApiRight::Events => Feature::ApplicationRights,
             ApiRight::Groups | ApiRight::Operate | ApiRight::Settings | ApiRight::Announce => Feature::ConsoleRights,
             ApiRight::Names | ApiRight::Audit => Feature::PeopleRights,
+            ApiRight::Bans | ApiRight::Reports | ApiRight::Files => Feature::SpamRights,
         }
     }
 }
@@ -277,12 +287,12 @@ mod tests {
         assert_eq!(
             new(&["rooms", "all"], 1),
             "unknown permission \"all\"; valid permissions are rooms, messages, accounts, cluster, archive, moderate, events, \
-             groups, operate, settings, announce, names, audit"
+             groups, operate, settings, announce, names, audit, bans, reports, files"
         );
         assert_eq!(
             new(&[], 1),
             "a token needs at least one of these permissions: rooms, messages, accounts, cluster, archive, moderate, events, \
-             groups, operate, settings, announce, names, audit"
+             groups, operate, settings, announce, names, audit, bans, reports, files"
         );
         assert_eq!(new(&["rooms"], 0), "a token must be valid for 1 to 3650 days, not 0");
         assert_eq!(new(&["rooms"], 3_651), "a token must be valid for 1 to 3650 days, not 3651");

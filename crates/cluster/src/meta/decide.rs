@@ -50,6 +50,7 @@ impl Meta {
             MetaRequest::AddAuditRows(rows) => return self.add_audit_rows(rows),
             MetaRequest::Console(request) => return self.decide_console(request),
             MetaRequest::Acme(next) => return self.decide_acme(next),
+            MetaRequest::Ban(jid, ban) => return self.decide_ban(jid, ban.as_ref()),
             MetaRequest::BackedUp { seconds } => {
                 // Record the backup's time only from this feature level on, because older nodes cannot decode
                 // `MetaChange::BackedUp`.

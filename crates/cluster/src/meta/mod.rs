@@ -12,6 +12,7 @@ mod actor;
 mod api_tokens;
 mod audit;
 mod balance;
+mod bans;
 mod console_admins;
 mod console_logins;
 pub mod decide;
@@ -64,6 +65,7 @@ pub use acme::{Acme, AcmeAccount, AcmeCertificate, AcmeFailure, AcmeKey, AcmeOrd
 pub use actor::Actor;
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use audit::{ActorKind, AuditOutcome, AuditRow, AuditTrail};
+pub use bans::{Ban, Bans};
 pub use conclave_accounts::FullName;
 pub use console_admins::ConsoleRequest;
 pub use console_logins::{CheckedLogin, ConsoleLogin, LoginDigest};
@@ -121,6 +123,7 @@ pub struct Meta {
     /// When the last backup was made, in seconds since 1970; 0 if there was none.
     pub(crate) last_backup: u64,
     pub(crate) acme: Arc<Acme>,
+    pub(crate) bans: Bans,
 }
 
 /// The cluster's CA, which signs the certificates of nodes. A holder of its key can impersonate any node.
@@ -196,6 +199,8 @@ pub enum MetaChange {
     Team(TeamChange),
     /// Replaces the record of ACME. Since feature level 20.
     Acme(Arc<Acme>),
+    /// Bans a remote address; `None` lifts its ban. Since feature level 20.
+    Ban(BareJid, Option<Ban>),
     /// Sets the row of the audit trail with this number; `None` evicts it. Since feature level 20.
     AuditRow(u64, Option<AuditRow>),
 }
@@ -303,6 +308,7 @@ impl Meta {
             MetaChange::AuditRow(number, Some(row)) => self.audit_trail.put(*number, row),
             MetaChange::AuditRow(number, None) => self.audit_trail.remove(*number),
             MetaChange::Acme(acme) => self.acme = acme.clone(),
+            MetaChange::Ban(jid, ban) => self.bans.set(jid, ban.as_ref()),
             MetaChange::BackedUp(seconds) => self.last_backup = *seconds,
             MetaChange::TokenDeletion(account, time) => self.token_deletions.set(account, *time),
             MetaChange::Invitation(digest, Some(new)) => drop(Arc::make_mut(&mut self.invitations).insert(*digest, new.clone())),

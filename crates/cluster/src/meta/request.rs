@@ -7,8 +7,8 @@ use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::BareJid;
 
 use super::{
-    AccountInvitation, Acme, ApiToken, AuditRow, Authority, ConsoleRequest, Deletion, FirstLogin, InvitationDigest, InvitationId,
-    InvitationUse, Location, Lockout, Move, OwnChange, ServiceSettings, TeamRefusal, TeamRequest,
+    AccountInvitation, Acme, ApiToken, AuditRow, Authority, Ban, ConsoleRequest, Deletion, FirstLogin, InvitationDigest,
+    InvitationId, InvitationUse, Location, Lockout, Move, OwnChange, ServiceSettings, TeamRefusal, TeamRequest,
 };
 use crate::incarnation::Incarnation;
 
@@ -193,6 +193,8 @@ pub enum MetaRequest {
     AddAuditRows(Vec<AuditRow>),
     /// Replaces the record of ACME, if this is its next revision.
     Acme(Arc<Acme>),
+    /// Bans a remote address; `None` lifts its ban.
+    Ban(BareJid, Option<Ban>),
     /// A backup of the cluster was made.
     BackedUp {
         /// When the backup was made, in seconds since 1970.
@@ -309,6 +311,11 @@ pub enum MetaRefusal {
     NotServing(u32),
     /// The record of ACME has changed since the sender read it.
     AcmeChanged,
+    /// The cluster cannot hold another ban.
+    TooManyBans {
+        /// How many it holds.
+        max: u32,
+    },
     /// Meta refuses an `AccountRequest`, for the given reason.
     Account(AccountRefusal),
     /// Meta refuses a `TeamRequest`, for the given reason.
@@ -402,6 +409,9 @@ impl fmt::Display for MetaRefusal {
                 write!(f, "`{key}` was changed meanwhile, and is {value:?} now; check that value, and try again")
             }
             MetaRefusal::AcmeChanged => f.write_str("another node or a command has changed the order of the certificate"),
+            MetaRefusal::TooManyBans { max } => {
+                write!(f, "the maximum of {max} bans is reached; lift some, or refuse whole servers with `s2s_deny`")
+            }
             MetaRefusal::NotServing(node) => write!(f, "node {node} is not running, so it cannot be drained"),
             MetaRefusal::Lasting(key) => {
                 write!(f, "`{key}` cannot be changed after the cluster is created: it is part of every account or room address")

@@ -6,7 +6,7 @@ use std::ops::Bound;
 use conclave_accounts::AccountChange;
 use conclave_xmpp::BareJid;
 
-use super::{ApiToken, AuditRow, Deletion, Meta, MetaChange, NameRecord, Team, TeamChange};
+use super::{ApiToken, AuditRow, Ban, Deletion, Meta, MetaChange, NameRecord, Team, TeamChange};
 use crate::shard::stored::{RecordChange, StoredPair};
 use crate::wire::{self, Undecodable, accounts};
 
@@ -22,6 +22,7 @@ const INVITATION: &[u8] = b"invitation/";
 const TOKEN_DELETION: &[u8] = b"token-deletion/";
 const TEAM: &[u8] = b"team/";
 const NAME: &[u8] = b"name/";
+const BAN: &[u8] = b"ban/";
 const AUDIT: &[u8] = b"audit/";
 
 impl Meta {
@@ -33,6 +34,7 @@ impl Meta {
         records.extend(self.token_deletions.accounts().filter_map(|account| self.token_deletion_record(account)));
         records.extend(self.teams.iter().map(team_record));
         records.extend(self.teams.name_records(Bound::Unbounded).map(|(account, record)| name_record(account, record)));
+        records.extend(self.bans.after(None).map(|(jid, ban)| ban_record(jid, ban)));
         records.extend(self.audit_trail.newest_first(None).map(|(number, row)| audit_record(number, row)));
         records
     }
@@ -97,6 +99,8 @@ impl Meta {
                 meta.apply(&MetaChange::Invitation(digest, Some(invitation)));
             } else if key.starts_with(TOKEN_DELETION) {
                 meta.apply(&wire::meta::decode_token_deletion_record(value)?);
+            } else if key.starts_with(BAN) {
+                meta.apply(&wire::meta::decode_ban_record(value)?);
             } else if key.starts_with(AUDIT) {
                 meta.apply(&wire::meta::decode_audit_record(value)?);
             } else if key.starts_with(TEAM) {
@@ -118,7 +122,7 @@ impl Meta {
 pub struct StoredMeta {
     meta: Meta,
     stored: Meta,
-    /// The accounts changed since the last checkpoint, so that a checkpoint need not scan all accounts.
+    /// The local and banned accounts changed since the last checkpoint, so that a checkpoint need not scan all.
     accounts: BTreeSet<BareJid>,
     /// Likewise the numbers of the changed rows of the audit trail.
     audit_rows: BTreeSet<u64>,
@@ -139,6 +143,7 @@ impl StoredMeta {
     pub fn apply(&mut self, change: &MetaChange) {
         if let MetaChange::Account(AccountChange::Put(account, _) | AccountChange::Delete(account))
         | MetaChange::Team(TeamChange::Name(account, _))
+        | MetaChange::Ban(account, _)
         | MetaChange::TokenDeletion(account, _) = change
         {
             self.accounts.insert(account.clone());
@@ -160,8 +165,16 @@ impl StoredMeta {
             let deleted = accounts.iter().filter_map(|account| meta.token_deletion_record(account));
             let audited = audit_rows.iter().filter_map(|&number| Some(audit_record(number, meta.audit_trail.get(number)?)));
             let names = accounts.iter().filter_map(|account| Some(name_record(account, meta.teams.name_record(account)?)));
+            let bans = accounts.iter().filter_map(|jid| Some(ban_record(jid, meta.bans.stored(jid)?)));
             let teams = team_ids.iter().filter_map(|id| meta.teams.get(*id)).map(team_record);
-            existing.chain(deleted).chain(names).chain(teams).chain(audited).chain(meta.records_but_accounts()).collect()
+            existing
+                .chain(deleted)
+                .chain(names)
+                .chain(bans)
+                .chain(teams)
+                .chain(audited)
+                .chain(meta.records_but_accounts())
+                .collect()
         };
         let (before, after) = (records(&stored), records(&self.meta));
         let gone = before.keys().filter(|key| !after.contains_key(*key)).map(|key| (key.clone(), None)).collect::<Vec<_>>();
@@ -176,6 +189,10 @@ fn account_record(change: &AccountChange) -> StoredPair {
         AccountChange::Put(jid, _) | AccountChange::Delete(jid) => key(ACCOUNT, jid.as_str().as_bytes()),
     };
     (key, accounts::encode_change(change))
+}
+
+fn ban_record(jid: &BareJid, ban: &Ban) -> StoredPair {
+    (key(BAN, jid.as_str().as_bytes()), wire::meta::encode_ban_record(jid, ban))
 }
 
 fn audit_record(number: u64, row: &AuditRow) -> StoredPair {

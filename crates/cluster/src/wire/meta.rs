@@ -2,6 +2,7 @@
 
 mod acme;
 mod audit;
+mod bans;
 mod console;
 mod logins;
 mod requests;
@@ -17,6 +18,7 @@ use crate::meta::{
 use crate::wire::{Decoded, Undecodable, accounts};
 
 pub(crate) use audit::{decode_audit_record, encode_audit_record};
+pub(crate) use bans::{decode_ban_record, encode_ban_record};
 pub(crate) use console::{decode_console_login_record, encode_console_login_record};
 pub(crate) use logins::{
     decode_invitation_record, decode_token_deletion_record, encode_invitation_record, encode_token_deletion_record,
@@ -63,6 +65,7 @@ fn encode_change(change: &MetaChange) -> proto::change::Change {
         MetaChange::AuditRow(number, Some(row)) => To::AuditRow(audit::encode_change(*number, row)),
         MetaChange::AuditRow(number, None) => To::AuditRowGone(*number),
         MetaChange::Acme(record) => To::Acme(acme::encode(record)),
+        MetaChange::Ban(jid, ban) => To::Ban(bans::encode(jid, ban.as_ref())),
         MetaChange::BackedUp(seconds) => To::BackedUp(*seconds),
         MetaChange::TokenDeletion(account, time) => To::TokenDeletion(logins::encode_token_deletion(account, *time)),
         MetaChange::Invitation(digest, Some(invitation)) => To::AccountInvitation(logins::encode_invitation(digest, invitation)),
@@ -107,6 +110,7 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         From::AuditRow(row) => audit::decode_change(row)?,
         From::AuditRowGone(number) => MetaChange::AuditRow(number, None),
         From::Acme(record) => MetaChange::Acme(acme::decode(record)),
+        From::Ban(ban) => bans::decode(ban, MetaChange::Ban),
         From::BackedUp(seconds) => MetaChange::BackedUp(seconds),
         From::TokenDeletion(deletion) => logins::decode_token_deletion(deletion),
         From::AccountInvitation(invitation) => {
@@ -266,6 +270,9 @@ fn encode_right(right: ApiRight) -> proto::ApiRight {
         ApiRight::Announce => proto::ApiRight::Announce,
         ApiRight::Names => proto::ApiRight::Names,
         ApiRight::Audit => proto::ApiRight::Audit,
+        ApiRight::Bans => proto::ApiRight::Bans,
+        ApiRight::Reports => proto::ApiRight::Reports,
+        ApiRight::Files => proto::ApiRight::Files,
     }
 }
 
@@ -284,6 +291,9 @@ fn decode_right(right: i32) -> Decoded<ApiRight> {
         Ok(proto::ApiRight::Announce) => Ok(ApiRight::Announce),
         Ok(proto::ApiRight::Names) => Ok(ApiRight::Names),
         Ok(proto::ApiRight::Audit) => Ok(ApiRight::Audit),
+        Ok(proto::ApiRight::Bans) => Ok(ApiRight::Bans),
+        Ok(proto::ApiRight::Reports) => Ok(ApiRight::Reports),
+        Ok(proto::ApiRight::Files) => Ok(ApiRight::Files),
         Ok(proto::ApiRight::Unspecified) | Err(_) => Err(Undecodable::lacks("a known right")),
     }
 }

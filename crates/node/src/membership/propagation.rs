@@ -20,7 +20,7 @@ const SKIP_MAX: Duration = Duration::from_secs(60);
 
 impl Cluster {
     /// Returns when each peer has applied as much of meta's log as this node, or is dead, unreachable or late.
-    pub(super) async fn wait_for_peers(&self) {
+    pub async fn wait_for_peers(&self) {
         let applied = *self.0.applied.borrow();
         wait_until_applied(&self.0, applied).await;
     }

@@ -84,6 +84,8 @@ impl AdminRequest {
             Self::GroupAttach(attach) => format!("attach the room {:?} to the group {}", attach.room, attach.group),
             Self::GroupDetach(detach) => format!("detach the room {:?} from the group {}", detach.room, detach.group),
             Self::SessionEnd(end) => format!("close the sessions of {}", end.jid),
+            Self::BanAdd(ban) => format!("ban {:?}", ban.jid),
+            Self::BanDel(ban) => format!("lift the ban of {:?}", ban.jid),
             Self::TokenAdd(add) => format!("add the token {:?} for {}", add.name, add.may.join(", ")),
             Self::TokenDel(delete) => format!("delete the token {:?}", delete.name),
             Self::CertificateRenew(renew) if renew.new_keys => "renew the certificate with new keys".to_owned(),
@@ -137,6 +139,8 @@ impl AdminRequest {
             | Self::SessionList(_)
             | Self::ReportList(_)
             | Self::AuditList(_)
+            | Self::BanShow(_)
+            | Self::ListBans(_)
             | Self::TokenList
             | Self::ImportTerms => return None,
         })

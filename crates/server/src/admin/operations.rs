@@ -13,6 +13,7 @@ pub mod affiliations;
 pub mod announcements;
 pub mod archive;
 pub mod audit;
+pub mod bans;
 pub mod certificate;
 pub mod cluster;
 pub mod conversations;

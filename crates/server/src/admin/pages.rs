@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::operations::audit::AuditLine;
+use super::operations::bans::BanLine;
 use super::operations::invitations::InvitationLine;
 use super::operations::names::NameLine;
 use super::operations::sessions::SessionLine;
@@ -55,6 +56,7 @@ rows! {
     NameLine.account in Names.names,
     InvitationLine.id in Invitations.invitations,
     AuditLine.id in AuditRows.rows,
+    BanLine.jid in Bans.bans,
     String in Accounts.accounts,
 }
 

@@ -12,6 +12,7 @@ use super::message_json::MessageJson;
 use super::operations::admins::{AdminGranted, GrantAdmin, RevokeAdmin};
 use super::operations::announcements::{AnnouncementReport, SendAnnouncement};
 use super::operations::audit::{AuditLine, AuditList};
+use super::operations::bans::{BanAdd, BanLine, BanShown, ListBans, OneBan};
 use super::operations::certificate::{self, CertificateRenew, CertificateStatus};
 use super::operations::conversations::{ConversationPage, UserConversations};
 use super::operations::feed::{FeedPage, FeedRead};
@@ -134,6 +135,10 @@ pub enum AdminRequest {
     Announce(SendAnnouncement),
     AuditList(AuditList),
     ReportList(ReportList),
+    BanAdd(BanAdd),
+    BanDel(OneBan),
+    BanShow(OneBan),
+    ListBans(ListBans),
     TokenAdd(tokens::TokenAdd),
     TokenList,
     TokenDel(tokens::TokenDel),
@@ -279,6 +284,10 @@ pub enum AdminResponse {
     Sessions { sessions: Vec<SessionLine>, more: bool },
     /// The number of sessions that were closed.
     SessionsEnded { sessions: u64 },
+    /// A page of bans, sorted by JID.
+    Bans { bans: Vec<BanLine>, more: bool },
+    /// The response to `BanShow`.
+    Ban(BanShown),
     /// The response to `Announce`.
     Announced(AnnouncementReport),
     /// A page of reports of spam.
@@ -435,6 +444,10 @@ impl AdminRequest {
             Self::SessionEnd(request) => request.run(target.node()).await,
             Self::ReportList(request) => request.run(target.node()).await,
             Self::AuditList(request) => request.run(target.node()).await,
+            Self::BanAdd(request) => request.run(target.node(), actor).await,
+            Self::BanDel(request) => request.lift(target.node()).await,
+            Self::BanShow(request) => request.show(target.node()),
+            Self::ListBans(request) => Ok(request.run(target.node())),
             Self::TokenAdd(request) => request.run(target.node()).await,
             Self::TokenList => Ok(tokens::list(target.node())),
             Self::TokenDel(request) => request.run(target.node()).await,

@@ -71,6 +71,9 @@ pub enum Command {
     /// Print the events of all rooms as they happen, or forward them as webhooks. The setting `events` chooses their types.
     #[command(after_help = NODE_HELP)]
     Events(super::events::EventsArgs),
+    /// Ban users of other servers from all rooms and accounts.
+    #[command(after_help = NODE_HELP)]
+    Ban(super::ban::BanArgs),
     /// Create, list and delete HTTP API tokens.
     #[command(after_help = NODE_HELP)]
     Token(TokenArgs),

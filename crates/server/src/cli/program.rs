@@ -17,8 +17,8 @@ use crate::admin::call::obey;
 use crate::args::Serve;
 use crate::cli::args::{Command, ConclaveArgs};
 use crate::cli::{
-    announce, audit, backup, certificate, cluster, disk, events, file, generate, group, health, moving, prepare, reports, room,
-    session, settings, setup, token, user,
+    announce, audit, backup, ban, certificate, cluster, disk, events, file, generate, group, health, moving, prepare, reports,
+    room, session, settings, setup, token, user,
 };
 use crate::complaint::complain;
 use crate::dev::{self, demo};
@@ -50,6 +50,7 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
         Command::Session(asked) => session::run(&asked, out)?,
         Command::Announce(asked) => announce::run(asked, out)?,
         Command::Events(asked) => events::run(&asked, out)?,
+        Command::Ban(asked) => ban::run(&asked, out)?,
         Command::Token(asked) => token::run(&asked, out)?,
         Command::Reports(asked) => reports::run(&asked, out)?,
         Command::Audit(asked) => audit::run(&asked, out)?,

@@ -31,6 +31,25 @@ fn remote_occupants_keep_their_seats_when_the_gateway_is_drained_or_killed() {
 }
 
 #[test]
+fn a_ban_of_a_host_s_user_outlasts_the_gateway() {
+    let (host, dev, mut stream) = hall("3", &[]);
+    stream.seat("eve@localhost/pc", "Eve");
+    within(STEP_LIMIT, "a healthy cluster", || (dev.status(1)?["health"] == "healthy").then_some(()));
+    let gateway = within(STEP_LIMIT, "a gateway", || dev.status(1)?["gateway"].as_u64()) as usize;
+    let survivor = gateway % 3 + 1;
+
+    dev.on(survivor, &["ban", "add", "eve@localhost"]);
+    send_signal(dev.process_of(gateway - 1), Signal::KILL);
+    let mut stream = host.accept();
+    stream.ask(&join("eve@localhost/phone", "Eva"), "banned from this server");
+    stream.ask(&talk(ANN, "still here"), "still here</body>");
+
+    let occupants = || dev.on(survivor, &["room", "occupants", "hall"]);
+    within(STEP_LIMIT, "the end of Eve's seat", || (!occupants().contains("eve@")).then_some(()));
+    assert!(occupants().contains("ann@"));
+}
+
+#[test]
 fn a_seat_is_never_lost_in_silence() {
     let (host, dev, mut stream) = hall("1", &[("CONCLAVE_REMOTE_PATIENCE_SECONDS", "3")]);
     let hears = |stream: &mut RawClient, code: &str| {

@@ -7,7 +7,7 @@ use conclave_accounts::byte_rate::{self, Excess};
 use conclave_accounts::features::push::PushId;
 use conclave_accounts::remote::is_for_occupant;
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
-use conclave_cluster::gateway::{needs_seat, session_for};
+use conclave_cluster::gateway::{bans, needs_seat, session_for};
 use conclave_cluster::routing::addresses::check_remote;
 use conclave_node::locks::Locked;
 use conclave_node::telemetry::metrics::Refused;
@@ -35,7 +35,7 @@ impl Reader {
 
 impl Receiver for Reader {
     fn stanza(&self, stanza: Stanza, guard: AckGuard) {
-        let Some(remote) = RemoteStanza::of(stanza) else { return };
+        let Some(mut remote) = RemoteStanza::of(stanza) else { return };
         if let Err(error) = check_remote(&remote, &|| self.0.hub.service()) {
             return self.refuse(&remote, &error, guard);
         }
@@ -52,6 +52,11 @@ impl Receiver for Reader {
 
         if self.0.is_for_rooms(&remote) && self.0.intercept_probe(&remote) {
             return;
+        }
+
+        // A banned address must not spend the budget of its domain.
+        if let Err(error) = self.0.enforce_bans(&mut remote) {
+            return self.refuse(&remote, &error, guard);
         }
 
         let from = remote.from.clone();
@@ -106,6 +111,11 @@ impl Gateway {
             false => self.note_answer(to, from, iq.head.id.as_deref().unwrap_or_default()),
         }
         true
+    }
+
+    pub(super) fn enforce_bans(&self, remote: &mut RemoteStanza) -> Result<(), StanzaError> {
+        bans::enforce(self.hub.peers.meta.borrow().bans(), remote)
+            .inspect_err(|_| self.hub.metrics.refused.count(Refused::Banned))
     }
 
     fn is_for_rooms(&self, remote: &RemoteStanza) -> bool {

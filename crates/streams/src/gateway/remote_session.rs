@@ -216,12 +216,21 @@ impl RemoteSession {
     }
 
     fn refuse(&self, sender: &Jid, stanza: &Stanza, text: &str, guard: AckGuard) {
-        if let Some(error) = stanza.error_reply(&StanzaError::wait(text)) {
+        self.refuse_with(sender, stanza, &StanzaError::wait(text), guard);
+    }
+
+    fn refuse_with(&self, sender: &Jid, stanza: &Stanza, error: &StanzaError, guard: AckGuard) {
+        if let Some(error) = stanza.error_reply(error) {
             self.address.link.refuse(&error.for_receiver(sender.as_str()), guard);
         }
     }
 
-    async fn route(&self, session: &mut OpenSession, meter: &mut Meter, Inbound { remote, guard, .. }: Inbound) {
+    async fn route(&self, session: &mut OpenSession, meter: &mut Meter, Inbound { mut remote, guard, .. }: Inbound) {
+        // A spammer's inbox is full of stanzas from before the ban.
+        if let Err(error) = self.gateway.enforce_bans(&mut remote) {
+            return self.refuse_with(&remote.from, &remote.stanza, &error, guard);
+        }
+
         session.requests.routed = guard.as_ref().map(Arc::downgrade).unwrap_or_default();
 
         if remote.to.domain() != self.gateway.domains.rooms.as_str() {

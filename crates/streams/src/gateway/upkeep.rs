@@ -1,4 +1,4 @@
-//! Once a second, the gateway ends the sessions that are idle or above a limit, and updates its status.
+//! Once a second, the gateway ends the sessions that are idle, banned or above a limit, and updates its status.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use conclave_node::locks::Locked;
 use conclave_node::sessions::gateway_state::GatewayStatus;
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::ticks;
+use conclave_xmpp::FullJid;
 
 use super::Gateway;
 use super::addresses::Address;
@@ -45,7 +46,10 @@ impl Gateway {
     }
 
     fn end_denied_sessions(&self, all: &[Arc<Address>]) {
-        let denied = all.iter().filter(|address| self.transport.kind_of(address.jid.domain()).is_none());
+        let meta = self.hub.peers.meta.borrow().clone();
+        let is_denied = |jid: &FullJid| self.transport.kind_of(jid.domain()).is_none() || meta.bans().of(jid).is_some();
+
+        let denied = all.iter().filter(|address| is_denied(&address.jid));
         for handle in denied.filter_map(|address| address.handle()).filter(|handle| handle.has_seats()) {
             handle.end(EndCause::ByAdministrator);
         }

@@ -5,7 +5,7 @@ use conclave_xmpp::BareJid;
 use prost::Message;
 
 use super::{
-    acme, audit, console, decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token, encode_begin,
+    acme, audit, bans, console, decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token, encode_begin,
     encode_deletion, encode_node, encode_service, logins, proto, shard, teams,
 };
 use crate::incarnation::Incarnation;
@@ -65,6 +65,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
             To::AddAuditRows(proto::AuditRows { rows: rows.iter().map(audit::encode_row).collect() })
         }
         MetaRequest::Acme(record) => To::Acme(acme::encode(record)),
+        MetaRequest::Ban(jid, ban) => To::Ban(bans::encode(jid, ban.as_ref())),
         MetaRequest::BackedUp { seconds } => To::BackedUp(*seconds),
         MetaRequest::Team(request) => teams::encode_request(request),
         MetaRequest::Remove { node } => To::Remove(*node),
@@ -146,6 +147,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             MetaRequest::AddAuditRows(batch.rows.into_iter().map(audit::decode_row).collect::<Decoded<_>>()?)
         }
         From::Acme(record) => MetaRequest::Acme(acme::decode(record)),
+        From::Ban(ban) => bans::decode(ban, MetaRequest::Ban),
         From::BackedUp(seconds) => MetaRequest::BackedUp { seconds },
         From::CreateTeam(team) => MetaRequest::Team(TeamRequest::Create(teams::decode_team(team))),
         From::EditTeam(edit) => MetaRequest::Team(TeamRequest::Edit(edit.id, teams::decode_edit(edit))),
@@ -226,6 +228,7 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
             To::SettingChanged(proto::ServiceSetting { key: key.clone(), value: value.clone() })
         }
         MetaRefusal::AcmeChanged => To::AcmeChanged(proto::Nothing {}),
+        MetaRefusal::TooManyBans { max } => To::TooManyBans(*max),
         MetaRefusal::NotServing(node) => To::NotServing(*node),
         MetaRefusal::Away { node, away } => To::Away(proto::Away { node: *node, away: away.clone() }),
         MetaRefusal::ApiTokenExists(name) => To::ApiTokenExists(name.clone()),
@@ -288,6 +291,7 @@ fn decode_refusal(refusal: proto::refusal::Refusal) -> MetaRefusal {
         From::Lasting(key) => MetaRefusal::Lasting(key),
         From::SettingChanged(proto::ServiceSetting { key, value }) => MetaRefusal::SettingChanged { key, value },
         From::AcmeChanged(_) => MetaRefusal::AcmeChanged,
+        From::TooManyBans(max) => MetaRefusal::TooManyBans { max },
         From::NotServing(node) => MetaRefusal::NotServing(node),
         From::Away(away) => MetaRefusal::Away { node: away.node, away: away.away },
         From::ApiTokenExists(name) => MetaRefusal::ApiTokenExists(name),

@@ -58,6 +58,8 @@ reasons! {
         Unsaved = "unsaved",
         /// The backend did not answer about a guarded request in time, or too many requests waited for it.
         NoVerdict = "no_verdict",
+        /// The remote sender is banned from this server.
+        Banned = "banned",
     }
     /// Why a connection ended before the client logged in.
     TurnedAway {

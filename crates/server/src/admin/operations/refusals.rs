@@ -1,4 +1,4 @@
-//! Sorts meta's refusals of drains and settings by what the caller can do about them.
+//! Sorts meta's refusals of drains, settings and bans by what the caller can do about them.
 
 use conclave_cluster::meta::{MetaDone, MetaRefusal, MetaRequest};
 use conclave_node::Node;
@@ -15,10 +15,10 @@ pub(super) async fn ask_meta(node: &Node, request: MetaRequest) -> Result<MetaDo
 }
 
 pub(super) fn refused(refusal: MetaRefusal) -> AdminError {
-    use MetaRefusal::{Away, LastNode, NoSuchNode, NoSuchSetting, NotServing, SettingChanged};
+    use MetaRefusal::{Away, LastNode, NoSuchNode, NoSuchSetting, NotServing, SettingChanged, TooManyBans};
     let reason = match refusal {
         NoSuchNode(_) | NoSuchSetting(_) => Reason::Absent,
-        Away { .. } | LastNode(_) | NotServing(_) | SettingChanged { .. } => Reason::Exists,
+        Away { .. } | LastNode(_) | NotServing(_) | SettingChanged { .. } | TooManyBans { .. } => Reason::Exists,
         _ => Reason::Unavailable,
     };
     AdminError { reason, text: refusal.to_string() }

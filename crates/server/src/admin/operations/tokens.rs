@@ -31,7 +31,7 @@ pub struct TokenAdd {
     /// A name for the program that will use it, such as billing
     pub name: String,
     /// Comma-separated permissions: rooms, messages, accounts, cluster, archive, moderate, events, groups, operate, settings,
-    /// announce, names, audit
+    /// announce, names, audit, bans, reports, files
     #[arg(long, value_name = "RIGHTS", required = true, value_delimiter = ',')]
     pub may: Vec<String>,
     /// The number of days until the token expires

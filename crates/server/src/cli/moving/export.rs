@@ -22,7 +22,7 @@ use crate::admin::operations::teams::replies::GroupLine;
 use crate::admin::rooms::RoomRow;
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::WhichNode;
-use crate::cli::listing;
+use crate::cli::{ban, listing};
 
 const HELP: &str = "The files hold password keys and private messages. Rooms and accounts are read one after the other, so an \
 export is not a snapshot; `conclave backup create` makes one.";
@@ -57,6 +57,7 @@ pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
     terms(&asked.node)?;
     let report = Report::default();
     note_groups(&asked.node, &report)?;
+    note_bans(&asked.node, &report)?;
     let ended = export_accounts(asked, &report).and_then(|()| export_rooms(asked, &report));
     report.print(ended, out)
 }
@@ -70,6 +71,19 @@ fn note_groups(node: &WhichNode, report: &Report) -> Result<(), CliError> {
 
     for group in groups {
         report.note(Remark::Loss, group.name, "groups, and the contacts, bookmarks and room memberships that they give");
+    }
+    Ok(())
+}
+
+fn note_bans(node: &WhichNode, report: &Report) -> Result<(), CliError> {
+    let bans = match ban::all(node) {
+        // An older node has no bans either.
+        Err(CliError::Refused(_)) => return Ok(()),
+        listed => listed?,
+    };
+
+    for ban in bans {
+        report.note(Remark::Loss, ban.jid, "bans of remote addresses; `conclave ban list` shows them");
     }
     Ok(())
 }

@@ -15,9 +15,9 @@ use super::schema::{CallField, fields_of, schema_of};
 use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{
-    accounts, affiliations, announcements, archive, audit, cluster, conversations, feed, files, invitation_preview, invitations,
-    lockouts, logins, messages, mutes, names, occupants, purge, remote_settings, reports, resets, rooms, sessions, suspensions,
-    teams,
+    accounts, affiliations, announcements, archive, audit, bans, cluster, conversations, feed, files, invitation_preview,
+    invitations, lockouts, logins, messages, mutes, names, occupants, purge, remote_settings, reports, resets, rooms, sessions,
+    suspensions, teams,
 };
 
 /// The maximum number of items in a page. The admin socket has the same limit.
@@ -123,6 +123,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             remote_settings::calls,
             announcements::calls,
             audit::calls,
+            bans::calls,
             reports::calls,
             feed::calls,
         ];

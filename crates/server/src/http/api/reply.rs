@@ -175,6 +175,8 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
             Ok(done("rooms", &room, RoomCreated { room: room.clone() }, gives))
         }
         AdminResponse::Exported { xml, next } => Ok(Reply::json(json!(Exported { xml, next }))),
+        AdminResponse::Bans { bans, more } => page("bans", bans, more, limit),
+        AdminResponse::Ban(shown) => Ok(Reply::json(json!(shown))),
         AdminResponse::Conversations(page) => Ok(Reply::json(json!(page))),
         AdminResponse::Messages(page) => Ok(Reply::json(json!(page))),
         AdminResponse::SenderPage(page) => Ok(Reply::json(json!(page))),

@@ -62,6 +62,8 @@ schemas! {
     /// The head of a request bounds it.
     RoomNames = text(super::HEAD_BYTES_MAX), {"example": "garden"};
     AccountName = address(), {"example": "romeo"};
+    RemoteAddress = address(), {"example": "tybalt@example.net"};
+    BanReason = text(conclave_cluster::meta::Ban::REASON_CHARS_MAX), {"minLength": 0, "example": "spam"};
     GroupId = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": u64::MAX, "description": "The id of the group", "example": 1};
     /// Meta has the stricter rules, and explains them.
     GroupName = address(), {"example": "Gardeners"};

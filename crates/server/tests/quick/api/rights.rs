@@ -9,7 +9,7 @@ use conclave_cluster::meta::ApiRight;
 use super::{Api, JSON, ask};
 
 /// The node delays each refusal, so each caller uses several connections. All together stay below the limit of one address.
-const CONNECTIONS_PER_CALLER: usize = 4;
+const CONNECTIONS_PER_CALLER: usize = 3;
 
 /// A request, its body, the permissions that it needs, and its status with them.
 type Call = (&'static str, &'static str, &'static str, u16);
@@ -32,6 +32,10 @@ const CALLS: &[Call] = &[
     ("POST /v1/announcements", r#"{"text": "a"}"#, "announce", 200),
     ("POST /v1/rooms/garden/messages", r#"{"body": "a", "from": "romeo"}"#, "messages rooms", 404),
     ("GET /v1/accounts/romeo/conversations", "", "accounts archive", 404),
+    ("GET /v1/bans", "", "bans", 200),
+    ("GET /v1/bans/a@b", "", "bans", 200),
+    ("PUT /v1/bans/a@b", "{}", "bans", 204),
+    ("DELETE /v1/bans/a@b", "", "bans", 204),
     ("GET /v1/audit", "", "audit", 200),
     ("GET /v1/login", "", "", 200),
     ("POST /v1/accounts/romeo/reset", "", "accounts", 404),

@@ -68,7 +68,7 @@ fn rows_outlive_a_crash_an_outage_a_stop_and_a_restore() {
 }
 
 #[test]
-fn an_upgrade_opens_neither_names_nor_the_trail_to_an_old_token() {
+fn an_upgrade_opens_no_new_call_to_an_old_token() {
     let release = unpack_all(Path::new("tests/released")).find(|release| release.commit == OLD_RELEASE).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let node = restore(&release.path().join("nodes1.backup"), dir.path());
@@ -77,7 +77,15 @@ fn an_upgrade_opens_neither_names_nor_the_trail_to_an_old_token() {
     let old = run(&node, &format!("token add old --may {OLD_RIGHTS}"));
     let tokens = run(&node, "token list");
     assert!(!tokens.contains("names") && !tokens.contains("audit"), "{tokens}");
-    for words in ["token add new --may names", "token add new --may audit", "audit"] {
+    for words in [
+        "token add new --may names",
+        "token add new --may audit",
+        "token add new --may bans",
+        "token add new --may reports",
+        "token add new --may files",
+        "audit",
+        "ban add a@example.net",
+    ] {
         let complaint = CONCLAVE.run(&node.dir, &Vec::from_iter(words.split(' '))).failure();
         assert!(complaint.contains("needs feature level 20"), "{complaint}");
     }
@@ -86,16 +94,25 @@ fn an_upgrade_opens_neither_names_nor_the_trail_to_an_old_token() {
     assert_eq!(run(&node, "token list"), tokens);
     await_one_row(&node, "raise the feature level: done");
 
-    let new = run(&node, &format!("token add new --may {OLD_RIGHTS},names,audit"));
+    let new = run(&node, &format!("token add new --may {OLD_RIGHTS},names,audit,bans,reports,files"));
     for (request, body) in [
         ("PUT /v1/accounts/editor/name", r#"{"full_name": "Edda Lovelace"}"#),
         ("GET /v1/accounts/editor/name", ""),
         ("GET /v1/names", ""),
         ("POST /v1/invitations", r#"{"name": "ada", "full_name": "Ada Lovelace"}"#),
         ("GET /v1/audit", ""),
+        ("PUT /v1/bans/a@example.net", "{}"),
+        ("GET /v1/bans", ""),
+        ("DELETE /v1/bans/a@example.net", ""),
     ] {
         assert_eq!(call(&node, &old, request, body).status, 403, "{request}");
         assert!(call(&node, &new, request, body).status < 300, "{request}");
+    }
+
+    // The site has no `reports_to`, and no such file.
+    for (request, body) in [("GET /v1/reports", ""), ("POST /v1/files/deletions", r#"{"url": "https://localhost/files/a"}"#)] {
+        assert_eq!(call(&node, &old, request, body).status, 403, "{request}");
+        assert_ne!(call(&node, &new, request, body).status, 403, "{request}");
     }
 
     for path in ["accounts", "accounts/editor/suspension", "invitations", "groups/1"] {

@@ -1,0 +1,136 @@
+//! Bans of remote addresses from the whole service. The gateway enforces them.
+
+use std::ops::Bound;
+
+use conclave_xmpp::jid::a_labels;
+use conclave_xmpp::{BareJid, Feature, Jid};
+use rpds::RedBlackTreeMapSync;
+
+use super::decide::Decided;
+use super::{Meta, MetaChange, MetaDone, MetaRefusal};
+
+/// The maximum number of bans. Every node keeps all of them in memory.
+const BANS_MAX: u32 = 10_000;
+
+/// Who has banned an address, when and why.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Ban {
+    /// For admins. The banned user never sees it.
+    pub reason: Option<String>,
+    /// As the audit trail names it.
+    pub actor: String,
+    /// In seconds since 1970.
+    pub time: u64,
+}
+
+impl Ban {
+    /// The maximum length of a reason: one line of a list.
+    pub const REASON_CHARS_MAX: usize = 200;
+}
+
+/// The bans by bare JID, with A-labels. Clones share their memory, because each entry clones meta.
+#[derive(Clone, Debug, Default)]
+pub struct Bans(RedBlackTreeMapSync<BareJid, Ban>);
+
+impl Bans {
+    /// The ban of an address, with any resource and in any spelling.
+    pub fn of(&self, jid: &Jid) -> Option<&Ban> {
+        if self.0.is_empty() { None } else { self.0.get(&key(jid)) }
+    }
+
+    /// The bans after this address, or all, sorted by address.
+    pub fn after(&self, jid: Option<BareJid>) -> impl Iterator<Item = (&BareJid, &Ban)> {
+        self.0.range((jid.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
+    }
+
+    pub(super) fn set(&mut self, jid: &BareJid, ban: Option<&Ban>) {
+        match ban {
+            Some(ban) => self.0.insert_mut(jid.clone(), ban.clone()),
+            None => _ = self.0.remove_mut(jid),
+        }
+    }
+
+    /// The ban under exactly this key.
+    pub(super) fn stored(&self, jid: &BareJid) -> Option<&Ban> {
+        self.0.get(jid)
+    }
+}
+
+fn key(jid: &Jid) -> BareJid {
+    jid.spelt_like([&*a_labels(jid.domain())]).to_bare()
+}
+
+impl Meta {
+    /// The bans of remote addresses.
+    pub fn bans(&self) -> &Bans {
+        &self.bans
+    }
+
+    pub(super) fn decide_ban(&self, jid: &BareJid, ban: Option<&Ban>) -> Decided {
+        self.check_level(Feature::Bans)?;
+        let is_change = match (self.bans.of(jid), ban) {
+            (None, Some(_)) if self.bans.0.size() >= BANS_MAX as usize => return Err(MetaRefusal::TooManyBans { max: BANS_MAX }),
+            // A repeated ban keeps its actor and its time, unless it gives a new reason.
+            (Some(old), Some(new)) => new.reason.is_some() && new.reason != old.reason,
+            (old, new) => old != new,
+        };
+
+        let change = is_change.then(|| MetaChange::Ban(key(jid), ban.cloned()));
+        Ok((Vec::from_iter(change), MetaDone::Done))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::meta::tests::{ask, cluster_of};
+    use crate::meta::{MetaRequest, StoredMeta};
+
+    fn ban(time: u64) -> Option<Ban> {
+        Some(Ban { reason: Some("spam".to_owned()), actor: "bot".to_owned(), time })
+    }
+
+    fn request(jid: &str, ban: Option<Ban>) -> MetaRequest {
+        MetaRequest::Ban(BareJid::from_stored(jid), ban)
+    }
+
+    #[test]
+    fn both_spellings_share_one_ban_which_a_repetition_keeps() {
+        let spellings = ["eve@münchen.example", "eve@xn--mnchen-3ya.example"];
+        let mut meta = cluster_of(1);
+        for (jid, time) in spellings.into_iter().zip(1..) {
+            ask(&mut meta, request(jid, ban(time))).unwrap();
+            assert_eq!(meta.bans().of(&Jid::from_stored(&format!("{jid}/phone"))), ban(1).as_ref());
+        }
+
+        for jid in spellings {
+            ask(&mut meta, request(jid, None)).unwrap();
+            assert_eq!(meta.bans().after(None).count(), 0);
+        }
+    }
+
+    #[test]
+    fn a_full_list_refuses_only_new_addresses() {
+        let mut meta = cluster_of(1);
+        for number in 0..BANS_MAX {
+            meta.apply(&MetaChange::Ban(BareJid::from_stored(&format!("{number}@spam")), ban(1)));
+        }
+
+        assert_eq!(meta.decide(&request("new@spam", ban(2))), Err(MetaRefusal::TooManyBans { max: BANS_MAX }));
+        assert!(meta.decide(&request("7@spam", ban(2))).is_ok());
+        assert!(meta.decide(&request("7@spam", None)).is_ok());
+    }
+
+    #[test]
+    fn a_checkpoint_writes_and_removes_one_record() {
+        let jid = BareJid::from_stored("eve@spam");
+        let mut stored = StoredMeta::of(cluster_of(1));
+
+        stored.apply(&MetaChange::Ban(jid.clone(), ban(1)));
+        assert_eq!(stored.changes().len(), 1);
+        assert_eq!(Meta::read(&stored.meta().records()).unwrap().bans().of(&jid), ban(1).as_ref());
+
+        stored.apply(&MetaChange::Ban(jid, None));
+        assert_eq!(stored.changes(), [(b"ban/eve@spam".to_vec(), None)]);
+    }
+}
