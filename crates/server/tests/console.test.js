@@ -7,6 +7,8 @@ import { test } from "node:test";
 import { call, isTransient, path, query } from "./console/api.js";
 import { STALE_MS, monitor, serves } from "./console/cluster/monitor.js";
 import { linesOf } from "./console/cluster/series.js";
+import { fileLinks } from "./console/moderation/files.js";
+import { findMessages, isLeft, retractMessages } from "./console/moderation/purge.js";
 import { linksAsCsv, readSheet } from "./console/pages/spreadsheet_files.js";
 import { isLowered } from "./console/ui/format.js";
 import { readQuantity, showQuantity } from "./console/ui/quantity.js";
@@ -145,4 +147,49 @@ test("a sheet may be UTF-8 or UTF-16, but neither a workbook nor too long", asyn
 test("no cell in the file of links begins a formula", () => {
   const link = { account: "-a@b", full_name: '=1; +2 "x"', mail: null, url: null, uri: "xmpp:a", until: 0, id: "f" };
   assert.equal(linksAsCsv([link]).split("\r\n")[1], `"'-a@b","'=1;' +2 ""x""","","xmpp:a","1970-01-01T00:00:00.000Z","f"`);
+});
+
+/** Answers calls with these pages in turn; a number is a status. Returns the queries as they arrive. */
+function answerWith(context, pages) {
+  const queries = [];
+  globalThis.sessionStorage = { getItem: () => "token" };
+  globalThis.fetch = async (url) => {
+    queries.push(url.split("?")[1]);
+    const page = pages.shift();
+    return typeof page === "number" ? Response.json({}, { status: page }) : Response.json({ failures: [], ...page });
+  };
+
+  context.mock.method(globalThis, "setTimeout", (action) => action());
+  return queries;
+}
+
+const hit = (room, year) => ({ room, message: { id: year, time: year } });
+
+test("a search follows empty pages, outlasts a failover, and takes no outage for its end", async (context) => {
+  const queries = answerWith(context, [{ messages: [], next: "c" }, 503, { messages: [hit("a", "2001")] }, 503, 503, 503, 503]);
+  const find = () => findMessages("spam@example.net", { since: "2000" }, () => true);
+
+  assert.deepEqual(await find(), { hits: [hit("a", "2001")], failures: [], isComplete: true });
+  assert.deepEqual(queries, ["since=2000", "since=2000&cursor=c", "since=2000&cursor=c"]);
+  await assert.rejects(find(), isTransient);
+});
+
+test("a purge keeps to its preview, can be stopped, and leaves what has failed", async (context) => {
+  const hits = [hit("a", "2001"), hit("a", "2002"), hit("b", "2003"), hit("b", "2004")];
+  const failures = [{ room: "b", id: "2004", error: "refused" }];
+  const queries = answerWith(context, [503, { retracted: [{ id: "2002" }] }, { retracted: [{ id: "2003" }], failures }]);
+  const left = () => hits.filter(isLeft).map(({ message }) => message.id);
+
+  await retractMessages("spam@example.net", hits, "", (count) => count < 2);
+  assert.deepEqual(left(), ["2003", "2004"]);
+
+  assert.deepEqual(await retractMessages("spam@example.net", hits, "", () => true), failures);
+  assert.deepEqual(left(), ["2004"]);
+  assert.deepEqual(queries.slice(1), ["room=a&since=2001&until=2002", "room=b&since=2003&until=2004"]);
+});
+
+test("a file's link is found once, and without its key", () => {
+  const url = `aesgcm://upload.example.org/files/${"0f".repeat(20)}/a.png`;
+  assert.deepEqual(fileLinks({ body: `See (${url}#key) or https://example.net/files/a/b`, xml: `<url>${url}</url>` }), [url]);
+  assert.deepEqual(fileLinks({ json: { url } }), [url]);
 });

@@ -75,6 +75,7 @@ const BACKUPS: &[Procedure] = &[
     Procedure("Export an account", accounts::export),
     Procedure("Manage a room", rooms::create),
     Procedure("Kick, mute and ban", rooms::moderate),
+    Procedure("A spam wave", rooms::clean_up),
     Procedure("Post a message", rooms::post),
     Procedure("Turn direct messages off", accounts::close_direct_messages),
     Procedure("New rooms", rooms::set_defaults),
@@ -93,6 +94,8 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     ("Upgrade four or more pods from 0.12.0", ""),
     // This is for the first release only.
     ("What old nodes lack", "conclave cluster drain NODE"),
+    // This needs uploads: see the quick tests `files`.
+    ("A spam wave", "conclave file delete "),
     // This opens an editor.
     ("Files in a backup", "systemctl edit "),
     // The way out is the salvage above. The test `old_disks` of `raft` brings the situation about.

@@ -22,7 +22,7 @@ window.WebSocket = class extends WebSocket {
 };
 
 window.perform = async (action, values) => {
-  const result = await { ...inConsole, ...inInvitation, ...inChat }[action](...values);
+  const result = await { ...inConsole, ...inModeration, ...inInvitation, ...inChat }[action](...values);
 
   const violations = blocked.filter((url) => !url.startsWith(LOGOS));
   if (violations.length) throw new Error(`the policy has blocked ${violations}`);
@@ -179,6 +179,63 @@ const inConsole = {
     await visit("Rooms", room);
     await until(`only ${nicks}`, () => String(all("[data-column=Nick]").map((cell) => cell.textContent)) === String(nicks));
     await audit();
+  },
+};
+
+const inModeration = {
+  async followReport(words, sender) {
+    await submit("Log in", { name: "admin", password: PASSWORD });
+    await visit("Moderation");
+    await find("td", words);
+    await audit();
+
+    await press("Show messages reported by user@localhost");
+    const link = await find("dialog a", sender);
+    await audit();
+    link.click();
+    await find("h1", sender);
+  },
+
+  async previewPurge(total) {
+    await press("Find messages");
+    await find("b", `Found ${total}.`);
+    await audit();
+  },
+
+  async banEverywhere(reason) {
+    await press("Ban everywhere");
+    await audit();
+    await submit("Ban", { reason });
+    await find(".badge.bad", "banned");
+  },
+
+  async purge(total) {
+    await press("Retract all");
+    await audit();
+    await submit("Retract");
+    await find("#notice", `Retracted ${total}.`);
+  },
+
+  async previewFile(uploader) {
+    await press("Delete file");
+    await find("dialog", `uploaded by ${uploader}`);
+    await find("dialog .banner", "has not uploaded");
+    await audit();
+    await press("Cancel");
+  },
+
+  async deleteFile(url) {
+    await visit("Moderation");
+    await press("Delete a file");
+    await submit("Find file", { url });
+    await submit("Delete");
+  },
+
+  async liftBan(sender) {
+    await audit();
+    await press(`Lift ban of ${sender}`);
+    await submit("Lift ban");
+    await find(".empty", "No address is banned");
   },
 };
 

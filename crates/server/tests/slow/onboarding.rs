@@ -1,5 +1,7 @@
 //! A team's first day in Chromium: the console, the page behind an invitation and the web chat, each under its policy.
 
+mod spam;
+
 use std::fs;
 use std::process::Command;
 

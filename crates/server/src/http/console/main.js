@@ -3,12 +3,12 @@
 import { callOnce, hasStatus, storedToken } from "./api.js";
 import { healthBadge, liveView, startMonitor, stopMonitor } from "./cluster/monitor.js";
 import { clusterPage } from "./cluster/page.js";
+import { MODERATION_PERMISSIONS, moderationPage, roomOrSenderPage } from "./moderation/page.js";
 import { auditPage } from "./pages/audit.js";
 import { groupPage } from "./pages/group.js";
 import { groupsPage } from "./pages/groups.js";
 import { invitationsPage } from "./pages/invitations.js";
 import { changePassword, loginPage } from "./pages/login.js";
-import { moderationPage, roomChoicePage } from "./pages/moderation.js";
 import { peoplePage } from "./pages/people.js";
 import { personPage } from "./pages/person.js";
 import { roomPage } from "./pages/room.js";
@@ -37,7 +37,7 @@ const SECTIONS = [
   { title: "Invitations", permissions: ["accounts"], page: invitationsPage },
   { title: "Groups", permissions: ["groups"], page: groupsPage, item: groupPage },
   { title: "Rooms", permissions: ["rooms"], page: roomsPage, item: roomPage },
-  { title: "Moderation", permissions: ["archive", "moderate", "rooms"], page: roomChoicePage, item: moderationPage },
+  { title: "Moderation", permissions: MODERATION_PERMISSIONS, page: moderationPage, item: roomOrSenderPage },
   { title: "Settings", permissions: ["settings"], page: settingsPage },
   { title: "Audit", permissions: ["audit"], page: auditPage },
 ];

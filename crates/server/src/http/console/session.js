@@ -40,3 +40,11 @@ export function accountJid(name) {
 export function roomJid(name) {
   return name.includes("@") ? name : `${name}@${session.rooms_domain}`;
 }
+
+/**
+ * Whether the address is that of one of our rooms, or of an occupant there.
+ * @param {string} jid
+ */
+export function isAtRoom(jid) {
+  return jid.split("/")[0].toLowerCase().endsWith(`@${session.rooms_domain}`);
+}

@@ -21,6 +21,22 @@ pub fn moderate(site: &mut Site, section: &Section) {
     assert!(printed.contains("outcast"), "{printed}");
 }
 
+/// The site has no other server, so a local account writes the spam.
+pub fn clean_up(site: &mut Site, section: &Section) {
+    site.cluster.run(MACHINE, "user add spam").success();
+    let mut spammer = site.cluster.node(MACHINE).bind("spam", "manual");
+    site.cluster.run(MACHINE, "room affiliate garden spam@localhost member").success();
+    spammer.enter("garden", "Deals");
+    spammer.say("garden", "Cheap pills");
+
+    assert!(site.run(MACHINE, &section.script("room messages")).contains("spam@localhost"));
+    site.run(MACHINE, &section.script("ban add"));
+
+    let printed = site.run(MACHINE, &section.script("room purge").with("example.net", "localhost"));
+    assert!(printed.contains("Cheap pills"), "{printed}");
+    assert!(spammer.archive("garden").iter().all(|(_, text)| !text.contains("pills")));
+}
+
 pub fn post(site: &mut Site, section: &Section) {
     let mut owner = site.cluster.node(MACHINE).bind("user", "posts");
     owner.enter("garden", "Romeo");

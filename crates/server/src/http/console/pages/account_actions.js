@@ -73,7 +73,7 @@ function lockOut({ account, source, suspended }) {
 }
 
 /** @param {string} account */
-function suspend(account) {
+export function suspend(account) {
   ask({
     title: `Suspend ${account}?`,
     text: "Its sessions end, and it cannot log in until you reinstate it. Its data stays.",

@@ -1,29 +1,17 @@
-// The page "Moderation": a room's messages, and its log of bans, mutes and roles.
+// Moderates one room: its messages, and its log of bans, mutes and roles.
 
 import { call, getPage, path, query } from "../api.js";
-import { accountJid, may, roomJid, session } from "../session.js";
-import { ask, form } from "../ui/dialog.js";
+import { ban, mute, reasonField, roomLink, unmute } from "../pages/room_actions.js";
+import { accountJid, may, session } from "../session.js";
+import { ask } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
-import { field, input, searchBox, text } from "../ui/fields.js";
+import { searchBox, text } from "../ui/fields.js";
 import { dateTime, localPart } from "../ui/format.js";
 import { pageOf, pagedList } from "../ui/loader.js";
-import { badge, button, card, empty, heading, itemAddress, row, small } from "../ui/widgets.js";
-import { ban, mute, reasonField, roomLink, unmute } from "./room_actions.js";
-import { roomDirectory } from "./rooms.js";
+import { button, card, empty, heading, row, small } from "../ui/widgets.js";
+import { content, isRetractionNotice, messageCell, senderCell } from "./message.js";
 
-/**
- * @typedef {object} Message
- * @property {string} id
- * @property {string} time
- * @property {string} [nick]
- * @property {string} [jid]
- * @property {string} [body]
- * @property {string} [subject]
- * @property {unknown} [json]
- * @property {string} [xml]
- * @property {string} [replaces]
- * @property {boolean} [retracted]
- */
+/** @import { Message } from "./message.js" */
 /**
  * @typedef {object} Moderation
  * @property {number} time
@@ -38,30 +26,15 @@ import { roomDirectory } from "./rooms.js";
 /** A room's whole log, which is also the API's largest page. */
 const LOG_ENTRIES_MAX = 200;
 
-/** The rest of a message is folded, so that one cannot fill the page. */
-const EXCERPT_CHARS = 400;
-
-export function roomChoicePage() {
-  const choice = may("rooms") ? roomDirectory("moderation") : card("Room", addressForm());
-  return [heading("Moderation", "Choose a room to search its messages, retract, mute and ban."), choice];
-}
-
-function addressForm() {
-  const address = field("Address", input("room", { required: true }), "A list of rooms needs the permission `rooms`.");
-  return form(address, el("button", {}, "Open"), async (values) => {
-    location.hash = itemAddress("moderation", roomJid(text(values, "room")));
-  });
-}
-
 /** @param {string} room */
-export function moderationPage(room) {
+export function roomModerationPage(room) {
   const actions = [
     may("moderate") && [button("Mute", () => mute(room)), button("Unmute", () => unmute(room))],
     may("rooms") && button("Ban", () => ban(room), { kind: "danger" }),
   ];
 
   return [
-    heading(`Moderate ${localPart(room)}`, roomLink(room), actions),
+    heading(`Moderate ${localPart(room)}`, [roomLink(room), ". To act in all rooms, open a sender's address."], actions),
     may("archive") ? messages(room) : card("Messages", empty("Not shown", "Reading needs the permission `archive`.")),
     may("rooms") && log(room),
   ];
@@ -91,7 +64,7 @@ function messages(room) {
 
 /** @param {string} room @param {Message} message */
 function messageCells(room, message) {
-  const { nick, jid, time, retracted } = message;
+  const { nick, jid, retracted } = message;
   const sender = nick ?? "The room";
   const mayRetract = may("moderate") && !retracted && !isRetractionNotice(message);
 
@@ -100,28 +73,7 @@ function messageCells(room, message) {
     jid && may("moderate") && button("Mute", () => mute(room, jid), { subject: jid }),
     jid && may("rooms") && button("Ban", () => ban(room, jid), { subject: jid }),
   );
-  return [[el("b", {}, sender), jid && small(jid)], [content(message), small(dateTime(time))], actions];
-}
-
-/** @param {Message} message */
-function isRetractionNotice({ nick, xml }) {
-  return !nick && Boolean(xml?.includes("urn:xmpp:message-moderate:"));
-}
-
-/** @param {Message} message */
-function content(message) {
-  const { body = "", subject, json, xml, replaces, retracted } = message;
-  if (retracted) return badge("retracted");
-  if (isRetractionNotice(message)) return badge("notice of a retraction");
-
-  const isLong = body.length > EXCERPT_CHARS;
-  const rest = [isLong && body, JSON.stringify(json), xml].filter(Boolean).join("\n\n");
-  return [
-    replaces && badge("correction"),
-    subject && el("p", { class: "message" }, `Subject: ${subject}`),
-    el("p", { class: "message" }, body.slice(0, EXCERPT_CHARS), isLong && "…"),
-    rest && el("details", { class: "more" }, el("summary", {}, "More content"), el("p", { class: "message" }, rest)),
-  ];
+  return [senderCell(message), messageCell(message), actions];
 }
 
 /** @param {string} room @param {Message} message */
