@@ -4,6 +4,7 @@
 //! holds one more such session, [`own_jid`]. That session gets the stanzas from accounts to remote addresses.
 
 pub mod bans;
+pub mod ban_lists;
 pub mod confirmations;
 pub mod election;
 pub mod gaps;

@@ -260,6 +260,8 @@ features! {
     AuditTrail = 20,
     /// Searches in archives.
     Search = 20,
+    /// Shared ban lists.
+    BanLists = 20,
 }
 
 impl Feature {

@@ -49,6 +49,7 @@ impl Meta {
             MetaRequest::DeleteApiToken { name } => return self.delete_api_token(name),
             MetaRequest::AddAuditRows(rows) => return self.add_audit_rows(rows),
             MetaRequest::Console(request) => return self.decide_console(request),
+            MetaRequest::EditBanList(edit) => return self.edit_ban_list(edit),
             MetaRequest::Acme(next) => return self.decide_acme(next),
             MetaRequest::Ban(jid, ban) => return self.decide_ban(jid, ban.as_ref()),
             MetaRequest::BackedUp { seconds } => {

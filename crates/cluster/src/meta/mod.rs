@@ -12,6 +12,7 @@ mod actor;
 mod api_tokens;
 mod audit;
 mod balance;
+mod ban_lists;
 mod bans;
 mod console_admins;
 mod console_logins;
@@ -65,6 +66,7 @@ pub use acme::{Acme, AcmeAccount, AcmeCertificate, AcmeFailure, AcmeKey, AcmeOrd
 pub use actor::Actor;
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use audit::{ActorKind, AuditOutcome, AuditRow, AuditTrail};
+pub use ban_lists::{BanListCopy, BanListEdit, BanListSource};
 pub use bans::{Ban, Bans};
 pub use conclave_accounts::FullName;
 pub use console_admins::ConsoleRequest;
@@ -113,6 +115,7 @@ pub struct Meta {
     pub(crate) token_deletions: TokenDeletions,
     pub(crate) teams: Teams,
     pub(crate) audit_trail: AuditTrail,
+    pub(crate) ban_lists: BTreeMap<Arc<str>, BanListCopy>,
     pub(crate) service: ServiceSettings,
     /// The logins of console admins.
     pub(crate) console_logins: Arc<BTreeMap<LoginDigest, ConsoleLogin>>,
@@ -203,6 +206,10 @@ pub enum MetaChange {
     Ban(BareJid, Option<Ban>),
     /// Sets the row of the audit trail with this number; `None` evicts it. Since feature level 20.
     AuditRow(u64, Option<AuditRow>),
+    /// Changes a shared ban list. Since feature level 20.
+    BanList(BanListEdit),
+    /// Deletes the shared ban list with this name. Since feature level 20.
+    BanListGone(String),
 }
 
 impl Meta {
@@ -307,6 +314,8 @@ impl Meta {
             MetaChange::ConsoleLogin(digest, login) => self.set_console_login(digest, login.as_ref()),
             MetaChange::AuditRow(number, Some(row)) => self.audit_trail.put(*number, row),
             MetaChange::AuditRow(number, None) => self.audit_trail.remove(*number),
+            MetaChange::BanList(edit) => self.ban_lists.entry(edit.list.as_str().into()).or_default().apply(edit),
+            MetaChange::BanListGone(list) => drop(self.ban_lists.remove(list.as_str())),
             MetaChange::Acme(acme) => self.acme = acme.clone(),
             MetaChange::Ban(jid, ban) => self.bans.set(jid, ban.as_ref()),
             MetaChange::BackedUp(seconds) => self.last_backup = *seconds,

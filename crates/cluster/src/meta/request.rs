@@ -7,8 +7,8 @@ use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::BareJid;
 
 use super::{
-    AccountInvitation, Acme, ApiToken, AuditRow, Authority, Ban, ConsoleRequest, Deletion, FirstLogin, InvitationDigest,
-    InvitationId, InvitationUse, Location, Lockout, Move, OwnChange, ServiceSettings, TeamRefusal, TeamRequest,
+    AccountInvitation, Acme, ApiToken, AuditRow, Authority, Ban, BanListEdit, ConsoleRequest, Deletion, FirstLogin,
+    InvitationDigest, InvitationId, InvitationUse, Location, Lockout, Move, OwnChange, ServiceSettings, TeamRefusal, TeamRequest,
 };
 use crate::incarnation::Incarnation;
 
@@ -191,6 +191,8 @@ pub enum MetaRequest {
     Console(Box<ConsoleRequest>),
     /// Adds rows to the audit trail, or outcomes to its rows.
     AddAuditRows(Vec<AuditRow>),
+    /// Changes a shared ban list. A repetition is refused, and changes nothing.
+    EditBanList(BanListEdit),
     /// Replaces the record of ACME, if this is its next revision.
     Acme(Arc<Acme>),
     /// Bans a remote address; `None` lifts its ban.
@@ -311,6 +313,8 @@ pub enum MetaRefusal {
     NotServing(u32),
     /// The record of ACME has changed since the sender read it.
     AcmeChanged,
+    /// The ban list has changed since the sender read it, or is no longer followed.
+    BanListChanged,
     /// The cluster cannot hold another ban.
     TooManyBans {
         /// How many it holds.
@@ -408,6 +412,7 @@ impl fmt::Display for MetaRefusal {
             MetaRefusal::SettingChanged { key, value } => {
                 write!(f, "`{key}` was changed meanwhile, and is {value:?} now; check that value, and try again")
             }
+            MetaRefusal::BanListChanged => f.write_str("another gateway or the setting has changed the ban list"),
             MetaRefusal::AcmeChanged => f.write_str("another node or a command has changed the order of the certificate"),
             MetaRefusal::TooManyBans { max } => {
                 write!(f, "the maximum of {max} bans is reached; lift some, or refuse whole servers with `s2s_deny`")

@@ -57,6 +57,8 @@ impl Meta {
         }
         self.check_reports_to(key, value)?;
         let changed = ServiceSettings::from([(key.to_owned(), value.to_owned())]);
-        Ok((vec![MetaChange::Service(changed)], MetaDone::Set(is.clone())))
+        let mut changes = vec![MetaChange::Service(changed)];
+        changes.extend(self.drop_ban_lists(key, value));
+        Ok((changes, MetaDone::Set(is.clone())))
     }
 }

@@ -6,7 +6,7 @@ use std::ops::Bound;
 use conclave_accounts::AccountChange;
 use conclave_xmpp::BareJid;
 
-use super::{ApiToken, AuditRow, Ban, Deletion, Meta, MetaChange, NameRecord, Team, TeamChange};
+use super::{ApiToken, AuditRow, Ban, BanListEdit, Deletion, Meta, MetaChange, NameRecord, Team, TeamChange};
 use crate::shard::stored::{RecordChange, StoredPair};
 use crate::wire::{self, Undecodable, accounts};
 
@@ -24,6 +24,7 @@ const TEAM: &[u8] = b"team/";
 const NAME: &[u8] = b"name/";
 const BAN: &[u8] = b"ban/";
 const AUDIT: &[u8] = b"audit/";
+const BAN_LIST: &[u8] = b"ban-list/";
 
 impl Meta {
     /// The whole state, as key-value pairs for a checkpoint.
@@ -36,7 +37,15 @@ impl Meta {
         records.extend(self.teams.name_records(Bound::Unbounded).map(|(account, record)| name_record(account, record)));
         records.extend(self.bans.after(None).map(|(jid, ban)| ban_record(jid, ban)));
         records.extend(self.audit_trail.newest_first(None).map(|(number, row)| audit_record(number, row)));
+        records.extend(self.ban_lists.keys().flat_map(|list| self.ban_list_records(list)));
         records
+    }
+
+    fn ban_list_records(&self, list: &str) -> Vec<StoredPair> {
+        let parts = self.ban_lists.get(list).map(|copy| copy.parts(list)).unwrap_or_default();
+        let record =
+            |(number, part)| (key(BAN_LIST, format!("{list} {number}").as_bytes()), wire::meta::encode_ban_list_record(part));
+        parts.iter().enumerate().map(record).collect()
     }
 
     fn token_deletion_record(&self, account: &BareJid) -> Option<StoredPair> {
@@ -101,6 +110,8 @@ impl Meta {
                 meta.apply(&wire::meta::decode_token_deletion_record(value)?);
             } else if key.starts_with(BAN) {
                 meta.apply(&wire::meta::decode_ban_record(value)?);
+            } else if key.starts_with(BAN_LIST) {
+                meta.apply(&wire::meta::decode_ban_list_record(value)?);
             } else if key.starts_with(AUDIT) {
                 meta.apply(&wire::meta::decode_audit_record(value)?);
             } else if key.starts_with(TEAM) {
@@ -126,12 +137,14 @@ pub struct StoredMeta {
     accounts: BTreeSet<BareJid>,
     /// Likewise the numbers of the changed rows of the audit trail.
     audit_rows: BTreeSet<u64>,
+    /// Likewise the names of the changed ban lists.
+    ban_lists: BTreeSet<String>,
 }
 
 impl StoredMeta {
     /// Starts tracking changes to `meta`, which must equal what the state store already holds.
     pub fn of(meta: Meta) -> StoredMeta {
-        StoredMeta { stored: meta.clone(), meta, accounts: BTreeSet::new(), audit_rows: BTreeSet::new() }
+        StoredMeta { stored: meta.clone(), meta, ..StoredMeta::default() }
     }
 
     /// Meta's current state, including the changes since the last checkpoint.
@@ -151,6 +164,9 @@ impl StoredMeta {
         if let MetaChange::AuditRow(number, _) = change {
             self.audit_rows.insert(*number);
         }
+        if let MetaChange::BanList(BanListEdit { list, .. }) | MetaChange::BanListGone(list) = change {
+            self.ban_lists.insert(list.clone());
+        }
         self.meta.apply(change);
     }
 
@@ -158,6 +174,7 @@ impl StoredMeta {
     pub fn changes(&mut self) -> Vec<RecordChange> {
         let (stored, accounts) = (std::mem::replace(&mut self.stored, self.meta.clone()), std::mem::take(&mut self.accounts));
         let audit_rows = std::mem::take(&mut self.audit_rows);
+        let ban_lists = std::mem::take(&mut self.ban_lists);
         let team_ids = self.meta.teams.changed_since(&stored.teams);
         let records = |meta: &Meta| -> BTreeMap<_, _> {
             let put = |jid: &BareJid| Some(AccountChange::Put(jid.clone(), meta.accounts.get(jid)?.clone()));
@@ -166,6 +183,7 @@ impl StoredMeta {
             let audited = audit_rows.iter().filter_map(|&number| Some(audit_record(number, meta.audit_trail.get(number)?)));
             let names = accounts.iter().filter_map(|account| Some(name_record(account, meta.teams.name_record(account)?)));
             let bans = accounts.iter().filter_map(|jid| Some(ban_record(jid, meta.bans.stored(jid)?)));
+            let listed = ban_lists.iter().flat_map(|list| meta.ban_list_records(list));
             let teams = team_ids.iter().filter_map(|id| meta.teams.get(*id)).map(team_record);
             existing
                 .chain(deleted)
@@ -173,6 +191,7 @@ impl StoredMeta {
                 .chain(bans)
                 .chain(teams)
                 .chain(audited)
+                .chain(listed)
                 .chain(meta.records_but_accounts())
                 .collect()
         };

@@ -1,4 +1,5 @@
 mod audit;
+mod ban_lists;
 mod decisions;
 mod deleted_accounts;
 mod feature_levels;

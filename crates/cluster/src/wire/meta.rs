@@ -2,6 +2,7 @@
 
 mod acme;
 mod audit;
+mod ban_lists;
 mod bans;
 mod console;
 mod logins;
@@ -18,6 +19,7 @@ use crate::meta::{
 use crate::wire::{Decoded, Undecodable, accounts};
 
 pub(crate) use audit::{decode_audit_record, encode_audit_record};
+pub(crate) use ban_lists::{decode_ban_list_record, encode_ban_list_record};
 pub(crate) use bans::{decode_ban_record, encode_ban_record};
 pub(crate) use console::{decode_console_login_record, encode_console_login_record};
 pub(crate) use logins::{
@@ -64,6 +66,8 @@ fn encode_change(change: &MetaChange) -> proto::change::Change {
         MetaChange::ConsoleLogin(digest, None) => To::ConsoleLoginGone(digest.to_vec()),
         MetaChange::AuditRow(number, Some(row)) => To::AuditRow(audit::encode_change(*number, row)),
         MetaChange::AuditRow(number, None) => To::AuditRowGone(*number),
+        MetaChange::BanList(edit) => To::BanList(ban_lists::encode(edit)),
+        MetaChange::BanListGone(list) => To::BanListGone(list.clone()),
         MetaChange::Acme(record) => To::Acme(acme::encode(record)),
         MetaChange::Ban(jid, ban) => To::Ban(bans::encode(jid, ban.as_ref())),
         MetaChange::BackedUp(seconds) => To::BackedUp(*seconds),
@@ -109,6 +113,8 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         From::ConsoleLoginGone(digest) => MetaChange::ConsoleLogin(decode_digest(digest)?, None),
         From::AuditRow(row) => audit::decode_change(row)?,
         From::AuditRowGone(number) => MetaChange::AuditRow(number, None),
+        From::BanList(edit) => MetaChange::BanList(ban_lists::decode(edit)?),
+        From::BanListGone(list) => MetaChange::BanListGone(list),
         From::Acme(record) => MetaChange::Acme(acme::decode(record)),
         From::Ban(ban) => bans::decode(ban, MetaChange::Ban),
         From::BackedUp(seconds) => MetaChange::BackedUp(seconds),

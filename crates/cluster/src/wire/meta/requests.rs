@@ -5,8 +5,8 @@ use conclave_xmpp::BareJid;
 use prost::Message;
 
 use super::{
-    acme, audit, bans, console, decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token, encode_begin,
-    encode_deletion, encode_node, encode_service, logins, proto, shard, teams,
+    acme, audit, ban_lists, bans, console, decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token,
+    encode_begin, encode_deletion, encode_node, encode_service, logins, proto, shard, teams,
 };
 use crate::incarnation::Incarnation;
 use crate::meta::{
@@ -64,6 +64,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::AddAuditRows(rows) => {
             To::AddAuditRows(proto::AuditRows { rows: rows.iter().map(audit::encode_row).collect() })
         }
+        MetaRequest::EditBanList(edit) => To::EditBanList(ban_lists::encode(edit)),
         MetaRequest::Acme(record) => To::Acme(acme::encode(record)),
         MetaRequest::Ban(jid, ban) => To::Ban(bans::encode(jid, ban.as_ref())),
         MetaRequest::BackedUp { seconds } => To::BackedUp(*seconds),
@@ -146,6 +147,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::AddAuditRows(batch) => {
             MetaRequest::AddAuditRows(batch.rows.into_iter().map(audit::decode_row).collect::<Decoded<_>>()?)
         }
+        From::EditBanList(edit) => MetaRequest::EditBanList(ban_lists::decode(edit)?),
         From::Acme(record) => MetaRequest::Acme(acme::decode(record)),
         From::Ban(ban) => bans::decode(ban, MetaRequest::Ban),
         From::BackedUp(seconds) => MetaRequest::BackedUp { seconds },
@@ -227,6 +229,7 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
         MetaRefusal::SettingChanged { key, value } => {
             To::SettingChanged(proto::ServiceSetting { key: key.clone(), value: value.clone() })
         }
+        MetaRefusal::BanListChanged => To::BanListChanged(proto::Nothing {}),
         MetaRefusal::AcmeChanged => To::AcmeChanged(proto::Nothing {}),
         MetaRefusal::TooManyBans { max } => To::TooManyBans(*max),
         MetaRefusal::NotServing(node) => To::NotServing(*node),
@@ -290,6 +293,7 @@ fn decode_refusal(refusal: proto::refusal::Refusal) -> MetaRefusal {
         From::NoSuchSetting(key) => MetaRefusal::NoSuchSetting(key),
         From::Lasting(key) => MetaRefusal::Lasting(key),
         From::SettingChanged(proto::ServiceSetting { key, value }) => MetaRefusal::SettingChanged { key, value },
+        From::BanListChanged(_) => MetaRefusal::BanListChanged,
         From::AcmeChanged(_) => MetaRefusal::AcmeChanged,
         From::TooManyBans(max) => MetaRefusal::TooManyBans { max },
         From::NotServing(node) => MetaRefusal::NotServing(node),
