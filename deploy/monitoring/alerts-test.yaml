@@ -218,6 +218,7 @@ tests:
       - {series: 'conclave_alarm{job="conclave",instance="a",alarm="dns_failing"}', values: '1x9 0'}
       - {series: 'conclave_alarm{job="conclave",instance="a",alarm="certificate_failing"}', values: '1x9 0'}
       - {series: 'conclave_alarm{job="conclave",instance="a",alarm="push_failing"}', values: '1x9 0'}
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="ban_list_stale"}', values: '1x9 0'}
       - {series: 'conclave_alarm{job="conclave",instance="a",alarm="backup_incomplete"}', values: '1x9 0'}
     promql_expr_test:
       - {eval_time: 90s, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
@@ -231,6 +232,7 @@ tests:
           - {labels: '{alertname="ConclaveDependencyDown",severity="page",instance="a",alarm="host_failing"}', value: 1}
           - {labels: '{alertname="ConclaveDependencyDown",severity="page",instance="a",alarm="dns_failing"}', value: 1}
           - {labels: '{alertname="ConclaveDependencyDown",severity="page",instance="a",alarm="certificate_failing"}', value: 1}
+          - {labels: '{alertname="ConclaveBanListStale",severity="ticket"}', value: 1}
           - {labels: '{alertname="ConclavePushFails",severity="ticket"}', value: 1}
           - {labels: '{alertname="ConclaveBackupIncomplete",severity="ticket"}', value: 1}
       - {eval_time: 10m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}

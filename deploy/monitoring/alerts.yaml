@@ -217,7 +217,7 @@ groups:
             `conclave cluster status` names the node. Check its network, its CPU and its volume.
 
       - alert: ConclaveAlarm
-        expr: conclave_alarm{alarm!~"stop_waits|backup_incomplete|.*_failing"} == 1
+        expr: conclave_alarm{alarm!~"stop_waits|backup_incomplete|ban_list_stale|.*_failing"} == 1
         for: 1m
         labels: {severity: page}
         annotations:
@@ -233,6 +233,16 @@ groups:
           summary: "something that {{ $labels.instance }} depends on does not work: {{ $labels.alarm }}"
           description: >-
             `conclave cluster status` gives the cause. The alarm ends by itself when the node's probe succeeds again.
+
+      # A stranger runs the list, so this must not page.
+      - alert: ConclaveBanListStale
+        expr: max by (namespace, job) (conclave_alarm{alarm="ban_list_stale"}) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "a shared ban list is not kept up to date"
+          description: >-
+            `conclave cluster status` names the list and the cause. The known entries stay in force.
 
       # Users choose their push services, so this must not page.
       - alert: ConclavePushFails

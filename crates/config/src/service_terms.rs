@@ -95,6 +95,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         ("direct_messages", "false") => Some(Feature::DirectMessageSwitch),
         ("activity_notices", "true") => Some(Feature::ActivityNotices),
         ("reports_to", _) if !text.is_empty() => Some(Feature::AbuseReports),
+        ("ban_lists", lists) if !lists.is_empty() => Some(Feature::BanLists),
         ("guests", "true") => Some(Feature::Guests),
         ("sasl_mechanisms", _) => Some(Feature::MechanismChoice),
         ("room_defaults", _) | ("room_lock_seconds_max", "0") => Some(Feature::RoomDefaults),

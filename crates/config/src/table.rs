@@ -16,6 +16,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
+use conclave_cluster::meta::BanListSource;
 use conclave_muc::events::EventKinds;
 use conclave_muc::{RoomDefaults, RoomPrefixes};
 use conclave_xmpp::external_services::IceServer;
@@ -383,6 +384,12 @@ settings! {
     /// [default: none]
     pub reports_to: String = String::new(),
         text(account_or_empty, "an account, such as \"reports@example.org\""), Service, Permissions;
+    /// Shared ban lists to follow: PubSub nodes whose item ids are SHA-256 hashes of addresses or domains. Listed users of other
+    /// servers cannot join rooms or speak there, unless they are members [default: none]
+    pub ban_lists: Vec<BanListSource> = vec![],
+        whole_list(BanListSource::parse_all, |lists| lists.iter().map(ToString::to_string).collect(),
+            "a list of up to four nodes, such as \"lists.example/muc_bans_sha256\""),
+        Service, Permissions;
     /// The options that new rooms start with. Their owners can change them, and existing rooms are not affected.
     /// `persistent_rooms` and `public_rooms` take precedence [default: none; new rooms are temporary, hidden and semi-anonymous]
     pub room_defaults: RoomDefaults = RoomDefaults::default(),

@@ -7,6 +7,7 @@
 //! ```
 
 mod addresses;
+mod ban_lists;
 mod election;
 mod gaps;
 mod link;
@@ -92,6 +93,7 @@ struct Gateway {
     addresses: Mutex<Addresses>,
     links: Mutex<HashMap<LinkKey, Arc<Link>>>,
     gaps: Mutex<Gaps>,
+    subscriptions: Mutex<ban_lists::Subscriptions>,
     moves: Moves,
     leftovers: Arc<SharedLeftovers>,
     /// Cancelled when the links must close their streams.
@@ -121,6 +123,7 @@ impl Gateway {
             addresses: Mutex::default(),
             links: Mutex::default(),
             gaps: Mutex::default(),
+            subscriptions: Mutex::default(),
             moves: Moves::default(),
             leftovers: leftovers.clone(),
             closing: CancellationToken::new(),
@@ -180,6 +183,7 @@ impl Gateway {
         tokio::select! {
             _ = async { tokio::join!(self.follow_lease(), self.finish_takeover(), self.relay()) } => {}
             _ = async { tokio::join!(self.search_ghosts(), self.retry_gap_reports()) } => {}
+            _ = async { tokio::join!(self.follow_ban_lists(), self.store_ban_lists()) } => {}
             () = self.upkeep() => {}
         }
     }

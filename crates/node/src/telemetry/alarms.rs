@@ -38,6 +38,8 @@ pub enum Alarm {
     BackendMissing,
     /// The settings name a guard that is not in force.
     GuardIgnored,
+    /// The gateway cannot keep a shared ban list up to date.
+    BanListStale,
     /// The wall clock is far from the cluster's time.
     ClockWrong,
     /// The newest timestamp of a shard is in the future.
@@ -60,7 +62,7 @@ pub enum Alarm {
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 30] = [
+const NAMES: [(Alarm, &str); 31] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::DiskStalled, "disk_stalled"),
     (Alarm::CheckpointSlow, "checkpoint_slow"),
@@ -81,6 +83,7 @@ const NAMES: [(Alarm, &str); 30] = [
     (Alarm::Failing(Dependency::Backend), "backend_failing"),
     (Alarm::BackendMissing, "backend_missing"),
     (Alarm::GuardIgnored, "guard_ignored"),
+    (Alarm::BanListStale, "ban_list_stale"),
     (Alarm::ClockWrong, "clock_wrong"),
     (Alarm::TimeAhead, "time_ahead"),
     (Alarm::NoStandby, "no_standby"),

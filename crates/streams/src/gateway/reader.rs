@@ -40,6 +40,10 @@ impl Receiver for Reader {
             return self.refuse(&remote, &error, guard);
         }
 
+        // This comes first, because `intercept_ping` takes every reply between domains.
+        if self.0.intercept_ban_list(&remote) {
+            return;
+        }
         if PushId::answered_by(&remote).is_none() && self.0.intercept_ping(&remote) {
             return;
         }
@@ -70,6 +74,7 @@ impl Receiver for Reader {
     fn ended(&self, remote: &BareJid, direction: Direction, end: &End) {
         if !self.0.closing.is_cancelled() {
             self.0.link(&self.0.domains.rooms, remote).suspect_ghosts(end);
+            self.0.suspect_lost_events(remote);
         }
         if direction == Direction::Incoming && end.is_abrupt() {
             self.0.note_gap(remote);

@@ -8,6 +8,7 @@ use conclave_cluster::gateway::limits::{Payer, take_longest};
 use conclave_node::locks::Locked;
 use conclave_node::sessions::gateway_state::GatewayStatus;
 use conclave_node::sessions::session::handle::EndCause;
+use conclave_node::telemetry::alarms::Alarm;
 use conclave_node::ticks;
 use conclave_xmpp::FullJid;
 
@@ -108,6 +109,7 @@ impl Gateway {
         metrics.peer_streams.set(0);
         metrics.remote_sessions.set(0);
         metrics.unconfirmed_age_seconds.set(0);
+        metrics.alarms.set(Alarm::BanListStale, None);
 
         *self.hub.gateway.status.locked() = None;
     }
