@@ -1,7 +1,9 @@
 """All cases, by name."""
 
+import os
 from collections.abc import Callable, Coroutine
 from functools import partial
+from pathlib import Path
 
 from . import judge_test
 from .faults import FAULTS
@@ -15,6 +17,7 @@ from .parts import (
     proxied,
     scenarios,
     size,
+    spam,
     traffic,
 )
 from .parts.bridge import pictures
@@ -40,8 +43,11 @@ CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
     **{f"losses/{name}": case for name, case in losses.CASES.items()},
     **{f"moving/{server}": partial(move.run, server) for server in SERVERS},
     **{f"size/{server}": partial(size.run, server) for server in SERVERS},
+    **{f"spam/{setup}": partial(spam.run, setup) for setup in SETUPS},
 }
+if old := os.environ.get("CONCLAVE_OLD"):
+    CASES["spam/upgrade"] = partial(spam.upgrade, Path(old).resolve())
 
 # What `.ci/run --full` has time for.
 SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "moving/ejabberd", "moving/prosody", "dev", "components"]
-SELECTION += ["haproxy", "judge"]
+SELECTION += ["haproxy", "judge", "spam/prosody-s2s", "spam/ejabberd-component"]

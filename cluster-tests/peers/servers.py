@@ -19,6 +19,12 @@ ACCOUNTS = ("user", "user2", "user3", "admin")
 DOMAIN = "site.example"
 OWN_ROOMS = "rooms.site.example"
 CROWD = "crowd.example"
+LISTS = "lists.example"
+
+PUBSUB = {
+    "prosody": f'Component "{LISTS}" "pubsub"\nadmins = {{ "admin@{DOMAIN}" }}\npubsub_max_items = 1000\nstorage = "memory"',
+    "ejabberd": f"mod_pubsub: {{host: {LISTS}, plugins: [flat], max_items_node: 1000}}",
+}
 
 # Makes ejabberd log all XML, also in a burst.
 LOG_XML = """
@@ -36,6 +42,7 @@ class Server:
     # How long ejabberd bounces stanzas after a failed handshake. This is its default.
     retry_seconds_max: int = 300
     has_room_archives: bool = False
+    has_lists: bool = False
     # From servers and components. This is Prosody's default.
     stanza_bytes_max: int = 524_288
     # Only ejabberd.
@@ -65,6 +72,7 @@ class Server:
             retry_seconds_max=self.retry_seconds_max,
             stanza_bytes_max=self.stanza_bytes_max,
             room_archives=str(self.has_room_archives).lower(),
+            lists=PUBSUB[self.name] if self.has_lists else "",
         )
         if self.name == "prosody":
             return ["prosody", "-F", "--config", settings("prosody.cfg.lua", dialback=str(self.has_dialback).lower())]

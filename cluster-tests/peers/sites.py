@@ -10,7 +10,7 @@ from .network import NETWORK, NODES, PEER, STARTTLS
 from .servers import SERVERS, Server
 
 OUR_DOMAINS = [cluster.DOMAIN, f"conference.{cluster.DOMAIN}"]
-PEER_DOMAINS = [servers.DOMAIN, servers.OWN_ROOMS]
+PEER_DOMAINS = [servers.DOMAIN, servers.OWN_ROOMS, servers.LISTS]
 
 WAYS: dict[str, Settings] = {
     "component": {"domain": servers.DOMAIN, "accounts": "host", "host": [f"{PEER}:5347"], "host_secret_file": "secret"},

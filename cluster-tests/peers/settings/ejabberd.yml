@@ -31,3 +31,4 @@ modules:
   mod_vcard: {}
   $dialback
   $mam
+  $lists

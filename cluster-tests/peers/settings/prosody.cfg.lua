@@ -40,3 +40,5 @@ component_conflict_resolve = "kick_old"
 
 Component "crowd.example"
 component_secret = "$secret"
+
+$lists
