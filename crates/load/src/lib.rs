@@ -37,6 +37,7 @@ mod sasl;
 mod search;
 mod site;
 mod slot;
+mod spam;
 mod spectator;
 mod spread;
 mod teams;
@@ -126,6 +127,8 @@ enum What {
     Search,
     /// The list of 200 conversations on three nodes with the default limits, with short and long archives. Fails if a count is wrong
     Conversations,
+    /// The cost of a ban list of 20,000 hashes, a ban in 100 rooms, and a purge of 1,000 messages, on three nodes behind a host
+    Spam,
     /// Memory per idle session
     Idle,
     /// CPU time and memory of uploads, downloads and idle WebSockets, with TLS, on one node. Takes 700 MB in TMPDIR for each program
@@ -188,6 +191,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Teams(teams) => teams.measure(&clusters).await,
             What::Search => search::measure(&clusters, rounds(5)).await,
             What::Conversations => conversations::measure(&clusters, rounds(5)).await,
+            What::Spam => spam::measure(&clusters, rounds(5)).await,
             What::Idle => idle::measure(&clusters, arguments.resumable).await,
             What::Web { against } => web::measure(&clusters, clusters.of_other(against)?, rounds(3)).await,
             What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
