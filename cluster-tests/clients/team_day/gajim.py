@@ -198,6 +198,14 @@ class Gajim(GtkClient):
         self.activate(f"{ACCOUNT}-block-contact", ("s", jid))
         self.push("Block", self.window("Question"))
 
+    def report_spam(self, jid: str) -> None:
+        self.activate(f"{ACCOUNT}-block-contact", ("s", jid))
+        self.push("Report Spam", self.window("Question"))
+
+    def chat_text(self) -> str:
+        """`shown_text` lacks the messages that are in text views."""
+        return "\n".join(self.ask(widget.path, "Text.GetText", "ii", 0, -1) or "" for widget in self.matching("text|label"))
+
     def change_password(self, password: str) -> None:
         self.activate("accounts", ("s", ACCOUNT))
         accounts = self.window("Accounts")

@@ -12,6 +12,7 @@ from ..meeting import Meeting
 from ..waiting import until
 from .internet import OWN_ADDRESS, certificates_issued
 from .mistakes import DATA, fails, mistakes
+from .spam import spam
 from .team_site import ROOM, Site, enter
 from .web_chat import WebChat, Witness
 
@@ -124,5 +125,5 @@ def power(site: Site, meeting: Meeting) -> None:
         meeting.say(client)
 
 
-CASES: dict[str, Callable[[Site], None]] = {"manual": manual, "mistakes": mistakes}
+CASES: dict[str, Callable[[Site], None]] = {"manual": manual, "mistakes": mistakes, "spam": spam}
 CASES |= {outage.__name__: partial(with_apps, outage) for outage in (roll, kill, cut, power)}

@@ -8,9 +8,9 @@ from contextlib import suppress
 from http.client import HTTPSConnection
 from pathlib import Path
 
-from peers import certificates
+from peers import certificates, servers
 from peers.lab import call, spawn, write
-from peers.network import ip, serve_names
+from peers.network import PEER, ip, serve_names
 
 from ..client import DOMAIN, ROOMS
 from ..waiting import end, until
@@ -57,6 +57,7 @@ class NameServer:
     def serve(self) -> None:
         records = [f"--host-record={DOMAIN},{address}" for address in self.addresses]
         records += [f"--cname={ROOMS},{DOMAIN}", f"--host-record={CA_HOST},{OWN_ADDRESS}"]
+        records += [f"--host-record={servers.DOMAIN},{PEER}"]
         self.process = serve_names(["--no-round-robin", *records])
 
         published = until("the name server answers", resolve)

@@ -65,6 +65,9 @@ class WebChat(Converse):
     def open_chat(self, jid: str) -> None:
         """The team's only room opens by itself."""
 
+    def show(self, jid: str) -> None:
+        self.visible(f"a:is([data-room-jid='{jid}'], [data-headline-jid='{jid}'], [data-jid='{jid}'])").first.click()
+
     def say(self, jid: str, text: str) -> None:
         super().say(jid, text)
         self.page.wait_for_function("() => document.querySelector('.chat-textarea')?.value === ''")
