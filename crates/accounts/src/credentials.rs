@@ -228,15 +228,6 @@ impl Accounts {
         self.admins.iter()
     }
 
-    /// Touches the index only if it changes, because an untouched clone compares in constant time.
-    fn update_index(index: &mut AccountSet, jid: &BareJid, belongs: bool) {
-        match (index.contains(jid), belongs) {
-            (false, true) => index.insert_mut(jid.clone()),
-            (true, false) => _ = index.remove_mut(jid),
-            _ => {}
-        }
-    }
-
     /// The suspended accounts.
     pub fn suspended(&self) -> AccountSet {
         self.suspended.clone()
@@ -286,6 +277,15 @@ impl Accounts {
     pub fn secret(&self, purpose: &str) -> Option<[u8; 32]> {
         let secret = self.secret.as_ref()?;
         Some(Sha256::new().chain_update(secret.0).chain_update(purpose).finalize().into())
+    }
+}
+
+/// Touches the index only if it changes, because an untouched clone compares in constant time.
+fn update_index(index: &mut AccountSet, jid: &BareJid, belongs: bool) {
+    match (index.contains(jid), belongs) {
+        (false, true) => index.insert_mut(jid.clone()),
+        (true, false) => _ = index.remove_mut(jid),
+        _ => {}
     }
 }
 

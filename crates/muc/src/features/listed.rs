@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use conclave_xmpp::content::retracted_id;
-use conclave_xmpp::{Element, Iq, IqKind, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, ns};
+use conclave_xmpp::{Condition, Element, Iq, IqKind, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::guard::stripping::bare_error;
@@ -29,7 +29,7 @@ pub(crate) fn check(room: &Room, sender: &Jid, service: &Service) -> Result<(), 
     }
 
     let text = format!("your address or server is on the block list {list}; an admin of the room can make you a member");
-    Err(Refusal::forbidden(text).by(By::Room))
+    Err(Refusal::new(Condition::Forbidden, text).by(By::Room))
 }
 
 /// Refuses the request of a listed address, or returns it without its text. `None` if no list applies.
