@@ -76,7 +76,7 @@ def replace_first_disk(site: Site) -> None:
 
     site.join(first, site.second)
     site.second.run("conclave cluster wait")
-    assert all(map(first.listens, CLIENT_PORTS)), "the first machine refuses clients after its return"
+    until("the first machine takes clients", lambda: all(map(first.listens, CLIENT_PORTS)))
     print("  the wiped machine has founded nothing, and has joined again")
 
 
