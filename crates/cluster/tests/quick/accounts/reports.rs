@@ -12,8 +12,8 @@ const OLD_SPAM: &str = "<report xmlns='urn:xmpp:reporting:0'><spam/></report>";
 /// Bob is an admin, and `desk` is in `reports_to`.
 fn site() -> World {
     let mut world = World::with(&["ann/1", "bob/1"]);
-    world.meta.reports_to = Some(account("desk"));
     world.create("desk");
+    world.set_reports_to("desk");
     world.make_admin("bob");
     world.read_all();
     world

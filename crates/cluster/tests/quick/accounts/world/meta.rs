@@ -21,7 +21,7 @@ const SALES: TeamId = 1;
 #[derive(Default)]
 pub struct Meta {
     pub accounts: Accounts,
-    pub reports_to: Option<BareJid>,
+    reports_to: Option<BareJid>,
     deletions: u64,
     teams: Teams,
     /// The number of each open deletion, and whether each shard has yet to report.
@@ -33,6 +33,11 @@ impl World {
         assert!(!self.is_being_deleted(name));
         let created = Account::new((**CREDENTIALS).clone(), self.meta.deletions, Default::default());
         self.meta.accounts.apply(&AccountChange::Put(account(name), created));
+        self.spread_meta();
+    }
+
+    pub fn set_reports_to(&mut self, name: &str) {
+        self.meta.reports_to = Some(account(name));
         self.spread_meta();
     }
 
