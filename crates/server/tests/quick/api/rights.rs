@@ -36,6 +36,7 @@ const CALLS: &[Call] = &[
     ("GET /v1/bans/a@b", "", "bans", 200),
     ("PUT /v1/bans/a@b", "{}", "bans", 204),
     ("DELETE /v1/bans/a@b", "", "bans", 204),
+    ("GET /v1/reports", "", "reports", 404),
     ("GET /v1/audit", "", "audit", 200),
     ("GET /v1/login", "", "", 200),
     ("POST /v1/accounts/romeo/reset", "", "accounts", 404),
