@@ -11,6 +11,9 @@ use crate::cli::listing;
 use crate::complaint::complain;
 use crate::terminal;
 
+/// Out of Band Data (XEP-0066), by which clients attach files.
+const OOB: &str = "jabber:x:oob";
+
 pub(super) fn list(request: RoomMessages, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     listing::print(&fetch(request, node)?, form, "this room has no such messages", for_people)
 }
@@ -64,7 +67,23 @@ fn text(message: &MessageJson) -> String {
     let json = message.json.as_ref().map(ToString::to_string);
     let retraction = message.xml.as_deref().and_then(retraction);
     let parts: Vec<String> = [retraction, subject, message.body.clone(), json].into_iter().flatten().collect();
-    if parts.is_empty() { message.xml.clone().unwrap_or_default() } else { parts.join(" ") }
+    if parts.is_empty() {
+        return message.xml.clone().unwrap_or_default();
+    }
+
+    let mut line = parts.join(" ");
+    for url in message.xml.as_deref().map(attached_urls).unwrap_or_default() {
+        // Most clients repeat the URL as the body.
+        if message.body.as_ref() != Some(&url) {
+            line = format!("{line} [file] {url}");
+        }
+    }
+    line
+}
+
+fn attached_urls(xml: &str) -> Vec<String> {
+    let Ok(payloads) = stanza_text::elements(xml.as_bytes()) else { return Vec::new() };
+    payloads.iter().filter_map(|payload| payload.child("url", OOB)).map(|url| url.text().trim().to_owned()).collect()
 }
 
 /// The short form of the retraction among these payloads, if there is one.
@@ -81,4 +100,15 @@ fn a_notice_shows_only_the_id_and_the_reason() {
     let xml = "<retract xmlns='urn:xmpp:message-retract:1' id='7'><reason>spam</reason></retract>";
     let notice: MessageJson = serde_json::from_value(serde_json::json!({"time": "T", "xml": xml})).unwrap();
     assert_eq!(text(&notice), "[retracts 7: spam]");
+}
+
+#[test]
+fn an_attached_url_is_shown_once() {
+    let url = "https://example.org/a.png";
+    let xml = format!("<x xmlns='jabber:x:oob'><url>{url}</url></x>");
+
+    for (body, expected) in [("Look", "Look [file] https://example.org/a.png"), (url, url)] {
+        let message: MessageJson = serde_json::from_value(serde_json::json!({"time": "T", "body": body, "xml": xml})).unwrap();
+        assert_eq!(text(&message), expected);
+    }
 }

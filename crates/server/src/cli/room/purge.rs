@@ -75,6 +75,10 @@ impl PurgeArgs {
         if failures > 0 {
             return Err(CliError::Refused("not everything could be read or retracted; repeating the command is safe".to_owned()));
         }
+
+        if messages == 0 && !self.sender.contains('@') {
+            complain("a sender without @ is a local account, not a nick or a server; `conclave room messages` shows addresses");
+        }
         Ok(())
     }
 
