@@ -9,7 +9,13 @@ use crate::common::CONCLAVE;
 const QUESTIONS: [&str; 2] = ["/accounts/{account}/check", "/invitations/preview"];
 
 /// The calls that read people's messages.
-const PRIVATE_READS: [&str; 3] = ["/accounts/{account}/export", "/rooms/{room}/messages", "/rooms/{room}/messages/{id}"];
+const PRIVATE_READS: [&str; 5] = [
+    "/accounts/{account}/conversations",
+    "/accounts/{account}/export",
+    "/accounts/{account}/messages",
+    "/rooms/{room}/messages",
+    "/rooms/{room}/messages/{id}",
+];
 
 /// Commands and their rows. Each password is `secret`.
 const COMMANDS: &[(&str, &str)] = &[
