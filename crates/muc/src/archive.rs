@@ -134,8 +134,8 @@ fn is_of(query: &Query, selection: &Selection, kept: &ArchivedMessage) -> bool {
         return kept.message.nick.as_ref().is_some_and(|nick| query.room.with_nick(nick).as_str() == with.as_str());
     }
     shown(query, kept).is_some_and(|sender| match with.to_full().zip(sender.session.as_ref()) {
-        Some((with, session)) => with == *session,
-        None => sender.jid == with.to_bare(),
+        Some((with, session)) => with.is_same(session),
+        None => sender.jid.is_same(&with.to_bare()),
     })
 }
 

@@ -63,3 +63,21 @@ fn a_change_covers_both_records_of_an_older_version() {
         assert!(stage.play(&join(UNICODE, "Ann")).contains(answer), "{named}");
     }
 }
+
+#[test]
+fn a_search_by_sender_finds_both_spellings() {
+    for (joined, asked) in [(ASCII, UNICODE), (UNICODE, ASCII)] {
+        let mut stage = Stage::opened();
+        stage.play(&join(joined, "Ann"));
+        stage.play(&format!("{joined}: <message to='r@c' type='groupchat'><body>Hello</body></message>"));
+
+        for (with, is_found) in [(asked.to_owned(), true), (format!("{asked}/1"), true), (format!("not{asked}"), false)] {
+            let kind = "<field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field>";
+            let form =
+                format!("<x xmlns='jabber:x:data' type='submit'>{kind}<field var='with'><value>{with}</value></field></x>");
+            let page =
+                stage.play(&format!("owner: <iq to='r@c' type='set' id='q'><query xmlns='urn:xmpp:mam:2'>{form}</query></iq>"));
+            assert!(page.contains("<fin") && page.contains("Hello") == is_found, "{with}: {page}");
+        }
+    }
+}
