@@ -52,7 +52,9 @@ fn allowed_presence(room: &Room, session: &Session, presence: &Presence) -> Opti
     let payloads = match presence.kind {
         // A client that has lost track joins again. After a refusal, it would take itself for absent while it has a seat.
         PresenceKind::Available if join::is_asked_for(presence) && is_own_nick(room, session, presence.head.to.as_ref()) => {
-            presence.payloads.iter().filter(|payload| payload.is("x", ns::MUC)).cloned().collect()
+            // The room reads these, and relays neither. A version in the second can be the whole join (XEP-0436).
+            let is_for_room = |payload: &&Element| payload.is("x", ns::MUC) || payload.is("x", ns::MUC_USER);
+            presence.payloads.iter().filter(is_for_room).cloned().collect()
         }
         PresenceKind::Available | PresenceKind::Probe => return None,
         PresenceKind::Error => vec![error_in(&presence.payloads)],

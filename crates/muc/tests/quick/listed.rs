@@ -93,12 +93,15 @@ fn leaves_errors_rejoins_and_own_retractions_pass_without_text() {
     let stanzas = "xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'";
     let error = format!("<error type='cancel'><gone {stanzas}/><text {stanzas}>casino</text></error>");
     let retract = "<retract xmlns='urn:xmpp:message-retract:1' id='m'/>";
+    let version = "<version xmlns='urn:xmpp:muc-presence-versioning:0' ver=''/>";
+    let versioned_join = format!("<x xmlns='http://jabber.org/protocol/muc#user'>{version}casino</x>");
 
     for (stanza, effect) in [
         ("<presence to='r@c/Eve' type='unavailable'><status>casino</status></presence>".to_owned(), "type='unavailable'"),
         (format!("<presence to='r@c/Eve' type='error'>{error}</presence>"), "type='unavailable'"),
         (format!("<message to='r@c' type='error'><body>casino</body>{error}</message>"), "type='unavailable'"),
-        (format!("<presence to='r@c/Eve'>{JOIN}<status>casino</status></presence>"), "code='110'"),
+        (format!("<presence to='r@c/Eve'>{JOIN}<status>casino</status></presence>"), "<subject"),
+        (format!("<presence to='r@c/Eve'>{versioned_join}</presence>"), "<subject"),
         (format!("<message to='r@c' type='groupchat'><body>casino</body>{retract}</message>"), "<retract "),
     ] {
         let sent = listed_inside().play(&format!("{EVE}: {stanza}"));
