@@ -20,7 +20,9 @@ CA_OPTIONS = f"--acme-directory {internet.CA_DIRECTORY} --acme-ca-file {image.CA
 
 class Site:
     def __init__(self, program: Path, cgroup: Path, cleanup: ExitStack) -> None:
-        self.cleanup = cleanup
+        # These close in reverse order, so the screenshots show running clients.
+        self.cleanup = cleanup.enter_context(ExitStack())
+        self.screenshots = cleanup.enter_context(ExitStack())
         self.page = Page()
 
         internet.create_switches()
@@ -60,7 +62,7 @@ class Site:
 
         client = kind(Device(user, PASSWORD, 0, home, Path(f"{user}.log"), self.cleanup))
         client.uses_omemo = False
-        self.cleanup.callback(client.screenshot, Path(f"{user}.png"))
+        self.screenshots.callback(client.screenshot, Path(f"{user}.png"))
         return client
 
     def joining(self, new: Machine, member: Machine) -> str:
