@@ -76,8 +76,9 @@ impl Fetch {
             (_, Some(Condition::ItemNotFound)) if self.pages.number == 0 => {
                 Progress::Failed("its node does not exist".to_owned())
             }
-            (_, Some(Condition::PolicyViolation)) => {
-                self.fall_back("its answer exceeds `stanza_bytes_max`, or a policy forbids it".to_owned())
+            // The stream puts this error in the place of an oversized result.
+            (_, Some(Condition::ResourceConstraint)) => {
+                self.fall_back("its answer exceeds `stanza_bytes_max`, or its source is overloaded".to_owned())
             }
             (_, Some(condition)) => self.fall_back(format!("the request failed with {}", condition.as_str())),
             (_, None) => self.read_page(iq).unwrap_or_else(|why| self.fall_back(why.to_owned())),

@@ -109,7 +109,7 @@ fn a_failed_fetch_removes_nothing_and_events_still_apply() {
 
     check("does not exist", |bench| bench.refuse("item-not-found"));
     check("forbidden", |bench| bench.refuse("forbidden"));
-    check("stanza_bytes_max", |bench| bench.refuse("policy-violation"));
+    check("stanza_bytes_max", |bench| bench.refuse("resource-constraint"));
     check("does not answer", |bench| bench.subscription.tick(ANSWER_MS));
     check("without the node's items", |bench| bench.answer("result", ""));
     check("only a part", |bench| bench.page(1..3, "<count>5</count>"));
@@ -121,7 +121,7 @@ fn a_failed_fetch_removes_nothing_and_events_still_apply() {
 #[test]
 fn discovery_reads_a_list_whose_items_exceed_a_stanza() {
     let mut bench = Bench::new();
-    bench.refuse("policy-violation");
+    bench.refuse("resource-constraint");
     bench.discover(1..3);
 
     assert_eq!(bench.stored(), [1, 2]);
