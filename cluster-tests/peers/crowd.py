@@ -16,6 +16,13 @@ from .xmpp import JOIN
 JOINING_MAX = 300
 
 
+async def attach(stream: Stream, host: str = PEER) -> None:
+    await asyncio.get_running_loop().create_connection(lambda: stream, host, 5347)
+    header = await stream.open(f"xmlns='jabber:component:accept' to='{CROWD}'")
+    stream.send(f"<handshake>{sha1((header.attrib['id'] + SECRET).encode()).hexdigest()}</handshake>")
+    await stream.element("handshake")
+
+
 class Crowd(Stream):
     def __init__(self) -> None:
         super().__init__()
@@ -25,10 +32,7 @@ class Crowd(Stream):
         self.errors: list[str] = []
 
     async def connect(self, host: str = PEER) -> None:
-        await asyncio.get_running_loop().create_connection(lambda: self, host, 5347)
-        header = await self.open(f"xmlns='jabber:component:accept' to='{CROWD}'")
-        self.send(f"<handshake>{sha1((header.attrib['id'] + SECRET).encode()).hexdigest()}</handshake>")
-        await self.element("handshake")
+        await attach(self, host)
         self.on_stanza = self.receive
 
     def receive(self, stanza: Element) -> None:

@@ -1,6 +1,8 @@
 """The peer serves a shared ban list, and has the spammer's account."""
 
+import asyncio
 import json
+import re
 import signal
 from dataclasses import dataclass, replace
 from hashlib import sha256
@@ -8,9 +10,10 @@ from itertools import count
 from pathlib import Path
 
 from ..cluster import FEW_SHARDS, Cluster, Settings
+from ..crowd import attach
 from ..lab import Lab, until
 from ..network import NODES
-from ..servers import DOMAIN, LISTS, Server
+from ..servers import CROWD, DOMAIN, LISTS, Server
 from ..sites import Setup, Site
 from ..stream import body, shown
 from ..xmpp import JOIN, Client
@@ -18,7 +21,7 @@ from ..xmpp import JOIN, Client
 PUBSUB = "http://jabber.org/protocol/pubsub"
 NODE = "muc_bans_sha256"
 LIST = f"{LISTS}/{NODE}"
-SPAMMER, BYSTANDER = f"user@{DOMAIN}", f"user2@{DOMAIN}"
+BYSTANDER = f"user2@{DOMAIN}"
 LINES = count()
 
 # Prosody cannot page. With this limit, 100 items fit only into discovery's answer, and 300 into none.
@@ -27,6 +30,7 @@ REPORT = f"<report xmlns='urn:xmpp:reporting:1' reason='urn:xmpp:reporting:spam'
 
 # ejabberd needs two pages.
 FILLERS = {"prosody": 100, "ejabberd": 520}
+PUBLISHED_AT_ONCE = 20
 
 
 def item(address: str, payload: str = "") -> str:
@@ -46,11 +50,34 @@ class Maintainer:
         await self.ask(f"<create node='{NODE}'/><configure><x xmlns='jabber:x:data' type='submit'>{fields}</x></configure>")
 
     async def add(self, *addresses: str) -> None:
-        for address in addresses:
-            await self.ask(f"<publish node='{NODE}'>{item(address, REPORT)}</publish>")
+        for first in range(0, len(addresses), PUBLISHED_AT_ONCE):
+            items = [item(address, REPORT) for address in addresses[first : first + PUBLISHED_AT_ONCE]]
+            await asyncio.gather(*(self.ask(f"<publish node='{NODE}'>{new}</publish>") for new in items))
 
     async def retract(self, address: str) -> None:
         await self.ask(f"<retract node='{NODE}' notify='true'>{item(address)}</retract>")
+
+
+class Foreigner(Client):
+    """Lists spare a host's own users, so its second component stands in for another server."""
+
+    jid = f"user@{CROWD}/desk"
+
+    def send(self, text: str) -> None:
+        super().send(re.sub(r"^<(message|presence)", rf"<\1 from='{self.jid}'", text))
+
+
+async def connect_spammer(site: Site) -> Client:
+    if site.is_federated:
+        return await site.server.log_in("user", "desk")
+
+    spammer = Foreigner()
+    await attach(spammer)
+    return spammer
+
+
+def account(client: Client) -> str:
+    return client.jid.partition("/")[0]
 
 
 def fillers(number: int) -> list[str]:
@@ -87,7 +114,7 @@ async def kill_gateway(site: Site) -> None:
 
 
 async def check_ban(cluster: Cluster, spammer: Client, bystander: Client, room: str) -> None:
-    await cluster.command("ban", "add", SPAMMER)
+    await cluster.command("ban", "add", account(spammer))
     await bystander.expect("the spammer's removal", lambda got: got.get("type") == "unavailable")
     spammer.send(f"<presence to='{room}/again'>{JOIN}</presence>")
     refusal = await spammer.expect("a refusal", lambda got: got.get("from") == f"{room}/again")
@@ -97,12 +124,13 @@ async def check_ban(cluster: Cluster, spammer: Client, bystander: Client, room: 
 async def play(site: Site) -> None:
     cluster = site.cluster
     room = await cluster.create_room("hall")
-    spammer, bystander, admin = [await site.server.log_in(name, "desk") for name in ("user", "user2", "admin")]
+    spammer = await connect_spammer(site)
+    bystander, admin = [await site.server.log_in(name, "desk") for name in ("user2", "admin")]
     await spammer.join(room, "spammer")
     await bystander.join(room, "bystander")
     maintainer = Maintainer(admin)
     await maintainer.create()
-    await maintainer.add(SPAMMER, *fillers(FILLERS[site.server.name]))
+    await maintainer.add(account(spammer), *fillers(FILLERS[site.server.name]))
 
     print("the gateway fetches the list")
     await cluster.command("settings", "set", "ban_lists", LIST)
@@ -114,7 +142,7 @@ async def play(site: Site) -> None:
     forged = f"<event xmlns='{PUBSUB}#event'><items node='{NODE}'>{item(BYSTANDER)}</items></event>"
     admin.send(f"<message to='{cluster.service}' type='headline'>{forged}</message>")
     await admin.result("get", cluster.service, "<ping xmlns='urn:xmpp:ping'/>")
-    await maintainer.retract(SPAMMER)
+    await maintainer.retract(account(spammer))
     await await_voice(spammer, room, True)
     assert not await is_listed(cluster, BYSTANDER)
 
@@ -125,7 +153,7 @@ async def play(site: Site) -> None:
     await site.connected()
     if site.server.name == "prosody":
         await await_alarm(cluster, "stanza_bytes_max")
-    await maintainer.add(SPAMMER)
+    await maintainer.add(account(spammer))
     await await_voice(spammer, room, False)
     await await_voice(bystander, room, True)
     assert not any(stanza.get("type") == "unavailable" for stanza in bystander.unread), "the list has removed an occupant"
