@@ -296,6 +296,8 @@ pub struct Retraction {
     pub reason: Option<String>,
     /// The retracted message and its corrections, as far as the home found them. Since feature level 6.
     pub revisions: Vec<Retracted>,
+    /// Whether the notice stays out of the room's archive, like a feed-only message. Since feature level 20.
+    pub feed_only: bool,
 }
 
 /// The fields of a retracted message that are kept in the placeholder that replaces it.

@@ -64,6 +64,8 @@ pub enum ServiceRequest {
         id: String,
         /// The reason shown to the occupants.
         reason: Option<String>,
+        /// Whether it is part of a purge, whose notices must not count against the room's limit of messages.
+        is_purge: bool,
     },
     /// Set several affiliations, given as `<item/>` elements of §9.
     SetItems(Vec<Element>),
@@ -226,8 +228,9 @@ impl ServiceRequest {
                 )
             }
             ServiceRequest::Search(search) => (IqKind::Set, search.to_element()),
-            ServiceRequest::Retract { id, reason } => {
-                (IqKind::Set, own("retract").with("id", id).with_some("reason", reason.as_deref()))
+            ServiceRequest::Retract { id, reason, is_purge } => {
+                let retract = own("retract").with("id", id).with_some("reason", reason.as_deref());
+                (IqKind::Set, retract.with_some("purge", is_purge.then_some("true")))
             }
             ServiceRequest::SetItems(items) => {
                 (IqKind::Set, Element::new("query", ns::MUC_ADMIN).with_children(items.iter().cloned()))

@@ -1,7 +1,8 @@
 //! The messages that ask not to be stored (XEP-0334), but whose text the event `message.sent` needs.
 //!
 //! Their records have an archive id of their own. So no user's query finds or counts them, and they push no message out of a
-//! room's limit. A retraction and the end of the room wipe them like other messages.
+//! room's limit. A retraction and the end of the room wipe them like other messages. A purge's notices in a room with a limit are
+//! stored in the same way.
 
 use conclave_xmpp::content::retracted_id;
 use conclave_xmpp::{Feature, Fragment, Head, Message, MessageKind, ns, stanza_text};
@@ -48,6 +49,7 @@ impl Change {
     pub(crate) fn target_archive(&self, archive: u64) -> u64 {
         match self {
             Change::Message(said) if said.feed_only => feed_only_archive(archive),
+            Change::Retract(retraction) if retraction.feed_only => feed_only_archive(archive),
             _ => archive,
         }
     }

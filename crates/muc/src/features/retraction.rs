@@ -252,7 +252,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
     let id = payload.attribute("id").unwrap_or_default();
     let reason = asked.children().find(|child| child.name() == "reason").map(Element::text).filter(|reason| !reason.is_empty());
-    let retraction = Retraction { id: id.into(), by: Some(occupant.nick.clone()), reason, revisions: Vec::new() };
+    let retraction =
+        Retraction { id: id.into(), by: Some(occupant.nick.clone()), reason, revisions: Vec::new(), feed_only: false };
     check(iq, &retraction)?;
 
     let lookup = lookup(room, existing, id);

@@ -15,7 +15,11 @@ pub(super) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 
     let id = payload.attribute("id").unwrap_or_default();
     let reason = payload.attribute("reason").filter(|reason| !reason.is_empty()).map(str::to_owned);
-    let asked = Retraction { id: id.into(), by: None, reason, revisions: Vec::new() };
+
+    // Each archived notice of a purge would push an innocent message out of the room's limit.
+    let is_limited = existing.archive.is_some() && existing.config.archive_messages > 0;
+    let feed_only = is_limited && payload.attribute("purge").is_some() && context.service.has(Feature::FeedOnlyMessages);
+    let asked = Retraction { id: id.into(), by: None, reason, revisions: Vec::new(), feed_only };
     retraction::check(iq, &asked)?;
 
     let lookup = retraction::lookup(room, existing, id);

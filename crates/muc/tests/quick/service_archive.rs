@@ -47,7 +47,7 @@ fn find(stage: &mut Stage, search: &MessageSearch) -> SearchPage {
 }
 
 fn retraction(id: &str) -> ServiceRequest {
-    ServiceRequest::Retract { id: id.to_owned(), reason: Some("spam".to_owned()) }
+    ServiceRequest::Retract { id: id.to_owned(), reason: Some("spam".to_owned()), is_purge: false }
 }
 
 fn retracted(stage: &Stage) -> Vec<usize> {

@@ -49,6 +49,7 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             by: retraction.by.as_ref().map(Nick::to_string),
             reason: retraction.reason.clone(),
             revisions: encode_revisions(&retraction.revisions, level),
+            feed_only: retraction.feed_only && Feature::FeedOnlyMessages.exists_at(level),
         }),
         // No check of `level` is needed: homes propose `TrimHistory` only from feature level 6 on.
         Change::TrimHistory(before) => To::TrimHistoryMs(before.0),
@@ -150,6 +151,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
             by: retraction.by.as_deref().map(Nick::from_stored),
             reason: retraction.reason,
             revisions: retraction.revisions.into_iter().map(decode_revision).collect(),
+            feed_only: retraction.feed_only,
         }),
         From::TrimHistoryMs(before) => Change::TrimHistory(Timestamp(before)),
         From::Import(bytes) => {

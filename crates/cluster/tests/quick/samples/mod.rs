@@ -253,6 +253,7 @@ pub fn changes_of_level_4() -> Vec<Change> {
             by: Some(nick("Ann")),
             reason,
             revisions: revisions(),
+            feed_only: true,
         })
     };
     let config = RoomConfig {

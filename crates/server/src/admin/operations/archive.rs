@@ -147,7 +147,7 @@ pub struct RoomRetract {
 
 impl RoomRetract {
     pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        rooms.change(&self.room, ServiceRequest::Retract { id: self.id, reason: self.reason }).await
+        rooms.change(&self.room, ServiceRequest::Retract { id: self.id, reason: self.reason, is_purge: false }).await
     }
 }
 

@@ -151,7 +151,7 @@ async fn retract_all(
 ) -> Result<(), AdminError> {
     while let Some((room, message)) = scan.next().await? {
         let id = message.id.unwrap_or_default();
-        let request = ServiceRequest::Retract { id: id.clone(), reason: reason.clone() };
+        let request = ServiceRequest::Retract { id: id.clone(), reason: reason.clone(), is_purge: true };
         let asked = in_time(async { Ok(room_actions::ask_once(&node.hub, &room, &request).await) });
         let (answer, ()) = tokio::join!(asked, sleep(RETRACTION_INTERVAL));
 

@@ -72,6 +72,24 @@ fn a_purge_takes_only_the_messages_of_its_sender_and_period_in_bounded_steps() {
 }
 
 #[test]
+fn a_purge_displaces_no_message_from_a_full_archive() {
+    let api = Api::start();
+    let run = |words: &str| api.node.admin().run(words).success();
+    run("room create inn archivemessages=4");
+    run("room say inn innocent");
+    run("room say inn innocent");
+    let mut spammer = uploader(&api.node);
+    spammer.enter("inn", "Spammer");
+    (0..2).for_each(|line| spammer.say("inn", &format!("pills {line}")));
+
+    run("room purge --sender user --since 1h --yes");
+
+    spammer.until("<moderated");
+    let left = run("room messages inn");
+    assert_eq!(["innocent", "[retracted]", "pills"].map(|text| left.matches(text).count()), [2, 2, 0], "{left}");
+}
+
+#[test]
 fn a_purge_refuses_what_could_take_too_much() {
     let api = Api::start();
     let token = api.token("cleaner", "rooms,archive,moderate");
