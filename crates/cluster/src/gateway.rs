@@ -3,8 +3,8 @@
 //! Each remote address has a resumable session there, for which the gateway acknowledges. The gateway itself is the node that
 //! holds one more such session, [`own_jid`]. That session gets the stanzas from accounts to remote addresses.
 
-pub mod bans;
 pub mod ban_lists;
+pub mod bans;
 pub mod confirmations;
 pub mod election;
 pub mod gaps;

@@ -77,7 +77,7 @@ impl PurgeArgs {
         }
 
         if messages == 0 && !self.sender.contains('@') {
-            complain("a sender without @ is a local account, not a nick or a server; `conclave room messages` shows addresses");
+            complain(&"a sender without @ is a local account, not a nick or a server; `conclave room messages` shows addresses");
         }
         Ok(())
     }

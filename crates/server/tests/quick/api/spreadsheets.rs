@@ -84,7 +84,8 @@ fn wrong_rows_are_named_by_line_and_the_others_get_links_that_work() {
           line  12: dan@localhost
         invitations: 2 new, 2 skipped, 7 refused
         conclave: not everything was accepted; see the lines that begin with "refused"
-    "#]].assert_eq(&said);
+    "#]]
+    .assert_eq(&said);
 
     let links = fs::read_to_string(dir.join("links.csv")).unwrap();
     assert_eq!(fs::metadata(dir.join("links.csv")).unwrap().permissions().mode() & 0o777, 0o600);
