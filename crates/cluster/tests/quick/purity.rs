@@ -28,7 +28,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "unicode-normalization",
         ],
     ),
-    ("conclave-muc", &["compact_str", "conclave-xmpp", "rpds", "unicode-normalization"]),
+    ("conclave-muc", &["compact_str", "conclave-xmpp", "rpds", "sha2", "unicode-normalization"]),
     ("conclave-accounts", &["conclave-xmpp", "rpds", "sha2"]),
     ("conclave-cluster", &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "prost", "rpds", "sha2"]),
 ];

@@ -70,6 +70,8 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_remote_removals counter
         # HELP conclave_messages_dropped Messages of strangers that were dropped, because an error would tell who is offline.
         # TYPE conclave_messages_dropped counter
+        # HELP conclave_reports_skipped Reports of spam that were malformed or repeated, or missed a receiver.
+        # TYPE conclave_reports_skipped counter
         # HELP conclave_verdicts_waived Guarded messages that were allowed because the backend failed.
         # TYPE conclave_verdicts_waived counter
         # HELP conclave_frame_sent_bytes Bytes of the frames sent to other nodes.

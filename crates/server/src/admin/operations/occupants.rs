@@ -31,6 +31,7 @@ pub struct RoomOccupants {
     /// Also say whether each occupant is parked: all its sessions have lost their connections
     #[arg(long)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = true))]
     pub parked: bool,
 }
 

@@ -43,6 +43,7 @@ pub struct SessionList {
     pub account: Option<String>,
     /// Also say whether each session is parked: it has lost its connection, and waits for its client
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = true))]
     pub parked: bool,
 }
 
