@@ -116,7 +116,7 @@ fn each_state_of_a_session_gets_its_push(site: &Site, mut service: PushService) 
     close(phone(&service, "reset").1);
     let link = CONCLAVE.run(&site.node.dir, &["user", "reset", "reset@a.example"]).success();
     use_link(log_in("reset", 1), &link, "reset", "new secret");
-    let _lost = phone(&service, "lost");
+    close(phone(&service, "lost").1);
     CONCLAVE.run(&site.node.dir, &["user", "lockout", "lost@a.example"]).success();
     close(phone(&service, "promoted").1);
     CONCLAVE.run(&site.node.dir, &["user", "admin", "promoted@a.example"]).success();
