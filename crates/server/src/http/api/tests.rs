@@ -17,7 +17,8 @@ use crate::admin::{AdminRequest, AdminResponse};
 /// The arguments of a call. Fields without an example get a value too, so that each is tried against the call's request.
 fn example(call: &'static Call) -> CallArgs {
     let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let value = |field: &CallField| field.example.clone().or(field.schema.get("minimum").cloned()).unwrap_or(json!("x"));
+    let any = |schema: &Value| if type_of(schema) == "boolean" { json!(false) } else { json!("x") };
+    let value = |field: &CallField| field.example.clone().or(field.schema.get("minimum").cloned()).unwrap_or(any(&field.schema));
     let path = call.fields(CallPart::Path).map(|field| (field.name.as_str(), text(value(field)))).collect();
     let query = call.fields(CallPart::Query).map(|field| (field.name.clone(), text(value(field)))).collect();
     let body = call.has_body().then(|| call.fields(CallPart::Body).map(|field| (&field.name, value(field))).collect());
