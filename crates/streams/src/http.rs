@@ -12,6 +12,7 @@ pub(crate) mod tests;
 use std::error::Error;
 use std::future::poll_fn;
 use std::io;
+use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ use hyper::server::conn::http1;
 use hyper::{HeaderMap, Method};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, copy, sink};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 use mailbox::Mailbox;
 pub(crate) use reply::Reply;
@@ -84,8 +85,18 @@ impl<I: AsyncRead + AsyncWrite + Unpin> HttpConnection<I> {
     /// The next `length` bytes of the body, or fewer at its end. The first call sends `100 Continue` to a client that expects it.
     pub async fn receive(&mut self, length: usize) -> io::Result<Bytes> {
         let mut piece = BytesMut::with_capacity(length);
+        // Postponing a timer takes no lock, unlike starting one for each packet.
+        let mut stall = pin!(sleep(STALL_MAX));
+
         while piece.len() < length {
-            let Some(mut data) = self.next_data().await? else { break };
+            let data = tokio::select! {
+                biased;
+                data = self.next_data() => data?,
+                () = &mut stall => return Err(io::ErrorKind::TimedOut.into()),
+            };
+            let Some(mut data) = data else { break };
+            stall.as_mut().reset(Instant::now() + STALL_MAX);
+
             let fitting = data.len().min(length - piece.len());
             piece.extend_from_slice(&data[..fitting]);
 
@@ -103,7 +114,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> HttpConnection<I> {
             return Ok(Some(std::mem::take(&mut self.surplus)));
         }
 
-        let data = timeout(STALL_MAX, self.driver.run_until(|| self.body.next().now_or_never())).await??;
+        let data = self.driver.run_until(|| self.body.next().now_or_never()).await?;
         data.transpose().map_err(|error| io_error(&error))
     }
 

@@ -1,7 +1,6 @@
 use hyper::StatusCode;
 use hyper::header::CONTENT_LENGTH;
 use tokio::io::{AsyncReadExt, DuplexStream, duplex, join};
-use tokio::time::{Instant, sleep};
 
 use super::*;
 
