@@ -16,6 +16,7 @@ pub mod logins;
 pub mod peers;
 pub mod port;
 pub mod proxy_protocol;
+mod read_ahead;
 pub mod router;
 pub mod slots;
 pub mod tls;

@@ -58,7 +58,7 @@ impl Connection {
     fn reset_on_close(&self, resets: bool) {
         let tcp = match &self.io {
             Io::Left(tcp) => tcp,
-            Io::Right(tls) => tls.get_ref().0,
+            Io::Right(tls) => tls.get_ref().0.get_ref(),
         };
         // This can fail only for a connection that is already broken.
         let _ = SockRef::from(tcp).set_linger(resets.then_some(Duration::ZERO));

@@ -21,6 +21,7 @@ use super::{Entrance, Io, Terms};
 use crate::client::RemoteEnd;
 use crate::files::{FileCall, FileRequest};
 use crate::http::{self, HttpConnection, Reply};
+use crate::read_ahead::ReadAhead;
 use crate::slots::ConnectionSlot;
 use crate::tls::Acceptor;
 use crate::web::WebConnection;
@@ -202,7 +203,7 @@ pub(super) async fn accept_tls(
 ) -> io::Result<(Io, ChannelBinding)> {
     let turned_away = &terms.hub.metrics.turned_away;
     let accepted = tokio::select! {
-        accepted = acceptor.accept(tcp) => accepted,
+        accepted = acceptor.accept(ReadAhead::new(tcp)) => accepted,
         () = sleep_until(deadline) => {
             turned_away.count(TurnedAway::TooSlow);
             return Err(io::ErrorKind::TimedOut.into());
