@@ -1,7 +1,7 @@
 //! `conclave setup`: sets up one machine of a site.
 //!
-//! With `--acme`, a site begins on one machine ([`first`]), and grows by `--share` and `--join` ([`share`], [`join`]). Without it,
-//! the command only writes the files for machines with HAProxy and certbot ([`proxied`]).
+//! With `--acme`, a site begins on one machine (`first`), and grows by `--share` and `--join` (`share`, `join`). Without it,
+//! the command only writes the files for machines with HAProxy and certbot (`proxied`).
 //!
 //! Each step accepts its own result, so an interrupted command can be repeated.
 
