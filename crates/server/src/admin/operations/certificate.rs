@@ -17,7 +17,7 @@ use crate::admin::{AdminError, AdminResponse, AdminResult};
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct CertificateStatus {
     pub directory: String,
-    /// The names of the present certificate; empty if there is none.
+    /// The names of the present certificate; empty without a certificate.
     pub names: Vec<String>,
     pub expires_at: Option<u64>,
     pub renews_at: Option<u64>,

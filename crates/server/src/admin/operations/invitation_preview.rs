@@ -128,7 +128,7 @@ impl PreviewRow {
         self.mail = invitee.mail.map(check_mail).transpose()?;
         self.groups = find_groups(&invitee.groups, meta.teams())?;
 
-        // Whoever writes the sheet could otherwise become an admin of all rooms.
+        // The sheet's author could otherwise become an admin of all rooms.
         if meta.is_admin(&account) {
             return Err("the login name is listed in `admins`; choose another, or invite this person alone".to_owned());
         }

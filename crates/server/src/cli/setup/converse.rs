@@ -20,7 +20,7 @@ const SHA256: &str = "634f31fa0f7b0e47f1abc60d870ff6805c737577399920ebe92da4c7e5
 /// The archive has 9 MB, so a larger file is the wrong one.
 const ARCHIVE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// A download may be slow, but fails after so long without a byte.
+/// A download may be slow, but fails after this time without a byte.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// The variable that replaces the system's CAs.

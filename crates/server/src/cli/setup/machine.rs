@@ -30,7 +30,7 @@ const LOW_PORTS: &str = include_str!("../../../../../deploy/low-ports.conf");
 /// A node opens its admin socket before it reads its data, so even a large one needs less.
 const START_MAX: Duration = Duration::from_secs(60);
 
-/// For so long, systemd may still show a failure from before this start.
+/// During this time, systemd may still show a failure from before this start.
 const RESTART_MAX: Duration = Duration::from_secs(3);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
