@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 
 use crate::checksums::BlobHasher;
-use crate::store::{DRAFTS, read_piece, sync_directories};
+use crate::store::{DRAFTS, read_piece, sync_rename};
 use crate::{Blob, PIECE_BYTES, Store, blocking};
 
 /// A draft is synced after this many bytes. One long sync at the end would stall the Raft log on the same disk.
@@ -72,7 +72,9 @@ impl Draft {
             // Archives and other programs may have taken the reserved space.
             check_room(length, (claim.store.space)().spare)?;
             file.write_all_at(&piece, offset)?;
-            if offset / SYNC_BYTES < (offset + length) / SYNC_BYTES {
+
+            let end = offset + length;
+            if offset / SYNC_BYTES < end / SYNC_BYTES && end < claim.blob.size {
                 file.sync_data()?;
             }
             hasher.update(&piece);
@@ -94,11 +96,12 @@ impl Draft {
             if store.index().blobs.range(of_slot).filter(|(other, _)| **other != blob).count() >= BLOBS_PER_SLOT_MAX {
                 return Err(io::Error::new(ErrorKind::QuotaExceeded, "too many uploads to one slot have failed"));
             }
-            let shard = store.dir.join(blob.shard.to_string());
+
             self.file.sync_all()?;
-            fs::create_dir_all(&shard)?;
+            let shard = store.durable_directory(blob.shard)?;
             fs::rename(self.claim.path(), store.dir.join(blob.to_string()))?;
-            let synced = sync_directories(&shard);
+            let synced = sync_rename(&shard);
+
             store.checksums.save(blob, &self.hasher);
             store.index().note(blob, Some(synced.is_ok()));
             synced

@@ -1,6 +1,6 @@
 //! The blobs on a node's disk. A blob gets its name only after its bytes are synced.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt;
@@ -54,6 +54,8 @@ pub(crate) struct Index {
     /// What each draft will become, by its number. The hash is not known yet.
     pub drafts: BTreeMap<u64, Blob>,
     pub last_draft: u64,
+    /// The shards whose directories are known to survive a power loss.
+    durable_shards: BTreeSet<u16>,
 }
 
 impl Index {
@@ -146,6 +148,22 @@ impl Store {
         Ok(())
     }
 
+    /// The directory of a shard. The first call creates and syncs it, and blocks.
+    pub(crate) fn durable_directory(&self, shard: u16) -> io::Result<PathBuf> {
+        let dir = self.dir.join(shard.to_string());
+        if !dir.is_dir() {
+            // An operator may have deleted it.
+            self.index().durable_shards.remove(&shard);
+            fs::create_dir_all(&dir)?;
+        }
+
+        if !self.index().durable_shards.contains(&shard) {
+            sync_parents(&dir)?;
+            self.index().durable_shards.insert(shard);
+        }
+        Ok(dir)
+    }
+
     pub(crate) fn index(&self) -> MutexGuard<'_, Index> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -167,10 +185,20 @@ pub(crate) fn read_piece(file: &File, offset: u64, end: u64) -> io::Result<Bytes
 }
 
 /// Syncs the directories of a shard, of the store and of the node. A power loss could otherwise take a new name in any of them.
-pub(crate) fn sync_directories(shard: &Path) -> io::Result<()> {
-    // A rename is durable only when both of its directories are synced.
+fn sync_directories(shard: &Path) -> io::Result<()> {
+    sync_rename(shard)?;
+    sync_parents(shard)
+}
+
+/// The move of a draft into `shard` is durable only when both directories are synced.
+pub(crate) fn sync_rename(shard: &Path) -> io::Result<()> {
     if_present(File::open(shard.with_file_name(DRAFTS)))?.iter().try_for_each(File::sync_all)?;
-    shard.ancestors().take(3).try_for_each(|dir| File::open(dir)?.sync_all())
+    File::open(shard)?.sync_all()
+}
+
+/// Makes the names of `shard` and of its store durable.
+fn sync_parents(shard: &Path) -> io::Result<()> {
+    shard.ancestors().skip(1).take(2).try_for_each(|dir| File::open(dir)?.sync_all())
 }
 
 pub(crate) fn entries(dir: &Path) -> io::Result<Vec<PathBuf>> {
