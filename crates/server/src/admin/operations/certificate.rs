@@ -81,7 +81,8 @@ pub(crate) fn waits_for(node: &Node) -> Option<String> {
     };
 
     let failure = status.failure().map(|failure| format!("; {failure}")).unwrap_or_default();
-    Some(format!("for its first certificate from {}{failure}", status.directory))
+    let advice = if status.retries_at.is_some() { "; `conclave certificate renew --if-missing` retries sooner" } else { "" };
+    Some(format!("for its first certificate from {}{failure}{advice}", status.directory))
 }
 
 /// Replaces the cluster's status while the node lacks its first certificate. A cluster that admits no clients is not healthy.

@@ -27,7 +27,8 @@ pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut i
         out,
         "{dir} is node {node} of the new cluster {cluster}, with {what}.{lost}\n\
          Start it with `conclave serve` and the domains {domain} and {service_domain}. Other nodes join with empty directories.\n\
-         Do not restore the backup on them, and do not run any node of the old cluster again.\n\n\
+         Do not restore the backup on them, and do not run any node of the old cluster again.\n\
+         If the nodes have the setting `cluster`, change it to the new id on each.\n\n\
          {access}",
         access = access(&restored),
         dir = dir.display(),
@@ -46,7 +47,8 @@ fn access(restored: &Restored) -> String {
     let made = Timestamp(restored.head.time.saturating_mul(1000));
     let date = if restored.head.salvaged { "the salvaged directories".to_owned() } else { made.to_string() };
     format!(
-        "Passwords, login tokens, room invitations, bans and memberships are as of {date}. Repeat any later revocation.\n\
+        "Passwords, login tokens, room invitations, suspensions, bans and memberships are as of {date}.\n\
+         Repeat any later revocation, purge or deletion.\n\
          All links that create an account or reset a password have ended. These have access:\n\
          API tokens      {}\n\
          console admins  {}",
