@@ -38,7 +38,6 @@ use tracing::debug;
 
 use crate::client::RemoteEnd;
 use crate::port::disconnection;
-use crate::read_ahead::ReadAhead;
 use crate::router;
 use crate::slots::ConnectionSlot;
 use handshake::accept_tls;
@@ -53,7 +52,14 @@ pub use terms::{Entrance, LookUp, Terms};
 const WRITE_MAX: Duration = Duration::from_secs(10);
 
 /// A client's socket, in plaintext or with TLS. The TLS stream is boxed, so that an idle plaintext connection stays small.
-pub(crate) type Io = Either<TcpStream, Box<TlsStream<ReadAhead<TcpStream>>>>;
+pub(crate) type Io = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+
+pub(crate) fn tcp_of(io: &Io) -> &TcpStream {
+    match io {
+        Io::Left(tcp) => tcp,
+        Io::Right(tls) => tls.get_ref().0,
+    }
+}
 
 /// Serves a client. If its proxy names it in the HTTP request, `slot` counts for that address from then on.
 pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, slot: Option<&mut ConnectionSlot>, terms: Arc<Terms>) {

@@ -13,11 +13,10 @@ use conclave_accounts::files::SLOT_MS;
 use conclave_node::sessions::transfers::{PIECE_BYTES, StoredFile, Transfers};
 use hyper::http::request::Parts;
 use hyper::{Method, header};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 
 use crate::connection::Terms;
-use crate::http::{HEAD_BYTES_MAX, HttpConnection, Reply};
+use crate::http::{HEAD_BYTES_MAX, HttpConnection, Reply, Transport};
 use crate::web::WebConnection;
 pub(crate) use request::FileRequest;
 use request::{Area, Wanted};
@@ -128,6 +127,6 @@ impl FileCall {
     }
 }
 
-async fn next_request(http: &mut HttpConnection<impl AsyncRead + AsyncWrite + Unpin>) -> Option<Parts> {
+async fn next_request(http: &mut HttpConnection<impl Transport>) -> Option<Parts> {
     timeout(IDLE_MAX, http.next_request()).await.ok()?.ok()
 }

@@ -3,6 +3,7 @@
 //! The connection's task asks for each request, and hyper runs only while that task waits for it. So timeouts, the permit of a
 //! transfer and its eviction cover a response up to its last byte, and no transfer buffers a second piece.
 
+mod low_water;
 mod mailbox;
 mod reply;
 mod socket;
@@ -28,6 +29,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, copy, sink};
 use tokio::time::{Instant, sleep, timeout};
 
+pub(crate) use low_water::Transport;
 use mailbox::Mailbox;
 pub(crate) use reply::Reply;
 use socket::Socket;
@@ -38,6 +40,9 @@ pub(crate) const HEAD_BYTES_MAX: usize = 16 * 1024;
 
 /// A transfer ends if no byte moves for this long.
 const STALL_MAX: Duration = Duration::from_secs(60);
+
+/// How long the kernel may collect a piece of a body without waking the node. It delays the refusal of chunks that end early.
+const BATCH_MAX: Duration = Duration::from_secs(1);
 
 /// How long the node discards input after its response. Many clients read a refusal only when they have sent their whole body.
 const LINGER_MAX: Duration = Duration::from_secs(10);
@@ -59,7 +64,7 @@ struct Driver<I> {
     outcome: Option<hyper::Result<()>>,
 }
 
-impl<I: AsyncRead + AsyncWrite + Unpin> HttpConnection<I> {
+impl<I: Transport> HttpConnection<I> {
     pub fn new(io: I) -> HttpConnection<I> {
         let mailbox = Mailbox::default();
         let socket = TokioIo::new(Socket::new(io, mailbox.clone()));
@@ -85,8 +90,30 @@ impl<I: AsyncRead + AsyncWrite + Unpin> HttpConnection<I> {
     /// The next `length` bytes of the body, or fewer at its end. The first call sends `100 Continue` to a client that expects it.
     pub async fn receive(&mut self, length: usize) -> io::Result<Bytes> {
         let mut piece = BytesMut::with_capacity(length);
+
+        let batched = timeout(BATCH_MAX, self.fill_in_batches(&mut piece, length)).await;
+        self.mailbox.set_awaited(0);
+
+        match batched {
+            Ok(filled) => filled?,
+            Err(_) => self.fill_by_packets(&mut piece, length).await?,
+        }
+        Ok(piece.freeze())
+    }
+
+    async fn fill_in_batches(&mut self, piece: &mut BytesMut, length: usize) -> io::Result<()> {
+        while piece.len() < length {
+            self.mailbox.set_awaited(length - piece.len());
+            let Some(data) = self.next_data().await? else { break };
+            self.append(piece, length, data);
+        }
+        Ok(())
+    }
+
+    /// Sees each packet, and so can tell a slow client from a stalled one.
+    async fn fill_by_packets(&mut self, piece: &mut BytesMut, length: usize) -> io::Result<()> {
         // Postponing a timer takes no lock, unlike starting one for each packet.
-        let mut stall = pin!(sleep(STALL_MAX));
+        let mut stall = pin!(sleep(STALL_MAX - BATCH_MAX));
 
         while piece.len() < length {
             let data = tokio::select! {
@@ -94,19 +121,23 @@ impl<I: AsyncRead + AsyncWrite + Unpin> HttpConnection<I> {
                 data = self.next_data() => data?,
                 () = &mut stall => return Err(io::ErrorKind::TimedOut.into()),
             };
-            let Some(mut data) = data else { break };
+            let Some(data) = data else { break };
+
             stall.as_mut().reset(Instant::now() + STALL_MAX);
-
-            let fitting = data.len().min(length - piece.len());
-            piece.extend_from_slice(&data[..fitting]);
-
-            // Even an empty rest would keep hyper from reusing its buffer.
-            if fitting < data.len() {
-                data.advance(fitting);
-                self.surplus = data;
-            }
+            self.append(piece, length, data);
         }
-        Ok(piece.freeze())
+        Ok(())
+    }
+
+    fn append(&mut self, piece: &mut BytesMut, length: usize, mut data: Bytes) {
+        let fitting = data.len().min(length - piece.len());
+        piece.extend_from_slice(&data[..fitting]);
+
+        // Even an empty rest would keep hyper from reusing its buffer.
+        if fitting < data.len() {
+            data.advance(fitting);
+            self.surplus = data;
+        }
     }
 
     async fn next_data(&mut self) -> io::Result<Option<Bytes>> {
@@ -143,7 +174,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> HttpConnection<I> {
     }
 }
 
-impl<I: AsyncRead + AsyncWrite + Unpin> Driver<I> {
+impl<I: Transport> Driver<I> {
     /// Runs hyper until `check` finds what the caller waits for.
     async fn run_until<T>(&mut self, mut check: impl FnMut() -> Option<T>) -> io::Result<T> {
         poll_fn(|context| {

@@ -16,7 +16,6 @@ pub mod logins;
 pub mod peers;
 pub mod port;
 pub mod proxy_protocol;
-mod read_ahead;
 pub mod router;
 pub mod slots;
 pub mod tls;

@@ -14,7 +14,7 @@ use std::time::SystemTime;
 use conclave_config::{CertificateFiles, EncodingError, Need};
 use conclave_node::telemetry::about::CertificateExpiry;
 use conclave_xmpp::ChannelBinding;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{self, InconsistentKeys, ProtocolVersion, ServerConfig, ServerConnection};
@@ -175,8 +175,8 @@ pub struct Acceptor {
 }
 
 impl Acceptor {
-    pub fn accept<I: AsyncRead + AsyncWrite + Unpin>(&self, io: I) -> Accept<I> {
-        TlsAcceptor::from(self.config.clone()).accept(io)
+    pub fn accept(&self, tcp: TcpStream) -> Accept<TcpStream> {
+        TlsAcceptor::from(self.config.clone()).accept(tcp)
     }
 
     pub(crate) fn binding(&self, connection: &ServerConnection) -> ChannelBinding {

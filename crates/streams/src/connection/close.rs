@@ -11,7 +11,7 @@ use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::time::timeout;
 
-use super::{Connection, Done, Io};
+use super::{Connection, Done, tcp_of};
 
 /// How long a closing connection waits for the client to accept the last bytes, and then again for TLS and TCP to close.
 pub(super) const FAREWELL_MAX: Duration = Duration::from_millis(500);
@@ -56,12 +56,8 @@ impl Connection {
     /// Makes the kernel reset the connection if the process dies. Some clients notice a reset at once, but ignore the bare end of a
     /// TLS connection for minutes. A reset discards unsent bytes, so it must be off whenever the server itself closes.
     fn reset_on_close(&self, resets: bool) {
-        let tcp = match &self.io {
-            Io::Left(tcp) => tcp,
-            Io::Right(tls) => tls.get_ref().0.get_ref(),
-        };
         // This can fail only for a connection that is already broken.
-        let _ = SockRef::from(tcp).set_linger(resets.then_some(Duration::ZERO));
+        let _ = SockRef::from(tcp_of(&self.io)).set_linger(resets.then_some(Duration::ZERO));
     }
 
     /// Closes the server's side of the connection, and discards input until the client closes its side. Closing a socket with

@@ -21,7 +21,6 @@ use super::{Entrance, Io, Terms};
 use crate::client::RemoteEnd;
 use crate::files::{FileCall, FileRequest};
 use crate::http::{self, HttpConnection, Reply};
-use crate::read_ahead::ReadAhead;
 use crate::slots::ConnectionSlot;
 use crate::tls::Acceptor;
 use crate::web::WebConnection;
@@ -203,7 +202,7 @@ pub(super) async fn accept_tls(
 ) -> io::Result<(Io, ChannelBinding)> {
     let turned_away = &terms.hub.metrics.turned_away;
     let accepted = tokio::select! {
-        accepted = acceptor.accept(ReadAhead::new(tcp)) => accepted,
+        accepted = acceptor.accept(tcp) => accepted,
         () = sleep_until(deadline) => {
             turned_away.count(TurnedAway::TooSlow);
             return Err(io::ErrorKind::TimedOut.into());

@@ -22,6 +22,8 @@ pub(super) struct Mailbox(Arc<Mutex<Contents>>);
 #[derive(Default)]
 struct Contents {
     request: Option<Request<Incoming>>,
+    /// How many more bytes of the request's body the task needs before it can go on.
+    awaited: usize,
     head: Option<Parts>,
     piece: Option<Bytes>,
     /// Whether the last `head` and `piece` have reached the socket.
@@ -31,6 +33,14 @@ struct Contents {
 impl Mailbox {
     pub fn take_request(&self) -> Option<Request<Incoming>> {
         self.0.locked().request.take()
+    }
+
+    pub fn set_awaited(&self, bytes: usize) {
+        self.0.locked().awaited = bytes;
+    }
+
+    pub fn awaited(&self) -> usize {
+        self.0.locked().awaited
     }
 
     pub fn put_head(&self, head: Parts) {

@@ -7,22 +7,32 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
-use super::{Mailbox, STALL_MAX};
+use super::low_water::{DEFAULT_MARK, mark_for};
+use super::{Mailbox, STALL_MAX, Transport};
 
 pub(super) struct Socket<I> {
     io: I,
     mailbox: Mailbox,
     /// Runs while a write is blocked.
     stall: Option<Pin<Box<Sleep>>>,
+    low_water_mark: usize,
 }
 
-impl<I> Socket<I> {
+impl<I: Transport> Socket<I> {
     pub fn new(io: I, mailbox: Mailbox) -> Socket<I> {
-        Socket { io, mailbox, stall: None }
+        Socket { io, mailbox, stall: None, low_water_mark: DEFAULT_MARK }
     }
 
-    pub fn into_inner(self) -> I {
+    pub fn into_inner(mut self) -> I {
+        self.set_low_water_mark(DEFAULT_MARK);
         self.io
+    }
+
+    fn set_low_water_mark(&mut self, bytes: usize) {
+        if self.low_water_mark != bytes {
+            self.io.set_low_water_mark(bytes);
+            self.low_water_mark = bytes;
+        }
     }
 
     fn unless_stalled<T>(&mut self, context: &mut Context<'_>, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
@@ -36,13 +46,19 @@ impl<I> Socket<I> {
     }
 }
 
-impl<I: AsyncRead + Unpin> AsyncRead for Socket<I> {
+impl<I: Transport> AsyncRead for Socket<I> {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_read(context, buffer)
+        let read = Pin::new(&mut self.io).poll_read(context, buffer);
+
+        if read.is_pending() {
+            let mark = mark_for(self.mailbox.awaited());
+            self.set_low_water_mark(mark);
+        }
+        read
     }
 }
 
-impl<I: AsyncWrite + Unpin> AsyncWrite for Socket<I> {
+impl<I: Transport> AsyncWrite for Socket<I> {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.poll_write_vectored(context, &[IoSlice::new(bytes)])
     }

@@ -1,11 +1,21 @@
 use hyper::StatusCode;
 use hyper::header::CONTENT_LENGTH;
-use tokio::io::{AsyncReadExt, DuplexStream, duplex, join};
+use tokio::io::{AsyncReadExt, DuplexStream, Join, duplex, join};
+use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
+use crate::connection::Io;
 
 const GET: &str = "GET /next HTTP/1.1\r\n\r\n";
 const CHUNKED: &str = "PUT / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
+
+impl Transport for DuplexStream {
+    fn set_low_water_mark(&self, _: usize) {}
+}
+
+impl<R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Transport for Join<R, W> {
+    fn set_low_water_mark(&self, _: usize) {}
+}
 
 /// What a client gets for `request`. `respond` is called only if hyper accepts the head.
 pub(crate) fn exchange(request: &str, respond: impl FnOnce(Parts) -> Reply) -> String {
@@ -146,4 +156,38 @@ async fn an_upgrade_gives_back_the_open_socket_and_its_unread_bytes() {
     let (mut io, unread) = node.into_socket();
     assert_eq!(unread, "\r\nearly frame");
     io.write_all(b"frame").await.unwrap();
+}
+
+/// Like `after_head`, with a real socket.
+async fn after_head_over_tcp(sent: &str) -> (HttpConnection<Io>, TcpStream) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    client.write_all(sent.as_bytes()).await.unwrap();
+
+    let mut node = HttpConnection::new(Io::Left(listener.accept().await.unwrap().0));
+    node.next_request().await.unwrap();
+    (node, client)
+}
+
+#[tokio::test]
+async fn input_below_the_low_water_mark_arrives_after_the_batch_has_timed_out() {
+    let (mut node, mut client) = after_head_over_tcp(CHUNKED).await;
+    let began = Instant::now();
+
+    let mut piece = pin!(node.receive(100_000));
+    assert!(piece.as_mut().now_or_never().is_none());
+    client.write_all(b"5\r\nshort\r\n0\r\n\r\n").await.unwrap();
+
+    assert_eq!(piece.await.unwrap(), "short");
+    assert!(began.elapsed() >= BATCH_MAX);
+}
+
+#[tokio::test]
+async fn a_socket_comes_back_without_a_low_water_mark() {
+    let (mut node, mut client) = after_head_over_tcp(CHUNKED).await;
+    assert!(node.receive(100_000).now_or_never().is_none());
+
+    let (mut io, _) = node.into_socket();
+    client.write_u8(7).await.unwrap();
+    assert_eq!(timeout(LINGER_MAX, io.read_u8()).await.unwrap().unwrap(), 7);
 }
