@@ -32,7 +32,7 @@ pub enum Modules {
     Archives,
     /// Also rosters, carbons and archives, in the peer's default storage. Turns on the settings behind the comment `accounts:`.
     Accounts,
-    /// Only for ejabberd: all of these, STARTTLS and resumption. Turns on the settings behind the comment `day:`.
+    /// All of these, STARTTLS and resumption. Turns on the settings behind the comment `day:`.
     Day,
 }
 
@@ -91,12 +91,14 @@ pub fn free_addresses<const N: usize>() -> Result<[SocketAddr; N]> {
     Ok(std::array::from_fn(|at| addresses[at]))
 }
 
-/// Without `ejabberdctl`, which would change the user and open ports for other Erlang nodes. The flags are its own.
+/// Without `ejabberdctl`, which would change the user and open ports for other Erlang nodes. The first flags are its own.
 pub async fn ejabberd(modules: Modules) -> Result<Peer> {
     let (dir, [address]) = (tempfile::tempdir()?, free_addresses()?);
     let settings = write_settings(dir.path(), "ejabberd.yml", include_str!("../peers/ejabberd.yml"), address, modules)?;
     let mut command = Command::new("erl");
     command.args(["+K", "true", "+P", "250000", "-noinput", "-mnesia", "dir", "\"spool\"", "-s", "ejabberd"]);
+    // Idle schedulers spin by default, which would count as CPU time.
+    command.args(["+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none"]);
     command.env("ERL_LIBS", format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH)).env("ERL_MAX_PORTS", "32000");
     command.env("EJABBERD_CONFIG_PATH", settings).env("EJABBERD_LOG_PATH", dir.path().join("log")).env("HOME", dir.path());
     Peer::start("ejabberd", &mut command, dir, address)?.listening().await
@@ -116,7 +118,7 @@ fn write_settings(dir: &Path, name: &str, text: &str, address: SocketAddr, modul
         Modules::Accounts => text.replace("#accounts: ", "").replace("--accounts: ", ""),
         Modules::Day => {
             write_certificate(dir)?;
-            text.replace("#day: ", "")
+            text.replace("#day: ", "").replace("--day: ", "")
         }
     };
     std::fs::write(dir.join(name), text)?;
