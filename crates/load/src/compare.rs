@@ -15,6 +15,7 @@ use crate::crowd::Crowd;
 use crate::etcd::Etcd;
 use crate::peers::{self, Modules, Peer};
 use crate::processes::Processes;
+use crate::report::Report;
 
 /// The number of clients of each XMPP server. The first half is a warm-up; memory is measured for the second.
 const CLIENTS: usize = 2000;
@@ -31,6 +32,13 @@ const LONE_TURN: Duration = Duration::from_secs(10);
 
 /// As many rounds of PBKDF2 for a password as ejabberd makes.
 pub const SETTINGS: [(&str, &str); 1] = [("CONCLAVE_PASSWORD_ITERATIONS", "4096")];
+
+pub const SMALL_ROW: &str = "200 rooms of 5 at full speed: us a message";
+pub const BUSY_ROW: &str = "busy room of 100: us a delivery";
+
+pub fn lone_row(rate: u32) -> String {
+    format!("{rate} messages a second in rooms of 5: us a message or put")
+}
 
 #[derive(Args)]
 pub struct Compare {
@@ -49,6 +57,10 @@ pub struct Compare {
     /// How long each server runs at full speed in a round
     #[arg(long, value_name = "NUMBER", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
+    /// The messages a second of `lone`, separated by commas
+    #[arg(long, value_delimiter = ',', value_name = "NUMBERS", default_value = "20,200")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    rates: Vec<u32>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -57,7 +69,7 @@ enum ComparedLoad {
     Idle,
     /// Logins, and the memory of an idle connection
     Logins,
-    /// 20 and 200 messages a second in 200 rooms of 5, and as many puts to etcd
+    /// Messages at the low --rates in 200 rooms of 5, and as many puts to etcd
     Lone,
     /// 200 rooms of 5, each with one message in flight
     Small,
@@ -65,9 +77,9 @@ enum ComparedLoad {
     Busy,
     /// A client joins and leaves a room of 50, with 20 messages of history
     Visits,
-    /// 1,000 clients join one room at once
+    /// 400 clients join one room at once
     Joins,
-    /// Like `joins`; then 10 of them have 2 messages in flight each
+    /// Like `joins` with 1,000 clients; then 10 of them have 2 messages in flight each
     Thousand,
 }
 
@@ -85,10 +97,11 @@ struct Servers {
     etcd: Vec<Etcd>,
     rounds: usize,
     turn: Duration,
+    report: Report,
 }
 
 impl Compare {
-    pub async fn measure(self, clusters: &Clusters, rounds: usize) -> Result<()> {
+    pub async fn measure(self, clusters: &Clusters, rounds: usize) -> Result<Report> {
         let (columns, other) = (self.columns(), clusters.of_other(self.against.clone())?);
         let (other, mut ours, mut peers, mut etcd) = (other.as_ref().unwrap_or(clusters), Vec::new(), Vec::new(), Vec::new());
         for column in &columns {
@@ -113,17 +126,17 @@ impl Compare {
         ours.iter().zip(&columns).for_each(|(cluster, column)| println!("{column}: pids {}", cluster.processes()));
         print_heading(&columns);
         let xmpp = ours.iter().map(Server::of).chain(peers.iter().map(Server::of_peer)).collect();
-        let mut servers = Servers { columns, xmpp, etcd, rounds, turn: Duration::from_secs(self.seconds) };
+        let mut servers =
+            Servers { columns, xmpp, etcd, rounds, turn: Duration::from_secs(self.seconds), report: Report::default() };
         for load in ComparedLoad::value_variants().iter().filter(|load| self.runs(**load)) {
-            servers.run(*load).await?;
+            servers.run(*load, &self.rates).await?;
         }
         ours.into_iter().for_each(MeasuredCluster::kill);
-        Ok(())
+        Ok(servers.report)
     }
 
     fn runs(&self, load: ComparedLoad) -> bool {
-        let is_covered = load == ComparedLoad::Joins && self.runs(ComparedLoad::Thousand);
-        !is_covered && (self.only.is_empty() || self.only.contains(&load))
+        self.only.is_empty() || self.only.contains(&load)
     }
 
     fn columns(&self) -> Vec<Column> {
@@ -164,25 +177,24 @@ impl Server {
 }
 
 impl Servers {
-    async fn run(&mut self, load: ComparedLoad) -> Result<()> {
+    async fn run(&mut self, load: ComparedLoad, rates: &[u32]) -> Result<()> {
         let turn = self.turn;
         match load {
             ComparedLoad::Idle => return self.idle().await,
             ComparedLoad::Logins => return self.logins().await,
             ComparedLoad::Lone => {
                 self.enter("lone", 200, 5).await?;
-                for rate in [20, 200] {
-                    self.lone(rate).await?;
+                for rate in rates {
+                    self.lone(*rate).await?;
                 }
             }
             ComparedLoad::Small => {
                 self.enter("small", 200, 5).await?;
-                self.turns("200 rooms of 5 at full speed: us a message", async |crowd| Ok(crowd.talk(1, 1, turn).await? / 5))
-                    .await?;
+                self.turns(SMALL_ROW, async |crowd| Ok(crowd.talk(1, 1, turn).await? / 5)).await?;
             }
             ComparedLoad::Busy => {
                 self.enter("busy", 1, 100).await?;
-                self.turns("busy room of 100: us a delivery", async |crowd| crowd.talk(10, 4, turn).await).await?;
+                self.turns(BUSY_ROW, async |crowd| crowd.talk(10, 4, turn).await).await?;
             }
             ComparedLoad::Visits => {
                 self.enter("visits", 1, 50).await?;
@@ -191,12 +203,14 @@ impl Servers {
                 }
                 self.turns("joining and leaving a room of 50: us a visit", async |crowd| crowd.come_and_go(turn).await).await?;
             }
-            ComparedLoad::Joins | ComparedLoad::Thousand => {
+            ComparedLoad::Joins => {
+                let spent = self.enter("joins", 1, 400).await?;
+                self.record("400 join a room: us a presence, one round", &[spent]);
+            }
+            ComparedLoad::Thousand => {
                 let spent = self.enter("thousand", 1, 1000).await?;
-                tell(&self.columns, "1,000 join a room: us a presence, one round", &[spent]);
-                if load == ComparedLoad::Thousand {
-                    self.turns("busy room of 1,000: us a delivery", async |crowd| crowd.talk(10, 2, turn).await).await?;
-                }
+                self.record("1,000 join a room: us a presence, one round", &[spent]);
+                self.turns("busy room of 1,000: us a delivery", async |crowd| crowd.talk(10, 2, turn).await).await?;
             }
         }
         for server in &mut self.xmpp {
@@ -205,7 +219,7 @@ impl Servers {
         Ok(())
     }
 
-    async fn idle(&self) -> Result<()> {
+    async fn idle(&mut self) -> Result<()> {
         sleep(SETTLING).await;
         let all: Vec<Processes> =
             self.xmpp.iter().map(|server| server.processes.clone()).chain(self.etcd.iter().map(Etcd::processes)).collect();
@@ -214,11 +228,7 @@ impl Servers {
         let share = |(processes, before): (&Processes, f64)| {
             Ok((processes.seconds()? - before) * 100.0 / IDLE.as_secs_f64() / processes.0.len() as f64)
         };
-        tell(
-            &self.columns,
-            "idle: % of a core on each node, one round",
-            &[all.iter().zip(before).map(share).collect::<Result<_>>()?],
-        );
+        self.record("idle: % of a core on each node, one round", &[all.iter().zip(before).map(share).collect::<Result<_>>()?]);
         Ok(())
     }
 
@@ -233,8 +243,8 @@ impl Servers {
         }
         let after = self.resident().await?;
         let memory = after.iter().zip(before).map(|(after, before)| (after - before) / (CLIENTS / 2) as f64).collect();
-        tell(&self.columns, "login with PLAIN: us, one round", &[spent]);
-        tell(&self.columns, "idle connection: KiB on all nodes, one round", &[memory]);
+        self.record("login with PLAIN: us, one round", &[spent]);
+        self.record("idle connection: KiB on all nodes, one round", &[memory]);
         Ok(())
     }
 
@@ -256,7 +266,7 @@ impl Servers {
             }
             rounds.push(round);
         }
-        tell(&self.columns, &format!("{rate} messages a second in rooms of 5: us a message or put"), &rounds);
+        self.record(&lone_row(rate), &rounds);
         Ok(())
     }
 
@@ -280,8 +290,14 @@ impl Servers {
                 costs.push(processes.spent_on(timed).await.map_err(|error| format!("{name}, {what}: {error}"))?);
             }
         }
-        tell(&self.columns, what, &costs);
+        self.record(what, &costs);
         print_figures("    how many a second", &rates);
+        self.report.add_row(&format!("{what}; how many a second"), &self.columns, &rates);
         Ok(())
+    }
+
+    fn record(&mut self, what: &str, rounds: &[Vec<f64>]) {
+        tell(&self.columns, what, rounds);
+        self.report.add_row(what, &self.columns, rounds);
     }
 }

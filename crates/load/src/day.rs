@@ -1,4 +1,4 @@
-//! A working day: the same seeded schedule on Conclave and on ejabberd, which take turns.
+//! A working day: the same seeded schedule on Conclave, ejabberd and Prosody, which take turns.
 //!
 //! By default each turn has a new server. ejabberd's default archive gets slower as it grows, so later rounds would otherwise
 //! favour Conclave.
@@ -26,8 +26,10 @@ use crate::Result;
 use crate::cluster::Clusters;
 use crate::columns::Column;
 use crate::processes::require_connections;
+use crate::report::Report;
 use schedule::{Period, Schedule};
 use server::Candidate;
+pub use table::CPU_ROW;
 use turns::Turn;
 
 /// In messages per second. The clients share one thread, which cannot play more.
@@ -74,6 +76,8 @@ enum ServerKind {
     Conclave3,
     /// Debian's ejabberd, with archives of accounts and rooms in its default storage
     Ejabberd,
+    /// Debian's Prosody, likewise
+    Prosody,
 }
 
 impl Default for Day {
@@ -93,7 +97,7 @@ impl Default for Day {
 }
 
 impl Day {
-    pub async fn measure(&self, clusters: &Clusters, rounds: usize) -> Result<()> {
+    pub async fn measure(&self, clusters: &Clusters, rounds: usize) -> Result<Report> {
         let Day { people, rate, seconds, .. } = *self;
         let mut others = Vec::new();
         for program in &self.against {
@@ -105,7 +109,8 @@ impl Day {
         require_connections(2 * usize::from(people) * servers_at_once)?;
 
         if self.highest_rate {
-            return highest_rate::measure(self, &candidates, rounds).await;
+            highest_rate::measure(self, &candidates, rounds).await?;
+            return Ok(Report::default());
         }
 
         let periods: Vec<Period> = (0..).map(|number| self.period(number)).take(if self.reuse { rounds } else { 1 }).collect();
@@ -119,7 +124,7 @@ impl Day {
         println!("A working day: {people} people with two devices, {} rooms, {rate} messages a second.", schedule.rooms.len());
         println!("Figures are of a window of {seconds} s, and medians of {rounds} rounds.");
         table::print(&candidates, &turns);
-        Ok(())
+        Ok(table::report(&candidates, &turns, seconds))
     }
 
     fn period(&self, number: u32) -> Period {
@@ -138,6 +143,7 @@ impl Day {
                 ServerKind::Conclave => (Column::Conclave, Some(Column::Other)),
                 ServerKind::Conclave3 => (Column::Conclave3, Some(Column::Other3)),
                 ServerKind::Ejabberd => (Column::EjabberdMam, None),
+                ServerKind::Prosody => (Column::ProsodyMam, None),
             };
             candidates.push(Candidate { name: column.to_string(), column, clusters: ours });
 

@@ -14,6 +14,7 @@ use crate::Result;
 use crate::cluster::{Clusters, MeasuredCluster};
 use crate::figures::Distribution;
 use crate::heard::{Heard, SharedHeard, Speech, await_last, listen};
+use crate::report::Report;
 use crate::room::{LoadRoom, address};
 
 const NODES: usize = 3;
@@ -56,7 +57,7 @@ struct Round {
     left: usize,
 }
 
-pub async fn measure(clusters: &Clusters, ending: Ending, rounds: usize) -> Result<()> {
+pub async fn measure(clusters: &Clusters, ending: Ending, rounds: usize) -> Result<Report> {
     println!(
         "{ending}: {OCCUPANTS} occupants on {NODES} nodes, {} messages a second; senders on the others",
         1000 / EVERY.as_millis()
@@ -81,7 +82,12 @@ pub async fn measure(clusters: &Clusters, ending: Ending, rounds: usize) -> Resu
         sum(|round| round.disordered),
         sum(|round| round.left)
     );
-    Ok(())
+
+    let mut report = Report::default();
+    let faults = sum(|round| round.refused + round.lost + round.doubled + round.disordered + round.left);
+    report.add("longest gap at a survivor: ms", ending, all.iter().map(|round| round.gap.as_secs_f64() * 1e3));
+    report.add("refused, lost, duplicated, out of order or seen leaving", ending, [faults as f64]);
+    Ok(report)
 }
 
 async fn one(clusters: &Clusters, ending: Ending, number: usize) -> Result<Round> {

@@ -20,6 +20,7 @@ use crate::cluster::{Clusters, MeasuredCluster, QUIET};
 use crate::figures::Distribution;
 use crate::heard::{Speech, listen};
 use crate::processes::{Processes, require_connections};
+use crate::report::Report;
 use crate::room::address;
 use crate::sasl::{Authenticator, Mechanism};
 use crate::spectator::{Spectator, check, wait_while};
@@ -72,13 +73,15 @@ enum Victim {
 }
 
 struct Outcome {
+    /// For each tenth of the occupants.
+    join_cpu_ms: [f64; 10],
     /// From the kill to the last resumption.
     back: Option<Duration>,
     has_passed: bool,
 }
 
 impl Hidden {
-    pub async fn measure(self, clusters: &Clusters) -> Result<()> {
+    pub async fn measure(self, clusters: &Clusters) -> Result<Report> {
         require_connections(self.occupants as usize)?;
         let (other, mut outcomes) = (clusters.of_other(self.against.clone())?, Vec::new());
         for mechanism in &self.mechanism {
@@ -98,8 +101,17 @@ impl Hidden {
                 );
             }
         }
+
+        let mut report = Report::default();
+        for (mechanism, outcome) in self.mechanism.iter().zip(&outcomes) {
+            let [first, .., last] = outcome.join_cpu_ms;
+            report.add("CPU time of a join, first tenth: ms", mechanism.name(), [first]);
+            report.add("CPU time of a join, last tenth: ms", mechanism.name(), [last]);
+            report.add("from the kill to the last resumption: s", mechanism.name(), outcome.back.map(|back| back.as_secs_f64()));
+        }
+
         match outcomes.iter().all(|outcome| outcome.has_passed) {
-            true => Ok(()),
+            true => Ok(report),
             false => Err("not all occupants kept their sessions and got every message once and in order".into()),
         }
     }
@@ -118,7 +130,8 @@ impl Hidden {
         owner.enter(&room, 0).await?;
         owner.exchange(&of_owner(&room, FORM), "type='result'").await?;
         let ((_, listening), mut mouths) = (listen(owner.ear), vec![owner.mouth]);
-        self.time_tenths("join", &processes, &spectators, |number| entering(&room, number, 0), "<subject").await?;
+        let join_cpu_ms =
+            self.time_tenths("join", &processes, &spectators, |number| entering(&room, number, 0), "<subject").await?;
         let (mut back, mut messages) = (None, 0);
         if let Some(victim) = victim {
             println!("  killing node {victim}; the room's home is node {}", cluster.home(ROOM).await?);
@@ -129,10 +142,12 @@ impl Hidden {
             self.time_tenths("leave", &processes, &spectators, |number| leaving(&room, number), " type='unavailable'").await;
         // The check comes last, because an occupant's own leave follows any late duplicate.
         let has_passed = check(&spectators, messages) && left.is_ok();
-        left.unwrap_or_else(|error| println!("  a leave failed: {error}"));
+        if let Err(error) = left {
+            println!("  a leave failed: {error}");
+        }
         listening.abort();
         cluster.kill();
-        Ok(Outcome { back, has_passed })
+        Ok(Outcome { join_cpu_ms, back, has_passed })
     }
 
     async fn log_in(&self, cluster: &MeasuredCluster, mechanism: Mechanism, victim: Option<usize>) -> Result<Vec<Spectator>> {
@@ -152,7 +167,8 @@ impl Hidden {
         Ok(spectators)
     }
 
-    /// Each occupant sends its stanza, and waits for `mark`. Prints the cost for each tenth of the occupants.
+    /// Each occupant sends its stanza, and waits for `mark`. Prints the cost for each tenth of the occupants, and returns its
+    /// CPU time in ms for each stanza.
     async fn time_tenths(
         &self,
         what: &str,
@@ -160,7 +176,7 @@ impl Hidden {
         spectators: &[Spectator],
         stanza: impl Fn(usize) -> String,
         mark: &'static str,
-    ) -> Result<()> {
+    ) -> Result<[f64; 10]> {
         // Otherwise the first tenth would pay for the checkpoints of earlier work.
         sleep(QUIET).await;
         let alive: Vec<_> = (1..).zip(spectators).filter(|(_, spectator)| !spectator.has_failed()).collect();
@@ -182,7 +198,7 @@ impl Hidden {
             let tenths = tenths.map(|ms| format!("{ms:7.2}")).concat();
             println!("    {clock:4}{tenths}; last / first {:.2}, first / last {:.2}", last / first, first / last);
         }
-        Ok(())
+        Ok(cpu)
     }
 }
 

@@ -20,6 +20,7 @@ mod figures;
 mod first_logins;
 mod gap;
 mod growth;
+mod headline;
 mod heard;
 mod hidden;
 mod idle;
@@ -31,6 +32,7 @@ mod login_storm;
 mod logins;
 mod peers;
 mod processes;
+mod report;
 mod resumed;
 mod room;
 mod sasl;
@@ -78,6 +80,8 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum What {
+    /// The figures and charts of docs/performance.md: runs kills, freezes, day, compare, hidden and site with one program
+    Headline(headline::Headline),
     /// All loads on Conclave, ejabberd, Prosody and etcd, which run side by side and take turns. Needs Debian's packages ejabberd,
     /// prosody and etcd-server
     Compare(compare::Compare),
@@ -114,8 +118,8 @@ enum What {
     /// Sites with thousands of accounts and rooms on three nodes: restarts, returns, a lost disk, backups, fast writers and an
     /// upgrade. Each account takes about 300 KB of disk
     Site(site::Site),
-    /// A working day on Conclave and on ejabberd: TLS, two devices a person, small rooms, direct messages, markers, logins and
-    /// resumptions. Fails if a message is lost, duplicated or refused
+    /// A working day on Conclave, ejabberd and Prosody: TLS, two devices a person, small rooms, direct messages, markers, logins
+    /// and resumptions. Fails if a message is lost, duplicated or refused
     Day(day::Day),
     /// An application's backend on three nodes: the speed, delay and disk space of events, and the delay of guarded messages.
     /// Fails if an event is missing, duplicated or out of order.
@@ -171,22 +175,29 @@ pub fn run() -> ExitCode {
 // One thread: the clients take one core at most, and need no locks.
 #[tokio::main(flavor = "current_thread")]
 async fn measure(arguments: Arguments) -> Result<()> {
+    if let What::Headline(headline) = &arguments.what
+        && headline.redraw
+    {
+        return headline.publish_saved();
+    }
+
     processes::allow_all_files();
     let clusters = Clusters::new(arguments.program, arguments.log)?;
     let rounds = |default: usize| arguments.rounds.map_or(default, usize::from);
     let measured = async {
         match arguments.what {
-            What::Compare(compare) => compare.measure(&clusters, rounds(3)).await,
-            What::Hidden(hidden) => hidden.measure(&clusters).await,
+            What::Headline(headline) => headline.measure(&clusters, arguments.rounds).await,
+            What::Compare(compare) => compare.measure(&clusters, rounds(3)).await.map(drop),
+            What::Hidden(hidden) => hidden.measure(&clusters).await.map(drop),
             What::Late(late) => late.measure(&clusters).await,
             What::Spread(spread) => spread.measure(&clusters, rounds(5)).await,
             What::Growth { only } => growth::measure(&clusters, &only).await,
-            What::Freezes => gap::measure(&clusters, Ending::Frozen, rounds(30)).await,
+            What::Freezes => gap::measure(&clusters, Ending::Frozen, rounds(30)).await.map(drop),
             What::Logins(logins) => logins.measure(&clusters, rounds(3)).await,
             What::Accounts { sizes } => account_memory::measure(&clusters, &sizes).await,
             What::Import { sizes } => import::measure(&clusters, &sizes).await,
-            What::Site(site) => site.measure(&clusters, rounds(1)).await,
-            What::Day(day) => day.measure(&clusters, rounds(1)).await,
+            What::Site(site) => site.measure(&clusters, rounds(1)).await.map(drop),
+            What::Day(day) => day.measure(&clusters, rounds(1)).await.map(drop),
             What::Backend(backend) => backend.measure(&clusters).await,
             What::Teams(teams) => teams.measure(&clusters).await,
             What::Search => search::measure(&clusters, rounds(5)).await,
@@ -199,10 +210,10 @@ async fn measure(arguments: Arguments) -> Result<()> {
                 chat::against([&clusters, &Clusters::new(Some(other), None)?], arguments.resumable, rounds(5)).await
             }
             What::Latency => latency::measure(&clusters, rounds(5)).await,
-            What::Kills => gap::measure(&clusters, Ending::Killed, rounds(30)).await,
-            What::Drains => gap::measure(&clusters, Ending::Drained, rounds(10)).await,
+            What::Kills => gap::measure(&clusters, Ending::Killed, rounds(30)).await.map(drop),
+            What::Drains => gap::measure(&clusters, Ending::Drained, rounds(10)).await.map(drop),
             What::Resumes { ending } => resumed::measure(&clusters, ending, rounds(10)).await,
-            What::Stops => gap::measure(&clusters, Ending::Stopped, rounds(10)).await,
+            What::Stops => gap::measure(&clusters, Ending::Stopped, rounds(10)).await.map(drop),
         }
     };
     // Returning from here also stops the servers.

@@ -25,6 +25,7 @@ use tokio::time::Instant;
 use crate::Result;
 use crate::cluster::Clusters;
 use crate::day::Day;
+use crate::report::Report;
 use nodes::{NODES, SHORT_LOG, SiteCluster, filled_accounts};
 use table::Table;
 
@@ -52,7 +53,7 @@ pub struct Site {
     /// measure that one [default: a temporary one]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Only these parts, separated by commas [default: all]
+    /// Only these parts, separated by commas. A part runs as often as it is named [default: all]
     #[arg(long, value_delimiter = ',', value_name = "PARTS")]
     only: Vec<Part>,
 }
@@ -82,12 +83,12 @@ enum Part {
     Snapshots,
     /// `cluster verify` beside sha256sum, with memory; and the delay of talk with and without the weekly scrub
     Verify,
-    /// The working day of `load day`, on fresh servers. Needs ejabberd
+    /// The working day of `load day`, on fresh servers. Needs ejabberd and Prosody
     Day,
 }
 
 impl Site {
-    pub async fn measure(&self, clusters: &Clusters, rounds: usize) -> Result<()> {
+    pub async fn measure(&self, clusters: &Clusters, rounds: usize) -> Result<Report> {
         if clusters.of_other(self.from.clone())?.is_none() && self.only.contains(&Part::Upgrade) {
             return Err("the part `upgrade` needs an older program; name it with --from".into());
         }
@@ -101,16 +102,18 @@ impl Site {
         if self.parts().contains(&Part::Day) {
             Day::default().measure(clusters, rounds).await?;
         }
-        Ok(())
+        Ok(table.into_report())
     }
 
     async fn measure_sizes(&self, program: &Path, rounds: usize, table: &mut Table) -> Result<()> {
         if self.only == [Part::Day] {
             return Ok(());
         }
-        if self.parts().contains(&Part::Kill) {
+
+        let kills = self.parts().iter().filter(|part| **part == Part::Kill).count();
+        if kills > 0 {
             table.begin_column(0);
-            kills::measure_empty(program, rounds, table).await?;
+            kills::measure_empty(program, kills * rounds, table).await?;
         }
 
         for accounts in self.sizes()? {

@@ -1,4 +1,4 @@
-//! A server of either kind, and its accounts, contacts and rooms.
+//! A server of any kind, and its accounts, contacts and rooms.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -36,7 +36,8 @@ impl Candidate<'_> {
         let server = match self.column {
             Column::Conclave | Column::Other => Server::conclave(self.clusters, 1).await?,
             Column::Conclave3 | Column::Other3 => Server::conclave(self.clusters, 3).await?,
-            _ => Server::ejabberd().await?,
+            Column::ProsodyMam => Server::peer(peers::prosody(Modules::Day).await?)?,
+            _ => Server::peer(peers::ejabberd(Modules::Day).await?)?,
         };
         self.name_error(server.fill(schedule).await)?;
         Ok(server)
@@ -56,7 +57,7 @@ pub struct Server {
 
 enum Program {
     Conclave(MeasuredCluster),
-    Ejabberd(Peer),
+    Peer(Peer),
 }
 
 impl Server {
@@ -65,9 +66,8 @@ impl Server {
         Server::new(cluster.doors(), &cluster.ca_file(), Program::Conclave(cluster))
     }
 
-    async fn ejabberd() -> Result<Server> {
-        let peer = peers::ejabberd(Modules::Day).await?;
-        Server::new(vec![peer.address], &peer.ca_file(), Program::Ejabberd(peer))
+    fn peer(peer: Peer) -> Result<Server> {
+        Server::new(vec![peer.address], &peer.ca_file(), Program::Peer(peer))
     }
 
     fn new(doors: Vec<SocketAddr>, ca_file: &Path, program: Program) -> Result<Server> {
@@ -85,7 +85,7 @@ impl Server {
         let people = 0..schedule.people.accounts;
         match &self.program {
             Program::Conclave(cluster) => accounts::create(cluster, people).await?,
-            Program::Ejabberd(peer) => {
+            Program::Peer(peer) => {
                 let requests = stream::iter(people).map(async |person| peers::register(peer.address, &name(person)).await);
                 requests.buffer_unordered(CLIENTS_AT_ONCE).try_collect::<()>().await?;
             }
@@ -101,16 +101,17 @@ impl Server {
         let mut owner = LoadClient::bind_as(self.door(0), &name(members[0]), number).await?;
         owner.exchange(&entering(&room, members[0], 0), "<subject").await?;
 
-        let requests = stanzas::configure_private(&room) + &stanzas::add_members(&room, &members[1..]);
-        owner.mouth.write_all(requests.as_bytes()).await?;
-        owner.ear.expect(" type='result'", 2).await?;
+        let mut requests = vec![stanzas::configure_private(&room)];
+        requests.extend(members[1..].iter().map(|person| stanzas::add_member(&room, *person)));
+        owner.mouth.write_all(requests.concat().as_bytes()).await?;
+        owner.ear.expect(" type='result'", requests.len()).await?;
         owner.close().await
     }
 
     pub fn processes(&self) -> Processes {
         match &self.program {
             Program::Conclave(cluster) => cluster.processes(),
-            Program::Ejabberd(peer) => peers::processes([peer]),
+            Program::Peer(peer) => peers::processes([peer]),
         }
     }
 
@@ -121,14 +122,14 @@ impl Server {
     pub async fn counters(&self) -> Result<Counters> {
         match &self.program {
             Program::Conclave(cluster) => Counters::read(cluster).await,
-            Program::Ejabberd(_) => Ok(Counters::default()),
+            Program::Peer(_) => Ok(Counters::default()),
         }
     }
 
     pub fn kill(self) {
         match self.program {
             Program::Conclave(cluster) => cluster.kill(),
-            Program::Ejabberd(peer) => drop(peer),
+            Program::Peer(peer) => drop(peer),
         }
     }
 }

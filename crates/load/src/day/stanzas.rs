@@ -74,8 +74,8 @@ pub fn configure_private(room: &str) -> String {
     of_owner(room, &format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>"))
 }
 
-pub fn add_members(room: &str, people: &[usize]) -> String {
-    let item = |person: &usize| format!("<item affiliation='member' jid='{}'/>", account(*person));
-    let items: String = people.iter().map(item).collect();
-    format!("<iq type='set' id='members' to='{room}'><query xmlns='{}'>{items}</query></iq>", ns::MUC_ADMIN)
+/// Prosody reads only the first item of a request.
+pub fn add_member(room: &str, person: usize) -> String {
+    let item = format!("<item affiliation='member' jid='{}'/>", account(person));
+    format!("<iq type='set' id='member{person}' to='{room}'><query xmlns='{}'>{item}</query></iq>", ns::MUC_ADMIN)
 }

@@ -6,11 +6,29 @@ use super::tally::Event;
 use super::turns::Turn;
 use crate::columns::{print_figures, print_heading};
 use crate::figures::Distribution;
+use crate::report::Report;
+
+pub const CPU_ROW: &str = "CPU time of all nodes: % of a core";
+
+/// The main figures of windows of `seconds`.
+pub fn report(candidates: &[Candidate], rounds: &[Vec<Turn>], seconds: u16) -> Report {
+    let names: Vec<&String> = candidates.iter().map(|candidate| &candidate.name).collect();
+    let mut report = Report::default();
+    let mut add = |what, figure: &dyn Fn(&Turn) -> f64| report.add_row(what, &names, &figures(rounds, figure));
+
+    add(CPU_ROW, &|turn| 100.0 * turn.cost.nodes.iter().sum::<f64>() / f64::from(seconds));
+    add("latency, median: ms", &|turn| turn.window.latencies().median());
+    add("latency, 99th percentile: ms", &|turn| turn.window.latencies().percentile(99.0));
+    add("memory of all nodes: MB", &|turn| turn.cost.resident_megabytes);
+    report
+}
+
+fn figures(rounds: &[Vec<Turn>], figure: &dyn Fn(&Turn) -> f64) -> Vec<Vec<f64>> {
+    rounds.iter().map(|turns| turns.iter().map(figure).collect()).collect()
+}
 
 pub fn print(candidates: &[Candidate], rounds: &[Vec<Turn>]) {
-    let row = |figure: &dyn Fn(&Turn) -> f64| -> Vec<Vec<f64>> {
-        rounds.iter().map(|turns| turns.iter().map(figure).collect()).collect()
-    };
+    let row = |figure: &dyn Fn(&Turn) -> f64| figures(rounds, figure);
     let busiest = row(&|turn| turn.cost.nodes.iter().copied().fold(0.0, f64::max));
 
     print_names(candidates);
@@ -19,6 +37,7 @@ pub fn print(candidates: &[Candidate], rounds: &[Vec<Turn>]) {
     print_figures("delivery to a connected device, median: ms", &row(&|turn| turn.window.latencies().median()));
     print_figures("    99th percentile: ms", &row(&|turn| turn.window.latencies().percentile(99.0)));
     print_figures("clients behind the schedule, 99th percentile: ms", &row(&|turn| turn.window.lags().percentile(99.0)));
+    print_figures("memory of all nodes: MB", &row(&|turn| turn.cost.resident_megabytes));
     print_figures("machine busy, clients included: %", &row(&|turn| turn.cost.machine_busy_percent));
 
     for (name, label) in METRICS {

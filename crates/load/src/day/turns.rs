@@ -24,6 +24,8 @@ pub struct Turn {
 pub struct Cost {
     /// The CPU time of each node, in seconds.
     pub nodes: Vec<f64>,
+    /// Of all nodes, at the end of the window.
+    pub resident_megabytes: f64,
     pub counters: Counters,
     pub machine_busy_percent: f64,
 }
@@ -96,6 +98,7 @@ impl Site<'_> {
 
         Ok(Cost {
             nodes: self.server.seconds_by_node()?.iter().zip(seconds).map(|(after, before)| after - before).collect(),
+            resident_megabytes: (self.server.processes().resident()? * 1024) as f64 / 1e6,
             machine_busy_percent: machine.busy_percent_since()?,
             counters: self.server.counters().await?.since(&counters?),
         })

@@ -37,6 +37,7 @@ pub async fn measure(cluster: &mut SiteCluster, table: &mut Table) -> Result<()>
     let outcome = talk.end().await?;
     let failover = outcome.longest_delay_before(killed + FAILOVER);
     table.add(&format!("kill: longest delay in the first {FAILOVER:?}"), Figure::delay(failover));
+    table.add_timeline(outcome.samples_around(killed));
     outcome.report("kill", table);
     Ok(())
 }

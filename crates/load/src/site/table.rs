@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::Result;
 use crate::figures::Distribution;
+use crate::report::{Report, Sample, Timeline};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Unit {
@@ -15,6 +16,19 @@ enum Unit {
     Microseconds,
     Megabytes,
     Percent,
+}
+
+impl Unit {
+    fn symbol(self) -> &'static str {
+        match self {
+            Unit::Count => "",
+            Unit::Seconds => "s",
+            Unit::Milliseconds => "ms",
+            Unit::Microseconds => "µs",
+            Unit::Megabytes => "MB",
+            Unit::Percent => "%",
+        }
+    }
 }
 
 pub struct Figure {
@@ -62,15 +76,12 @@ impl Figure {
 
 impl fmt::Display for Figure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let value = self.value;
-        f.pad(&match self.unit {
-            Unit::Count => format!("{value:.0}"),
-            Unit::Seconds => format!("{value:.2} s"),
-            Unit::Milliseconds => format!("{value:.0} ms"),
-            Unit::Microseconds => format!("{value:.0} µs"),
-            Unit::Percent => format!("{value:.0} %"),
-            Unit::Megabytes => format!("{value:.1} MB"),
-        })
+        let decimals = match self.unit {
+            Unit::Seconds => 2,
+            Unit::Megabytes => 1,
+            _ => 0,
+        };
+        f.pad(format!("{:.decimals$} {}", self.value, self.unit.symbol()).trim_end())
     }
 }
 
@@ -103,6 +114,8 @@ pub struct Table {
     /// The column that takes the next figures.
     accounts: usize,
     rows: Vec<Row>,
+    /// Those of all rounds, by the number of accounts.
+    timelines: BTreeMap<usize, Vec<Timeline>>,
     failures: Vec<String>,
 }
 
@@ -128,6 +141,25 @@ impl Table {
         if count > 0 {
             self.failures.push(format!("{what}: {count}, with {} accounts", self.accounts));
         }
+    }
+
+    pub fn add_timeline(&mut self, samples: Vec<Sample>) {
+        self.timelines.entry(self.accounts).or_default().push(Timeline { accounts: self.accounts, samples });
+    }
+
+    pub fn into_report(self) -> Report {
+        let mut report = Report::default();
+        for row in self.rows {
+            let what = if row.unit == Unit::Count { row.what } else { format!("{}: {}", row.what, row.unit.symbol()) };
+            for (accounts, rounds) in row.rounds {
+                report.add(&what, format!("{accounts} accounts"), rounds);
+            }
+        }
+
+        for rounds in self.timelines.into_values() {
+            report.add_median_timeline(rounds);
+        }
+        report
     }
 
     pub fn verdict(&self) -> Result<()> {

@@ -19,6 +19,7 @@ use crate::accounts::name;
 use crate::client::{ANSWER_MAX, LoadClient};
 use crate::figures::Distribution;
 use crate::heard::{SharedHeard, Speech, listen};
+use crate::report::Sample;
 use crate::{Result, room};
 
 /// The account that talks.
@@ -160,6 +161,15 @@ impl Outcome {
     pub fn longest_delay_before(&self, end: Instant) -> Duration {
         let early = self.deliveries.iter().filter(|delivery| delivery.said_at < end);
         early.map(|delivery| delivery.delay).max().unwrap_or_default()
+    }
+
+    pub fn samples_around(&self, kill: Instant) -> Vec<Sample> {
+        let sample = |delivery: &Delivery| {
+            let after = delivery.said_at.saturating_duration_since(kill).as_millis() as i32;
+            let before = kill.saturating_duration_since(delivery.said_at).as_millis() as i32;
+            Sample { sent_ms: after - before, latency_us: delivery.delay.as_micros() as u32 }
+        };
+        self.deliveries.iter().map(sample).collect()
     }
 
     pub fn report(&self, part: &str, table: &mut Table) {
