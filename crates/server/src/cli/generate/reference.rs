@@ -60,12 +60,13 @@ fn section(command: &Command, path: &str) -> String {
     text
 }
 
-/// The page's introduction explains the global options, and `docs/configuration.md` the settings.
+/// The page's introduction explains how commands find their node, and `docs/configuration.md` the settings.
 fn is_listed(argument: &Arg) -> bool {
     let is_setting = matches!(argument.get_help_heading(), Some("Settings" | "Limits"));
     let is_help = argument.get_long() == Some("help");
+    let names_the_node = argument.is_global_set() && matches!(argument.get_long(), Some("dir" | "config"));
 
-    !(is_setting || is_help || argument.is_global_set() || argument.is_hide_set())
+    !(is_setting || is_help || names_the_node || argument.is_hide_set())
 }
 
 fn row(argument: &Arg) -> String {
