@@ -10,7 +10,8 @@ use conclave_testkit::fixtures::pack;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::runtime::Runtime;
 
-use super::build::{succeed, workspace};
+use super::build::workspace;
+use super::{admin, applications, ban_list, certificate, imports, moderation, names, teams};
 use crate::arena::wait::{START_LIMIT, within};
 use crate::traffic::client::{ClusterClient, SERVICE, is_subject};
 use crate::traffic::phones::http::{FILES_URL, Slot, UPLOAD_SERVICE};
@@ -42,6 +43,11 @@ fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
     command.env("CONCLAVE_FILES_URL", FILES_URL);
     command.env("CONCLAVE_ZONE", "rack-a").env("CONCLAVE_MACHINE", "shelf");
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+
+    let scratch = tempfile::tempdir().map_err(|error| error.to_string())?;
+    let _ca = certificate::start_ca(scratch.path(), &mut command).map_err(|error| format!("pebble: {error}"))?;
+    ban_list::admit_source(scratch.path(), &mut command)?;
+
     let mut dev = command.spawn().map_err(|error| format!("{}: {error}", program.display()))?;
     let door = within(START_LIMIT, "the addresses of the nodes", || {
         let text = fs::read_to_string(dir.join("nodes.json")).map_err(|error| error.to_string())?;
@@ -51,22 +57,36 @@ fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
     });
     let furnished = door.and_then(|(door, web)| {
         Runtime::new().map_err(|error| error.to_string())?.block_on(furnish(&door, web));
-        let run = |words: &[&str]| {
-            succeed(Command::new(program).env("CONCLAVE_PASSWORD", "password").args(words).arg("--dir").arg(dir.join("node1")))
-        };
-        run(&["user", "source", "clerk", "ldap", "--subject", "4711"])?;
-        run(&["user", "invite", "reader"])?;
-        super::imports::COMMANDS.into_iter().try_for_each(run)?;
-        super::applications::COMMANDS.into_iter().try_for_each(run)?;
-        super::teams::COMMANDS.into_iter().try_for_each(run)?;
-        super::teams::await_shards(program, &dir.join("node1"))?;
-        run(&["backup", "create", "--files", &dir.with_extension("backup").to_string_lossy()])
+        administer(program, dir, &door)
     });
     let ended = end(&mut dev);
     furnished.and(ended)?;
     // `conclave dev` writes these at every start, with the paths of this recording.
     let mut settings = (1..=nodes).map(|node| dir.join(format!("node{node}/conclave.toml")));
     settings.try_for_each(|path| fs::remove_file(&path).map_err(|error| format!("{}: {error}", path.display())))
+}
+
+/// Runs the administrator's commands. The last one writes the backup.
+fn administer(program: &Path, dir: &Path, door: &str) -> Result<(), String> {
+    let node = dir.join("node1");
+    let run = |words: &[&str]| admin::run(program, &node, words).map(drop);
+
+    run(&["user", "source", "clerk", "ldap", "--subject", "4711"])?;
+    run(&["user", "invite", "reader"])?;
+    imports::COMMANDS.into_iter().try_for_each(run)?;
+    applications::COMMANDS.into_iter().try_for_each(run)?;
+    teams::COMMANDS.into_iter().try_for_each(run)?;
+    names::COMMANDS.into_iter().try_for_each(run)?;
+    teams::await_shards(program, &node)?;
+
+    moderation::furnish(program, &node, door)?;
+    run(&["user", "lockout", "binder"])?;
+    certificate::save_status(program, &node)?;
+    ban_list::follow(program, &node).map_err(|error| format!("the ban list: {error}"))?;
+
+    // The node stores a command's row in the background.
+    admin::await_output(program, &node, &["audit"], "ban_lists")?;
+    run(&["backup", "create", "--files", &dir.with_extension("backup").to_string_lossy()])
 }
 
 fn end(dev: &mut Child) -> Result<(), String> {
@@ -95,10 +115,7 @@ async fn furnish(door: &str, web: SocketAddr) {
     let banned = "<item affiliation='outcast' jid='user3@localhost'><reason>too loud</reason></item>";
     owner.ask(&room, "set", &affiliate(banned)).await;
     let mut member = ClusterClient::must_open(door, "user2", "desk").await;
-    let field = |var: &str, value: &str| format!("<field var='{var}'><value>{value}</value></field>");
-    let form = [field("FORM_TYPE", "http://jabber.org/protocol/muc#register"), field("muc#register_roomnick", "Bruno")].concat();
-    let register = format!("<query xmlns='jabber:iq:register'><x xmlns='jabber:x:data' type='submit'>{form}</x></query>");
-    member.ask(&room, "set", &register).await;
+    register(&mut member, &room, "Bruno").await;
     owner.send(&format!("<message type='groupchat' to='{room}' id='book'><body>The first book is here.</body></message>")).await;
     owner.hear("book").await;
     owner.send(&format!("<message type='groupchat' to='{room}'><subject>Silence</subject></message>")).await;
@@ -113,4 +130,11 @@ async fn furnish(door: &str, web: SocketAddr) {
     owner.ask("user@localhost", "set", &note).await;
     owner.close().await;
     member.close().await;
+}
+
+pub(super) async fn register(member: &mut ClusterClient, room: &str, nick: &str) {
+    let field = |var: &str, value: &str| format!("<field var='{var}'><value>{value}</value></field>");
+    let form = [field("FORM_TYPE", "http://jabber.org/protocol/muc#register"), field("muc#register_roomnick", nick)].concat();
+    let register = format!("<query xmlns='jabber:iq:register'><x xmlns='jabber:x:data' type='submit'>{form}</x></query>");
+    member.ask(room, "set", &register).await;
 }

@@ -6,17 +6,18 @@ use std::path::Path;
 use std::time::Duration;
 
 use conclave_testkit::fixtures::{files_in, pack};
+use conclave_testkit::mock_backend::{MockBackend, SECRET};
 use tokio::runtime::Runtime;
 
 use super::build::{cargo_in, source, succeed, workspace};
-use super::{applications, imports, teams};
+use super::{applications, imports, moderation, names, teams};
 use crate::arena::faults::Class;
 use crate::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL, play_all, scenarios};
 use crate::arena::runner::{Order, Programs, run};
 use crate::arena::{Arena, Ground};
 use crate::judge::journal::reader::proposals;
 use crate::traffic::Profile;
-use crate::traffic::client::{ClusterClient, SERVICE};
+use crate::traffic::client::{ClusterClient, SERVICE, is_subject};
 
 /// Where the test has its archives.
 const ARCHIVES: &str = "crates/cluster/tests/released";
@@ -80,22 +81,37 @@ fn of_scenarios(program: &Path) -> Result<Vec<u8>, String> {
     entries_of(&arena)
 }
 
-/// All shards of a single node that imports a room and an account, takes posts, and gets a group. A live message ends the import.
+/// All shards of a single node that imports a room and an account, takes posts, gets a group, and purges spam. A live message
+/// ends the import.
 fn of_imports(program: &Path) -> Result<Vec<u8>, String> {
     let ground = Ground::new(&program.to_string_lossy(), 1).with("CONCLAVE_ARCHIVE_DAYS", "0");
+
+    let backend = MockBackend::start();
+    let secret = tempfile::NamedTempFile::new().map_err(|error| error.to_string())?;
+    write(secret.path(), SECRET.as_bytes())?;
+    let ground = ground.with("CONCLAVE_BACKEND_URL", &backend.url);
+    let ground = ground.with("CONCLAVE_BACKEND_SECRET_FILE", &secret.path().to_string_lossy());
+
     let arena = Arena::start(ground.with("CONCLAVE_LOG_ENTRIES_KEPT", ALL))?;
-    for words in imports::COMMANDS.into_iter().chain(applications::COMMANDS).chain(teams::COMMANDS) {
+    for words in imports::COMMANDS.into_iter().chain(applications::COMMANDS).chain(teams::COMMANDS).chain(names::COMMANDS) {
         arena.tell(1, words)?;
     }
     teams::await_shards(program, &arena.node_dir(1))?;
 
     let door = arena.doors().of(1).ok_or("the node has no address")?;
+    moderation::furnish(program, &arena.node_dir(1), &door)?;
     Runtime::new().map_err(|error| error.to_string())?.block_on(async {
         let (mut visitor, room) = (ClusterClient::must_open(&door, "user", "desk").await, imports::ROOM);
         visitor.enter(room, "Ada").await;
         visitor.send(&format!("<message type='groupchat' to='{room}@{SERVICE}' id='live'><body>A lamp</body></message>")).await;
         visitor.hear("live").await;
         visitor.close().await;
+
+        let mut spectator = ClusterClient::must_open(&door, "editor", "desk").await;
+        spectator.ask_to_enter("stage", "Ann", "").await;
+        backend.receive().answer(200, r#"{"allow": true, "role": "visitor"}"#);
+        spectator.until("the subject", is_subject).await;
+        spectator.close().await;
     });
     arena.end(END_MAX)?;
     entries_of(&arena)

@@ -1,11 +1,16 @@
 //! Programs of released versions, for runs with nodes of two versions, and what their nodes store, for tests that open it.
 
 mod accounts;
+mod admin;
 mod applications;
 mod archives;
+mod ban_list;
 mod build;
+mod certificate;
 mod imports;
 mod logs;
+mod moderation;
+mod names;
 mod teams;
 
 pub use build::{NEWEST, build_tested, program, source};

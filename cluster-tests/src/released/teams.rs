@@ -1,8 +1,8 @@
 //! The group and the console admin that a recording has from feature level 19 on. `released/README.md` lists them.
 
 use std::path::Path;
-use std::process::Command;
 
+use super::admin::run;
 use crate::arena::wait::{START_LIMIT, within};
 
 /// What the administrator runs. The accounts are new, so that the group changes no older data.
@@ -21,9 +21,8 @@ pub(super) const COMMANDS: [&[&str]; 9] = [
 /// Waits until all shards have followed the group. A command also succeeds while some are pending.
 pub(super) fn await_shards(program: &Path, node: &Path) -> Result<(), String> {
     within(START_LIMIT, "the group in all shards", || {
-        let shown = Command::new(program).args(["group", "show", "Press", "--json", "--dir"]).arg(node).output();
-        let shown = shown.map_err(|error| error.to_string())?;
-        let group: serde_json::Value = serde_json::from_slice(&shown.stdout).map_err(|error| error.to_string())?;
+        let shown = run(program, node, &["group", "show", "Press", "--json"])?;
+        let group: serde_json::Value = serde_json::from_str(&shown).map_err(|error| error.to_string())?;
 
         if group["pending"].as_array().is_some_and(Vec::is_empty) { Ok(()) } else { Err(group.to_string()) }
     })

@@ -1,5 +1,7 @@
 //! The data and the backups of released versions still open, and nothing of them is missing: see `../released/README.md`.
 
+mod level_20;
+
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -9,8 +11,10 @@ use base64::engine::general_purpose::STANDARD;
 use conclave_cluster::meta::Meta;
 use conclave_node::storage::backup::BackupReader;
 use conclave_testkit::fixtures::{files_in, unpack_all};
+use conclave_testkit::loopback::own_address;
 use conclave_testkit::{Execute, Serving, WITHOUT_TLS, net};
 use conclave_xmpp::{BareJid, FullJid};
+use tempfile::TempDir;
 
 use crate::common::account::request;
 use crate::common::files::web;
@@ -36,6 +40,9 @@ const WITHOUT_EVENTS: [&str; 3] = ["7ba8f9fb", "aab13eaf", "eca980ed"];
 
 /// This later one had no groups or console admins yet.
 const WITHOUT_GROUPS: &str = "f240349a";
+
+/// This later one had no full names, bans or audit trail yet.
+const WITHOUT_NAMES: &str = "5c0d26c4";
 
 /// This second recording of a release has other data in its accounts, and neither files nor imports.
 const WITH_OTHER_ACCOUNTS: &str = "0381c844-second";
@@ -82,10 +89,16 @@ fn what_released_versions_have_stored_still_opens() {
                 return;
             }
             check_events_and_guard(c2s, node);
-            if commit != WITHOUT_GROUPS {
-                check_admin_invitation_and_token(node, is_restored);
-                check_group(c2s, node);
+            if commit == WITHOUT_GROUPS {
+                return;
             }
+            check_admin_invitation_and_token(node, is_restored);
+            if commit != WITHOUT_NAMES {
+                level_20::check(c2s, node, is_restored);
+            }
+
+            // This comes last, because it removes a member.
+            check_group(c2s, node);
         };
         for path in files_in(release.path()) {
             let name = path.file_name().unwrap().to_str().unwrap();
@@ -95,7 +108,7 @@ fn what_released_versions_have_stored_still_opens() {
                 fs::rename(&path, dir.path()).unwrap();
                 // The data must be served from the first moment on.
                 let nodes = name.rsplit_once("nodes").unwrap().1;
-                let server = DevServer::of(CONCLAVE.unbalanced_dev_in(dir, &["--nodes", nodes], &[]));
+                let server = open(dir, nodes);
                 check(server.c2s, server.web(1), &server.dev.node_dir(1), false);
                 opened += 1;
             } else {
@@ -106,6 +119,17 @@ fn what_released_versions_have_stored_still_opens() {
         }
     }
     assert!(opened >= 12 && restored >= 3, "{opened} directories, {restored} backups");
+}
+
+fn open(dir: TempDir, nodes: &str) -> DevServer {
+    // Only a node with a CA shows its certificate. This CA never answers, so it cannot replace a lost one.
+    let ca = format!("https://{}/dir", own_address());
+    let mut environment = Vec::new();
+    if dir.path().join(level_20::CERTIFICATE_STATUS).exists() {
+        environment.extend([("CONCLAVE_ACME_DIRECTORY", ca.as_str()), ("CONCLAVE_ACME_LISTEN", "127.0.0.1:0")]);
+    }
+
+    DevServer::of(CONCLAVE.unbalanced_dev_in(dir, &["--nodes", nodes], &environment))
 }
 
 fn restore(backup: &Path, dir: &Path) -> Serving {
@@ -217,9 +241,13 @@ fn check_imported_and_suspended_accounts(c2s: SocketAddr) {
     for said in ["'dora@example.net' subscription='both' name='Dora'><group>Binders<", "'emil@example.net' subscription='to'"] {
         assert!(roster.contains(said), "{said}: {roster}");
     }
-    let login = STANDARD.encode("\0debtor\0password");
+    check_refused_login(c2s, "debtor", "<account-disabled");
+}
+
+fn check_refused_login(c2s: SocketAddr, user: &str, condition: &str) {
+    let login = STANDARD.encode(format!("\0{user}\0password"));
     let auth = format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{login}</auth>");
-    RawClient::after(c2s, 1, "debtor", "desk").ask(&auth, "<account-disabled");
+    RawClient::after(c2s, 1, user, "desk").ask(&auth, condition);
 }
 
 fn check_events_and_guard(c2s: SocketAddr, node: &Path) {
