@@ -53,7 +53,7 @@ impl Part {
         match self {
             Part::Kills => "load kills --rounds 3",
             Part::Freezes => "load freezes --rounds 3",
-            Part::Day => "load day --seconds 20 --rounds 1",
+            Part::Day => "load day --seconds 20 --rounds 3",
             Part::Compare => "load compare --only idle,lone,small,busy,joins --rates 20 --seconds 2 --rounds 1",
             Part::Hidden => "load hidden --accounts 1000 --at-once 8",
             Part::Site => "load site --accounts 100000 --only restart,kill,kill,kill",
