@@ -160,8 +160,8 @@ forwarder:
 # These values follow from the measured sizes in docs/performance.md. Add the archives and uploaded files to the volume.
 #
 #   accounts    rooms   memory: request, limit   persistence.size   restart on two cores
-#     10,000    5,000   512Mi, 2Gi               10Gi               2 s
-#    100,000   50,000   2Gi, 4Gi                 20Gi               14 s
+#     10,000    5,000   512Mi, 2Gi               10Gi               1 s
+#    100,000   50,000   2Gi, 4Gi                 20Gi               13 s
 #
 # Request 250m of CPU for each 500,000 messages a day. A limit on CPU prolongs a restart.
 resources:
