@@ -20,6 +20,10 @@ fn fill_volume(site: &mut Site) {
     let taken = size - bytes_below(&site.cluster[FULL].data) - 50 * MIB;
     disk.order(&Orders { volume: Some(LimitedVolume { size, taken }), ..Orders::default() }).unwrap();
     site.await_alarm("disk_full", 1);
+
+    // The homes on other nodes learn of it only by their next probe.
+    let on_it = Vec::from_iter((0..SHARDS).filter(|shard| site.voters(Some(*shard)).contains(&FULL)));
+    await_refusals(site, &on_it);
 }
 
 /// Waits until the rooms of the `refusing` shards answer messages with `wait`, and all others accept them.
@@ -37,8 +41,6 @@ fn await_refusals(site: &mut Site, refusing: &[u16]) {
 
 pub fn fill(site: &mut Site, _: &Section) {
     fill_volume(site);
-    let on_it = Vec::from_iter((0..SHARDS).filter(|shard| site.voters(Some(*shard)).contains(&FULL)));
-    await_refusals(site, &on_it);
     site.check_content();
 
     site.cluster.stop([FULL]);
