@@ -50,9 +50,9 @@ pub(crate) struct LazyFollowers {
 }
 
 impl LazyFollowers {
-    /// Serves all followers at once until the next pulse. Returns those that were lazy.
-    pub fn hurry(&self) -> BTreeSet<NodeId> {
-        self.nodes.send_replace(BTreeSet::new())
+    /// Serves all followers at once until the next pulse.
+    pub fn hurry(&self) {
+        self.nodes.send_replace(BTreeSet::new());
     }
 
     /// Passes on the consecutive appends of `input`. While `follower` is lazy, merges them into one for each pulse.
@@ -147,15 +147,22 @@ pub(super) fn on_pulse(replica: &Replica, times: &AnswerTimes, now: Instant) {
     });
 }
 
-/// Gives the lazy followers of a stopping node one pulse's time to store what is committed.
+/// Gives the connected followers of a stopping node one pulse's time to store what is committed.
 pub(crate) async fn flush(replica: Arc<Replica>) {
-    let followers = replica.lazy.hurry();
-    let committed = replica.metrics.borrow_watched().cluster_committed;
+    replica.lazy.hurry();
+
+    // A follower that was lazy until a moment ago may lack entries too.
+    let members: Vec<u64> = replica.metrics.borrow_watched().replication.iter().flatten().map(|(node, _)| *node).collect();
+    let followers: BTreeSet<NodeId> =
+        members.into_iter().map(NodeId).filter(|node| replica.transport.is_connected(*node)).collect();
+
+    // The metrics can report a commit later than its proposer learns of it, so wait for the whole log.
+    let last = replica.last();
     let is_stored = |metrics: &RaftMetrics<Types>| {
         let mut matched = metrics.replication.iter().flatten();
-        matched.all(|(node, matched)| *matched >= committed || !followers.contains(&NodeId(*node)))
+        matched.all(|(node, matched)| *matched >= last || !followers.contains(&NodeId(*node)))
     };
 
-    // A majority has these entries, so the next leader makes up for a failure.
+    // A majority has the committed entries, so the next leader makes up for a failure.
     let _ = timeout(replica.timing.pulse(), replica.raft.metrics().wait_until(is_stored)).await;
 }
