@@ -2,19 +2,21 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
+use rustix::fs::{FallocateFlags, fallocate};
 
 use crate::checksums::BlobHasher;
 use crate::store::{DRAFTS, read_piece, sync_rename};
 use crate::{Blob, PIECE_BYTES, Store, blocking};
 
 /// A draft is synced after this many bytes. One long sync at the end would stall the Raft log on the same disk.
-const SYNC_BYTES: u64 = 4 * 1024 * 1024;
+pub(crate) const SYNC_BYTES: u64 = 4 * 1024 * 1024;
 
 /// How many different blobs a store keeps for one slot. Those of failed uploads stay until the slot ends, and no quota counts them.
 const BLOBS_PER_SLOT_MAX: usize = 3;
@@ -25,6 +27,8 @@ pub struct Draft {
     file: Arc<File>,
     hasher: BlobHasher,
     unwritten: Unwritten,
+    /// Up to this offset, the file has its blocks.
+    allocated: u64,
 }
 
 /// The name and the space of a draft. Blocking calls share it, so that a cancelled caller leaves no file behind.
@@ -34,7 +38,7 @@ struct Claim {
     blob: Blob,
 }
 
-/// The bytes that a draft has reserved, and that the file system still counts as free.
+/// The bytes that a draft has reserved, but not written. The file system counts them as free, except for those allocated ahead.
 struct Unwritten(Arc<Store>, u64);
 
 impl Draft {
@@ -45,7 +49,7 @@ impl Draft {
             let (claim, unwritten) = Claim::take(&store, blob)?;
             fs::create_dir_all(store.dir.join(DRAFTS))?;
             let file = Arc::new(File::create_new(claim.path())?);
-            Ok(Draft { claim: Arc::new(claim), file, hasher: BlobHasher::default(), unwritten })
+            Ok(Draft { claim: Arc::new(claim), file, hasher: BlobHasher::default(), unwritten, allocated: 0 })
         })
         .await
     }
@@ -66,21 +70,25 @@ impl Draft {
         if length > self.missing() {
             return Err(io::Error::new(ErrorKind::InvalidInput, "the file is longer than its slot"));
         }
+
         let (claim, file) = (self.claim.clone(), self.file.clone());
         let mut hasher = std::mem::take(&mut self.hasher);
-        self.hasher = blocking(move || {
-            // Archives and other programs may have taken the reserved space.
-            check_room(length, (claim.store.space)().spare)?;
+        let mut allocated = self.allocated;
+        (self.hasher, self.allocated) = blocking(move || {
+            let end = offset + length;
+            if allocated < end {
+                allocated = claim.allocate(&file, allocated..end)?;
+            }
             file.write_all_at(&piece, offset)?;
 
-            let end = offset + length;
             if offset / SYNC_BYTES < end / SYNC_BYTES && end < claim.blob.size {
                 file.sync_data()?;
             }
             hasher.update(&piece);
-            Ok(hasher)
+            Ok((hasher, allocated))
         })
         .await?;
+
         self.unwritten.release(length);
         Ok(())
     }
@@ -129,6 +137,20 @@ impl Claim {
         index.bytes += blob.size;
         index.unwritten += blob.size;
         Ok((Claim { store: store.clone(), number, blob }, Unwritten(store.clone(), blob.size)))
+    }
+
+    /// Checks that `needed` fits on the disk, and allocates ahead up to the next sync. That takes less CPU time than an allocation
+    /// by each write. Returns the offset up to which writes need no further check.
+    fn allocate(&self, file: &File, needed: Range<u64>) -> io::Result<u64> {
+        let end = needed.end.next_multiple_of(SYNC_BYTES).min(self.blob.size);
+        let length = end - needed.start;
+
+        // Archives and other programs may have taken the reserved space.
+        check_room(length, (self.store.space)().spare)?;
+
+        // Some file systems lack the call. A write reports any other failure.
+        let is_ahead = needed.end < end && fallocate(file, FallocateFlags::empty(), needed.start, length).is_ok();
+        Ok(if is_ahead { end } else { needed.end })
     }
 
     fn path(&self) -> PathBuf {

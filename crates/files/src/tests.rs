@@ -3,10 +3,13 @@ use std::io::ErrorKind;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
 use conclave_preload::Dice;
 
 use super::*;
+use crate::draft::SYNC_BYTES;
 
 fn open(dir: &Path, share: u64, spare: u64) -> Arc<Store> {
     Store::open(dir.join("files"), move || Space { share, spare }).unwrap()
@@ -47,6 +50,22 @@ async fn drafts_count_towards_both_limits_until_they_are_dropped() {
         assert!(draft.keep().await.is_err(), "too short");
         assert_eq!((store.room(), fs::read_dir(dir.path().join("files/drafts")).unwrap().count()), (10, 0));
     }
+}
+
+#[tokio::test]
+async fn on_a_disk_that_has_filled_up_a_draft_stops_after_its_allocated_blocks() {
+    let dir = tempfile::tempdir().unwrap();
+    let spare = Arc::new(AtomicU64::new(u64::MAX));
+    let reported = spare.clone();
+    let store = Store::open(dir.path().join("files"), move || Space { share: u64::MAX, spare: reported.load(Relaxed) }).unwrap();
+
+    let mut draft = begin(&store, 3 * SYNC_BYTES).await.unwrap();
+    draft.write("1".into()).await.unwrap();
+    assert_eq!(fs::metadata(dir.path().join("files/drafts/1")).unwrap().len(), SYNC_BYTES);
+
+    spare.store(0, Relaxed);
+    draft.write(vec![0; SYNC_BYTES as usize - 1].into()).await.unwrap();
+    assert_eq!(draft.write("1".into()).await.unwrap_err().kind(), ErrorKind::StorageFull);
 }
 
 #[tokio::test]
