@@ -1,10 +1,12 @@
 //! How healthy a cluster is, and why.
 
+use std::ops::RangeBounds;
+
 use conclave_cluster::meta::REPLICAS;
 use conclave_cluster::wholeness::BEHIND_MAX;
 use conclave_node::telemetry::alarms::Alarm;
 
-use super::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, named};
+use super::{ClusterHealth, ClusterStatus, GroupLine, LAG_OF_EMPTY_MIN, NodeLine, NodeStands, named};
 
 impl ClusterStatus {
     /// Builds a status, and derives the health from the nodes and groups.
@@ -133,15 +135,26 @@ impl ClusterStatus {
         if !few.is_empty() {
             self.degrade(ClusterHealth::Degraded, format!("{} fewer than {replicas} replicas; more are being added", have(&few)));
         }
-        let is_up = |node: u32| self.nodes.iter().any(|line| line.node == node && line.serves());
-        let late = |group: &&GroupLine| group.behind.iter().any(|behind| behind.entries > BEHIND_MAX && is_up(behind.node));
-        let late: Vec<Option<u16>> = self.groups.iter().filter(late).map(|group| group.shard).collect();
+
+        let empty = self.groups_with_lag(LAG_OF_EMPTY_MIN..);
+        if !empty.is_empty() {
+            self.degrade(ClusterHealth::Degraded, format!("a replica of {} has none of the log yet", named(&empty)));
+        }
+
+        let late = self.groups_with_lag(BEHIND_MAX + 1..LAG_OF_EMPTY_MIN);
         if !late.is_empty() {
             self.degrade(
                 ClusterHealth::Degraded,
                 format!("a replica of {} is more than {BEHIND_MAX} entries behind", named(&late)),
             );
         }
+    }
+
+    /// The groups in which the replica of a serving node lags by a number of entries within `lags`.
+    fn groups_with_lag(&self, lags: impl RangeBounds<u64>) -> Vec<Option<u16>> {
+        let is_up = |node: u32| self.nodes.iter().any(|line| line.node == node && line.serves());
+        let has_lag = |group: &&GroupLine| group.behind.iter().any(|behind| lags.contains(&behind.entries) && is_up(behind.node));
+        self.groups.iter().filter(has_lag).map(|group| group.shard).collect()
     }
 
     fn judge_contents(&mut self) {

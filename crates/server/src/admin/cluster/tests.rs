@@ -8,6 +8,14 @@ fn check(nodes: &[NodeLine], groups: &[GroupLine], health: ClusterHealth, reason
 }
 
 #[test]
+fn an_empty_replica_of_a_restored_cluster_is_not_counted_in_entries() {
+    let nodes = [1, 2, 3].map(|node| NodeLine::for_tests(node, NodeStands::Serving));
+    let meta = GroupLine::for_tests(None, Some(1), &[1, 2, 3], &[(3, LAG_OF_EMPTY_MIN)]);
+
+    check(&nodes, &[meta], ClusterHealth::Degraded, &["a replica of meta has none of the log yet"]);
+}
+
+#[test]
 fn health_is_as_bad_as_its_worst_reason() {
     use ClusterHealth::{Degraded, Healthy, Unavailable};
     use NodeStands::{Down, Invited, Serving};
