@@ -26,7 +26,8 @@ pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut i
     writeln!(
         out,
         "{dir} is node {node} of the new cluster {cluster}, with {what}.{lost}\n\
-         Start it with `conclave serve` and the domains {domain} and {service_domain}. Other nodes join with empty directories.\n\
+         Start its service, or `conclave serve` as the directory's owner, with the domains {domain} and {service_domain}.\n\
+         Other nodes join with empty directories.\n\
          Do not restore the backup on them, and do not run any node of the old cluster again.\n\
          If the nodes have the setting `cluster`, change it to the new id on each.\n\n\
          {access}",
