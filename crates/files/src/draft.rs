@@ -26,9 +26,8 @@ pub struct Draft {
     claim: Arc<Claim>,
     file: Arc<File>,
     hasher: BlobHasher,
-    unwritten: Unwritten,
-    /// Up to this offset, the file has its blocks.
-    allocated: u64,
+    written: u64,
+    unallocated: Unallocated,
 }
 
 /// The name and the space of a draft. Blocking calls share it, so that a cancelled caller leaves no file behind.
@@ -38,25 +37,25 @@ struct Claim {
     blob: Blob,
 }
 
-/// The bytes that a draft has reserved, but not written. The file system counts them as free, except for those allocated ahead.
-struct Unwritten(Arc<Store>, u64);
+/// The bytes that a draft has reserved, and that the file system still counts as free.
+struct Unallocated(Arc<Store>, u64);
 
 impl Draft {
     /// Reserves space for `blob`, whose hash does not matter. Without space, the error is `StorageFull`.
     pub async fn begin(store: &Arc<Store>, blob: Blob) -> io::Result<Draft> {
         let store = store.clone();
         blocking(move || {
-            let (claim, unwritten) = Claim::take(&store, blob)?;
+            let (claim, unallocated) = Claim::take(&store, blob)?;
             fs::create_dir_all(store.dir.join(DRAFTS))?;
             let file = Arc::new(File::create_new(claim.path())?);
-            Ok(Draft { claim: Arc::new(claim), file, hasher: BlobHasher::default(), unwritten, allocated: 0 })
+            Ok(Draft { claim: Arc::new(claim), file, hasher: BlobHasher::default(), written: 0, unallocated })
         })
         .await
     }
 
     /// How many bytes are still to come.
     pub fn missing(&self) -> u64 {
-        self.unwritten.1
+        self.claim.blob.size - self.written
     }
 
     /// The blob with the hash of the bytes so far.
@@ -66,30 +65,30 @@ impl Draft {
 
     /// Appends a piece. After an error, the caller must drop the draft.
     pub async fn write(&mut self, piece: Bytes) -> io::Result<()> {
-        let (offset, length) = (self.claim.blob.size - self.missing(), piece.len() as u64);
+        let (offset, length) = (self.written, piece.len() as u64);
         if length > self.missing() {
             return Err(io::Error::new(ErrorKind::InvalidInput, "the file is longer than its slot"));
         }
 
         let (claim, file) = (self.claim.clone(), self.file.clone());
         let mut hasher = std::mem::take(&mut self.hasher);
-        let mut allocated = self.allocated;
-        (self.hasher, self.allocated) = blocking(move || {
+        let allocated = claim.blob.size - self.unallocated.1;
+        let (hasher, growth) = blocking(move || {
             let end = offset + length;
-            if allocated < end {
-                allocated = claim.allocate(&file, allocated..end)?;
-            }
+            let growth = if allocated < end { claim.allocate(&file, allocated..end)? } else { 0 };
             file.write_all_at(&piece, offset)?;
 
             if offset / SYNC_BYTES < end / SYNC_BYTES && end < claim.blob.size {
                 file.sync_data()?;
             }
             hasher.update(&piece);
-            Ok((hasher, allocated))
+            Ok((hasher, growth))
         })
         .await?;
 
-        self.unwritten.release(length);
+        self.hasher = hasher;
+        self.written += length;
+        self.unallocated.release(growth);
         Ok(())
     }
 
@@ -127,7 +126,7 @@ impl Draft {
 }
 
 impl Claim {
-    fn take(store: &Arc<Store>, blob: Blob) -> io::Result<(Claim, Unwritten)> {
+    fn take(store: &Arc<Store>, blob: Blob) -> io::Result<(Claim, Unallocated)> {
         let space = (store.space)();
         let mut index = store.index();
         check_room(blob.size, index.room(space))?;
@@ -135,12 +134,12 @@ impl Claim {
         index.last_draft = number;
         index.drafts.insert(number, blob);
         index.bytes += blob.size;
-        index.unwritten += blob.size;
-        Ok((Claim { store: store.clone(), number, blob }, Unwritten(store.clone(), blob.size)))
+        index.unallocated += blob.size;
+        Ok((Claim { store: store.clone(), number, blob }, Unallocated(store.clone(), blob.size)))
     }
 
     /// Checks that `needed` fits on the disk, and allocates ahead up to the next sync. That takes less CPU time than an allocation
-    /// by each write. Returns the offset up to which writes need no further check.
+    /// by each write. Returns by how many bytes the file has grown once `needed` is written.
     fn allocate(&self, file: &File, needed: Range<u64>) -> io::Result<u64> {
         let end = needed.end.next_multiple_of(SYNC_BYTES).min(self.blob.size);
         let length = end - needed.start;
@@ -150,7 +149,7 @@ impl Claim {
 
         // Some file systems lack the call. A write reports any other failure.
         let is_ahead = needed.end < end && fallocate(file, FallocateFlags::empty(), needed.start, length).is_ok();
-        Ok(if is_ahead { end } else { needed.end })
+        Ok(if is_ahead { length } else { needed.end - needed.start })
     }
 
     fn path(&self) -> PathBuf {
@@ -168,14 +167,14 @@ impl Drop for Claim {
     }
 }
 
-impl Unwritten {
+impl Unallocated {
     fn release(&mut self, bytes: u64) {
-        self.0.index().unwritten -= bytes;
+        self.0.index().unallocated -= bytes;
         self.1 -= bytes;
     }
 }
 
-impl Drop for Unwritten {
+impl Drop for Unallocated {
     fn drop(&mut self) {
         self.release(self.1);
     }

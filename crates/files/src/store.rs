@@ -49,8 +49,8 @@ pub(crate) struct Index {
     revisions: BTreeMap<u16, u64>,
     /// The size of all blobs and drafts.
     pub bytes: u64,
-    /// The part of `bytes` that drafts have yet to write.
-    pub unwritten: u64,
+    /// The part of `bytes` for which drafts have no blocks yet.
+    pub unallocated: u64,
     /// What each draft will become, by its number. The hash is not known yet.
     pub drafts: BTreeMap<u64, Blob>,
     pub last_draft: u64,
@@ -60,7 +60,7 @@ pub(crate) struct Index {
 
 impl Index {
     pub fn room(&self, space: Space) -> u64 {
-        space.share.saturating_sub(self.bytes).min(space.spare.saturating_sub(self.unwritten))
+        space.share.saturating_sub(self.bytes).min(space.spare.saturating_sub(self.unallocated))
     }
 
     /// Notes whether a blob is intact; `None` removes it.

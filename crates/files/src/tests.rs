@@ -63,6 +63,9 @@ async fn on_a_disk_that_has_filled_up_a_draft_stops_after_its_allocated_blocks()
     draft.write("1".into()).await.unwrap();
     assert_eq!(fs::metadata(dir.path().join("files/drafts/1")).unwrap().len(), SYNC_BYTES);
 
+    spare.store(2 * SYNC_BYTES + 7, Relaxed);
+    assert_eq!(store.room(), 7, "the disk counts the allocated blocks already");
+
     spare.store(0, Relaxed);
     draft.write(vec![0; SYNC_BYTES as usize - 1].into()).await.unwrap();
     assert_eq!(draft.write("1".into()).await.unwrap_err().kind(), ErrorKind::StorageFull);

@@ -176,8 +176,11 @@ fn files_stop_long_before_talk_does_and_a_failed_write_ends_no_process() {
         slot.put(web, &picture).is(status, "");
         assert_eq!(on_disk(&node.dir).len(), 0);
     }
-    disk.order(&orders(0)).unwrap();
+
+    // An upload does without an allocation ahead.
+    disk.order(&Orders { fail: Some("fallocate@drafts:1:ENOSPC".to_owned()), ..orders(0) }).unwrap();
     slot.put(web, &picture).is(201, "");
+    assert!(fs::read(on_disk(&node.dir).remove(0)).unwrap() == picture);
 }
 
 #[test]
