@@ -39,7 +39,7 @@ const WORDS: [(&str, &str); 32] = [
     ("I24", "Every IQ gets exactly one answer, and a page of an archive is whole or refused."),
     (
         "I25",
-        "An acknowledged direct message is once in the archives of sender and receiver, in the order of sending, or an error goes back.",
+        "An acknowledged direct message is once in the archives of sender and receiver, in the order of sending, or it bounces.",
     ),
     ("I26", "A device that catches up from its last stanza id ends with the whole archive."),
     ("I27", "Soon after the last fault, all presences are true, all outboxes are empty, and both sides of a subscription agree."),
