@@ -91,7 +91,9 @@ impl TrafficKind {
             TrafficKind::Talk => {
                 // This person has been in all its rooms by now, so it gets the invitation.
                 let invite = Act::Invite { jid: format!("{}/talk1", bare(ACCOUNTS[0])) };
-                vec![Act::Subject { text: String::new() }, Act::Moderate { id: String::new() }, invite]
+                // Only the owner's: a presence of everybody would repair the rosters that I13 checks.
+                let presence = Act::Presence { status: String::new() };
+                vec![presence, Act::Subject { text: String::new() }, Act::Moderate { id: String::new() }, invite]
             }
             TrafficKind::Whispers => scripts::whispers::proof(another),
             _ => Vec::new(),
