@@ -262,6 +262,11 @@ features! {
     Search = 20,
     /// Shared ban lists.
     BanLists = 20,
+
+    /// The relays for calls of all nodes.
+    SiteRelays = 21,
+    /// `acme_names`, and the kinds of ACME errors.
+    AcmeNames = 21,
 }
 
 impl Feature {
