@@ -13,7 +13,7 @@ from schedule import EXIT_LEFT_OUT, Queue, Schedule, Step
 # Version 0.12.0. Every release from this one on must be able to upgrade.
 OLDEST_RELEASE = "0381c844"
 OLDEST_RUST = tomllib.loads(Path("Cargo.toml").read_text())["workspace"]["package"]["rust-version"]
-OPTIMISED_PROGRAM = "target/release/conclave"
+OPTIMISED_PROGRAM = "target/context/build/release/conclave"
 
 LACKS_CONDA = None if which("micromamba") else "micromamba"
 LACKS_APT = None if os.getuid() == 0 and which("apt-get") else "root and apt-get"
@@ -41,7 +41,7 @@ PROGRAMS = Step(
 )
 
 BUILD = Step("build", Queue.COMPUTE, ".ci/slow build", [NEXTEST])
-OPTIMISED = Step("build-optimised", Queue.COMPUTE, "cargo build --locked --release --package conclave-server")
+OPTIMISED = Step("build-optimised", Queue.COMPUTE, ".ci/optimised")
 
 
 def quick() -> list[Step]:
@@ -56,6 +56,11 @@ def quick() -> list[Step]:
         Step("quick", Queue.TESTS, "cargo test --workspace --locked --no-fail-fast", [BUILD]),
         Step("first-command", Queue.COMPUTE, shares_the_build, [BUILD]),
     ]
+
+
+def context() -> list[Step]:
+    """`cargo build` compiles nothing here, but writes the list of the program's sources."""
+    return [Step("context", Queue.COMPUTE, "cargo build --locked --bin conclave; .ci/context check", [BUILD])]
 
 
 def slow(part: str, *needs: Step, queue: Queue = Queue.TESTS) -> list[Step]:
@@ -168,6 +173,7 @@ def advisories() -> list[Step]:
 
 DEFAULT = {
     "quick": quick(),
+    "context": context(),
     "faults": slow("faults"),
     "raft": slow("raft"),
     "features": slow("features"),

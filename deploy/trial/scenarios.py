@@ -1,4 +1,7 @@
-"""What must hold of a running trial, with or without an engine."""
+"""What must hold of a running trial, with or without an engine.
+
+As a program, it only checks that Compose can read the trial's file. usage: scenarios.py COMPOSE...
+"""
 
 import asyncio
 import functools
@@ -7,6 +10,8 @@ import os
 import shutil
 import ssl
 import subprocess
+import sys
+import tempfile
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any, Protocol
@@ -38,6 +43,10 @@ def render(compose: list[str], directory: Path, settings: str = "DOMAIN=localhos
     shutil.copy(DEPLOY / "compose.yaml", directory)
     (directory / ".env").write_text(settings)
     env = ["env", "-i", f"PATH={os.environ['PATH']}", f"HOME={Path.home()}"]
+    # Docker looks for its Compose plugin there.
+    if config := os.environ.get("DOCKER_CONFIG"):
+        env.append(f"DOCKER_CONFIG={config}")
+
     project = ["--project-name", directory.name, "--file", str(directory / "compose.yaml")]
     return json.loads(run(*env, *compose, *project, "config", "--format", "json"))
 
@@ -65,11 +74,15 @@ async def relay(node: tuple[str, int], from_client: asyncio.StreamReader, to_cli
     await asyncio.gather(copy(from_client, to_node), copy(from_node, to_client), return_exceptions=True)
 
 
-async def play(trial: Trial, scansion: str, nodes: list[str]) -> None:
+def given_scenarios() -> list[Path]:
+    return [DEPLOY.parent / directory for directory in os.environ.get("CONCLAVE_SCENARIOS", "").split(":") if directory]
+
+
+async def play(trial: Trial, scansion: str, nodes: list[str], *more: Path) -> None:
     relays = [await asyncio.start_server(functools.partial(relay, trial.address(node, 5222)), "127.0.0.1", 0) for node in nodes]
     at = ",".join(f"127.0.0.1:{server.sockets[0].getsockname()[1]}" for server in relays)
     scripts = [DEPLOY.parent / f"spec/xep-0045/{name}.scs" for name in SCRIPTS]
-    await asyncio.to_thread(run, scansion, "--timeout", "30000", "--at", at, *scripts)
+    print(await asyncio.to_thread(run, scansion, "--timeout", "30000", "--at", at, *scripts, *more), end="")
 
 
 def survives_a_kill(trial: Trial, scansion: str) -> None:
@@ -82,9 +95,17 @@ def survives_a_kill(trial: Trial, scansion: str) -> None:
         assert page.getresponse().status == 200, f"{node} has no status page"
     # The scenarios expect temporary rooms.
     trial.conclave("node1", "settings", "set", "room_defaults", "persistentroom=0")
-    asyncio.run(play(trial, scansion, NODES))
+    asyncio.run(play(trial, scansion, NODES, *given_scenarios()))
     trial.kill("node1")
     asyncio.run(play(trial, scansion, NODES[1:]))
     trial.up()
     trial.conclave("node1", "cluster", "wait")
     print("the scenarios pass on three nodes, and on two after a kill; the third comes back")
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as scratch:
+        try:
+            render(sys.argv[1:], Path(scratch))
+        except RuntimeError as error:
+            sys.exit(str(error))
