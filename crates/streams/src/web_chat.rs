@@ -2,6 +2,7 @@
 //!
 //! All files are in memory, so no request names a path on disk.
 
+mod asset;
 mod folder;
 mod page;
 #[cfg(test)]
@@ -9,10 +10,10 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use conclave_config::Settings;
-use sha2::{Digest, Sha256};
 
+use asset::Asset;
+pub(crate) use asset::Representation;
 pub(crate) use page::PublicAddresses;
 
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
@@ -24,13 +25,6 @@ pub struct WebChat {
     /// By their paths below `/chat/`. The page has the empty path.
     assets: BTreeMap<String, Asset>,
     websocket_url: Option<String>,
-}
-
-pub(crate) struct Asset {
-    pub media_type: &'static str,
-    /// The entity tag, with its quotes. It depends only on the content, so all nodes agree on it.
-    pub tag: String,
-    pub body: Bytes,
 }
 
 impl WebChat {
@@ -55,12 +49,5 @@ impl WebChat {
     /// The content security policy for the asset at `path`.
     pub(crate) fn policy(&self, path: &str, addresses: &PublicAddresses) -> String {
         if path.is_empty() { page::policy(addresses, self.websocket_url.as_deref()) } else { FILE_POLICY.to_owned() }
-    }
-}
-
-impl Asset {
-    fn new(media_type: &'static str, body: Bytes) -> Asset {
-        let hash: String = Sha256::digest(&body).iter().map(|byte| format!("{byte:02x}")).collect();
-        Asset { media_type, tag: format!("\"{hash}\""), body }
     }
 }

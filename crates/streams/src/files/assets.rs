@@ -20,6 +20,7 @@ impl FileCall {
         // The page's relative URLs need the slash.
         let Some(path) = self.request.path.strip_prefix('/') else { return self.respond(response::redirect("chat/")).await };
         let asset = chat.asset(path).ok_or_else(|| Failure::not_found("the web chat has no such file"))?;
+        let content = asset.representation(self.request.accepts_gzip()).await;
 
         let service = terms.hub.service();
         let web_url = links::web_url(&terms.hub.peers.meta.borrow()).unwrap_or_default().to_owned();
@@ -30,8 +31,8 @@ impl FileCall {
         };
         let policy = chat.policy(path, &addresses);
 
-        let is_cached = self.request.wanted(asset.body.len() as u64, &asset.tag) == Wanted::Nothing;
+        let is_cached = self.request.wanted(content.body.len() as u64, &content.tag) == Wanted::Nothing;
         let status = if is_cached { StatusCode::NOT_MODIFIED } else { StatusCode::OK };
-        self.respond(response::asset(status, asset, &policy)).await
+        self.respond(response::asset(status, content, &policy)).await
     }
 }

@@ -67,6 +67,13 @@ impl FileRequest {
         self.version == Version::HTTP_11 && is_read_whole && !has_value(&self.fields, header::CONNECTION, "close")
     }
 
+    /// Whether the client takes gzip, and does not prefer the file as it is (RFC 9110 §12.5.3).
+    pub(super) fn accepts_gzip(&self) -> bool {
+        let weight = |coding| values(&self.fields, header::ACCEPT_ENCODING).find_map(|item| weight_of(coding, item));
+        let gzip = weight("gzip").or_else(|| weight("*")).unwrap_or(0.0);
+        gzip > 0.0 && weight("identity").is_none_or(|identity| gzip >= identity)
+    }
+
     /// What to send of a file with this size and entity tag (RFC 9110 §13.2.2).
     pub(super) fn wanted(&self, size: u64, tag: &str) -> Wanted {
         if values(&self.fields, header::IF_NONE_MATCH).any(|known| known == "*" || known.contains(tag)) {
@@ -88,6 +95,17 @@ fn locate(target: &str) -> Option<(Area, String)> {
 
     let path = target.strip_prefix("/chat")?;
     (path.is_empty() || path.starts_with('/')).then(|| (Area::WebChat, path.to_owned()))
+}
+
+/// The weight of an item such as `gzip;q=0.5`, if it names `coding`. An invalid weight counts as 0.
+fn weight_of(coding: &str, item: &str) -> Option<f32> {
+    let (name, parameter) = item.split_once(';').unwrap_or((item, "q=1"));
+    if !name.trim_ascii().eq_ignore_ascii_case(coding) {
+        return None;
+    }
+
+    let parameter = parameter.trim_ascii().to_ascii_lowercase();
+    Some(parameter.strip_prefix("q=").and_then(|weight| weight.parse().ok()).unwrap_or(0.0))
 }
 
 /// One byte range (RFC 9110 §14.1.2). `None` for several or invalid ones, which §14.2 lets a server ignore.

@@ -11,7 +11,7 @@ use hyper::header::{self, HeaderName};
 
 use super::IDLE_MAX;
 use crate::http::Reply;
-use crate::web_chat::Asset;
+use crate::web_chat::Representation;
 
 pub(super) const METHODS: &str = "GET, HEAD, PUT, OPTIONS";
 
@@ -130,10 +130,15 @@ pub(super) fn redirect(location: &str) -> Reply {
 
 /// A file of the web chat. The names have no version, so browsers must revalidate. A 304 has the same fields, and so updates the
 /// policy of a cached page.
-pub(super) fn asset(status: StatusCode, Asset { media_type, tag, body }: &Asset, policy: &str) -> Reply {
-    Reply::new(status)
-        .with_body(media_type, body.clone())
-        .with(header::ETAG, tag)
+pub(super) fn asset(status: StatusCode, content: Representation, policy: &str) -> Reply {
+    let mut reply = Reply::new(status).with_body(content.media_type, content.body);
+    if content.is_gzip {
+        reply = reply.with(header::CONTENT_ENCODING, "gzip");
+    }
+
+    reply
+        .with(header::ETAG, content.tag)
+        .with(header::VARY, "Accept-Encoding")
         .with(header::CACHE_CONTROL, "no-cache")
         .with(header::X_CONTENT_TYPE_OPTIONS, "nosniff")
         .with(header::REFERRER_POLICY, "no-referrer")

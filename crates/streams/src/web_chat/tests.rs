@@ -30,8 +30,19 @@ fn links_dot_files_maps_and_unknown_types_are_skipped() {
 
     let assets = folder::read(dir.path()).unwrap();
     assert_eq!(Vec::from_iter(assets.keys()), ["a/b/de.js", "converse.min.css", "converse.min.js"]);
-    assert_eq!(assets["a/b/de.js"].body, "a/b/de.js");
-    assert_ne!(assets["a/b/de.js"].tag, assets["converse.min.js"].tag);
+    assert_eq!(assets["a/b/de.js"].plain.body, "a/b/de.js");
+    assert_ne!(assets["a/b/de.js"].plain.tag, assets["converse.min.js"].plain.tag);
+}
+
+#[tokio::test]
+async fn a_file_is_compressed_once_and_only_if_it_shrinks() {
+    let asset = Asset::new(JAVASCRIPT, "long".repeat(100).into());
+    let (first, second) = tokio::join!(asset.representation(true), asset.representation(true));
+    let later = asset.representation(true).await;
+    assert!(first.is_gzip);
+    assert_eq!([second.body.as_ptr(), later.body.as_ptr()], [first.body.as_ptr(); 2]);
+
+    assert!(!Asset::new(JAVASCRIPT, "short".into()).representation(true).await.is_gzip);
 }
 
 #[test]
