@@ -17,6 +17,11 @@ pub struct SettingFlags {
 }
 
 impl SettingFlags {
+    /// Whether a flag sets the setting `name`.
+    pub fn has(&self, name: &str) -> bool {
+        self.flags.iter().any(|(given, _)| *given == name)
+    }
+
     pub(super) fn read(&self, given: &mut Vec<Given>) {
         for (name, words) in &self.flags {
             if let Some(key) = Key::named(name) {

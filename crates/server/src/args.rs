@@ -1,14 +1,18 @@
 //! The arguments that several commands share, or that the layers below `cli` read, and the parsers of their values.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use conclave_config::{DIRECTORY_DEFAULT, SettingFlags, Settings, SettingsError, check_directives, variable_of};
 
+/// The settings file that the package's systemd unit names.
+const PACKAGE_SETTINGS: &str = "/etc/conclave/conclave.toml";
+
 /// The arguments of `conclave serve`. `SERVE_HELP` explains the sources of the settings.
 #[derive(Args, Debug)]
 pub struct Serve {
-    /// The settings file, in TOML
+    /// The settings file, in TOML. Without it, --check reads /etc/conclave/conclave.toml, unless a flag or a variable sets
+    /// the domain
     #[arg(long, value_name = "FILE", env = "CONCLAVE_CONFIG")]
     pub config: Option<PathBuf>,
     /// Do not start: print the settings with their sources, and check the certificate, ports, directory and limits. Changes
@@ -20,6 +24,21 @@ pub struct Serve {
     /// Shut down when the other end of the pipe on standard input is closed.
     #[arg(long, hide = true)]
     pub end_with_stdin: bool,
+}
+
+impl Serve {
+    /// The settings file to read, if any.
+    pub fn settings_file(&self) -> Option<&Path> {
+        // Every node needs a domain. So a node that runs without a file has it in a flag or a variable.
+        let has_domain = self.settings.has("domain") || std::env::var_os(variable_of("domain")).is_some();
+        if self.config.is_some() || has_domain || !self.check {
+            return self.config.as_deref();
+        }
+
+        // If this user may not look into the directory, the attempt to read the file says so.
+        let file = Path::new(PACKAGE_SETTINGS);
+        file.try_exists().unwrap_or(true).then_some(file)
+    }
 }
 
 /// The arguments of `conclave dev`. `conclave demo` makes its own, to start the same nodes.

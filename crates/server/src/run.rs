@@ -22,6 +22,7 @@ use std::time::Duration;
 
 use conclave_config::{Addresses, Settings};
 use conclave_logins::Sources;
+use conclave_node::listeners::Families;
 use conclave_node::membership::outside_logins::OutsideLogins;
 use conclave_node::membership::says_removed;
 use conclave_node::node::HAND_OVER_MAX;
@@ -164,11 +165,11 @@ impl Running {
         root_certificates::findings(&settings, &sources).into_iter().filter_map(Result::err).for_each(|text| warn!("{text}"));
         let web_chat = WebChat::load(&settings).map_err(StartError::WebChat)?.map(Arc::new);
         let admission = settings.close_when_unready.then(watch::Sender::<Admission>::default);
-        let c2s = bind(&settings.c2s, admission.as_ref()).await?;
-        let c2s_tls = bind(&settings.c2s_tls, admission.as_ref()).await?;
-        let websocket = bind(&settings.websocket.addresses, admission.as_ref()).await?;
-        let http = listen(&settings.http).await?;
-        let for_challenges = listen(&settings.acme_listen).await?;
+        let c2s = bind(&settings, &settings.c2s, admission.as_ref()).await?;
+        let c2s_tls = bind(&settings, &settings.c2s_tls, admission.as_ref()).await?;
+        let websocket = bind(&settings, &settings.websocket.addresses, admission.as_ref()).await?;
+        let http = listen(&settings, &settings.http).await?;
+        let for_challenges = listen(&settings, &settings.acme_listen).await?;
         let of = |listeners: &[TcpListener]| listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
         let mut addresses = Addresses {
             c2s: c2s.iter().map(Port::address).collect(),
@@ -200,7 +201,7 @@ impl Running {
             never = early.serve(bound.as_ref().map(|(listener, _)| listener)) => match never {},
             Err(cause) = serve_console_while_waiting(&settings, &health, tls.as_ref()) => return Err(cause),
         };
-        let for_api = listen(&settings.api).await?;
+        let for_api = listen(&settings, &settings.api).await?;
         let addresses = Addresses { api: of(&for_api), peer: Some(parts.cluster.peer_address()), ..addresses };
         let (admin, socket) = match bound.filter(|(_, file)| file.is_in_place()) {
             Some(bound) => bound,
@@ -347,24 +348,28 @@ async fn serve_console_while_waiting(
     let _ = health.stage().wait_for(|stage| matches!(stage, StartStage::Waits(_))).await;
     tokio::time::sleep(CONSOLE_DELAY).await;
 
-    let listeners = listen(&settings.api).await?;
+    let listeners = listen(settings, &settings.api).await?;
     join_all(listeners.into_iter().map(|listener| api::serve_console(listener, settings, tls))).await;
     Ok(())
 }
 
-async fn listen(addresses: &[SocketAddr]) -> Result<Vec<TcpListener>, StartError> {
+async fn listen(settings: &Settings, addresses: &[SocketAddr]) -> Result<Vec<TcpListener>, StartError> {
     let mut listeners = Vec::new();
     for address in addresses {
-        let listening = listeners::listen(*address);
+        let listening = listeners::listen_for(*address, Families::at(address.port(), settings));
         listeners.push(listening.await.map_err(|cause| StartError::Listen(*address, cause))?);
     }
     Ok(listeners)
 }
 
-async fn bind(addresses: &[SocketAddr], admission: Option<&watch::Sender<Admission>>) -> Result<Vec<Port>, StartError> {
+async fn bind(
+    settings: &Settings,
+    addresses: &[SocketAddr],
+    admission: Option<&watch::Sender<Admission>>,
+) -> Result<Vec<Port>, StartError> {
     let mut ports = Vec::new();
     for address in addresses {
-        let binding = Port::bind(*address, admission.map(watch::Sender::subscribe));
+        let binding = Port::bind(*address, Families::at(address.port(), settings), admission.map(watch::Sender::subscribe));
         ports.push(binding.await.map_err(|cause| StartError::Listen(*address, cause))?);
     }
     Ok(ports)
@@ -383,7 +388,7 @@ async fn listen_for_peers(
         (&settings.s2s_tls, &mut bound.s2s_tls, Listener::ServerTls),
     ] {
         // A component usually knows only one address.
-        for port in bind(wanted, admission.filter(|_| kind != Listener::Component)).await? {
+        for port in bind(settings, wanted, admission.filter(|_| kind != Listener::Component)).await? {
             bound.push(port.address());
             listeners.push((port, kind));
         }

@@ -4,9 +4,9 @@ use std::future::pending;
 use std::io;
 use std::net::SocketAddr;
 
-use conclave_node::listeners;
+use conclave_node::listeners::{self, Families};
 use futures_util::future::Either;
-use socket2::{Domain, Socket, Type};
+use socket2::{Domain, SockRef, Socket, Type};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
@@ -23,6 +23,7 @@ pub enum Admission {
 
 pub struct Port {
     address: SocketAddr,
+    families: Families,
     /// `None` while the port is closed.
     listener: Option<TcpListener>,
     /// Keeps other programs from taking the closed port.
@@ -33,9 +34,13 @@ pub struct Port {
 
 impl Port {
     /// With an `admission`, the port is closed until [`Port::accept`] finds that all clients are admitted.
-    pub async fn bind(address: SocketAddr, admission: Option<watch::Receiver<Admission>>) -> io::Result<Port> {
-        let listener = listeners::listen(address).await?;
-        let mut port = Port { address: listener.local_addr()?, listener: Some(listener), reservation: None, admission };
+    pub async fn bind(
+        address: SocketAddr,
+        families: Families,
+        admission: Option<watch::Receiver<Admission>>,
+    ) -> io::Result<Port> {
+        let listener = listeners::listen_for(address, families).await?;
+        let mut port = Port { address: listener.local_addr()?, families, listener: Some(listener), reservation: None, admission };
 
         if port.admission.is_some() {
             port.close()?;
@@ -73,17 +78,21 @@ impl Port {
         self.reservation = None;
         let listener = match self.listener.take() {
             Some(listener) => listener,
-            None => listeners::listen(self.address).await?,
+            None => listeners::listen_for(self.address, self.families).await?,
         };
         Ok(self.listener.insert(listener))
     }
 
     /// The kernel refuses connections to a socket that is bound but does not listen.
     fn close(&mut self) -> io::Result<()> {
-        self.listener = None;
+        let only_v6 = self.listener.take().and_then(|listener| SockRef::from(&listener).only_v6().ok());
+
+        let socket = Socket::new(Domain::for_address(self.address), Type::STREAM, None)?;
+        if let Some(only_v6) = only_v6 {
+            socket.set_only_v6(only_v6)?;
+        }
 
         // The option lets this socket bind beside the port's open connections. If it stayed on, others could listen here.
-        let socket = Socket::new(Domain::for_address(self.address), Type::STREAM, None)?;
         socket.set_reuse_address(true)?;
         socket.bind(&self.address.into())?;
         socket.set_reuse_address(false)?;
@@ -118,7 +127,7 @@ mod tests {
     async fn a_closed_port_refuses_connections_and_stays_reserved() {
         let admission = watch::Sender::new(Admission::Connected);
         let address = own_address();
-        let mut port = Port::bind(address, Some(admission.subscribe())).await.unwrap();
+        let mut port = Port::bind(address, Families::Both, Some(admission.subscribe())).await.unwrap();
 
         let mut connections = Vec::new();
         for _ in 0..2 {

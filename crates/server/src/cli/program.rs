@@ -68,7 +68,7 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
 }
 
 fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
-    let settings = Settings::load(serve.config.as_deref(), std::env::vars_os(), &serve.settings)?;
+    let settings = Settings::load(serve.settings_file(), std::env::vars_os(), &serve.settings)?;
     if serve.check {
         return check::run(&settings, &mut std::io::stdout());
     }

@@ -42,6 +42,7 @@ mod groups;
 mod guessing;
 mod guests;
 mod host;
+mod host_defaults;
 mod hostile;
 mod huge_pages;
 mod import;

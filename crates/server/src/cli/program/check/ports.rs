@@ -5,7 +5,7 @@ use std::net::{Ipv6Addr, SocketAddr};
 use std::ops::Range;
 
 use conclave_config::{Member, Settings};
-use conclave_node::listeners::listen;
+use conclave_node::listeners::{self, listen};
 use conclave_node::membership::ClusterError;
 
 use super::Findings;
@@ -27,14 +27,18 @@ pub(super) fn check(
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let bind = |address| runtime.block_on(async { listen(address).await.map(drop) });
     let is_in_use = |bound: &io::Result<()>| bound.as_ref().is_err_and(|cause| cause.kind() == io::ErrorKind::AddrInUse);
-    let all = addresses(settings, member);
+    let peer = settings.peer_listen.or_else(|| listener_for(known_as(settings, member)?));
+    let all = listeners::configured(settings, peer);
+    let can_share = |one: SocketAddr, other: SocketAddr| one.is_ipv4() != other.is_ipv4() && listeners::is_ipv6_only_by_default();
     // A new node may already be running in this directory, waiting for its seeds. It has no lock file yet. Assume that there is
     // such a node if the directory exists and the `enter_listen` port is in use.
     let may_wait = member.is_none()
         && settings.dir.is_dir()
         && settings.entering.as_ref().is_some_and(|entering| !entering.seeds.is_empty() && is_in_use(&bind(entering.address())));
     for (at, &(key, address)) in all.iter().enumerate() {
-        if let Some((other, taken)) = all[..at].iter().find(|(_, earlier)| overlap(*earlier, address)) {
+        if let Some((other, taken)) =
+            all[..at].iter().find(|(_, earlier)| overlap(*earlier, address) && !can_share(*earlier, address))
+        {
             findings.fail(key, format!("{address} overlaps {taken} of `{other}`; give each its own port"));
             continue;
         }
@@ -71,26 +75,6 @@ fn judge(address: SocketAddr, bound: io::Result<()>, is_own: Option<bool>) -> io
         (io::ErrorKind::PermissionDenied, None) => Ok(Err(format!("this user cannot try {address}{LOW_PORTS_ADVICE}"))),
         _ => Err(cause),
     }
-}
-
-/// All addresses on which the node would listen, each with the name of the setting that configures it.
-fn addresses(settings: &Settings, member: Option<&Member>) -> Vec<(&'static str, SocketAddr)> {
-    let peer = settings.peer_listen.or_else(|| listener_for(known_as(settings, member)?));
-    let enter = settings.entering.as_ref().map(|entering| entering.address());
-    let lists: [(_, &[SocketAddr]); 11] = [
-        ("c2s", &settings.c2s),
-        ("c2s_tls", &settings.c2s_tls),
-        ("websocket", &settings.websocket.addresses),
-        ("component_listen", &settings.component_listen),
-        ("s2s", &settings.s2s),
-        ("s2s_tls", &settings.s2s_tls),
-        ("http", &settings.http),
-        ("enter_listen", enter.as_slice()),
-        ("peer_listen", peer.as_slice()),
-        ("api", &settings.api),
-        ("acme_listen", &settings.acme_listen),
-    ];
-    lists.into_iter().flat_map(|(key, list)| list.iter().map(move |address| (key, *address))).collect()
 }
 
 /// The address at which peers reach this node. A cluster member uses its stored address. A new node uses `peer_advertise` if it
