@@ -80,6 +80,8 @@ pub enum Undelivered {
     CopyGone,
     /// The gateway cannot open a stream to the receiver's domain.
     NoServer,
+    /// `s2s_push_only` keeps the stanza from the receiver's domain.
+    PushOnly,
     /// The receiver's server would end the stream for a stanza of this size.
     TooLong,
 }

@@ -277,8 +277,8 @@ impl Running {
             entrances.into_iter().flat_map(|(listeners, entrance)| listeners.into_iter().zip(std::iter::repeat(entrance)));
         let transport = Transport::start(&running.node, setup, &forwarding, for_peers);
         vital::spawn("the probes of the dependencies", dependencies::watch_all(running.node.clone(), transport.clone(), backend));
-        gateway::start(&running.node, transport);
-        clients::take(&running.node, tls.as_ref(), web_chat, &logins, entrances);
+        gateway::start(&running.node, transport.clone());
+        clients::take(&running.node, tls.as_ref(), &transport, web_chat, &logins, entrances);
         health.serves(&running.node);
         if let Some(admission) = admission {
             let following = health::admission::follow(health, running.node.clone(), admission);

@@ -25,6 +25,7 @@ use crate::connection::silence::{BLANK_AFTER, Pings, WEB_BLANK_AFTER};
 use crate::connection::{Entrance, Terms};
 use crate::listener;
 use crate::logins::Logins;
+use crate::peers::Transport;
 use crate::port::Port;
 use crate::slots::ConnectionSlots;
 use crate::tls::Tls;
@@ -96,6 +97,7 @@ fn look_up(node: &Node, account: &BareJid) -> Option<Account> {
 pub fn take(
     node: &Arc<Node>,
     tls: Option<&watch::Receiver<Tls>>,
+    transport: &Arc<Transport>,
     web_chat: Option<Arc<WebChat>>,
     logins: &Arc<Logins>,
     listeners: impl Iterator<Item = (Port, Entrance)>,
@@ -118,6 +120,7 @@ pub fn take(
             farewells: farewells.clone(),
             logins: logins.clone(),
             registrar: registrar.clone(),
+            transport: Some(transport.clone()),
             web_chat: web_chat.clone(),
             admission: listener.admission(),
             ..terms(node, tls, entrance, loopback, parking.clone())
@@ -173,6 +176,7 @@ pub fn terms(
         parking,
         hub: node.hub.clone(),
         transfers: node.transfers.clone(),
+        transport: None,
         web_chat: None,
         admission: None,
         shutdown: node.shutdown.clone(),

@@ -9,7 +9,7 @@ mod wakes;
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Condition, Element, Fragment, Jid, Limit, Session, StanzaError, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Fragment, IqKind, Jid, Limit, Session, Stanza, StanzaError, ns};
 
 use super::{AccountFeature, bad_request, jid_of};
 use crate::{AccountData, AccountIq, BoundSession, DataChange, Decision};
@@ -49,6 +49,12 @@ pub struct PushRegistration {
     pub due: Option<u64>,
     /// How often the push that is due was sent without success; 0 if it is a new one.
     pub tries: u32,
+}
+
+/// The unparsed address of the service, if `stanza` enables push.
+pub fn service_to_enable(stanza: &Stanza) -> Option<&str> {
+    let Stanza::Iq(iq) = stanza else { return None };
+    iq.payload().filter(|payload| iq.kind == IqKind::Set && payload.is("enable", ns::PUSH))?.attribute("jid")
 }
 
 fn set(decision: &mut Decision, request: &AccountIq, payload: &Element) -> Result<Option<Element>, StanzaError> {

@@ -117,6 +117,8 @@ fn error(why: Undelivered) -> Option<StanzaError> {
         Undelivered::NoServer => {
             StanzaError::new(Condition::RemoteServerNotFound).text("the recipient's server cannot be reached")
         }
+        Undelivered::PushOnly => StanzaError::new(Condition::RemoteServerNotFound)
+            .text("this site does not federate, so you cannot reach users or rooms of other servers (`s2s_push_only`)"),
         Undelivered::TooLong => {
             StanzaError::new(Condition::PolicyViolation).text("the stanza is too long for the recipient's server")
         }

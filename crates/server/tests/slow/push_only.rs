@@ -51,6 +51,7 @@ impl Servers {
         let prosody = KillOnDrop(command.spawn().expect("install prosody and lua-unbound"));
         await_set_up(STEP_LIMIT, "Prosody", || TcpStream::connect((PROSODY, COMPONENT_PORT)).ok());
 
+        fs::write(dir.path().join("a.example/components"), format!("own.example {SECRET}")).unwrap();
         let settings = format!(
             "domain = 'a.example'
             shards = 2
@@ -61,6 +62,8 @@ impl Servers {
             log = 'info,conclave_streams::peers=debug'
             s2s = ['{NODE}:5269']
             s2s_push_only = ['push.example']
+            component_listen = ['127.0.0.1:0']
+            components_file = 'components'
             s2s_ca_file = 'ca.pem'
             s2s_name_servers = ['{names}']
             s2s_networks = ['{PROSODY}']
@@ -168,5 +171,47 @@ fn other_domains_and_subdomains_get_no_stream() {
 
         servers.node.await_said("refused another server");
         assert!(!servers.node.said().contains("has authenticated its stream"));
+    });
+}
+
+#[test]
+fn an_app_can_enable_only_a_listed_service_or_a_component() {
+    in_own_network(|| {
+        let servers = Servers::start();
+        let mut phone = servers.new_user("ann");
+        let request = |verb, jid| format!("<iq type='set' id='push'><{verb} xmlns='{}' jid='{jid}' node='n'/></iq>", ns::PUSH);
+
+        for domain in UNLISTED {
+            let refusal = phone.ask(&request("enable", domain), "</error>");
+            assert!(refusal.contains("<not-allowed") && refusal.contains(&format!("push service {domain};")), "{refusal}");
+            phone.ask(&request("disable", domain), "id='push' type='result'");
+        }
+        for jid in ["push.example", "app@PUSH.example", "own.example"] {
+            phone.ask(&request("enable", jid), "id='push' type='result'");
+        }
+        phone.ask(&request("enable", "a.example"), "must be another server or a component");
+
+        servers.node.await_said("refused a request for other.example");
+        assert_eq!(servers.node.said().matches("refused a request for").count(), 1);
+    });
+}
+
+#[test]
+fn a_user_reads_that_the_site_does_not_federate_and_the_log_names_a_service_at_which_an_app_registers() {
+    in_own_network(|| {
+        let servers = Servers::start();
+        let mut ann = servers.new_user("ann");
+
+        for stanza in [
+            "<message type='chat' to='bob@other.example'><body>hello</body></message>",
+            "<message type='chat' to='bob@push.example'><body>hello</body></message>",
+            &format!("<presence to='hall@conference.other.example/Ann'>{MUC}</presence>"),
+            "<iq type='set' id='1' to='app.example'><command xmlns='http://jabber.org/protocol/commands' node='register'/></iq>",
+        ] {
+            let answer = ann.ask(stanza, "</error>");
+            assert!(answer.contains("<remote-server-not-found") && answer.contains("this site does not federate"), "{answer}");
+        }
+
+        assert!(servers.node.await_said("refused a request for ").starts_with("app.example"));
     });
 }

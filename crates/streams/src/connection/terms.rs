@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::silence::Pings;
 use crate::logins::Logins;
+use crate::peers::Transport;
 use crate::port::Admission;
 use crate::tls::Tls;
 use crate::turned_away::Farewells;
@@ -65,6 +66,8 @@ pub struct Terms {
     pub parking: Arc<Parking>,
     pub hub: Arc<Hub>,
     pub transfers: Arc<Transfers>,
+    /// Knows which push services the settings exclude.
+    pub transport: Option<Arc<Transport>>,
     pub web_chat: Option<Arc<WebChat>>,
     /// `None` without `close_when_unready`.
     pub admission: Option<watch::Receiver<Admission>>,

@@ -13,7 +13,7 @@ use conclave_cluster::gateway::domain_session;
 use conclave_cluster::gateway::writing::KEEP_ALL;
 use conclave_node::locks::Locked;
 use conclave_xmpp::backlog::{Backlog, Outgoing};
-use conclave_xmpp::{BareJid, Stanza};
+use conclave_xmpp::{BareJid, IqKind, Jid, Stanza};
 use futures_util::future::join_all;
 use tokio::time::timeout;
 
@@ -73,12 +73,10 @@ impl Gateway {
 
     fn admit_target(self: &Arc<Self>, stanza: &[u8], opening: &mut Opening) -> Result<Target, Undelivered> {
         let RemoteStanza { from, to, stanza } = RemoteStanza::from_text(stanza).ok_or(Undelivered::NoServer)?;
+        self.check_push_only(&to, &stanza)?;
+
         // After a change of the setting `accounts`, the host would end the stream for a sender of its own domain.
         let kind = self.transport.kind_of(to.domain()).filter(|_| !self.domains.is_remote(&from)).ok_or(Undelivered::NoServer)?;
-        if !matches!(stanza, Stanza::Iq(_)) && self.transport.is_push_only(to.domain()) {
-            // Neither an answer nor an error could come back.
-            return Err(Undelivered::NoServer);
-        }
 
         let can_bounce = can_bounce(&stanza);
         if kind == RemoteKind::Component && can_bounce && self.link(&from, &to).is_absent() {
@@ -104,6 +102,24 @@ impl Gateway {
 
         // A push may use the reserve of the queue, so that one user cannot crowd out the pushes of all.
         Ok(Target { address, can_bounce: can_bounce && self.domains.accounts != from })
+    }
+
+    /// Only IQs pass, because neither an answer nor an error could come back for any other stanza.
+    fn check_push_only(&self, to: &Jid, stanza: &Stanza) -> Result<(), Undelivered> {
+        if !self.transport.is_push_only(to.domain()) {
+            return Ok(());
+        }
+
+        let Stanza::Iq(iq) = stanza else { return Err(Undelivered::PushOnly) };
+        if !self.transport.push_only_excludes(to.domain()) {
+            return Ok(());
+        }
+
+        // Some apps register with their service first, and send no `<enable/>` if that fails.
+        if iq.kind == IqKind::Set && to.local().is_none() {
+            self.transport.note_excluded_push_service(to.domain());
+        }
+        Err(Undelivered::PushOnly)
     }
 
     /// Queues the stanzas and acknowledges them in one journal batch, so that the standby has each exactly once.

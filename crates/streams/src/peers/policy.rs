@@ -43,8 +43,15 @@ impl Policy {
     }
 
     fn allows_server(&self, name: &str) -> bool {
-        let is_listed = self.push_only.is_empty() || self.push_only.iter().any(|service| service.as_str() == name);
-        is_listed && self.terms.allows_server(name)
+        (self.push_only.is_empty() || self.is_push_service(name)) && self.terms.allows_server(name)
+    }
+
+    fn is_push_service(&self, name: &str) -> bool {
+        self.push_only.iter().any(|service| service.as_str() == name)
+    }
+
+    pub fn push_only_excludes(&self, domain: &str) -> bool {
+        self.is_push_only(domain) && !self.is_push_service(&a_labels(domain))
     }
 
     pub fn is_push_only(&self, domain: &str) -> bool {

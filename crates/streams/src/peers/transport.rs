@@ -35,6 +35,7 @@ pub struct Transport {
     // Two log lines, so that strangers at the public port cannot hide a component's wrong secret.
     refused_components: Seldom<(SocketAddr, String)>,
     refused_servers: Seldom<(SocketAddr, String)>,
+    refused_push_services: Seldom<String>,
 }
 
 impl Transport {
@@ -68,6 +69,7 @@ impl Transport {
             streams: Mutex::default(),
             refused_components: Seldom::default(),
             refused_servers: Seldom::default(),
+            refused_push_services: Seldom::default(),
         })
     }
 
@@ -79,6 +81,23 @@ impl Transport {
     /// Whether `s2s_push_only` limits the stanzas to and from `domain`. It does not apply to the host or to components.
     pub fn is_push_only(&self, domain: &str) -> bool {
         self.policy.borrow().is_push_only(domain)
+    }
+
+    /// Whether `s2s_push_only` applies to `domain`, and does not list it.
+    pub(crate) fn push_only_excludes(&self, domain: &str) -> bool {
+        self.policy.borrow().push_only_excludes(domain)
+    }
+
+    /// Logs the domain of an excluded push service, at most once a minute. Apps do not show it to their users.
+    pub(crate) fn note_excluded_push_service(&self, domain: &str) {
+        self.refused_push_services.note(domain.to_owned(), |domain, number| {
+            warn!(
+                name: "push_service_refused",
+                number,
+                "refused a request for {domain}; if that is the push service of an app that you support, add it to \
+                 `s2s_push_only` on all nodes"
+            );
+        });
     }
 
     /// Probes the name servers, but only after a failed lookup: a node that is not the gateway does not need them.
