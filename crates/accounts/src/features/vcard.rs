@@ -35,9 +35,12 @@ fn set(decision: &mut Decision, request: &AccountIq, vcard: &Element) -> Result<
     let data = decision.data(&request.account);
     let text = without_photo(vcard);
     text.iter().try_for_each(check_size)?;
-    if text != data.vcard {
+
+    // An empty vCard is stored too, because XEP-0054 §3.3 gives others an error only if there is none.
+    let stored = Some(text.clone().unwrap_or_else(|| Fragment::of([&empty()])));
+    if stored != data.vcard {
         text.iter().try_for_each(|_| decision.check_disk())?;
-        decision.change(&request.account, DataChange::VCard(text));
+        decision.change(&request.account, DataChange::VCard(stored));
     }
 
     let parts: Vec<&Element> = vcard.children().filter(|part| part.is("PHOTO", ns::VCARD)).collect();

@@ -19,7 +19,10 @@ impl AccountPlan {
         };
 
         let (photos, text): (Vec<_>, Vec<_>) = fields.into_iter().partition(|field| field.is("PHOTO", ns::VCARD));
-        self.take("the vCard", |plan| plan.set(Element::new("vCard", ns::VCARD).with_children(text)));
+        let has_empty_vcard = user.child("vCard", ns::VCARD).is_some_and(|vcard| vcard.children().next().is_none());
+        if has_empty_vcard || !text.is_empty() {
+            self.take("the vCard", |plan| plan.set(Element::new("vCard", ns::VCARD).with_children(text)));
+        }
         photos
     }
 
