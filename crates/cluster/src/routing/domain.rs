@@ -57,6 +57,8 @@ fn payload(iq: &Iq, context: &RoutingContext) -> Result<Option<Element>, Conditi
             Ok(Some(items(context.service_domain, &(context.components)()).with_children(super::uploads::item(context))))
         }
         (IqKind::Get, "ping", ns::PING) => Ok(None),
+        // RFC 3921 §3 addresses this request to the domain. Binding has already established the session.
+        (IqKind::Set, "session", ns::SESSION) => Ok(None),
         (IqKind::Get, "query", ns::VERSION) => Ok(Some(version())),
         (IqKind::Get, "time", ns::TIME) => Ok(Some(time((context.now)()))),
         _ => Err(Condition::ServiceUnavailable),

@@ -31,5 +31,5 @@ fn asks_for_identity(query: &Element) -> bool {
 }
 
 fn is_public(query: &Element) -> bool {
-    matches!(query.namespace(), ns::DISCO_INFO | ns::DISCO_ITEMS | ns::PING | ns::VERSION | ns::TIME)
+    matches!(query.namespace(), ns::DISCO_INFO | ns::DISCO_ITEMS | ns::PING | ns::SESSION | ns::VERSION | ns::TIME)
 }

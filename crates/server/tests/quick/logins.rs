@@ -55,3 +55,22 @@ fn the_operator_chooses_the_mechanisms_while_the_node_runs() {
             .then_some(())
     });
 }
+
+/// RFC 3921 §3. Old libraries give up the login if this request fails.
+#[test]
+fn a_session_request_succeeds_at_the_account_and_at_the_domain() {
+    let server = DevServer::start_with(&[("CONCLAVE_GUESTS", "true")]);
+
+    let mut guest = server.open();
+    guest.ask("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='ANONYMOUS'/>", "<success");
+    guest.ask(&HEADER, "</stream:features>");
+    guest.ask("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>", "</iq>");
+
+    for mut client in [server.bind("user", "old"), guest] {
+        for to in ["", "to='localhost'"] {
+            let request = format!("<iq type='set' id='s' {to}><session xmlns='urn:ietf:params:xml:ns:xmpp-session'/></iq>");
+            let answer = client.ask(&request, "/>");
+            assert!(answer.contains("type='result'"), "{to}: {answer}");
+        }
+    }
+}
