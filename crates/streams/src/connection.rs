@@ -38,6 +38,7 @@ use tracing::debug;
 
 use crate::client::RemoteEnd;
 use crate::port::disconnection;
+use crate::refusal_log::Refused;
 use crate::router;
 use crate::slots::ConnectionSlot;
 use handshake::accept_tls;
@@ -64,12 +65,13 @@ pub(crate) fn tcp_of(io: &Io) -> &TcpStream {
 /// Serves a client. If its proxy names it in the HTTP request, `slot` counts for that address from then on.
 pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, slot: Option<&mut ConnectionSlot>, terms: Arc<Terms>) {
     let mut client: RemoteEnd = client.into();
-    let outcome = served(tcp, &mut client, slot, terms).await;
+    let outcome = served(tcp, &mut client, slot, terms.clone()).await;
 
     let peer = client.socket();
-    match outcome {
+    match outcome.map_err(io::Error::downcast) {
         Ok(()) => debug!(%peer, "closed"),
-        Err(error) => debug!(%peer, %error, "lost"),
+        Err(Ok(Refused(refusal))) => terms.farewells.stream_refused(client.peer(), refusal),
+        Err(Err(error)) => debug!(%peer, %error, "lost"),
     }
 }
 
@@ -109,10 +111,15 @@ async fn served(tcp: TcpStream, client: &mut RemoteEnd, slot: Option<&mut Connec
         farewell,
     };
     loop {
-        match connection.run().await? {
-            Done::Closed => return Ok(()),
-            Done::StartTls => connection = connection.start_tls().await?,
+        let outcome = connection.run().await;
+        if !matches!(outcome, Ok(Done::StartTls)) {
+            return match connection.stream.take_refusal() {
+                Some(refusal) => Err(Refused(refusal).into()),
+                None => outcome.map(drop),
+            };
         }
+
+        connection = connection.start_tls().await?;
     }
 }
 

@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use crate::client::RemoteEnd;
+use crate::log_budget::LogBudget;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -32,7 +33,7 @@ pub struct Logins {
     metrics: Arc<Metrics>,
     began: Instant,
     brake: Mutex<Brake>,
-    lines: Mutex<Lines>,
+    lines: Mutex<LogBudget>,
     guests: Mutex<Buckets>,
     /// How long one guest login takes to drain from the bucket of its address; zero means no limit.
     guest_interval: Duration,
@@ -45,7 +46,8 @@ impl Logins {
         let brake = Mutex::new(Brake::new(limits.login_failures_per_minute));
         let (guests, guest_interval) = (Mutex::default(), MINUTE.checked_div(limits.guest_logins_per_minute).unwrap_or_default());
         let (delayed, not_logged) = (Seldom::default(), Seldom::default());
-        Logins { metrics, began: Instant::now(), brake, lines: Mutex::default(), guests, guest_interval, delayed, not_logged }
+        let lines = Mutex::new(LogBudget::new(LINES_PER_ADDRESS_MAX, LINES_MAX));
+        Logins { metrics, began: Instant::now(), brake, lines, guests, guest_interval, delayed, not_logged }
     }
 
     /// Delays a login attempt if needed, to slow password guessing. Returns false if the attempt still exceeds the rate limit.
@@ -144,25 +146,6 @@ impl Drop for Turn<'_> {
     }
 }
 
-#[derive(Default)]
-struct Lines {
-    by_source: Buckets,
-    all: Buckets,
-}
-
-impl Lines {
-    /// Returns whether one more log line about `source` is within the rate limits, and counts it if so.
-    fn take(&mut self, source: LoginSource, now: Duration) -> bool {
-        let (of_source, of_all) = (MINUTE / LINES_PER_ADDRESS_MAX, MINUTE / LINES_MAX);
-        let has_capacity = self.by_source.level(source, now) + of_source <= MINUTE && self.all.level((), now) + of_all <= MINUTE;
-        if has_capacity {
-            self.by_source.add(source, of_source, MINUTE, now);
-            self.all.add((), of_all, MINUTE, now);
-        }
-        has_capacity
-    }
-}
-
 /// The account name for the log; empty if it is invalid or too long. It is safe to log, because a bare JID has no spaces, quotes
 /// or control characters.
 fn shown(account: Option<&BareJid>) -> &str {
@@ -210,7 +193,7 @@ mod tests {
 
     #[test]
     fn the_lines_are_bounded_and_one_address_does_not_use_them_up() {
-        let mut lines = Lines::default();
+        let mut lines = LogBudget::new(LINES_PER_ADDRESS_MAX, LINES_MAX);
         let mut written = |host: u8, now| (0..100).filter(|_| lines.take(LoginSource::of([192, 0, 2, host].into()), now)).count();
         assert_eq!([1, 2].map(|host| written(host, Duration::ZERO)), [30, 30]);
         assert_eq!((3..=255).map(|host| written(host, Duration::ZERO)).sum::<usize>(), 1200 - 60);

@@ -5,6 +5,7 @@ mod flaws;
 mod lifetime;
 mod pem_files;
 mod renewal;
+mod unique;
 
 use std::io;
 use std::path::PathBuf;
@@ -18,10 +19,12 @@ use tokio::net::TcpStream;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{self, InconsistentKeys, ProtocolVersion, ServerConfig, ServerConnection};
+use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
 use x509_parser::parse_x509_certificate;
 
 use pem_files::PemContents;
+use unique::ClientFinished;
 
 pub use flaws::Flaws;
 pub use lifetime::{WARN_BEFORE_MAX, days_or_hours};
@@ -152,7 +155,7 @@ fn config(
     files: &CertificateFiles,
 ) -> Result<ServerConfig, TlsError> {
     let usable = |cause| TlsError::UnusableKey(files.key.clone(), cause);
-    let provider = conclave_node::crypto_provider();
+    let provider = unique::PROVIDER.clone();
     provider.key_provider.load_private_key(key.clone_key()).map_err(usable)?;
     ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -179,8 +182,23 @@ impl Acceptor {
         TlsAcceptor::from(self.config.clone()).accept(tcp)
     }
 
-    pub(crate) fn binding(&self, connection: &ServerConnection) -> ChannelBinding {
-        ChannelBinding { exporter: exporter(connection), server_end_point: self.end_point.as_deref().map(<[u8]>::to_vec) }
+    /// Like [`Acceptor::accept`], for a connection on which a client logs in.
+    pub(crate) async fn accept_with_binding(&self, tcp: TcpStream) -> io::Result<(Box<TlsStream<TcpStream>>, ChannelBinding)> {
+        // Boxed, so that the future of each connection stays small.
+        let handshake = Box::pin(self.accept(tcp));
+        let (accepted, finished) = unique::record(handshake).await;
+        let tls = Box::new(accepted?);
+
+        let binding = self.binding(tls.get_ref().1, finished);
+        Ok((tls, binding))
+    }
+
+    fn binding(&self, connection: &ServerConnection, finished: ClientFinished) -> ChannelBinding {
+        ChannelBinding {
+            exporter: exporter(connection),
+            unique: finished.into_binding(connection),
+            server_end_point: self.end_point.as_deref().map(<[u8]>::to_vec),
+        }
     }
 }
 

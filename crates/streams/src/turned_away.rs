@@ -11,7 +11,7 @@ use conclave_node::tasks;
 use conclave_node::telemetry::alarms::{Alarm, Alarms};
 use conclave_node::telemetry::logging::Seldom;
 use conclave_node::telemetry::metrics::{Metrics, TurnedAway};
-use conclave_xmpp::stream::Action;
+use conclave_xmpp::stream::{Action, StreamRefusal};
 use conclave_xmpp::stream_error::{StreamCondition, StreamError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::net::TcpStream;
@@ -22,6 +22,7 @@ use tracing::warn;
 use crate::client::RemoteEnd;
 use crate::connection::{Terms, handshake};
 use crate::files::Failure;
+use crate::refusal_log::RefusalLog;
 
 /// How many rejected clients may be sent a stream error concurrently. Further connections are closed silently, so that a flood of
 /// connections costs the server little.
@@ -52,13 +53,22 @@ struct Inner {
     address_full: Seldom<(IpAddr, usize)>,
     no_header: Seldom<(IpAddr, String)>,
     unexpected_header: Seldom<IpAddr>,
+    refusals: RefusalLog,
 }
 
 impl Farewells {
     pub fn new(metrics: Arc<Metrics>) -> Farewells {
         let told = Arc::new(Semaphore::new(TOLD_AT_ONCE_MAX));
         let (full, address_full, no_header) = (Seldom::default(), Seldom::default(), Seldom::default());
-        Farewells(Arc::new(Inner { metrics, told, full, address_full, no_header, unexpected_header: Seldom::default() }))
+        Farewells(Arc::new(Inner {
+            metrics,
+            told,
+            full,
+            address_full,
+            no_header,
+            unexpected_header: Seldom::default(),
+            refusals: RefusalLog::new(),
+        }))
     }
 
     /// Rejects a connection because a limit is reached.
@@ -106,6 +116,11 @@ impl Farewells {
     pub(crate) fn without_header(&self, balancer: SocketAddr, error: &io::Error) {
         self.0.metrics.turned_away.count(TurnedAway::ProxyProtocol);
         self.0.no_header.note((balancer.ip().to_canonical(), error.to_string()), log_no_header);
+    }
+
+    /// Logs why the node has refused a stream or its handshake.
+    pub(crate) fn stream_refused(&self, client: IpAddr, refusal: StreamRefusal) {
+        self.0.refusals.note(client, refusal);
     }
 
     /// Logs a PROXY header from an address that is not a known load balancer.

@@ -69,6 +69,11 @@ fn front_page(site: &Site) -> Reply {
     Reply::text(StatusCode::OK, &format!("This is the chat service of {domain}. Log in with an XMPP app, as NAME@{domain}."))
 }
 
+/// Whether the request is meant to begin a stream. A proxy may have dropped its `Upgrade` header.
+pub(crate) fn is_for_stream(request: &Parts) -> bool {
+    asks_for_websocket(request) || request.headers.contains_key(header::SEC_WEBSOCKET_KEY)
+}
+
 /// Only GET can (RFC 6455 §4.1).
 fn asks_for_websocket(request: &Parts) -> bool {
     request.method == Method::GET && has_value(&request.headers, header::UPGRADE, "websocket")

@@ -34,7 +34,7 @@ use crate::element::Element;
 use crate::stream_error::{StreamCondition, StreamError};
 use buffer::Buffer;
 use characters::blanks_len;
-pub use characters::is_char;
+pub use characters::{is_blank, is_char};
 pub use document::{Document, DocumentError};
 use fault::Fault;
 use namespaces::Namespaces;
@@ -190,6 +190,11 @@ impl Parser {
     /// space before a stream header counts as unread until the header is complete.
     pub fn unread(&self) -> usize {
         self.buffer.unread().len()
+    }
+
+    /// Whether the unread bytes have anything but white space.
+    pub(crate) fn has_unread_content(&self) -> bool {
+        blanks_len(self.buffer.unread()) < self.unread()
     }
 
     /// The maximum size of the next top-level element. If `stream_bytes_max` is set, this is at most what remains of that limit.

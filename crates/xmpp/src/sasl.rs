@@ -34,7 +34,7 @@ pub use hashed_token::{TokenBinding, TokenProof};
 pub use mechanism::Mechanism;
 pub use source::LoginSource;
 
-use crate::jid::BareJid;
+use crate::jid::{BareJid, Jid};
 pub(crate) use hash::Hash;
 use plain::Plain;
 use scram::Scram;
@@ -190,9 +190,14 @@ impl Account {
         if account.domain() == domain && account.local().is_some() { Ok(Account(account)) } else { Err(Failure::REJECTED) }
     }
 
-    /// Accepts only an empty authorization identity or the account itself (RFC 6120 §6.3.8). Impersonation is not supported.
+    /// Refuses an authorization identity that names another user, because impersonation is not supported. RFC 6120 §6.3.8 asks for
+    /// the bare JID, but libraries also send the user name, the full JID or the domain.
     fn check_authzid(&self, authzid: &str) -> Result<(), Failure> {
-        if authzid.is_empty() || BareJid::parse(authzid).is_ok_and(|jid| jid.is_same(&self.0)) {
+        let domain = self.0.domain();
+        let is_own_jid = Jid::parse(authzid).is_ok_and(|jid| jid.to_bare().is_same(&self.0));
+        let is_own_name = Account::named(authzid, domain).is_ok_and(|named| named.0 == self.0);
+
+        if authzid.is_empty() || authzid == domain || is_own_jid || is_own_name {
             return Ok(());
         }
         Err(Failure::new(FailureCondition::InvalidAuthzid, "the authorization identity is not the bare JID of the user"))

@@ -29,6 +29,7 @@ pub(crate) mod management;
 mod nonces;
 mod offer;
 mod oversized;
+mod refusal;
 mod registration;
 mod session;
 #[cfg(test)]
@@ -42,7 +43,7 @@ use compact_str::CompactString;
 use crate::element::Element;
 use crate::jid::{BareJid, FullJid};
 use crate::ns;
-use crate::parser::{Parsed, Parser, ParserLimits, StreamHeader, XmlEvent};
+use crate::parser::{Parsed, Parser, ParserLimits, StreamHeader, XmlEvent, is_blank};
 use crate::sasl::{ChannelBinding, Credentials, Exchange, Failure, Hidden, SaslStep};
 use crate::stanza_error::StanzaError;
 use crate::stream_error::{StreamCondition, StreamError};
@@ -56,6 +57,7 @@ pub use inline::Installation;
 pub use management::{Managing, count_too_high};
 use nonces::Nonces;
 pub use offer::Offer;
+pub use refusal::StreamRefusal;
 pub use registration::Enrolment;
 
 /// The most input bytes that the stream buffers while it waits for the answer to an `Action`. This keeps an unauthenticated
@@ -121,6 +123,8 @@ pub struct Stream {
     is_managed: bool,
     /// The idle time after which the server pings a session.
     idle_seconds: Option<u32>,
+    /// The latest refusal. A successful login, bind or resumption clears it.
+    refusal: Option<Box<StreamRefusal>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -211,6 +215,7 @@ impl Stream {
             header_sent: false,
             is_managed: false,
             idle_seconds: None,
+            refusal: None,
         }
     }
 
@@ -243,11 +248,12 @@ impl Stream {
         match self.stage {
             // RFC 6120 §4.4: nothing may follow a closing tag, so ignore these bytes.
             Stage::Closing | Stage::Closed => return,
+            Stage::Waiting(Question::Tls) if bytes.iter().copied().all(is_blank) => return,
             // The client sent plaintext between `<proceed/>` and the end of the TLS handshake.
-            Stage::Waiting(Question::Tls) => return self.end(out),
+            Stage::Waiting(Question::Tls) => return self.reject(data_after_starttls(), out),
             Stage::Waiting(_) if unread + bytes.len() > WAITING_BYTES_MAX => {
                 let text = format!("more than {WAITING_BYTES_MAX} bytes were sent before the previous step was answered");
-                return self.fail(error(StreamCondition::PolicyViolation, text), out);
+                return self.reject(error(StreamCondition::PolicyViolation, text), out);
             }
             Stage::Waiting(_) | Stage::Header | Stage::Elements => match &mut self.frames {
                 Some(frames) => frames.push(bytes),
@@ -288,6 +294,11 @@ impl Stream {
 
     /// Ends the stream with an error. Sends the server's stream header unless already sent, then the error, then the closing tag.
     pub fn fail(&mut self, error: StreamError, out: &mut Vec<Action>) {
+        // A client that waits after a failed step also times out. That step is the better reason.
+        if error.condition == StreamCondition::ConnectionTimeout && self.session.is_none() && self.refusal.is_none() {
+            self.note_refusal(error.condition.as_str(), error.text.as_deref());
+        }
+
         self.frames.iter_mut().for_each(|frames| frames.note_error(&error));
         self.end_with(&error.to_string(), out);
     }
@@ -325,7 +336,7 @@ impl Stream {
                 Err(error) => Err(error),
             };
             if let Err(error) = done {
-                self.fail(error, out);
+                self.reject(error, out);
             }
         }
     }
@@ -333,7 +344,7 @@ impl Stream {
     fn go_on(&mut self, done: Done, out: &mut Vec<Action>) {
         match done {
             Ok(()) => self.proceed(out),
-            Err(error) => self.fail(error, out),
+            Err(error) => self.reject(error, out),
         }
     }
 
@@ -406,12 +417,16 @@ impl Stream {
         let offered = self.settings.tls != TlsPolicy::Unavailable
             && self.negotiation.as_ref().is_some_and(|n| n.tls.is_none() && n.exchange.is_none() && n.account.is_none());
         if !offered {
+            self.note_refusal("tls", Some("STARTTLS is not offered in the stream features"));
             self.end_with(&Element::new("failure", ns::TLS).to_string(), out);
             return Ok(());
         }
-        if self.parser.unread() > 0 {
-            return Err(error(StreamCondition::PolicyViolation, "no data may follow <starttls/> until TLS is established"));
+
+        // go-xmpp ends each element with a newline, against RFC 6120 §5.3.3. `tls_established` discards it with the parser.
+        if self.parser.has_unread_content() {
+            return Err(data_after_starttls());
         }
+
         out.push(send(&Element::new("proceed", ns::TLS)));
         out.push(Action::StartTls);
         self.stage = Stage::Waiting(Question::Tls);
@@ -467,6 +482,10 @@ impl Stream {
 
 fn error(condition: StreamCondition, text: impl Into<String>) -> StreamError {
     StreamError::new(condition).text(text)
+}
+
+fn data_after_starttls() -> StreamError {
+    error(StreamCondition::PolicyViolation, "no data may follow <starttls/> until TLS is established")
 }
 
 fn send(element: &Element) -> Action {

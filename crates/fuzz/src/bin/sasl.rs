@@ -14,7 +14,7 @@ libfuzzer_sys::fuzz_target!(|input: &[u8]| {
 });
 
 fn log_in(mechanism: Mechanism, input: &[u8]) {
-    let binding = ChannelBinding { exporter: Some(b"abc".to_vec()), server_end_point: Some(b"def".to_vec()) };
+    let binding = ChannelBinding { exporter: Some(b"abc".to_vec()), unique: None, server_end_point: Some(b"def".to_vec()) };
     let mut exchange = Exchange::new(mechanism, "localhost", binding, "server".to_owned());
 
     for message in input.split(|byte| *byte == b'\n') {

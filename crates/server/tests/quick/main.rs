@@ -43,6 +43,7 @@ mod passwords;
 mod preparing;
 mod proxy_protocol;
 mod refused_certificate;
+mod refused_streams;
 mod resuming;
 mod scenarios;
 mod serve;

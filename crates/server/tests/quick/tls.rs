@@ -41,7 +41,7 @@ fn starttls_then_a_login() {
 #[test]
 fn a_login_is_bound_to_the_certificate_on_every_way_into_tls() {
     let server = DevServer::start();
-    for (version, types) in [(&TLS13, &["tls-exporter", END_POINT][..]), (&TLS12, &[END_POINT])] {
+    for (version, types) in [(&TLS13, &["tls-exporter", END_POINT][..]), (&TLS12, &["tls-unique", END_POINT])] {
         for tcp in [starttls(server.open()), TcpStream::connect(server.c2s_tls).unwrap()] {
             let mut client = Secure::handshake(tcp, config(&server, &[version], &[]), "localhost").unwrap();
             let features = client.header();
@@ -81,6 +81,30 @@ fn a_login_is_bound_to_the_certificate_that_its_connection_got() {
         assert!(said.last.contains("the channel binding does not match"), "{}", said.last);
         let said = client.scram(&Scram::to_end_point(own));
         assert_eq!(said.last, success(&said.signature));
+    }
+}
+
+/// The tests with real programs prove that GnuTLS and OpenSSL compute the same data as the server.
+#[test]
+fn tls_unique_needs_a_full_handshake_of_tls_1_2_and_the_right_data() {
+    let server = DevServer::start();
+    let guessed = Scram { mechanism: "SCRAM-SHA-256-PLUS", header: "p=tls-unique,,", binding: vec![0; 12], ..SCRAM };
+    // Clones share the cache of sessions, so the second connection resumes the first.
+    let resuming = config(&server, &[&TLS12], &[]);
+
+    for (config, refusal) in [
+        (resuming.clone(), "the channel binding does not match"),
+        (resuming, "the channel binding type is not offered"),
+        (config(&server, &[&TLS13], &[]), "the channel binding type is not offered"),
+    ] {
+        let mut client = Secure::handshake(starttls(server.open()), config, "localhost").unwrap();
+        client.header();
+
+        let Said { first, last, .. } = client.scram(&guessed);
+        assert!(first.contains(refusal) || last.contains(refusal), "{first}{last}");
+
+        let downgraded = client.scram(&Scram { header: "y,,", ..SCRAM });
+        assert!(downgraded.first.contains("<not-authorized/>"), "{}", downgraded.first);
     }
 }
 
@@ -209,6 +233,21 @@ fn plaintext_after_starttls_is_never_used() {
     client.ask(STARTTLS, PROCEED);
     client.send(&injected);
     assert!(!client.rest().contains("xmpp-sasl"), "the server answers nothing but a handshake");
+}
+
+#[test]
+fn white_space_after_starttls_is_dropped_whenever_it_arrives() {
+    let server = DevServer::start();
+
+    for (early, late) in [("\n", ""), ("", "\r\n")] {
+        let mut client = server.open();
+        client.ask(&format!("{STARTTLS}{early}"), PROCEED);
+        client.send(late);
+
+        let mut client = Secure::handshake(client.tcp, config(&server, &[&TLS13], &[]), "localhost").unwrap();
+        client.header();
+        client.ask(&plain("user", "password"), "<success");
+    }
 }
 
 #[test]

@@ -9,11 +9,12 @@ use conclave_config::WebSocket;
 use conclave_node::membership::links::web_url;
 use conclave_node::seed;
 use conclave_node::telemetry::metrics::TurnedAway;
+use conclave_xmpp::parser::is_blank;
 use conclave_xmpp::sasl::ChannelBinding;
-use conclave_xmpp::stream::{Action, Stream};
+use conclave_xmpp::stream::{Action, Stream, StreamRefusal};
 use hyper::http::request::Parts;
 use hyper::{StatusCode, header};
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
@@ -21,6 +22,7 @@ use super::{Entrance, Io, Terms};
 use crate::client::RemoteEnd;
 use crate::files::{FileCall, FileRequest};
 use crate::http::{self, HttpConnection, Reply};
+use crate::refusal_log::Refused;
 use crate::slots::ConnectionSlot;
 use crate::tls::Acceptor;
 use crate::web::WebConnection;
@@ -28,6 +30,9 @@ use crate::{forwarded, proxy_protocol, turned_away, web};
 
 /// The first byte of a TLS handshake. No HTTP request begins with it.
 const TLS_HANDSHAKE: u8 = 22;
+
+/// The most bytes of white space that the server skips between `<proceed/>` and the TLS handshake. Clients send one line break.
+const BLANKS_BEFORE_TLS_MAX: usize = 16;
 
 /// hyper would refuse a PROXY header as an invalid request, and not name the setting.
 const PROXY_HEADER_REFUSAL: &[u8] =
@@ -165,7 +170,7 @@ async fn answer(
     let is_secure = connection.binding.is_some();
     if !is_secure && !terms.stream.plain_without_tls {
         let refusal = Reply::text(StatusCode::BAD_REQUEST, "this port needs TLS: use wss://, or set `websocket_behind_proxy`");
-        return send_last(connection, refusal, terms, out).await;
+        return send_last(connection, &request, refusal, terms, out).await;
     }
     if let Some(request) = FileRequest::of(&request) {
         return Ok(ControlFlow::Break(Box::new(FileCall::new(connection, request))));
@@ -173,17 +178,30 @@ async fn answer(
 
     let url = web_url(&terms.hub.peers.meta.borrow()).map(str::to_owned);
     let site = web::Site { url: url.as_deref(), domain: &terms.stream.domain, has_chat: terms.web_chat.is_some() };
-    send_last(connection, web::respond(&request, web, &site, is_secure), terms, out).await
+    send_last(connection, &request, web::respond(&request, web, &site, is_secure), terms, out).await
 }
 
 /// Sends a response after which the connection closes, or is a WebSocket.
-async fn send_last(connection: WebConnection, reply: Reply, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Begun> {
+async fn send_last(
+    connection: WebConnection,
+    request: &Parts,
+    reply: Reply,
+    terms: &Terms,
+    out: &mut Vec<Action>,
+) -> io::Result<Begun> {
     let WebConnection { mut http, binding, .. } = connection;
     let status = reply.status;
     if status != StatusCode::SWITCHING_PROTOCOLS {
+        let cause = if web::is_for_stream(request) && status.is_client_error() {
+            refused("websocket", String::from_utf8_lossy(&reply.body).trim_end())
+        } else {
+            io::Error::other(format!("no WebSocket upgrade; responded with {status}"))
+        };
+
         http.respond(reply.with(header::CONNECTION, "close")).await?;
-        http.close().await?;
-        return Err(io::Error::other(format!("no WebSocket upgrade; responded with {status}")));
+        // The cause matters more than a client that resets the connection.
+        let _ = http.close().await;
+        return Err(cause);
     }
 
     http.respond(reply).await?;
@@ -195,27 +213,52 @@ async fn send_last(connection: WebConnection, reply: Reply, terms: &Terms, out: 
 
 /// Performs the TLS handshake, and returns the encrypted socket with its channel binding.
 pub(super) async fn accept_tls(
-    tcp: TcpStream,
+    mut tcp: TcpStream,
     acceptor: &Acceptor,
     deadline: Instant,
     terms: &Terms,
 ) -> io::Result<(Io, ChannelBinding)> {
+    let handshake = async {
+        if matches!(terms.entrance, Entrance::StartTls) {
+            skip_blanks(&mut tcp).await?;
+        }
+        acceptor.accept_with_binding(tcp).await
+    };
+
     let turned_away = &terms.hub.metrics.turned_away;
     let accepted = tokio::select! {
-        accepted = acceptor.accept(tcp) => accepted,
+        accepted = handshake => accepted,
         () = sleep_until(deadline) => {
             turned_away.count(TurnedAway::TooSlow);
-            return Err(io::ErrorKind::TimedOut.into());
+            return Err(refused("tls", "the handshake timed out (`unauthenticated_seconds_max`)"));
         }
         () = terms.shutdown.cancelled() => return Err(io::ErrorKind::ConnectionAborted.into()),
     };
-    let tls = accepted.inspect_err(|error| {
-        // Counts only TLS protocol errors. A load balancer's health check, which connects and closes, causes another kind of
-        // error.
-        if error.kind() == io::ErrorKind::InvalidData {
+
+    match accepted {
+        Ok((tls, binding)) => Ok((Io::Right(tls), binding)),
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => {
             turned_away.count(TurnedAway::Tls);
+            Err(refused("tls", &format!("the handshake failed: {error}")))
         }
-    })?;
-    let binding = acceptor.binding(tls.get_ref().1);
-    Ok((Io::Right(Box::new(tls)), binding))
+        // This is no TLS protocol error. A load balancer's health check, for one, just connects and closes.
+        Err(error) => Err(error),
+    }
+}
+
+/// Discards white space that follows `<starttls/>` in a later TCP segment. No TLS record begins with such a byte.
+async fn skip_blanks(tcp: &mut TcpStream) -> io::Result<()> {
+    let mut next = [0];
+
+    for _ in 0..BLANKS_BEFORE_TLS_MAX {
+        if tcp.peek(&mut next).await? == 0 || !is_blank(next[0]) {
+            break;
+        }
+        tcp.read_exact(&mut next).await?;
+    }
+    Ok(())
+}
+
+fn refused(handshake: &'static str, reason: &str) -> io::Error {
+    Refused(StreamRefusal::new(handshake, reason)).into()
 }

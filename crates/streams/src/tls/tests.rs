@@ -154,9 +154,9 @@ fn both_ends_export_the_same_and_only_on_tls_1_3() {
     let tls = load(&directory, "cert.pem", "key.pem").unwrap();
     let (client, server) = handshake(&tls.starttls, &directory, &version::TLS13, &[]).unwrap();
     let seen = client.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(b"")).unwrap();
-    assert_eq!(tls.starttls.binding(&server).exporter, Some(seen));
+    assert_eq!(tls.starttls.binding(&server, ClientFinished::default()).exporter, Some(seen));
     let (_, server) = handshake(&tls.starttls, &directory, &version::TLS12, &[]).unwrap();
-    assert_eq!(tls.starttls.binding(&server).exporter, None);
+    assert_eq!(tls.starttls.binding(&server, ClientFinished::default()).exporter, None);
 }
 
 #[test]

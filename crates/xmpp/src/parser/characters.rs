@@ -6,7 +6,7 @@ pub fn is_char(c: char) -> bool {
 }
 
 /// The production `S`: white space.
-pub(super) fn is_blank(byte: u8) -> bool {
+pub fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\r' | b'\n')
 }
 

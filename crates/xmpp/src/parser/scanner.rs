@@ -10,6 +10,7 @@ use super::fault::Fault;
 use crate::stream_error::StreamCondition;
 
 const CDATA: &[u8] = b"[CDATA[";
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 const INSTRUCTION: &str = "processing instructions are not allowed, except for an XML declaration at the very start";
 
 /// The scanner's progress through one item. An item is the stream header with its prolog, or a top-level element.
@@ -19,6 +20,8 @@ pub(super) struct Scanner {
     token_start: usize,
     attributes: usize,
     state: State,
+    /// Whether the prolog has had its XML declaration.
+    has_declaration: bool,
 }
 
 /// A complete tag, declaration, CDATA section or run of text.
@@ -53,6 +56,8 @@ pub(super) enum ScanContext {
 enum State {
     #[default]
     Text,
+    /// The field counts the bytes of the mark that the scanner has read.
+    ByteOrderMark(usize),
     /// The scanner has just read a `<`.
     Markup,
     /// The scanner is in a start tag. Inside an attribute value, the field holds the value's opening quote.
@@ -98,6 +103,10 @@ impl Scanner {
             self.token_start = self.at;
             return match item.get(self.at) {
                 Some(b'<') => Ok(self.open()),
+                Some(byte) if *byte == BYTE_ORDER_MARK[0] && self.is_before_declaration(place) => {
+                    self.state = State::ByteOrderMark(0);
+                    Ok(None)
+                }
                 Some(byte) => Err(stray(self.at, *byte, place)),
                 None => Ok(None),
             };
@@ -111,6 +120,12 @@ impl Scanner {
         }
     }
 
+    /// XML allows no white space before its declaration. But the newline with which a client ends `</auth>` can arrive at any time,
+    /// so it cannot be told from the beginning of the next stream.
+    fn is_before_declaration(&self, place: ScanContext) -> bool {
+        place == ScanContext::Prolog && !self.has_declaration
+    }
+
     fn open(&mut self) -> Option<TokenKind> {
         self.at += 1;
         self.state = State::Markup;
@@ -120,9 +135,17 @@ impl Scanner {
     /// Consumes one byte of markup other than a start tag.
     fn markup(&mut self, byte: u8, place: ScanContext) -> Result<Option<TokenKind>, Fault> {
         self.state = match (&self.state, byte) {
+            (State::ByteOrderMark(count), _) if BYTE_ORDER_MARK[*count] != byte => {
+                return Err(stray(self.token_start, BYTE_ORDER_MARK[0], place));
+            }
+            (State::ByteOrderMark(count), _) if count + 1 == BYTE_ORDER_MARK.len() => State::Text,
+            (State::ByteOrderMark(count), _) => State::ByteOrderMark(count + 1),
             (State::Markup, b'/') => State::EndTag,
             (State::Markup, b'!') => State::Bang(0),
-            (State::Markup, b'?') if place == ScanContext::Prolog && self.token_start == 0 => State::Question(0),
+            (State::Markup, b'?') if self.is_before_declaration(place) => {
+                self.has_declaration = true;
+                State::Question(0)
+            }
             (State::Markup, b'?') => return Err(Fault::restricted(self.at, INSTRUCTION)),
             (State::Markup, _) => return self.begin_start_tag(byte, place),
             (State::EndTag, b'<') => return Err(Fault::malformed(self.at, "unexpected < inside an end tag")),

@@ -5,6 +5,8 @@
 pub struct ChannelBinding {
     /// `tls-exporter` (RFC 9266 §2): 32 bytes unique to this connection. Even a stolen certificate key cannot forge them.
     pub exporter: Option<Vec<u8>>,
+    /// `tls-unique` (RFC 5929 §3.1): the first Finished message of the handshake. TLS 1.3 does not define it.
+    pub unique: Option<Vec<u8>>,
     /// `tls-server-end-point` (RFC 5929 §4.1): the hash of the certificate that the client was shown.
     pub server_end_point: Option<Vec<u8>>,
 }
@@ -12,7 +14,8 @@ pub struct ChannelBinding {
 impl ChannelBinding {
     /// The name and the data of each available channel binding type, the strongest first.
     pub(crate) fn types(&self) -> impl Iterator<Item = (&'static str, &[u8])> {
-        let all = [("tls-exporter", &self.exporter), ("tls-server-end-point", &self.server_end_point)];
+        let all =
+            [("tls-exporter", &self.exporter), ("tls-unique", &self.unique), ("tls-server-end-point", &self.server_end_point)];
         all.into_iter().filter_map(|(name, data)| Some((name, data.as_deref()?)))
     }
 

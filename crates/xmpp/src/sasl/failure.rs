@@ -23,7 +23,7 @@ pub enum FailureCondition {
     CredentialsExpired,
     /// The mechanism requires TLS.
     EncryptionRequired,
-    /// The data is not canonical base64.
+    /// The data is not base64.
     IncorrectEncoding,
     /// The client asked to act as another account.
     InvalidAuthzid,

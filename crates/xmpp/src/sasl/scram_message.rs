@@ -1,4 +1,4 @@
-//! A strict parser for the client's SCRAM messages (RFC 5802 §7).
+//! A parser for the client's SCRAM messages (RFC 5802 §7).
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -98,7 +98,7 @@ fn binding_flag(flag: &str) -> Result<BindingFlag<'_>, Failure> {
 
 fn authorization(attribute: &str) -> Result<String, Failure> {
     match attribute {
-        "" => Ok(String::new()),
+        "" | "a=" => Ok(String::new()),
         _ => saslname(value(attribute, "a=")?),
     }
 }
@@ -119,13 +119,9 @@ fn saslname(escaped: &str) -> Result<String, Failure> {
     if name.is_empty() { Err(Failure::malformed("a name is empty")) } else { Ok(name) }
 }
 
-/// Checks that a nonce is non-empty printable ASCII without a comma.
+/// The grammar allows only printable ASCII. The server merely echoes the nonce, so it takes a newline from a base64 encoder too.
 fn nonce(nonce: &str) -> Result<&str, Failure> {
-    if !nonce.is_empty() && nonce.bytes().all(|b| b.is_ascii_graphic() && b != b',') {
-        Ok(nonce)
-    } else {
-        Err(Failure::malformed("the nonce is not printable ASCII"))
-    }
+    if nonce.is_empty() { Err(Failure::malformed("the nonce is empty")) } else { Ok(nonce) }
 }
 
 /// Checks that optional extensions have the form `x=value`. Their content is ignored (RFC 5802 §5.1).
@@ -135,9 +131,11 @@ fn extensions<'a>(mut attributes: impl Iterator<Item = &'a str>) -> Result<(), F
     if attributes.all(is_attribute) { Ok(()) } else { Err(Failure::malformed("an extension is not of the form x=value")) }
 }
 
-/// Accepts only canonical base64 (RFC 4648 §3.5), so that a proof has exactly one encoding.
+/// Accepts only canonical base64 (RFC 4648 §3.5), apart from the line breaks that some encoders add.
 fn decode(text: &str) -> Result<Vec<u8>, Failure> {
-    STANDARD.decode(text).map_err(|_| Failure::new(FailureCondition::IncorrectEncoding, "an attribute is not base64"))
+    STANDARD
+        .decode(text.replace(['\r', '\n'], ""))
+        .map_err(|_| Failure::new(FailureCondition::IncorrectEncoding, "an attribute is not base64"))
 }
 
 #[cfg(test)]
@@ -156,6 +154,14 @@ mod tests {
     }
 
     #[test]
+    fn harmless_deviations_from_the_grammar_pass() {
+        for message in ["n,a=,n=a,r=x", "n,,n=a,r=x y", "n,,n=a,r=é", "n,,n=a,r=eA==\n"] {
+            assert!(ClientFirst::parse(message.as_bytes()).is_ok(), "{message:?}");
+        }
+        assert_eq!(ClientFinal::parse(b"c=biws\n,r=x,p=AA==\r\n").unwrap().proof, [0]);
+    }
+
+    #[test]
     fn what_breaks_the_grammar_is_refused() {
         for message in [
             "",
@@ -171,12 +177,9 @@ mod tests {
             "q,,n=a,r=x",
             "p,,n=a,r=x",
             "n,b=x,n=a,r=x",
-            "n,a=,n=a,r=x",
             "n,,n=a=,r=x",
             "n,,n=a=2c,r=x",
             "n,,n==é,r=x",
-            "n,,n=a,r=x y",
-            "n,,n=a,r=é",
             "n,,n=a,r=x,",
             "n,,n=a,r=x,1=2",
             "n,,n=a,r=x,é=2",

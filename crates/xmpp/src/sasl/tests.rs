@@ -97,8 +97,11 @@ const BOUND_TO_CERTIFICATE: Client =
 impl Client {
     /// Everything that the server says, one step a line.
     fn log_in(&self) -> Vec<String> {
-        let binding =
-            ChannelBinding { exporter: self.offered.map(<[u8]>::to_vec), server_end_point: self.end_point.map(<[u8]>::to_vec) };
+        let binding = ChannelBinding {
+            exporter: self.offered.map(<[u8]>::to_vec),
+            unique: None,
+            server_end_point: self.end_point.map(<[u8]>::to_vec),
+        };
         let mut exchange = Exchange::new(self.mechanism, "localhost", binding, "SERVER".into());
         let bare = "n=user,r=CLIENT";
         let mut said = vec![text(exchange.respond(format!("{}{bare}", self.header).as_bytes()))];

@@ -1,7 +1,7 @@
 //! SASL on the stream, by the profile of RFC 6120 §6.4 or by that of XEP-0388.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD, STANDARD};
+use base64::{Engine, alphabet};
 
 use super::inline::{self, Inline};
 use super::{Action, Done, IssuedToken, Question, SASL_TRIES_MAX, Stage, Stream, TlsPolicy, error, send};
@@ -10,6 +10,9 @@ use crate::jid::BareJid;
 use crate::ns;
 use crate::sasl::{Credentials, Decoy, Denial, Exchange, Failure, FailureCondition, Mechanism, SaslStep};
 use crate::stream_error::{StreamCondition, StreamError};
+
+/// Decodes base64 whose padding is removed, whatever its unused last bits are.
+const LENIENT_BASE64: GeneralPurpose = GeneralPurpose::new(&alphabet::STANDARD, NO_PAD.with_decode_allow_trailing_bits(true));
 
 /// A claim that the caller has found true.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -100,6 +103,11 @@ impl Stream {
         }
         match element.name() {
             _ if is_inline != self.is_inline() => Err(unknown(element)),
+            // RFC 6120 §6.4.2: a new `<auth/>` replaces the exchange in progress.
+            "auth" if running && !is_inline => {
+                self.count_failed_login()?;
+                self.auth(element, out)
+            }
             name if name == begins && running => self.failed(Failure::malformed("authentication is already in progress"), out),
             name if name == begins => self.auth(element, out),
             "response" if running => match decode(element) {
@@ -201,7 +209,7 @@ impl Stream {
         // A login with a token has had its wish answered by `verified`.
         let may_get_token = !negotiation.is_guest && !negotiation.exchange.as_ref().is_some_and(Exchange::is_fast);
         // XEP-0388 §2.3: with SASL2, the stream header's `from` must match the account. Classic SASL (RFC 6120) restarts the
-        // stream, so there the check applies to the next header.
+        // stream, so this header no longer counts.
         if is_inline && !negotiation.is_guest && negotiation.from.as_ref().is_some_and(|from| !from.is_same(&account)) {
             return self.failed(
                 Failure::new(FailureCondition::InvalidAuthzid, "the account does not match the from attribute of the stream"),
@@ -209,6 +217,7 @@ impl Stream {
             );
         }
         (negotiation.exchange, negotiation.account) = (None, Some(account.clone()));
+        self.refusal = None;
         self.parser.set_limits(self.settings.authenticated);
         if let Some(inline) = self.inline() {
             inline.outcomes.extend(additional.map(|data| Element::new("additional-data", ns::SASL2).with_text(&data)));
@@ -235,6 +244,12 @@ impl Stream {
 
     /// RFC 6120 §6.4.5: the client may retry on the same stream a limited number of times.
     pub(super) fn failed(&mut self, failure: Failure, out: &mut Vec<Action>) -> Done {
+        if failure == Failure::REJECTED {
+            self.refusal = None;
+        } else {
+            self.note_refusal(failure.condition.as_str(), failure.text);
+        }
+
         out.push(send(&if self.is_inline() { inline::failure(failure) } else { failure.to_element() }));
         self.count_failed_login()
     }
@@ -259,15 +274,13 @@ pub(super) fn unknown(element: &Element) -> StreamError {
     error(StreamCondition::UnsupportedStanzaType, text)
 }
 
-/// Decodes SASL data, which is canonical base64 without white space. A lone `=` means empty data (RFC 6120 §6.4.2).
+/// Decodes SASL data. Many encoders of base64 add line breaks. A lone `=` means empty data (RFC 6120 §6.4.2).
 fn decode(element: &Element) -> Result<Vec<u8>, Failure> {
     if element.children().next().is_some() {
         return Err(Failure::malformed("SASL data must be text, not elements"));
     }
-    let text = element.text();
-    if text == "=" {
-        return Ok(Vec::new());
-    }
+
+    let text: String = element.text().split_ascii_whitespace().collect();
     let not_base64 = Failure { condition: FailureCondition::IncorrectEncoding, text: Some("the data is not base64") };
-    STANDARD.decode(text).map_err(|_| not_base64)
+    LENIENT_BASE64.decode(text.trim_end_matches('=')).map_err(|_| not_base64)
 }

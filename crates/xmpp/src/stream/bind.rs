@@ -6,13 +6,15 @@ use crate::element::Element;
 use crate::jid::{BareJid, FullJid, Jid};
 use crate::limit::Limit;
 use crate::ns;
-use crate::stanza::{Iq, IqKind, Stanza, StanzaFault};
+use crate::stanza::{Head, Iq, IqKind, Stanza, StanzaFault};
 use crate::stanza_error::{Condition, ErrorKind, StanzaError};
 use crate::stream_error::StreamCondition;
 
 /// The maximum length of a resource, enough for a client's name and a random suffix. A long resource is costly: it appears in
 /// every stanza to the session, and in the session's presence in rooms.
 const RESOURCE: Limit = Limit::xml_bytes("a resource", 256);
+
+const BIND_FIRST: &str = "bind a resource first, with an IQ of type set that has an id";
 
 /// An unanswered request of a client that has no session.
 pub(super) struct PendingIq {
@@ -43,10 +45,13 @@ impl Stream {
         element.remove("from");
         match Stanza::from_element(element) {
             Ok(Stanza::Iq(iq)) if asks_to_bind(&iq, account) => self.bind(account, &iq, out),
-            Ok(_) | Err(StanzaFault::Faulty(_)) => {
-                // RFC 6120 §7.1: no stanza is handled before a resource is bound.
-                Err(error(StreamCondition::NotAuthorized, "bind a resource first, with an IQ of type set that has an id"))
+            Ok(stanza) if is_for_server(stanza.head(), account) => {
+                let refusal = StanzaError::new(Condition::NotAuthorized).text(BIND_FIRST);
+                out.extend(stanza.error_reply(&refusal).map(|reply| Action::Send(reply.for_receiver(account.as_str()))));
+                self.bind_refused(&refusal)
             }
+            // RFC 6120 §7.1: an early stanza for any other entity ends the stream.
+            Ok(_) | Err(StanzaFault::Faulty(_)) => Err(error(StreamCondition::NotAuthorized, BIND_FIRST)),
             Err(StanzaFault::Unsupported) => {
                 Err(error(StreamCondition::UnsupportedStanzaType, "a stanza must be a message, a presence or an IQ"))
             }
@@ -70,7 +75,7 @@ impl Stream {
                 // RFC 6120 §7.7.2.1 prescribes `bad-request` for an invalid resource.
                 let refusal = StanzaError::new(Condition::BadRequest).kind(ErrorKind::Modify).text(text);
                 out.push(pending.answer("error", refusal.to_element()));
-                self.bind_failed()
+                self.bind_refused(&refusal)
             }
         }
     }
@@ -86,13 +91,19 @@ impl Stream {
                 out.push(pending.answer("result", Element::new("bind", ns::BIND).with_child(jid)));
                 self.session = Some(session);
                 self.negotiation = None;
+                self.refusal = None;
                 Ok(())
             }
             Err(refusal) => {
                 out.push(pending.answer("error", refusal.to_element()));
-                self.bind_failed()
+                self.bind_refused(&refusal)
             }
         }
+    }
+
+    fn bind_refused(&mut self, refusal: &StanzaError) -> Done {
+        self.note_refusal(refusal.condition.as_str(), refusal.text.as_deref());
+        self.bind_failed()
     }
 
     /// Counts a failed bind, and returns a stream error after `BIND_TRIES_MAX` failures (RFC 6120 §7.7.3).
@@ -109,8 +120,12 @@ impl Stream {
 
 /// Whether this IQ is a bind request that is addressed to this server.
 pub(super) fn asks_to_bind(iq: &Iq, account: &BareJid) -> bool {
-    let ours = iq.head.to.as_ref().is_none_or(|to| *account == *to || to.as_str() == account.domain());
-    ours && iq.kind == IqKind::Set && iq.payload().is_some_and(|payload| payload.is("bind", ns::BIND))
+    is_for_server(&iq.head, account) && iq.kind == IqKind::Set && iq.payload().is_some_and(|payload| payload.is("bind", ns::BIND))
+}
+
+/// Whether the server itself answers a stanza, for its domain or for the sender's account.
+fn is_for_server(head: &Head, account: &BareJid) -> bool {
+    head.to.as_ref().is_none_or(|to| *account == *to || to.as_str() == account.domain())
 }
 
 /// Normalises a requested resource and checks its length. The error is a message for the client.

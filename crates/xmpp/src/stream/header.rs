@@ -21,7 +21,7 @@ const LANG: Limit = Limit::bytes("xml:lang", LANG_BYTES_MAX);
 /// The attributes that the stream keeps from a valid header.
 #[derive(Debug)]
 pub(super) struct Greeting {
-    /// The `from` of the client's stream header. The server's header echoes it in `to`.
+    /// The account in the `from` of the client's stream header. The server's header echoes it in `to`.
     pub(super) from: Option<BareJid>,
     /// The `xml:lang` that the client's stanzas inherit.
     pub(super) lang: Option<CompactString>,
@@ -34,12 +34,7 @@ pub(super) fn check(header: &StreamHeader, domain: &str, account: Option<&BareJi
     }
     check_version(header.version.as_deref())?;
     check_to(header.to.as_deref(), domain)?;
-    let from = from(header.from.as_deref())?;
-    if let (Some(from), Some(account)) = (&from, account)
-        && !from.is_same(account)
-    {
-        return Err(error(StreamCondition::InvalidFrom, format!("from: does not match the authenticated account {account}")));
-    }
+    let from = header.from.as_deref().and_then(|from| claimed_account(from, account));
     LANG.check(header.lang.as_deref().unwrap_or_default())
         .map_err(|long| error(StreamCondition::PolicyViolation, long.to_string()))?;
     let lang = header.lang.as_deref().filter(|lang| !lang.is_empty()).map(CompactString::from);
@@ -105,8 +100,11 @@ fn check_to(to: Option<&str>, domain: &str) -> Result<(), StreamError> {
     Err(error(StreamCondition::HostUnknown, format!("to: unknown host {jid}; this server serves {domain}")))
 }
 
-fn from(from: Option<&str>) -> Result<Option<BareJid>, StreamError> {
-    let parsed = from.map(Jid::parse).transpose();
-    let from = parsed.map_err(|e| error(StreamCondition::ImproperAddressing, format!("from: {e}")))?;
-    Ok(from.map(|from| from.to_bare()))
+/// The account that `from` names, unless the client has logged in to another. The login alone decides who a client is, so any
+/// other value is ignored. Net::XMPP, for one, sends the name of its machine.
+fn claimed_account(from: &str, authenticated: Option<&BareJid>) -> Option<BareJid> {
+    let claimed = Jid::parse(from).ok()?.to_bare();
+    let fits_login = authenticated.is_none_or(|account| claimed.is_same(account));
+
+    (claimed.local().is_some() && fits_login).then_some(claimed)
 }

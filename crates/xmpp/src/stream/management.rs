@@ -95,6 +95,7 @@ impl Stream {
             Some(session) => {
                 out.push(send(&outcome));
                 (self.session, self.negotiation, self.is_managed) = (Some(session), None, true);
+                self.refusal = None;
                 Ok(())
             }
             None => {

@@ -25,6 +25,7 @@ use crate::sasl::ITERATIONS_MIN;
 use crate::stanza_error::Condition;
 use crate::web_socket::tests::masked;
 
+mod deviations;
 mod ending;
 mod headers;
 mod inline;
@@ -33,6 +34,7 @@ mod login;
 mod offers;
 mod order;
 mod oversized;
+mod refusals;
 mod stanzas;
 mod web;
 
@@ -112,7 +114,7 @@ fn open(way: Way) -> Stream {
 }
 
 fn bindable() -> ChannelBinding {
-    ChannelBinding { exporter: Some(b"exported".to_vec()), server_end_point: Some(b"hashed".to_vec()) }
+    ChannelBinding { exporter: Some(b"exported".to_vec()), unique: None, server_end_point: Some(b"hashed".to_vec()) }
 }
 
 fn stored() -> Credentials {
@@ -159,6 +161,7 @@ fn spelled_out(bytes: &str) -> String {
         .replace("{starttls}", "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>")
         .replace("{plain}", "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>AHVzZXIAc2VjcmV0</auth>")
         .replace("{bind}", "<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>")
+        .replace("{newline}", "\r\n")
         .replace("…", "urn:ietf:params:xml:ns:xmpp-")
 }
 

@@ -66,8 +66,8 @@ fn wrong_headers_are_refused() {
             b"\xfe\xff\0<",
             b"\0<",
             b"<\0",
-            b"\xef\xbb\xbf<stream:stream>",
-            b" <?xml version='1.0'?>",
+            b"\xef\xbb\xbe<stream:stream>",
+            b"<?xml version='1.0'?>\xef\xbb\xbf",
             b"<?xml version='1.0'?><?xml version='1.0'?>",
             b"<?xml-stylesheet?>",
             b"<?xml version='1.0' encoding='ISO-8859-1'?>",
@@ -103,10 +103,10 @@ fn wrong_headers_are_refused() {
               unsupported-encoding: byte 1 of the header: invalid UTF-8
             <\x00
               unsupported-encoding: byte 2 of the header: invalid UTF-8
-            \xef\xbb\xbf<stream:stream>
+            \xef\xbb\xbe<stream:stream>
               not-well-formed: byte 1 of the header: the stream must start with a stream header
-             <?xml version=\'1.0\'?>
-              restricted-xml: byte 3 of the header: processing instructions are not allowed, except for an XML declaration at the very start
+            <?xml version=\'1.0\'?>\xef\xbb\xbf
+              not-well-formed: byte 22 of the header: the stream must start with a stream header
             <?xml version=\'1.0\'?><?xml version=\'1.0\'?>
               restricted-xml: byte 23 of the header: processing instructions are not allowed, except for an XML declaration at the very start
             <?xml-stylesheet?>

@@ -200,14 +200,11 @@ fn after_the_login_comes_a_header_and_then_bind() {
           S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;auth xmlns='…sasl'/&gt; is not supported here</text></stream:error></stream:stream>
           Close
         C: <message to='localhost'/>
-          S: <stream:error><not-authorized xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bind a resource first, with an IQ of type set that has an id</text></stream:error></stream:stream>
-          Close
+          S: <message to='user@localhost' from='localhost' type='error'><error type='auth'><not-authorized xmlns='…stanzas'/><text xmlns='…stanzas'>bind a resource first, with an IQ of type set that has an id</text></error></message>
         C: <iq type='set' id='s'><session xmlns='…session'/></iq>
-          S: <stream:error><not-authorized xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bind a resource first, with an IQ of type set that has an id</text></stream:error></stream:stream>
-          Close
+          S: <iq to='user@localhost' id='s' type='error'><error type='auth'><not-authorized xmlns='…stanzas'/><text xmlns='…stanzas'>bind a resource first, with an IQ of type set that has an id</text></error></iq>
         C: <iq type='get' id='b'><bind xmlns='…bind'/></iq>
-          S: <stream:error><not-authorized xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bind a resource first, with an IQ of type set that has an id</text></stream:error></stream:stream>
-          Close
+          S: <iq to='user@localhost' id='b' type='error'><error type='auth'><not-authorized xmlns='…stanzas'/><text xmlns='…stanzas'>bind a resource first, with an IQ of type set that has an id</text></error></iq>
         C: <iq type='set'><bind xmlns='…bind'/></iq>
           S: <stream:error><not-authorized xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bind a resource first, with an IQ of type set that has an id</text></stream:error></stream:stream>
           Close
