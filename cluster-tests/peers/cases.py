@@ -24,6 +24,7 @@ from .parts.bridge import pictures
 from .parts.losses import cases as losses
 from .parts.losses import judge_test as losses_judge_test
 from .parts.moving import move
+from .parts.programs import senders
 from .servers import SERVERS
 from .sites import SETUPS
 
@@ -34,6 +35,7 @@ CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
     "components": components.run,
     "haproxy": proxied.run,
     "slidge": pictures.run,
+    **{f"programs/{name}": partial(senders.run, program) for name, program in senders.PROGRAMS.items()},
     **{f"sample/{setup}": partial(interrupted.sample, setup) for setup in SETUPS},
     **{f"spec/{setup}": partial(scenarios.run, setup) for setup in SETUPS},
     **{f"excepted/{setup}": partial(excepted.run, setup) for setup in SETUPS},
@@ -50,4 +52,4 @@ if old := os.environ.get("CONCLAVE_OLD"):
 
 # What `.ci/run --full` has time for.
 SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "moving/ejabberd", "moving/prosody", "dev", "components"]
-SELECTION += ["haproxy", "judge", "spam/prosody-s2s", "spam/ejabberd-component"]
+SELECTION += ["haproxy", "judge", "spam/prosody-s2s", "spam/ejabberd-component", "programs"]
