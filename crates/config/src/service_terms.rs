@@ -96,6 +96,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         ("activity_notices", "true") => Some(Feature::ActivityNotices),
         ("reports_to", _) if !text.is_empty() => Some(Feature::AbuseReports),
         ("ban_lists", lists) if !lists.is_empty() => Some(Feature::BanLists),
+        ("acme_names", names) if !names.is_empty() => Some(Feature::AcmeNames),
         ("guests", "true") => Some(Feature::Guests),
         ("sasl_mechanisms", _) => Some(Feature::MechanismChoice),
         ("room_defaults", _) | ("room_lock_seconds_max", "0") => Some(Feature::RoomDefaults),

@@ -2,6 +2,7 @@
 
 use std::net::{Ipv6Addr, SocketAddr};
 
+use conclave_cluster::meta::ACME_NAMES_MAX;
 use conclave_muc::{RoomDefaults, Service};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::sasl::Mechanism;
@@ -35,6 +36,16 @@ pub(super) fn parent_domain(text: &str) -> Parsed<BareJid> {
         return Err(format!("\"{text}\" has a comma; `conclave settings set` separates domains with spaces"));
     }
     domain(text)
+}
+
+pub(super) fn acme_names(names: &[String]) -> Parsed<Vec<String>> {
+    if names.len() > ACME_NAMES_MAX {
+        return Err(format!("the list has {} names", names.len()));
+    }
+    if let Some(name) = names.iter().find(|name| !is_host_name(name)) {
+        return Err(format!("{name:?} is not a host name in ASCII; wildcards and IP addresses are not supported"));
+    }
+    Ok(names.iter().map(|name| name.trim_end_matches('.').to_ascii_lowercase()).collect())
 }
 
 pub(super) fn account(text: &str) -> Parsed<BareJid> {

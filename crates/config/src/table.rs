@@ -31,8 +31,8 @@ use crate::parser::{
 };
 use crate::proxy_protocol::ProxiedListener;
 use crate::syntax::{
-    account_or_empty, address, domain, exact_domain, host_and_port, ldap_url, log_filter, mechanisms, network, one_address,
-    origin, parent_domain, room_defaults, seed, web_chat, web_url, websocket_url, word,
+    account_or_empty, acme_names, address, domain, exact_domain, host_and_port, ldap_url, log_filter, mechanisms, network,
+    one_address, origin, parent_domain, room_defaults, seed, web_chat, web_url, websocket_url, word,
 };
 use crate::{
     AccountsAt, AdminsInRooms, BackendUnreachable, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network,
@@ -262,6 +262,10 @@ settings! {
     pub acme_listen: Vec<SocketAddr> = vec![], list(address, "a list of IP addresses with ports, such as \"[::]:80\""), Node, Tls;
     /// The CA certificates to trust for `acme_directory`, or that server's own certificate [default: the system's]
     pub acme_ca_file: Option<PathBuf> = None, optional(path("a PEM file with CA certificates")), Node, Tls;
+    /// Further names for the certificate from `acme_directory`. One that fails does not hold up the others. When `files_url`
+    /// changes, the cluster adds its former host [default: none]
+    pub acme_names: Vec<String> = vec![],
+        whole_list(acme_names, Vec::clone, "a list of up to 20 host names, such as \"old.example.org\""), Service, Tls;
     /// Whether clients on loopback may log in without TLS, for testing: never or loopback [default: never]
     pub plain_without_tls: PlainWithoutTls = PlainWithoutTls::Never,
         choice(&[("never", PlainWithoutTls::Never), ("loopback", PlainWithoutTls::Loopback)]), Node, Tls;

@@ -69,9 +69,19 @@ impl Http {
     }
 }
 
-/// The client follows no redirect, which could take a token to another host or out of TLS.
+/// A client that uses no proxy.
 pub fn builder(tls: ClientConfig) -> ClientBuilder {
-    Client::builder().tls_backend_preconfigured(tls).redirect(Policy::none()).no_proxy().user_agent("conclave")
+    without_redirects(tls).no_proxy()
+}
+
+/// A client that obeys `HTTPS_PROXY` and `NO_PROXY`, unless `url` is on loopback, which a proxy cannot reach.
+pub fn builder_for(url: &Url, tls: ClientConfig) -> ClientBuilder {
+    if setup::is_loopback(url) { builder(tls) } else { without_redirects(tls) }
+}
+
+/// A redirect could take a token to another host or out of TLS.
+fn without_redirects(tls: ClientConfig) -> ClientBuilder {
+    Client::builder().tls_backend_preconfigured(tls).redirect(Policy::none()).user_agent("conclave")
 }
 
 /// Names the URL and the root cause. `ca_key` is the setting with the CAs.

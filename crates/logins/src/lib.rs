@@ -28,7 +28,7 @@ use conclave_config::Settings;
 
 pub use claims::Bearer;
 pub use endpoint::{Endpoint, EndpointSettings, HttpResponse, NoResponse, retry_after};
-pub use http::{body as read_body, builder as http_client, explain as explain_http, secure_url};
+pub use http::{body as read_body, builder_for as http_client, explain as explain_http, secure_url};
 pub use issuer::{Issuer, is_jwt};
 pub use ldap::{Directory, Person};
 pub use setup::{LiveFile, authorities, tls as client_tls};

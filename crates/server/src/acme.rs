@@ -5,11 +5,14 @@ mod attempt;
 mod ca;
 mod error;
 pub(crate) mod leader;
+mod notices;
 mod record;
+mod validation;
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use conclave_cluster::meta::{AcmeTarget, ServiceSettings};
+use conclave_cluster::meta::{AcmeNames, AcmeTarget, Meta};
 use conclave_config::Settings;
 use conclave_node::ticks;
 
@@ -19,16 +22,25 @@ pub(crate) use ca::Ca;
 pub(crate) use record::Record;
 
 /// The CA and the names that the settings call for.
-pub(crate) fn target(settings: &Settings, service: &ServiceSettings) -> AcmeTarget {
-    let mut hosts = vec![settings.domain.to_string(), settings.service_domain.to_string()];
+pub(crate) fn names(settings: &Settings, meta: &Meta) -> AcmeNames {
+    let domain = ascii(settings.domain.to_string());
+    let mut required = BTreeSet::from([domain.clone()]);
     if !settings.websocket.is_behind_proxy {
-        let urls = ["web_url", "files_url"].into_iter().filter_map(|key| service.get(key));
-        hosts.extend(urls.filter_map(|url| https_host(url)).filter(|host| host.parse::<IpAddr>().is_err()));
+        let urls = ["web_url", "files_url"].into_iter().filter_map(|key| meta.service().get(key));
+        required.extend(urls.filter_map(|url| https_host(url)).filter(|host| host.parse::<IpAddr>().is_err()).map(ascii));
     }
 
-    // The CA's refusal of an invalid name says more than we could.
-    let names = hosts.into_iter().map(|host| idna::domain_to_ascii(host.trim_end_matches('.')).unwrap_or(host));
-    AcmeTarget { directory: settings.acme_directory.clone().unwrap_or_default(), names: names.collect() }
+    let mut names = required.clone();
+    names.insert(ascii(settings.service_domain.to_string()));
+    names.extend(meta.extra_acme_names());
+
+    let directory = settings.acme_directory.clone().unwrap_or_default();
+    AcmeNames { wanted: AcmeTarget { directory, names }, required, domain }
+}
+
+/// The CA's refusal of an invalid name says more than we could.
+fn ascii(host: String) -> String {
+    idna::domain_to_ascii(host.trim_end_matches('.')).unwrap_or(host)
 }
 
 /// The cluster's time, in seconds since 1970.

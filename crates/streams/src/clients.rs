@@ -21,6 +21,7 @@ use conclave_xmpp::parser::{NAMESPACES_MAX, ParserLimits};
 use conclave_xmpp::stream::{StreamSettings, TlsPolicy};
 use tokio::sync::watch;
 
+use crate::challenges::Challenges;
 use crate::connection::silence::{BLANK_AFTER, Pings, WEB_BLANK_AFTER};
 use crate::connection::{Entrance, Terms};
 use crate::listener;
@@ -178,6 +179,7 @@ pub fn terms(
         transfers: node.transfers.clone(),
         transport: None,
         web_chat: None,
+        challenges: node.settings.acme_directory.is_some().then(|| Challenges::new(node.cluster.clone())),
         admission: None,
         shutdown: node.shutdown.clone(),
     }

@@ -4,6 +4,7 @@
 //! forwards the stanzas.
 
 mod calls;
+pub mod challenges;
 pub mod client;
 pub mod clients;
 pub mod connection;

@@ -79,6 +79,10 @@ impl NameServer {
         }
     }
 
+    pub fn remove(&self, name: &str) {
+        self.records.lock().unwrap().retain(|(question, _)| !question.starts_with(&labels(name)));
+    }
+
     /// `service` is `xmpp-server` or `xmpps-server`.
     pub fn add_srv(&self, service: &str, domain: &str, priority: u16, target: &str, port: u16) {
         let numbers = [priority, 0, port].map(u16::to_be_bytes).concat();

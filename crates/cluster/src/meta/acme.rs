@@ -2,6 +2,9 @@
 //!
 //! Meta's leader commits each step of an order before the CA can act on it, so a successor resumes the same order.
 
+mod failure;
+mod names;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
@@ -12,7 +15,11 @@ use conclave_xmpp::{Feature, Timestamp};
 use super::decide::Decided;
 use super::{Meta, MetaChange, MetaDone, MetaRefusal};
 
+pub use failure::{AcmeCause, AcmeFailedOrder, AcmeFailure, AcmeRateLimit};
+pub use names::{ACME_NAMES_MAX, AcmeNames};
+
 const HOUR: u64 = 3600;
+const DAY: u64 = 24 * HOUR;
 
 /// The pause after a failure. Let's Encrypt allows five failed validations of a name per hour.
 const RETRY_SECONDS: u64 = HOUR / 4;
@@ -20,11 +27,8 @@ const RETRY_SECONDS: u64 = HOUR / 4;
 /// After failures for this long, the nodes raise an alarm, and the pause becomes an hour.
 const FAILING_SECONDS_MAX: u64 = 24 * HOUR;
 
-/// The longest `Retry-After` that counts. The rate limits of Let's Encrypt span a week.
-const RETRY_AFTER_SECONDS_MAX: u64 = 7 * 24 * HOUR;
-
-/// The CA chooses the text of an error, and every node stores and logs it.
-const ERROR_CHARS_MAX: usize = 1000;
+/// The longest pause while only optional names are missing. Let's Encrypt blocks a name that keeps failing more often.
+const OPTIONAL_RETRY_SECONDS_MAX: u64 = DAY;
 
 /// Meta's record of ACME. Backups omit it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -103,17 +107,6 @@ pub struct AcmeOrder {
     pub key: Option<AcmeKey>,
 }
 
-/// An unbroken series of failed attempts.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct AcmeFailure {
-    /// The time of the first.
-    pub since: u64,
-    /// The error of the latest.
-    pub error: String,
-    /// The end of the CA's `Retry-After`; 0 without one.
-    pub retry_after: u64,
-}
-
 impl Meta {
     /// The record of ACME; empty if the cluster never used ACME.
     pub fn acme(&self) -> &Arc<Acme> {
@@ -122,13 +115,15 @@ impl Meta {
 
     pub(super) fn decide_acme(&self, next: &Arc<Acme>) -> Decided {
         self.check_level(Feature::Acme)?;
-        if *next == self.acme {
+        let next = if self.has(Feature::AcmeNames) { next.clone() } else { Arc::new(next.without_rate_limits()) };
+
+        if next == self.acme {
             return Ok((Vec::new(), MetaDone::Done));
         }
         if next.revision != self.acme.revision + 1 {
             return Err(MetaRefusal::AcmeChanged);
         }
-        Ok((vec![MetaChange::Acme(next.clone())], MetaDone::Done))
+        Ok((vec![MetaChange::Acme(next)], MetaDone::Done))
     }
 }
 
@@ -143,31 +138,39 @@ impl Acme {
         self.needs_renewal(now) || self.certificate.as_ref().is_some_and(|certificate| !certificate.target.covers(wanted))
     }
 
+    /// The certificate, unless it has expired.
+    pub fn valid_certificate(&self, now: u64) -> Option<&AcmeCertificate> {
+        self.certificate.as_ref().filter(|certificate| now < certificate.validity.end)
+    }
+
+    /// Those of `names` for which the cluster has no valid certificate.
+    pub fn missing(&self, names: &BTreeSet<String>, now: u64) -> BTreeSet<String> {
+        self.valid_certificate(now).map_or_else(|| names.clone(), |certificate| names - &certificate.target.names)
+    }
+
     /// Whether an attempt is in progress, or should begin now.
-    pub fn is_attempt_due(&self, wanted: &AcmeTarget, now: u64) -> bool {
-        self.starts > 0 || self.needs_order(wanted, now) && self.earliest_attempt(wanted, now) == now
+    pub fn is_attempt_due(&self, names: &AcmeNames, now: u64) -> bool {
+        self.starts > 0 || self.needs_order(&names.wanted, now) && self.earliest_attempt(names, now) == now
     }
 
-    /// The first time from `now` on at which an attempt for `wanted` may begin.
-    pub fn earliest_attempt(&self, wanted: &AcmeTarget, now: u64) -> u64 {
-        // A time far beyond its limit was written by a wrong clock, and must not let the certificate expire.
-        let plausible = |time: u64, limit: u64| if time > now + 2 * limit { now } else { time };
+    /// The first time from `now` on at which an attempt for `names` may begin.
+    pub fn earliest_attempt(&self, names: &AcmeNames, now: u64) -> u64 {
         let mut earliest = now;
+        if self.attempted == names.wanted {
+            let pause_max = if self.is_urgent(names, now) { HOUR } else { OPTIONAL_RETRY_SECONDS_MAX };
+            earliest = end_of_pause(self.next_attempt, pause_max, now).max(self.retry_after(now));
+        }
 
-        if self.attempted == *wanted {
-            earliest = earliest.max(plausible(self.next_attempt, HOUR));
-        }
-        if let Some(failure) = self.failure.as_ref().filter(|_| self.attempted.directory == wanted.directory) {
-            earliest = earliest.max(plausible(failure.retry_after, RETRY_AFTER_SECONDS_MAX));
-        }
-        earliest
+        // Under a rate limit, the cluster waits for its end, or until it may order fewer names.
+        let changes = self.ends_of_rate_limits().chain(self.deadlines()).filter(|time| *time > earliest);
+        changes.chain([earliest]).filter(|time| self.first_order(names, *time).is_some()).min().unwrap_or(earliest)
     }
 
-    /// What to order after `wanted` has failed, so that an added name does not let the other names expire.
-    pub fn fallback(&self, wanted: &AcmeTarget, now: u64) -> Option<AcmeTarget> {
-        let names = &self.certificate.as_ref()?.target.names & &wanted.names;
-        let is_useful = names != wanted.names && self.needs_renewal(now) && self.order.is_none();
-        is_useful.then(|| AcmeTarget { directory: wanted.directory.clone(), names })
+    /// Ends our own pause if a name lacks a valid certificate. That does not order the present names again.
+    pub fn request_missing(&mut self, wanted: &AcmeTarget, now: u64) {
+        if self.starts == 0 && !self.missing(&wanted.names, now).is_empty() {
+            self.next_attempt = 0;
+        }
     }
 
     /// Ends our own pause between attempts. The CA's `Retry-After` still applies.
@@ -181,37 +184,37 @@ impl Acme {
         }
     }
 
-    /// Begins or resumes an attempt.
-    pub fn start(&mut self, wanted: &AcmeTarget, now: u64) {
-        self.starts += 1;
-        self.attempted = wanted.clone();
-        self.next_attempt = now + if self.lasting_failure(now).is_some() { HOUR } else { RETRY_SECONDS };
+    /// Begins or resumes an attempt. Returns what to order first; `None` ends the attempt.
+    pub fn start(&mut self, names: &AcmeNames, now: u64) -> Option<AcmeTarget> {
+        let wanted = &names.wanted;
+        debug_assert!(names.required.contains(&names.domain) && names.required.is_subset(&wanted.names));
 
+        self.attempted = wanted.clone();
+        self.pause(self.retry_seconds(names, now), now);
         self.account.take_if(|account| account.directory != wanted.directory);
         self.order.take_if(|order| !wanted.covers(&order.target));
+
+        let first = self.first_order(names, now);
+        self.starts = if first.is_some() { self.starts + 1 } else { 0 };
+        first
     }
 
-    /// Records an error, with the seconds of the CA's `Retry-After`.
-    pub fn fail(&mut self, error: &str, retry_after: Option<u64>, now: u64) {
-        self.failure = Some(AcmeFailure {
-            since: self.failure.as_ref().map_or(now, |failure| failure.since.min(now)),
-            error: error.chars().take(ERROR_CHARS_MAX).collect(),
-            retry_after: retry_after.map_or(0, |seconds| now + seconds.min(RETRY_AFTER_SECONDS_MAX)),
-        });
-    }
-
-    /// Ends the attempt with a certificate. After a fallback, the failure of the added names remains.
+    /// Ends the attempt with a certificate. After a fallback, the failure of the missing names remains.
     pub fn install(&mut self, certificate: AcmeCertificate, now: u64) {
-        if certificate.target.covers(&self.attempted) {
+        let pause = if certificate.target.covers(&self.attempted) {
             self.failure = None;
             // A pause remains, because a CA could ask for the renewal of every new certificate.
-            self.next_attempt = now + (certificate.lifetime() / 100).clamp(1, HOUR);
-        } else if self.failure.is_none() {
+            (certificate.lifetime() / 100).clamp(1, HOUR)
+        } else if let Some(failure) = &mut self.failure {
+            failure.since = now;
+            RETRY_SECONDS
+        } else {
             // A name was added during the order, and has not been tried yet.
-            self.next_attempt = now;
-        }
+            0
+        };
 
         self.certificate = Some(certificate);
+        self.pause(pause, now);
         self.order = None;
         self.starts = 0;
         self.is_renewal_requested = false;
@@ -219,17 +222,50 @@ impl Acme {
 
     /// The text of the alarm that every node raises.
     pub fn alarm(&self, now: u64) -> Option<String> {
-        let ending = self.certificate.as_ref().filter(|certificate| now >= certificate.time_with_left(6));
+        let ending = self.certificate.as_ref().filter(|certificate| now >= certificate.optional_deadline());
         let time = |seconds: u64| Timestamp(seconds.saturating_mul(1000));
-        let what = match ending {
-            Some(certificate) => format!("the certificate is valid only until {}", time(certificate.validity.end)),
+        let missing = Vec::from_iter(self.missing(&self.attempted.names, now)).join(", ");
+        let lacks_names = self.certificate.is_some() && self.failure.is_some() && !missing.is_empty();
+
+        let what = match ending.map(|certificate| certificate.validity.end) {
+            Some(end) if now >= end => format!("the certificate expired at {}", time(end)),
+            Some(end) => format!("the certificate is valid only until {}", time(end)),
+            None if lacks_names => format!("the certificate lacks {missing}"),
             None => format!("orders of a certificate have failed since {}", time(self.lasting_failure(now)?.since)),
         };
 
+        let flag = if lacks_names { " --if-missing" } else { "" };
         Some(match &self.failure {
-            Some(failure) => format!("{what}: {}; fix that, and run `conclave certificate renew`", failure.error),
+            Some(failure) => format!("{what}: {}; fix that, and run `conclave certificate renew{flag}`", failure.error),
             None => format!("{what}; check that every node has `acme_directory`"),
         })
+    }
+
+    /// Whether more is at stake than optional names.
+    fn is_urgent(&self, names: &AcmeNames, now: u64) -> bool {
+        self.needs_order(&names.wanted.with(names.required.clone()), now)
+    }
+
+    fn retry_seconds(&self, names: &AcmeNames, now: u64) -> u64 {
+        if !self.is_urgent(names, now) {
+            // Each pause is as long as all before it.
+            return self.failing_seconds(now).clamp(RETRY_SECONDS, OPTIONAL_RETRY_SECONDS_MAX);
+        }
+        if self.lasting_failure(now).is_some() { HOUR } else { RETRY_SECONDS }
+    }
+
+    /// No pause lasts beyond a deadline.
+    fn pause(&mut self, seconds: u64, now: u64) {
+        self.next_attempt = self.deadlines().filter(|time| *time > now).fold(now + seconds, u64::min);
+    }
+
+    /// The times from which an attempt settles for fewer names than before.
+    fn deadlines(&self) -> impl Iterator<Item = u64> {
+        self.certificate.iter().flat_map(|present| [present.renewal(), present.optional_deadline(), present.required_deadline()])
+    }
+
+    fn failing_seconds(&self, now: u64) -> u64 {
+        self.failure.as_ref().map_or(0, |failure| now.saturating_sub(failure.since))
     }
 
     fn lasting_failure(&self, now: u64) -> Option<&AcmeFailure> {
@@ -237,7 +273,16 @@ impl Acme {
     }
 }
 
+/// A time far beyond its limit was written by a wrong clock, and must not let the certificate expire.
+fn end_of_pause(time: u64, seconds_max: u64, now: u64) -> u64 {
+    if time > now + 2 * seconds_max { now } else { time.max(now) }
+}
+
 impl AcmeTarget {
+    fn with(&self, names: BTreeSet<String>) -> AcmeTarget {
+        AcmeTarget { directory: self.directory.clone(), names }
+    }
+
     fn covers(&self, other: &AcmeTarget) -> bool {
         self.directory == other.directory && self.names.is_superset(&other.names)
     }
@@ -254,6 +299,16 @@ impl AcmeCertificate {
         if !window.is_empty() && !self.suggested_renewal.is_some_and(|time| window.contains(&time)) {
             self.suggested_renewal = Some(window.start + random % (window.end - window.start));
         }
+    }
+
+    /// From then on, the nodes raise the alarm, and a renewal may drop optional names. That leaves 15 of 90 days.
+    fn optional_deadline(&self) -> u64 {
+        self.time_with_left(6)
+    }
+
+    /// From then on, a renewal may drop all names but the domain. That leaves 3 of 90 days.
+    fn required_deadline(&self) -> u64 {
+        self.time_with_left(30)
     }
 
     fn lifetime(&self) -> u64 {

@@ -62,7 +62,10 @@ pub use absence::{Absence, AbsenceTimers, DueAbsences};
 pub use account_invitations::{
     AccountInvitation, InvitationDigest, InvitationId, InvitationKind, InvitationUse, PendingInvitation,
 };
-pub use acme::{Acme, AcmeAccount, AcmeCertificate, AcmeFailure, AcmeKey, AcmeOrder, AcmeTarget};
+pub use acme::{
+    ACME_NAMES_MAX, Acme, AcmeAccount, AcmeCause, AcmeCertificate, AcmeFailedOrder, AcmeFailure, AcmeKey, AcmeNames, AcmeOrder,
+    AcmeRateLimit, AcmeTarget,
+};
 pub use actor::Actor;
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use audit::{ActorKind, AuditOutcome, AuditRow, AuditTrail};

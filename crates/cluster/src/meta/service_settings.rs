@@ -58,6 +58,7 @@ impl Meta {
         self.check_reports_to(key, value)?;
         let changed = ServiceSettings::from([(key.to_owned(), value.to_owned())]);
         let mut changes = vec![MetaChange::Service(changed)];
+        changes.extend(self.keep_files_host(key, value));
         changes.extend(self.drop_ban_lists(key, value));
         Ok((changes, MetaDone::Set(is.clone())))
     }

@@ -1,84 +1,63 @@
 //! One attempt to get a certificate (RFC 8555 §7.4). It skips each step that meta has already, or that the CA has seen.
 
-use std::collections::BTreeMap;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
-use conclave_cluster::meta::{AcmeCertificate, AcmeKey, AcmeOrder, AcmeTarget};
+use conclave_cluster::meta::{AcmeCause, AcmeCertificate, AcmeFailedOrder, AcmeKey, AcmeNames, AcmeOrder, AcmeTarget};
 use conclave_node::membership::MetaError;
 use conclave_streams::tls::Tls;
-use instant_acme::{
-    Account, AuthorizationStatus, ChallengeStatus, ChallengeType, Identifier, NewOrder, Order, OrderStatus, RetryPolicy,
-};
+use instant_acme::{Account, Identifier, NewOrder, Order, OrderStatus};
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use tracing::{info, warn};
 
-use super::ca::{Ca, identifier};
-use super::error::{AcmeError, describe, without_panic};
+use super::ca::{Ca, POLLING, identifier};
+use super::error::{AcmeError, without_panic};
+use super::validation::{challenges, validate};
 use super::{Record, now};
 
 /// An attempt fails after this many starts. Leaders that keep changing must not use up the CA's rate limits.
 const STARTS_MAX: u32 = 10;
 
-/// How to wait for the validation, and then for the certificate. The CA needs some ten seconds to give up on a dead address.
-const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(90));
-
 pub(super) struct Attempt<'a> {
     pub ca: &'a Ca,
+    pub names: &'a AcmeNames,
     pub record: Record<'a>,
 }
 
 impl Attempt<'_> {
-    pub async fn run(mut self, wanted: &AcmeTarget) -> Result<(), MetaError> {
-        self.record.commit(|acme| acme.start(wanted, now())).await?;
-        self.try_order(wanted).await?;
+    pub async fn run(mut self) -> Result<(), MetaError> {
+        let is_beginning = self.record.state.starts == 0;
+        let mut next = self.record.commit(|acme| acme.start(self.names, now())).await?;
 
-        if let Some(former) = self.record.state.fallback(wanted, now()).filter(|_| self.record.state.starts > 0) {
-            self.try_order(&former).await?;
+        while let Some(target) = next {
+            // Only an attempt that has failed leaves an order behind.
+            let is_retry = is_beginning && self.record.state.order.is_some();
+            next = self.try_order(target, is_retry).await?;
         }
         Ok(())
     }
 
-    /// Commits a certificate or an error.
-    async fn try_order(&mut self, target: &AcmeTarget) -> Result<(), MetaError> {
-        match without_panic(self.order(target)).await {
+    /// Commits a certificate or an error. Returns what to order next.
+    async fn try_order(&mut self, target: AcmeTarget, is_retry: bool) -> Result<Option<AcmeTarget>, MetaError> {
+        match without_panic(self.order(&target)).await {
             Ok(certificate) => {
-                let names = listed(&certificate.target);
                 self.record.commit(|acme| acme.install(certificate, now())).await?;
-                info!(name: "certificate_issued", "{} has issued a certificate for {names}", target.directory);
-                Ok(())
+                info!(name: "certificate_issued", "{} has issued a certificate for {}", target.directory, listed(&target));
+                Ok(None)
             }
             Err(AcmeError::Interrupted(cause)) => Err(cause),
             Err(error) => {
-                warn!(name: "certificate_order_failed", "cannot get a certificate for {}: {error}", listed(target));
-                self.commit_error(target, &error).await
+                warn!(name: "certificate_order_failed", "cannot get a certificate for {}: {error}", listed(&target));
+                let retry_after = error.retry_after_seconds();
+                let failed = AcmeFailedOrder { target, is_retry, cause: error.kind(), error: error.to_string(), retry_after };
+                self.record.commit(|acme| acme.fail(self.names, failed, now())).await
             }
         }
     }
 
-    /// Ends the attempt in the same entry, unless a fallback remains. So a successor does not repeat the failed order.
-    async fn commit_error(&mut self, target: &AcmeTarget, error: &AcmeError) -> Result<(), MetaError> {
-        let committed = self.record.commit(|acme| {
-            if let AcmeError::Unavailable { why, retry_after } = error {
-                acme.fail(why, retry_after.map(|wait| wait.as_secs().saturating_add(1)), now());
-                // With a key, the CA may have issued the certificate already. The next attempt fetches it.
-                acme.order.take_if(|order| order.key.is_none());
-            } else {
-                acme.fail(&error.to_string(), None, now());
-                acme.order = None;
-            }
-
-            if acme.fallback(target, now()).is_none() {
-                acme.starts = 0;
-            }
-        });
-        committed.await
-    }
-
     async fn order(&mut self, target: &AcmeTarget) -> Result<AcmeCertificate, AcmeError> {
         if self.record.state.starts > STARTS_MAX {
-            return Err(AcmeError::unavailable(format!(
-                "the order was interrupted {STARTS_MAX} times; check the cluster's status"
-            )));
+            let why = format!("the order was interrupted {STARTS_MAX} times; check the cluster's status");
+            return Err(AcmeError::new(AcmeCause::Stuck, why));
         }
 
         let account = self.account().await?;
@@ -86,7 +65,7 @@ impl Attempt<'_> {
             Some(stored) => (account.order(stored.url.clone()).await?, stored),
             None => self.place_order(&account, target).await?,
         };
-        validate(&mut order).await?;
+        validate(&mut order, &self.names.required).await?;
 
         let key = match stored.key.take() {
             Some(key) => key,
@@ -151,64 +130,6 @@ impl Attempt<'_> {
         }
         Ok(account.new_order(&NewOrder::new(&names)).await?)
     }
-}
-
-/// The key authorizations, by token, of the names that the CA has yet to validate.
-async fn challenges(order: &mut Order) -> Result<BTreeMap<String, String>, AcmeError> {
-    let mut challenges = BTreeMap::new();
-    let mut authorizations = order.authorizations();
-    while let Some(mut authorization) = authorizations.next().await.transpose()? {
-        if authorization.status != AuthorizationStatus::Pending {
-            continue;
-        }
-
-        let name = authorization.identifier().to_string();
-        let Some(challenge) = authorization.challenge(ChallengeType::Http01) else {
-            return Err(AcmeError::Failed(format!("the CA offers no HTTP-01 challenge for {name}")));
-        };
-        challenges.insert(challenge.token.clone(), challenge.key_authorization().as_str().to_owned());
-    }
-    Ok(challenges)
-}
-
-async fn validate(order: &mut Order) -> Result<(), AcmeError> {
-    let outcome = match order.state().status {
-        OrderStatus::Pending => request_validation(order).await,
-        status => Ok(status),
-    };
-    let error = match outcome {
-        Ok(OrderStatus::Invalid) => AcmeError::Failed("the CA has declared the order invalid".to_owned()),
-        Ok(_) => return Ok(()),
-        Err(error @ AcmeError::Refused(_)) => error,
-        Err(error) => return Err(error),
-    };
-
-    // Only the challenges say which name failed, and why.
-    let mut authorizations = order.authorizations();
-    while let Some(mut authorization) = authorizations.next().await.transpose()? {
-        let state = authorization.refresh().await?;
-        if let Some(problem) = state.challenges.iter().find_map(|challenge| challenge.error.as_ref()) {
-            return Err(AcmeError::Failed(format!(
-                "the CA cannot validate {}: {}; every address of that name must lead to a running node, with port 80 open",
-                state.identifier(),
-                describe(problem)
-            )));
-        }
-    }
-    Err(error)
-}
-
-async fn request_validation(order: &mut Order) -> Result<OrderStatus, AcmeError> {
-    let mut authorizations = order.authorizations();
-    while let Some(mut authorization) = authorizations.next().await.transpose()? {
-        if authorization.status == AuthorizationStatus::Pending
-            && let Some(mut challenge) = authorization.challenge(ChallengeType::Http01)
-            && challenge.status == ChallengeStatus::Pending
-        {
-            challenge.set_ready().await?;
-        }
-    }
-    Ok(order.poll_ready(&POLLING).await?)
 }
 
 fn signing_request(target: &AcmeTarget, key: &AcmeKey) -> Result<Vec<u8>, rcgen::Error> {

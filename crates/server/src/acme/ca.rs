@@ -4,12 +4,12 @@ use std::pin::Pin;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use conclave_cluster::meta::{AcmeAccount, AcmeCertificate, AcmeKey};
+use conclave_cluster::meta::{AcmeAccount, AcmeCause, AcmeCertificate, AcmeKey};
 use conclave_config::Settings;
 use conclave_logins::{client_tls, explain_http, http_client, read_body, retry_after, secure_url};
 use http_body_util::{BodyExt, Full};
 use hyper::{Request, Response, StatusCode};
-use instant_acme::{Account, BodyWrapper, BytesResponse, CertificateIdentifier, HttpClient, NewAccount};
+use instant_acme::{Account, BodyWrapper, BytesResponse, CertificateIdentifier, HttpClient, NewAccount, RetryPolicy};
 use rcgen::KeyPair;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -28,6 +28,9 @@ const CONNECT_MAX: Duration = Duration::from_secs(10);
 /// The maximum size of a response, and so of the chain in meta. A chain has about 4 KiB.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 
+/// How to wait for the validation, and then for the certificate. The CA needs some ten seconds to give up on a dead address.
+pub(super) const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(90));
+
 #[derive(Clone)]
 pub(crate) struct Ca {
     directory: String,
@@ -38,11 +41,11 @@ impl Ca {
     /// Checks the settings, and connects nowhere. `None` without `acme_directory`.
     pub fn load(settings: &Settings) -> Result<Option<Ca>, String> {
         let Some(directory) = settings.acme_directory.clone() else { return Ok(None) };
-        secure_url(DIRECTORY, &directory)?;
+        let url = secure_url(DIRECTORY, &directory)?;
         directory.parse::<hyper::Uri>().map_err(|cause| format!("`{DIRECTORY}`: {directory:?} is not a URL: {cause}"))?;
 
         let tls = client_tls(CA_FILE, settings.acme_ca_file.as_deref())?;
-        let client = http_client(tls).connect_timeout(CONNECT_MAX).timeout(REQUEST_MAX).build();
+        let client = http_client(&url, tls).connect_timeout(CONNECT_MAX).timeout(REQUEST_MAX).build();
         let client = client.map_err(|cause| format!("cannot create the client for {directory}: {cause}"))?;
         Ok(Some(Ca { directory, client }))
     }
@@ -67,8 +70,7 @@ impl Ca {
         let (head, body) = request.into_parts();
         let Ok(body) = body.collect().await;
         let url = secure_url(DIRECTORY, &head.uri.to_string()).map_err(AcmeError::Failed)?;
-        let unreachable =
-            |error| AcmeError::unavailable(format!("cannot reach the CA at {}", explain_http(&url, &error, CA_FILE)));
+        let unreachable = |error| AcmeError::busy(format!("cannot reach the CA at {}", explain_http(&url, &error, CA_FILE)));
 
         let request = self.client.request(head.method, url.clone()).headers(head.headers).body(body.to_bytes());
         let response = request.send().await.map_err(unreachable)?;
@@ -82,7 +84,12 @@ impl Ca {
         if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() {
             let detail = serde_json::from_slice(&body).map(|problem| format!(": {}", describe(&problem))).unwrap_or_default();
             let why = format!("the CA answers with the status {status}{detail}");
-            return Err(AcmeError::Unavailable { why, retry_after: retry_after(&headers, SystemTime::now()) });
+            let cause = match status {
+                StatusCode::TOO_MANY_REQUESTS => AcmeCause::RateLimited,
+                StatusCode::SERVICE_UNAVAILABLE => AcmeCause::Busy,
+                _ => AcmeCause::Stuck,
+            };
+            return Err(AcmeError::Classified { cause, why, retry_after: retry_after(&headers, SystemTime::now()) });
         }
 
         let mut response = Response::new(Full::new(Bytes::from(body)));

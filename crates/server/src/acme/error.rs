@@ -3,6 +3,7 @@
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 
+use conclave_cluster::meta::AcmeCause;
 use conclave_node::membership::MetaError;
 use futures_util::FutureExt;
 use instant_acme::Problem;
@@ -12,9 +13,9 @@ pub(super) enum AcmeError {
     /// Meta has not confirmed a step. Its leader resumes the attempt.
     #[error("{0}")]
     Interrupted(#[from] MetaError),
-    /// The CA gave no verdict, so the order may still succeed.
+    /// An error whose kind is known where it occurs.
     #[error("{why}")]
-    Unavailable { why: String, retry_after: Option<Duration> },
+    Classified { cause: AcmeCause, why: String, retry_after: Option<Duration> },
     #[error("the CA refuses: {}", describe(.0))]
     Refused(Box<Problem>),
     /// The order cannot succeed.
@@ -23,8 +24,31 @@ pub(super) enum AcmeError {
 }
 
 impl AcmeError {
-    pub fn unavailable(why: String) -> AcmeError {
-        AcmeError::Unavailable { why, retry_after: None }
+    pub fn new(cause: AcmeCause, why: String) -> AcmeError {
+        AcmeError::Classified { cause, why, retry_after: None }
+    }
+
+    pub fn busy(why: String) -> AcmeError {
+        AcmeError::new(AcmeCause::Busy, why)
+    }
+
+    pub fn kind(&self) -> AcmeCause {
+        match self {
+            AcmeError::Classified { cause, .. } => cause.clone(),
+            AcmeError::Refused(problem) if !self.rejects_account() || !problem.subproblems.is_empty() => {
+                let blamed = problem.subproblems.iter().filter_map(|problem| problem.identifier.as_ref());
+                AcmeCause::Rejected(blamed.map(|name| name.authorized(false).to_string()).collect())
+            }
+            AcmeError::Failed(_) => AcmeCause::Rejected([].into()),
+            // Fewer names would not help.
+            AcmeError::Refused(_) | AcmeError::Interrupted(_) => AcmeCause::Stuck,
+        }
+    }
+
+    /// Rounded up, because meta counts whole seconds.
+    pub fn retry_after_seconds(&self) -> Option<u64> {
+        let AcmeError::Classified { retry_after, .. } = self else { return None };
+        retry_after.map(|wait| wait.as_secs().saturating_add(1))
     }
 
     /// Whether the CA may have forgotten or deactivated the account (RFC 8555 §7.3.6).
@@ -37,9 +61,10 @@ impl From<instant_acme::Error> for AcmeError {
     fn from(error: instant_acme::Error) -> AcmeError {
         use instant_acme::Error::{Api, Other, Timeout};
         match error {
-            Api(problem) if kind(&problem) == "badNonce" => AcmeError::unavailable(describe(&problem)),
+            Api(problem) if kind(&problem) == "badNonce" => AcmeError::busy(describe(&problem)),
             Api(problem) => AcmeError::Refused(Box::new(problem)),
-            Timeout(next) => AcmeError::Unavailable {
+            Timeout(next) => AcmeError::Classified {
+                cause: AcmeCause::Stuck,
                 why: "timed out waiting for the CA to process the order".to_owned(),
                 retry_after: next.map(|next| next.saturating_duration_since(Instant::now())),
             },

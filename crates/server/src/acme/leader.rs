@@ -1,9 +1,9 @@
-//! The duties of meta's leader: it begins attempts when they are due, and asks the CA when to renew.
+//! The duties of meta's leader: it begins attempts when they are due, asks the CA when to renew, and warns the admins.
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-use conclave_cluster::meta::AcmeTarget;
+use conclave_cluster::meta::AcmeNames;
 use conclave_node::membership::MetaError;
 use conclave_node::{Node, ticks};
 use conclave_raft::Leader;
@@ -14,7 +14,8 @@ use tracing::info;
 use super::attempt::Attempt;
 use super::ca::{Ca, identifier};
 use super::error::{AcmeError, without_panic};
-use super::{Record, now, target};
+use super::notices::Notices;
+use super::{Record, names, now};
 
 /// How often the leader checks the schedule. An operator may be waiting for the attempt.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -34,11 +35,13 @@ pub(crate) async fn follow(node: &Node, ca: &Ca) {
     let Some(group) = node.cluster.meta_group() else { return };
     let mut leader = group.leader();
     let mut duties = Duties { node, ca, next_window_request: Instant::now() };
+    let mut notices = Notices::default();
 
     loop {
         let leads = matches!(leader.seen(), Leader::Us(_));
         tokio::select! {
             () = duties.lead(), if leads => {}
+            () = notices.follow(node), if leads => {}
             changed = leader.changed() => if changed.is_none() { return },
         }
     }
@@ -54,21 +57,21 @@ impl Duties<'_> {
         }
     }
 
-    fn wanted(&self) -> Option<AcmeTarget> {
+    fn names(&self) -> Option<AcmeNames> {
         let meta = self.node.cluster.meta().borrow().clone();
-        meta.has(Feature::Acme).then(|| target(&self.node.settings, meta.service()))
+        meta.has(Feature::Acme).then(|| names(&self.node.settings, &meta))
     }
 
     async fn check(&mut self) -> Result<(), MetaError> {
-        let Some(wanted) = self.wanted() else { return Ok(()) };
+        let Some(names) = self.names() else { return Ok(()) };
         let mut record = Record::read(&self.node.cluster);
-        if record.state.is_attempt_due(&wanted, now()) {
+        if record.state.is_attempt_due(&names, now()) {
             self.next_window_request = Instant::now();
-            return Attempt { ca: self.ca, record }.run(&wanted).await;
+            return Attempt { ca: self.ca, names: &names, record }.run().await;
         }
 
         // The operator has taken back the name that failed.
-        if record.state.failure.is_some() && !record.state.needs_order(&wanted, now()) {
+        if record.state.failure.is_some() && !record.state.needs_order(&names.wanted, now()) {
             record.commit(|acme| acme.failure = None).await?;
         }
 

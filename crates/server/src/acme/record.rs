@@ -17,17 +17,17 @@ impl<'a> Record<'a> {
         Record { cluster, state }
     }
 
-    pub async fn commit(&mut self, change: impl FnOnce(&mut Acme)) -> Result<(), MetaError> {
+    pub async fn commit<T>(&mut self, change: impl FnOnce(&mut Acme) -> T) -> Result<T, MetaError> {
         let mut next = Acme::clone(&self.state);
-        change(&mut next);
+        let outcome = change(&mut next);
         if next == *self.state {
-            return Ok(());
+            return Ok(outcome);
         }
 
         next.revision += 1;
         let next = Arc::new(next);
         self.cluster.ask(MetaRequest::Acme(next.clone())).await?;
         self.state = next;
-        Ok(())
+        Ok(outcome)
     }
 }

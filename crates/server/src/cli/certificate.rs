@@ -10,13 +10,16 @@ use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::cluster::polling::{Pending, Timeout, poll};
 use crate::cli::listing;
-use crate::terminal;
+use crate::{acme, terminal};
 
 /// How long a new node may take to register with meta.
 const START_SECONDS_MAX: u64 = 120;
 
 /// How long the command waits for an attempt. That covers the timeouts of the validation and of the issuance.
 const ATTEMPT_SECONDS_MAX: u64 = 300;
+
+/// The command also waits for a retry that is this near. The pauses double, so a CA that stays busy ends the wait.
+const PAUSE_SECONDS_MAX: u64 = 20;
 
 #[derive(Args, Debug)]
 pub struct CertificateArgs {
@@ -28,7 +31,7 @@ pub struct CertificateArgs {
 
 #[derive(Subcommand, Debug)]
 pub enum CertificateCommand {
-    /// Show the certificate's names, its expiry, its renewal, and the CA's last error
+    /// Show the certificate's names, its expiry, its renewal, the account at the CA, and the CA's last error
     Status(AsJson),
     /// Order a certificate now, and wait for it. Exits with 1 if that fails; the cluster then keeps trying
     Renew(CertificateRenew),
@@ -45,19 +48,22 @@ pub fn run(CertificateArgs { command, node }: &CertificateArgs, out: &mut impl W
     }
 }
 
-/// Waits for a starting node, and then for the cluster's first certificate.
+/// Waits for a starting node, and then for a valid certificate with the required names. Warns of missing optional ones.
 pub fn obtain(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     poll(Timeout::of(Some(START_SECONDS_MAX)), out, || call::obtain(node, &AdminRequest::Status).map_err(pending))?;
     renew(&CertificateRenew { new_keys: false, if_missing: true }, node, out)
 }
 
 fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    let suffices = |status: &CertificateStatus| request.if_missing && status.expires_at.is_some();
+    let suffices = |status: &CertificateStatus| status.serves_clients() && (request.if_missing || !status.is_renewal_due);
     ask(node, &AdminRequest::CertificateRenew(request.clone()))?;
 
     let status = poll(Timeout::of(Some(ATTEMPT_SECONDS_MAX)), out, || {
         let status = ask(node, &AdminRequest::CertificateStatus).map_err(pending)?;
-        if !status.is_ordering || suffices(&status) {
+        let is_complete = request.if_missing && status.serves_clients() && status.missing_names.is_empty();
+        let retries_soon = status.retries_at.is_some_and(|time| time <= acme::now() + PAUSE_SECONDS_MAX);
+        let is_pending = status.is_ordering || retries_soon && !suffices(&status);
+        if is_complete || !is_pending {
             return Ok(status);
         }
 
@@ -82,12 +88,27 @@ fn pending(why: impl ToString) -> Pending {
 
 fn for_people(status: &CertificateStatus) -> String {
     let mut lines = match status.expires_at.zip(status.renews_at) {
+        Some((expiry, _)) if status.is_expired => {
+            vec![format!("the certificate for {} expired at {}", status.names.join(", "), time(expiry))]
+        }
         Some((expiry, renewal)) => vec![
             format!("the certificate is valid for {}", status.names.join(", ")),
             format!("it expires at {}; the cluster renews it from {}", time(expiry), time(renewal)),
         ],
         None => vec!["the cluster has no certificate from the CA yet".to_owned()],
     };
+    lines.extend(status.account.iter().map(|url| format!("the account at the CA is {url}")));
+
+    if status.expires_at.is_some() && !status.is_expired {
+        lines.extend(status.missing_names.iter().map(|name| {
+            let kind = if status.required_names.contains(name) { "required" } else { "optional" };
+            format!("warning: the certificate lacks the {kind} name {name}")
+        }));
+    }
+    lines.extend(
+        status.unused_names.iter().map(|name| format!("the next renewal drops {name}, unless you add it to `acme_names`")),
+    );
+
     lines.extend(status.is_ordering.then(|| format!("ordering a certificate from {}", status.directory)));
     lines.extend(status.failure().map(|failure| format!("the last attempt failed: {failure}")));
     lines.iter().map(|line| terminal::line(line)).collect()

@@ -12,7 +12,7 @@ use super::StartError;
 use super::health::Health;
 use crate::acme::{Ca, leader};
 use crate::admin::operations::certificate::waits_for;
-use crate::http::challenges::Challenges;
+use crate::http::challenges::ChallengeRoutes;
 use crate::http::listener;
 
 /// The certificate with which a node starts, before it has meta; `None` for a node without TLS.
@@ -33,7 +33,7 @@ pub(crate) fn initial(settings: &Settings) -> Result<Option<Renewal>, StartError
 
 /// Answers challenges, and orders whenever this node leads meta. Both go on while the node is drained.
 pub(super) fn start_acme(node: &Arc<Node>, ca: Ca, listeners: Vec<TcpListener>) {
-    let challenges = Arc::new(Challenges::new(node.cluster.clone()));
+    let challenges = Arc::new(ChallengeRoutes::new(node.cluster.clone()));
     for socket in listeners {
         tasks::spawn(listener::serve_public(socket, challenges.clone(), node.ended.clone()));
     }

@@ -1,5 +1,7 @@
 //! The cluster gets and renews its certificate by ACME, from a local pebble.
 
+mod errors;
+mod names;
 mod pebble;
 mod proxy;
 
@@ -163,10 +165,11 @@ fn a_renewal_disconnects_nobody_and_a_failed_one_raises_the_alarm() {
     site.await_certificate(client.certificate());
     assert!(client.header().contains("SCRAM"));
 
-    site.inject("/order-plz", Fault::Down);
-    let alarm = site.cluster.node(1).await_said("the certificate is valid only until");
-    assert!(alarm.contains("503"), "{alarm}");
+    site.ca.proxy.state().is_down = true;
+    let is_alarm = |line: &str| line.contains("the certificate is valid only until") && line.contains("status 503");
+    within(LIMIT, "the alarm", || site.cluster.node(1).said().lines().any(is_alarm).then_some(()));
 
+    site.ca.proxy.state().is_down = false;
     site.cluster.run(1, "certificate renew").success();
     site.cluster.node(1).await_said("the alarm `certificate_failing` is cleared");
 }
@@ -186,17 +189,17 @@ fn the_ca_s_window_brings_the_renewal_forward() {
 #[test]
 fn a_node_admits_no_clients_before_its_certificate_and_names_the_cause() {
     let mut site = Site::unpublished(1, NINETY_DAYS);
-    site.ca.publish("localhost");
+    site.ca.publish("conference.localhost");
     site.cluster.spawn([1]);
     site.cluster.node(1).await_said("cannot get a certificate");
     within(LIMIT, "the end of the attempt", || site.status()["retries_at"].as_u64());
 
     let admin = site.cluster.admin(1);
-    admin.fails("cluster wait --timeout 0", "the CA cannot validate conference.localhost");
+    admin.fails("cluster wait --timeout 0", "the CA cannot validate localhost");
     assert!(!site.cluster.node(1).said().contains("listening for clients"));
 
     // The CA issues the certificate, but fails to deliver it.
-    site.ca.publish("conference.localhost");
+    site.ca.publish("localhost");
     site.inject("/certZ", Fault::Down);
     admin.fails("certificate renew --if-missing", "status 503");
 
@@ -280,5 +283,50 @@ fn a_taken_port_a_wrong_url_and_an_unreachable_ca_are_named() {
         let mut cluster = Cluster::new(CONCLAVE, 1, &settings);
         cluster.spawn([1]);
         within(LIMIT, &expected, || cluster.node(1).said().contains(&expected).then_some(()));
+    }
+}
+
+#[test]
+fn the_websocket_port_answers_challenges() {
+    let mut site = Site::new(1, NINETY_DAYS);
+    site.cluster.settings += "websocket = ['127.0.0.1:0']\n";
+    site.cluster.grow([1]);
+
+    // The failed download leaves the order open.
+    site.inject("/certZ", Fault::Down);
+    site.cluster.run(1, "certificate renew --new-keys").failure();
+    let token = site.ca.proxy.state().token.clone();
+
+    for (token, expected) in [(token.as_str(), format!("\r\n\r\n{token}.")), ("unknown", "no such challenge".to_owned())] {
+        let tcp = TcpStream::connect(site.cluster.node(1).status().addresses.websocket[0]).unwrap();
+        let mut ca = Secure::handshake(tcp, config_with(site.ca.roots.clone(), &[&TLS13], &[]), "localhost").unwrap();
+        ca.ask(&format!("GET /.well-known/acme-challenge/{token} HTTP/1.1\r\nHost: localhost\r\n\r\n"), &expected);
+    }
+}
+
+#[test]
+fn the_status_names_the_account() {
+    let site = Site::running(1, NINETY_DAYS);
+    site.cluster.admin(1).succeeds("certificate status", &format!("the account at the CA is {}/my-account/", site.ca.proxy.url));
+}
+
+#[test]
+fn the_client_uses_the_proxy_of_the_environment_except_on_loopback() {
+    // 0.0.0.0 leads to this machine, but is no loopback address.
+    for (host, exempt, is_proxied) in [("0.0.0.0", "", true), ("0.0.0.0", "0.0.0.0", false), ("127.0.0.1", "", false)] {
+        let [ca, proxy] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let directory = format!("https://{host}:{}/dir", ca.local_addr().unwrap().port());
+        let proxy_url = format!("http://{}", proxy.local_addr().unwrap());
+
+        let settings = format!("{SETTINGS}acme_directory = '{directory}'\nacme_listen = ['{}']\n", own_address());
+        let mut cluster = Cluster::new(CONCLAVE, 1, &settings);
+        cluster[1].on_start(move |command| {
+            command.env("HTTPS_PROXY", &proxy_url).env("NO_PROXY", exempt);
+        });
+        cluster.spawn([1]);
+
+        let expected = if is_proxied { &proxy } else { &ca };
+        expected.set_nonblocking(true).unwrap();
+        within(LIMIT, &format!("the connection for {host} with NO_PROXY={exempt}"), || expected.accept().ok());
     }
 }

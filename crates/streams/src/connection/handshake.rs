@@ -176,6 +176,13 @@ async fn answer(
         return Ok(ControlFlow::Break(Box::new(FileCall::new(connection, request))));
     }
 
+    // Boxed, because every connection would otherwise have room for a question to meta.
+    if let Some(challenges) = &terms.challenges
+        && let Some(answer) = Box::pin(challenges.answer(request.uri.path())).await
+    {
+        return send_last(connection, &request, Reply::new(answer.status).with_body("text/plain", answer.text), terms, out).await;
+    }
+
     let url = web_url(&terms.hub.peers.meta.borrow()).map(str::to_owned);
     let site = web::Site { url: url.as_deref(), domain: &terms.stream.domain, has_chat: terms.web_chat.is_some() };
     send_last(connection, &request, web::respond(&request, web, &site, is_secure), terms, out).await

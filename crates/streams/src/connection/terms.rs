@@ -18,6 +18,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::silence::Pings;
+use crate::challenges::Challenges;
 use crate::logins::Logins;
 use crate::peers::Transport;
 use crate::port::Admission;
@@ -69,6 +70,8 @@ pub struct Terms {
     /// Knows which push services the settings exclude.
     pub transport: Option<Arc<Transport>>,
     pub web_chat: Option<Arc<WebChat>>,
+    /// `None` without `acme_directory`.
+    pub challenges: Option<Challenges>,
     /// `None` without `close_when_unready`.
     pub admission: Option<watch::Receiver<Admission>>,
     /// Cancelled when the node is drained or stops.

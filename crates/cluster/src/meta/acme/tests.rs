@@ -1,11 +1,17 @@
+mod attempts;
+
 use super::*;
 use crate::meta::tests::{ask, cluster_of};
 use crate::meta::{MetaRequest, for_backup};
 
-const DAY: u64 = 24 * HOUR;
-
 fn target(names: &[&str]) -> AcmeTarget {
     AcmeTarget { directory: "https://ca.test/dir".to_owned(), names: names.iter().map(ToString::to_string).collect() }
+}
+
+/// The domain is "a". Names that begin with "opt" are optional.
+fn names(all: &[&str]) -> AcmeNames {
+    let required = all.iter().filter(|name| !name.starts_with("opt")).map(ToString::to_string).collect();
+    AcmeNames { wanted: target(all), required, domain: "a".to_owned() }
 }
 
 fn key() -> AcmeKey {
@@ -19,15 +25,20 @@ fn certificate(start: u64) -> AcmeCertificate {
 
 fn issued() -> Acme {
     let mut acme = Acme::default();
-    acme.start(&target(&["a"]), 0);
+    acme.start(&names(&["a"]), 0);
     acme.install(certificate(0), 0);
     acme
 }
 
-fn fail_attempt(acme: &mut Acme, wanted: &AcmeTarget, retry_after: Option<u64>, now: u64) {
-    acme.start(wanted, now);
-    acme.fail("refused", retry_after, now);
-    acme.starts = 0;
+fn failed(target: &AcmeTarget, cause: AcmeCause, retry_after: Option<u64>) -> AcmeFailedOrder {
+    AcmeFailedOrder { target: target.clone(), is_retry: false, cause, error: "refused".to_owned(), retry_after }
+}
+
+/// Returns the fallback.
+fn fail_attempt(acme: &mut Acme, names: &AcmeNames, retry_after: Option<u64>, now: u64) -> Option<AcmeTarget> {
+    acme.start(names, now);
+    let cause = if retry_after.is_some() { AcmeCause::RateLimited } else { AcmeCause::Rejected([].into()) };
+    acme.fail(names, failed(&names.wanted, cause, retry_after), now)
 }
 
 #[test]
@@ -49,7 +60,8 @@ fn a_checkpoint_has_the_whole_record_and_a_backup_has_none_of_it() {
     let mut acme = Acme { revision: 1, ..issued() };
     let challenges = [("token".to_owned(), "answer".to_owned())].into();
     acme.request_renewal(true);
-    acme.fail("refused", Some(5), 7);
+    fail_attempt(&mut acme, &names(&["a"]), Some(DAY), 7);
+    fail_attempt(&mut acme, &names(&["a"]), Some(5), 7);
     acme.account = Some(AcmeAccount { directory: "directory".to_owned(), url: "account".to_owned(), key: key() });
     acme.order = Some(AcmeOrder { target: target(&["b"]), url: "order".to_owned(), challenges, key: Some(key()) });
     assert!(!format!("{acme:?}").contains(&key().0));
@@ -81,7 +93,7 @@ fn renewal_follows_the_ca_s_window_or_two_thirds_of_the_lifetime() {
 
 #[test]
 fn failures_are_retried_every_quarter_hour_and_after_a_day_hourly_with_an_alarm() {
-    let (mut acme, wanted) = (issued(), target(&["a"]));
+    let (mut acme, wanted) = (issued(), names(&["a"]));
     let mut attempts = [0; 3];
 
     for now in (59 * DAY..62 * DAY).step_by(60) {
@@ -104,31 +116,62 @@ fn the_last_sixth_raises_the_alarm_even_if_no_node_has_tried() {
 }
 
 #[test]
-fn only_another_ca_shortens_a_retry_after() {
-    let (mut acme, wanted) = (Acme::default(), target(&["a"]));
-    fail_attempt(&mut acme, &wanted, Some(DAY), 0);
-    acme.request_renewal(false);
+fn a_rate_limit_holds_back_only_the_same_names_at_the_same_ca() {
+    for level in [20, 21] {
+        let mut wanted = names(&["a"]);
+        let mut acme = Acme { revision: 1, ..Acme::default() };
+        fail_attempt(&mut acme, &wanted, Some(DAY), 0);
+        acme.request_renewal(false);
 
-    assert_eq!(acme.earliest_attempt(&wanted, 1), DAY);
-    assert_eq!(acme.earliest_attempt(&target(&["a", "b"]), 1), DAY);
-    assert!(acme.is_attempt_due(&AcmeTarget { directory: "https://other.test".to_owned(), ..wanted }, 1));
+        let mut meta = cluster_of(1);
+        meta.apply(&MetaChange::FeatureLevel(level));
+        ask(&mut meta, MetaRequest::Acme(Arc::new(acme))).unwrap();
+        let acme = meta.acme();
+        assert_eq!(acme.failure.as_ref().unwrap().rate_limits.is_empty(), level == 20);
+
+        assert_eq!(acme.earliest_attempt(&wanted, 1), DAY);
+        assert!(acme.is_attempt_due(&names(&["a", "b"]), 1));
+        wanted.wanted.directory = "https://other.test".to_owned();
+        assert!(acme.is_attempt_due(&wanted, 1));
+    }
+}
+
+#[test]
+fn a_former_host_of_files_stays_if_the_certificate_has_it() {
+    for (level, old, new, stored, extra) in [
+        (21, "https://A:8443/files", "https://b/files", "x a", "x a"),
+        (21, "https://a:8443/files", "https://a/files", "x", "x"),
+        (21, "https://typo/files", "https://b/files", "x", "x"),
+        (20, "https://a/files", "https://b/files", "x", "a"),
+    ] {
+        let settings = [("files_url", old), ("acme_names", "x")].map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let mut meta = cluster_of(1);
+        meta.apply(&MetaChange::FeatureLevel(level));
+        meta.apply(&MetaChange::Acme(Arc::new(issued())));
+        meta.apply(&MetaChange::Service(settings.into()));
+
+        for change in meta.set("files_url", new).unwrap().0 {
+            meta.apply(&change);
+        }
+        assert_eq!(meta.service()["acme_names"], stored, "{old}");
+        assert_eq!(meta.extra_acme_names().join(" "), extra, "{old}");
+    }
 }
 
 #[test]
 fn a_clock_that_was_far_ahead_delays_no_attempt() {
-    let (mut acme, wanted) = (Acme::default(), target(&["a"]));
+    let (mut acme, wanted) = (Acme::default(), names(&["a"]));
     fail_attempt(&mut acme, &wanted, Some(u64::MAX), 900 * DAY);
     assert!(acme.is_attempt_due(&wanted, DAY));
 }
 
 #[test]
 fn an_added_name_that_fails_leaves_the_former_names_to_be_renewed_in_time() {
-    let (mut acme, wanted) = (issued(), target(&["a", "b"]));
+    let (mut acme, wanted) = (issued(), names(&["a", "b"]));
     assert!(acme.is_attempt_due(&wanted, 1));
 
-    fail_attempt(&mut acme, &wanted, None, 1);
-    assert_eq!(acme.fallback(&wanted, 1), None);
-    assert_eq!(acme.fallback(&wanted, 60 * DAY), Some(target(&["a"])));
+    assert_eq!(fail_attempt(&mut acme, &wanted, None, 1), None);
+    assert_eq!(fail_attempt(&mut acme, &wanted, None, 60 * DAY), Some(target(&["a"])));
 
     acme.install(certificate(60 * DAY), 60 * DAY);
     assert!(acme.alarm(60 * DAY).unwrap().contains("refused"));

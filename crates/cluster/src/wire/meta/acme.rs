@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::proto;
-use crate::meta::{Acme, AcmeAccount, AcmeCertificate, AcmeFailure, AcmeKey, AcmeOrder, AcmeTarget};
+use crate::meta::{Acme, AcmeAccount, AcmeCertificate, AcmeFailure, AcmeKey, AcmeOrder, AcmeRateLimit, AcmeTarget};
 
 pub(super) fn encode(acme: &Acme) -> proto::Acme {
     let acme = acme.clone();
@@ -15,7 +15,7 @@ pub(super) fn encode(acme: &Acme) -> proto::Acme {
         attempted: Some(encode_target(acme.attempted)),
         starts: acme.starts,
         next_attempt: acme.next_attempt,
-        failure: acme.failure.map(|AcmeFailure { since, error, retry_after }| proto::AcmeFailure { since, error, retry_after }),
+        failure: acme.failure.map(encode_failure),
         is_renewal_requested: acme.is_renewal_requested,
         is_new_account_requested: acme.is_new_account_requested,
     }
@@ -30,7 +30,7 @@ pub(super) fn decode(acme: proto::Acme) -> Arc<Acme> {
         attempted: decode_target(acme.attempted),
         starts: acme.starts,
         next_attempt: acme.next_attempt,
-        failure: acme.failure.map(|proto::AcmeFailure { since, error, retry_after }| AcmeFailure { since, error, retry_after }),
+        failure: acme.failure.map(decode_failure),
         is_renewal_requested: acme.is_renewal_requested,
         is_new_account_requested: acme.is_new_account_requested,
     })
@@ -83,4 +83,14 @@ fn decode_order(order: proto::AcmeOrder) -> AcmeOrder {
         challenges: order.challenges.into_iter().map(|challenge| (challenge.token, challenge.key_authorization)).collect(),
         key: order.key.map(AcmeKey),
     }
+}
+
+fn encode_failure(AcmeFailure { since, error, retry_after, rate_limits }: AcmeFailure) -> proto::AcmeFailure {
+    let limit = |AcmeRateLimit { target, until }| proto::AcmeRateLimit { target: Some(encode_target(target)), until };
+    proto::AcmeFailure { since, error, retry_after, rate_limits: rate_limits.into_iter().map(limit).collect() }
+}
+
+fn decode_failure(proto::AcmeFailure { since, error, retry_after, rate_limits }: proto::AcmeFailure) -> AcmeFailure {
+    let limit = |proto::AcmeRateLimit { target, until }| AcmeRateLimit { target: decode_target(target), until };
+    AcmeFailure { since, error, retry_after, rate_limits: rate_limits.into_iter().map(limit).collect() }
 }

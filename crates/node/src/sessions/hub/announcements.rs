@@ -93,7 +93,7 @@ impl Hub {
     }
 
     /// Returns whether the message is known to be committed.
-    async fn announce_to(self: &Arc<Self>, account: BareJid, announcement: &Announcement, deadline: Instant) -> bool {
+    pub async fn announce_to(self: &Arc<Self>, account: BareJid, announcement: &Announcement, deadline: Instant) -> bool {
         let shard = self.shard_of(&account);
         // Requests to a shard without a home would fill the window until they time out.
         if Instant::now() > deadline || self.has_long_been_without_home(shard) {

@@ -13,14 +13,25 @@ use crate::admin::identity::IdentitySummary;
 use crate::admin::startup::Starting;
 use crate::admin::{AdminError, AdminResponse, AdminResult};
 
-/// Times are in seconds since 1970.
-#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+/// Times are in seconds since 1970. An older node omits some fields.
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug, Default)]
+#[serde(default)]
 pub struct CertificateStatus {
     pub directory: String,
+    /// The URL of the account at the CA, which a CAA record can name (RFC 8657).
+    pub account: Option<String>,
     /// The names of the present certificate; empty without a certificate.
     pub names: Vec<String>,
+    /// The names that clients check.
+    pub required_names: Vec<String>,
+    /// The required and optional names without a valid certificate.
+    pub missing_names: Vec<String>,
+    /// The names that the next certificate will not have, because no setting has them.
+    pub unused_names: Vec<String>,
     pub expires_at: Option<u64>,
+    pub is_expired: bool,
     pub renews_at: Option<u64>,
+    pub is_renewal_due: bool,
     /// Whether an attempt is due or in progress.
     pub is_ordering: bool,
     /// Why the latest attempt failed.
@@ -38,19 +49,30 @@ impl CertificateStatus {
         meta.check_level(Feature::Acme).map_err(|refusal| refusal.to_string())?;
 
         let now = acme::now();
-        let wanted = acme::target(&node.settings, meta.service());
+        let names = acme::names(&node.settings, &meta);
         let state = meta.acme();
         let certificate = state.certificate.as_ref();
-        let is_ordering = state.is_attempt_due(&wanted, now);
+        let is_ordering = state.is_attempt_due(&names, now);
         Ok(CertificateStatus {
             names: certificate.iter().flat_map(|certificate| certificate.target.names.clone()).collect(),
+            account: state.account.as_ref().map(|account| account.url.clone()),
+            required_names: names.required.iter().cloned().collect(),
+            missing_names: state.missing(&names.wanted.names, now).into_iter().collect(),
+            unused_names: certificate.iter().flat_map(|certificate| &certificate.target.names - &names.wanted.names).collect(),
+            is_expired: certificate.is_some() && state.valid_certificate(now).is_none(),
+            is_renewal_due: state.needs_renewal(now),
             expires_at: certificate.map(|certificate| certificate.validity.end),
             renews_at: certificate.map(AcmeCertificate::renewal),
             is_ordering,
             error: state.failure.as_ref().map(|failure| failure.error.clone()),
-            retries_at: (state.failure.is_some() && !is_ordering).then(|| state.earliest_attempt(&wanted, now)),
-            directory: wanted.directory,
+            retries_at: (state.failure.is_some() && !is_ordering).then(|| state.earliest_attempt(&names, now)),
+            directory: names.wanted.directory,
         })
+    }
+
+    /// Whether a valid certificate has all required names.
+    pub(crate) fn serves_clients(&self) -> bool {
+        self.expires_at.is_some() && !self.required_names.iter().any(|name| self.missing_names.contains(name))
     }
 
     /// The error, and what happens next.
@@ -102,7 +124,7 @@ pub struct CertificateRenew {
     /// Also replace the account at the CA, and deactivate the old one. A removed node knows the old keys
     #[arg(long)]
     pub new_keys: bool,
-    /// Do nothing if the cluster has a certificate
+    /// Order only if the cluster has no certificate, or if that has expired or lacks a name
     #[arg(long, conflicts_with = "new_keys")]
     pub if_missing: bool,
 }
@@ -118,11 +140,16 @@ impl CertificateRenew {
         loop {
             node.cluster.confirmed_meta().await.ok_or("the leader of meta does not answer; check the cluster's status")?;
             let mut record = Record::read(&node.cluster);
-            if self.if_missing && (record.state.certificate.is_some() || record.state.starts > 0) {
-                return Ok(());
-            }
+            let names = acme::names(&node.settings, &node.cluster.meta().borrow());
+            let committed = record.commit(|acme| {
+                if self.if_missing {
+                    acme.request_missing(&names.wanted, acme::now());
+                } else {
+                    acme.request_renewal(self.new_keys);
+                }
+            });
 
-            match record.commit(|acme| acme.request_renewal(self.new_keys)).await {
+            match committed.await {
                 Err(MetaError::Refused(MetaRefusal::AcmeChanged)) => {}
                 outcome => return outcome.map_err(|error| error.to_string()),
             }

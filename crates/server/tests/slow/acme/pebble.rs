@@ -64,6 +64,10 @@ impl Pebble {
         format!("acme_directory = '{}/dir'\nacme_ca_file = {:?}\n", self.proxy.url, self.dir.path().join("cert.pem"))
     }
 
+    pub fn withdraw(&self, name: &str) {
+        self.names.remove(name);
+    }
+
     /// Lets a name point to the nodes.
     pub fn publish(&self, name: &str) {
         self.names.add_address(name, Ipv4Addr::LOCALHOST.into());

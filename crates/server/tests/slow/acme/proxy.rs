@@ -17,6 +17,9 @@ pub enum Fault {
     LoseRequest,
     LoseResponse,
     Down,
+    /// Asks for a retry in a second.
+    Busy,
+    InternalError,
     RateLimit,
 }
 
@@ -31,6 +34,8 @@ pub struct State {
     pub recalled: Option<String>,
     /// The identifier that the latest order replaces.
     pub replaced: Option<String>,
+    /// The token of the latest challenge.
+    pub token: String,
     pub orders: usize,
     pub certificates: usize,
     pub deactivations: usize,
@@ -96,6 +101,8 @@ impl Proxy {
             Some(Fault::LoseRequest) => None,
             Some(Fault::LoseResponse) => self.forward(path, request, &mut state).and(None),
             Some(Fault::Down) => Some(Message::response("503 Service Unavailable", "<h1>Maintenance</h1>")),
+            Some(Fault::Busy) => Some(Message::response("503 Service Unavailable\r\nRetry-After: 1", "busy")),
+            Some(Fault::InternalError) => Some(Message::response("500 Internal Server Error", "")),
             Some(Fault::RateLimit) => {
                 let problem = json!({"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many certificates"});
                 Some(Message::response("429 Too Many Requests\r\nRetry-After: 86400", problem))
@@ -124,6 +131,7 @@ impl Proxy {
                 state.replaced = request.payload()["replaces"].as_str().map(str::to_owned);
                 response.set("replaces", json!(state.replaced));
             }
+            "chalZ" => state.token = serde_json::from_str::<Value>(body).ok()?["token"].as_str()?.to_owned(),
             "finalize-order" => state.certificates += 1,
             "my-account" if request.payload()["status"] == "deactivated" => state.deactivations += 1,
             _ => {}
