@@ -55,7 +55,8 @@ pub fn obtain(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
 }
 
 fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    let suffices = |status: &CertificateStatus| status.serves_clients() && (request.if_missing || !status.is_renewal_due);
+    let suffices =
+        |status: &CertificateStatus| status.serves_clients() && (request.if_missing || status.is_renewal_due == Some(false));
     ask(node, &AdminRequest::CertificateRenew(request.clone()))?;
 
     let status = poll(Timeout::of(Some(ATTEMPT_SECONDS_MAX)), out, || {

@@ -99,8 +99,10 @@ impl Acme {
         let is_outage_long = failing_seconds >= OUTAGE_SECONDS_MAX;
 
         if is_busy {
-            // The pause doubles until it is the usual one.
-            let pause = failed.retry_after.unwrap_or(BUSY_SECONDS).max(failing_seconds).max(1);
+            // The pause doubles until it is the usual one. Earlier failures of any kind count, but must not keep a site closed.
+            let is_pressing = failed.retry_after.is_some() && self.valid_certificate(now).is_none();
+            let backoff = if is_pressing { failing_seconds.min(BUSY_SECONDS) } else { failing_seconds };
+            let pause = failed.retry_after.unwrap_or(BUSY_SECONDS).max(backoff).max(1);
             self.next_attempt = self.next_attempt.min(now.saturating_add(pause));
         }
 

@@ -98,6 +98,19 @@ fn the_pause_after_a_busy_answer_doubles_up_to_a_quarter_hour() {
 }
 
 #[test]
+fn after_days_of_failures_only_a_closed_site_retries_a_busy_ca_within_a_minute() {
+    for (now, pause) in [(70 * DAY, HOUR), (91 * DAY, 60)] {
+        let names = names(&["a"]);
+        let mut acme = issued();
+        fail_attempt(&mut acme, &names, None, 60 * DAY);
+
+        acme.start(&names, now);
+        acme.fail(&names, failed(&names.wanted, AcmeCause::Busy, Some(2)), now);
+        assert_eq!(acme.earliest_attempt(&names, now), now + pause);
+    }
+}
+
+#[test]
 fn a_finalized_order_is_abandoned_at_its_second_failure_unless_the_ca_is_briefly_busy() {
     for (cause, later, stays) in [(AcmeCause::Stuck, 1, false), (AcmeCause::Busy, 1, true), (AcmeCause::Busy, HOUR, false)] {
         let names = names(&["a"]);
