@@ -175,13 +175,17 @@ settings! {
     /// The name servers for finding other XMPP servers [default: those in /etc/resolv.conf]
     pub s2s_name_servers: Vec<SocketAddr> = vec![],
         list(address, "a list of IP addresses with ports, such as \"10.0.0.2:53\""), Node, Federation;
-    /// The STUN and TURN servers that clients use for calls (XEP-0215) [default: none]
+    /// The STUN and TURN servers that clients use for calls (XEP-0215). The node also names those of all other nodes that
+    /// have the same secret [default: none]
     pub turn_urls: Vec<IceServer> = vec![],
         list(IceServer::parse, "a list of URLs, such as \"stun:turn.example.org\" and \"turn:turn.example.org:3478?transport=udp\""),
         Node, Phones;
     /// The file with the secret that the TURN servers share with this node: `static-auth-secret` in coturn. The node rereads it
     /// for every request [default: none]
     pub turn_secret_file: Option<PathBuf> = None, optional(path("a file with the secret in one line")), Node, Phones;
+    /// Whether the node probes the servers of `turn_urls`, and raises the alarm `relay_failing`. Turn it off if a firewall lets
+    /// only clients reach them
+    pub turn_probe: bool = true, switch(), Node, Phones;
     /// The address to listen on for other nodes of the cluster. Nodes use mutual TLS 1.3 with certificates from the cluster CA,
     /// which `cluster invite` and `cluster join` provide; `certificate` and `key` are for clients only [default: the address in
     /// the node's invitation; otherwise a free port on 127.0.0.1, which is enough for a single node]

@@ -12,6 +12,7 @@ pub mod http;
 mod restart;
 pub mod run;
 pub mod sheet;
+mod stun;
 mod terminal;
 mod upload_host;
 

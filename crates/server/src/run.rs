@@ -10,6 +10,7 @@ pub(crate) mod memory;
 pub mod notify;
 pub mod open_files;
 mod parts;
+mod relays;
 pub(crate) mod root_certificates;
 mod signals;
 

@@ -13,14 +13,18 @@ use crate::peers::files;
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 pub(crate) async fn answer(hub: &Hub, sender: &FullJid, iq: Iq) -> Option<Encoded> {
-    let HomeTerms { service, turn_secret_file, .. } = hub.terms.borrow().clone();
-    let (servers, now) = (service.turn_urls.clone(), wall_clock());
+    let HomeTerms { service, known_relays, turn_secret_file, .. } = hub.terms.borrow().clone();
+    let query = iq.payload()?;
+    let offered = if query.name() == "credentials" { &known_relays } else { &service.turn_urls };
+    let servers = offered.clone();
+    let now = wall_clock();
+
     // The task fails only if the process is exiting.
     let answer = match spawn_blocking(move || files::turn_secret(&servers, turn_secret_file.as_deref())).await.ok()? {
         Ok(secret) => {
             // It stays the same for a day, so that the TURN server's quota for one user holds for the account.
             let pseudonym = keyed_hash(&service.secret, &format!("turn {} {}", sender.to_bare(), now.0 / DAY_MS));
-            external_services::answer(iq.payload()?, &service.turn_urls, &TurnCredentials::new(&secret, &pseudonym[..8], now))
+            external_services::answer(query, offered, &TurnCredentials::new(&secret, &pseudonym[..8], now))
         }
         Err(fault) => {
             warn!("clients get no credentials for calls: {fault}");

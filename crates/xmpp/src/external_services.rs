@@ -59,10 +59,30 @@ impl IceServer {
         self.kind.starts_with("turn")
     }
 
+    /// A name, or an IP address without brackets.
+    pub fn host(&self) -> &str {
+        self.host.trim_matches(['[', ']'])
+    }
+
+    /// The port of the URL, or else that of its scheme.
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// Whether clients reach the server by TCP, and not by UDP.
+    pub fn is_tcp(&self) -> bool {
+        self.transport == "tcp"
+    }
+
+    /// Whether the server needs TLS or DTLS.
+    pub fn is_encrypted(&self) -> bool {
+        self.kind.ends_with('s')
+    }
+
     fn to_element(&self, credentials: &TurnCredentials) -> Element {
         let service = Element::new("service", ns::EXTERNAL_SERVICES)
             .with("type", self.kind)
-            .with("host", self.host.trim_matches(['[', ']']))
+            .with("host", self.host())
             .with("port", &self.port.to_string())
             .with("transport", self.transport);
         if !self.is_turn() {

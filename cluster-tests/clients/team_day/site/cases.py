@@ -11,6 +11,7 @@ from ..gajim import Gajim
 from ..meeting import Meeting
 from ..waiting import until
 from .internet import OWN_ADDRESS, certificates_issued
+from .later import later
 from .mistakes import DATA, fails, mistakes
 from .spam import spam
 from .team_site import ROOM, Site, enter
@@ -125,5 +126,5 @@ def power(site: Site, meeting: Meeting) -> None:
         meeting.say(client)
 
 
-CASES: dict[str, Callable[[Site], None]] = {"manual": manual, "mistakes": mistakes, "spam": spam}
+CASES: dict[str, Callable[[Site], None]] = {"manual": manual, "mistakes": mistakes, "later": later, "spam": spam}
 CASES |= {outage.__name__: partial(with_apps, outage) for outage in (roll, kill, cut, power)}

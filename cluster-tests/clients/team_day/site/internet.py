@@ -47,6 +47,7 @@ class NameServer:
 
     def __init__(self, address: str) -> None:
         self.addresses = [address]
+        self.further_records: list[str] = []
         self.serve()
 
     def add(self, address: str) -> None:
@@ -54,11 +55,17 @@ class NameServer:
         self.addresses.append(address)
         self.serve()
 
+    def publish(self, *records: str) -> None:
+        """Takes options of dnsmasq."""
+        end(self.process)
+        self.further_records += records
+        self.serve()
+
     def serve(self) -> None:
         records = [f"--host-record={DOMAIN},{address}" for address in self.addresses]
         records += [f"--cname={ROOMS},{DOMAIN}", f"--host-record={CA_HOST},{OWN_ADDRESS}"]
         records += [f"--host-record={servers.DOMAIN},{PEER}"]
-        self.process = serve_names(["--no-round-robin", *records])
+        self.process = serve_names(["--no-round-robin", *records, *self.further_records])
 
         published = until("the name server answers", resolve)
         assert published == self.addresses, f"{DOMAIN} resolves to {published}"

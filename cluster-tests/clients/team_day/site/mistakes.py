@@ -21,6 +21,7 @@ def mistakes(site: Site) -> None:
     for machine in site.first, site.second:
         machine.run(install)
 
+    open_relay(site.first, setup)
     wrong_options(site.first, setup)
     obstacles(site.first, setup)
     process = process_of(site.first)
@@ -48,6 +49,18 @@ def process_of(machine: Machine) -> str:
 def assert_untouched(machine: Machine) -> None:
     left = machine.run("find /etc/conclave /var/lib -path '*/conclave/*'")
     assert not left, f"a refused command has left {left}"
+
+
+def open_relay(first: Machine, setup: str) -> None:
+    assert not first.listens(3478), "the page's installation has started coturn without a password"
+
+    # This admin has installed coturn without the page.
+    first.run("systemctl unmask coturn; apt install coturn")
+    until("coturn listens", lambda: first.listens(3478))
+
+    fails(first, setup.replace("--agree-tos", ""), "stopping coturn")
+    fails(first, "systemctl start coturn", "masked")
+    assert not first.listens(3478), "a failed setup has left coturn running"
 
 
 def wrong_options(first: Machine, setup: str) -> None:
@@ -91,7 +104,11 @@ def repetitions(first: Machine, setup: str) -> None:
     before = first.run(files)
 
     first.run(setup)
-    fails(first, setup.replace("--push", ""), "other settings (s2s, s2s_push_only)")
+    first.run(setup.replace("--push", ""))
+    fails(first, f"{setup} --keep-files 7", "settings set files_days")
+    fails(first, setup.replace("--shards 2", "--shards 3"), "cannot change its number of shards")
+    assert first.run(files) == before, "a repetition has changed the files"
+
     # An interruption after `cluster init` leaves no settings either.
     first.run(f"rm {SETTINGS}; {setup} --keep-messages forever --keep-files 365")
     assert first.run(files) == before, "a repetition has changed the files"

@@ -32,6 +32,7 @@ impl Meta {
             MetaRequest::Withdraw { node } => self.withdraw(*node),
             MetaRequest::Register { .. } => return self.register(request),
             MetaRequest::Locate { node, location } => self.locate(*node, location)?,
+            MetaRequest::ReportRelays { node, relays } => self.report_relays(*node, relays)?,
             MetaRequest::MarkAbsent { incarnation, is_absent } => self.mark_absent(*incarnation, *is_absent),
             MetaRequest::Move(planned) => self.begin_move(planned),
             MetaRequest::End { incarnation, why } => self.end(*incarnation, *why),
@@ -116,6 +117,7 @@ impl Meta {
             succeeds: former.succeeds,
             location: self.recorded_location(location),
             absence: former.absence.and(Some(Absence::Returned)),
+            relays: former.relays.clone(),
         };
         let registered = MetaDone::Registered(Incarnation { node: *node, number: entry.incarnation });
         let mut changes = vec![MetaChange::Node(*node, entry)];

@@ -1,6 +1,6 @@
 //! What meta records about each node.
 
-use super::{Absence, Location};
+use super::{Absence, Location, NodeRelays};
 
 /// Meta's record of one node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -35,6 +35,8 @@ pub struct NodeEntry {
     pub location: Location,
     /// `None` unless the node is in a long outage, or has just returned from one.
     pub absence: Option<Absence>,
+    /// The node's relays for calls; `None` if it has reported no secret for them.
+    pub relays: Option<NodeRelays>,
 }
 
 /// The membership state of a node.

@@ -8,7 +8,8 @@ use conclave_xmpp::BareJid;
 
 use super::{
     AccountInvitation, Acme, ApiToken, AuditRow, Authority, Ban, BanListEdit, ConsoleRequest, Deletion, FirstLogin,
-    InvitationDigest, InvitationId, InvitationUse, Location, Lockout, Move, OwnChange, ServiceSettings, TeamRefusal, TeamRequest,
+    InvitationDigest, InvitationId, InvitationUse, Location, Lockout, Move, NodeRelays, OwnChange, ServiceSettings, TeamRefusal,
+    TeamRequest,
 };
 use crate::incarnation::Incarnation;
 
@@ -69,6 +70,13 @@ pub enum MetaRequest {
         node: u32,
         /// Its zone and machine.
         location: Location,
+    },
+    /// Records a node's relays for calls, and whether they work.
+    ReportRelays {
+        /// The id of the node.
+        node: u32,
+        /// `None` if it has no secret for relays.
+        relays: Option<NodeRelays>,
     },
     /// Marks a node that is down as absent, or ends the wait of one that has returned.
     MarkAbsent {

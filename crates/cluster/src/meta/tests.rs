@@ -6,6 +6,7 @@ mod feature_levels;
 mod histories;
 mod logins;
 mod moves;
+mod relays;
 mod removals;
 mod sized_site;
 

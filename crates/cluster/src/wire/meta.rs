@@ -6,6 +6,7 @@ mod ban_lists;
 mod bans;
 mod console;
 mod logins;
+mod relays;
 mod requests;
 mod teams;
 
@@ -166,6 +167,7 @@ fn encode_node(node: u32, entry: &NodeEntry) -> proto::Node {
         zone: entry.location.zone.clone(),
         machine: entry.location.machine.clone(),
         absent: entry.absence.map(|absence| absence == Absence::Absent),
+        relays: entry.relays.as_ref().map(relays::encode),
     }
 }
 
@@ -199,6 +201,7 @@ fn decode_node(node: proto::Node) -> Decoded<NodeEntry> {
         succeeds: node.succeeds,
         location: Location { zone: node.zone, machine: node.machine },
         absence: node.absent.map(|is_absent| if is_absent { Absence::Absent } else { Absence::Returned }),
+        relays: node.relays.map(relays::decode).transpose()?,
     })
 }
 

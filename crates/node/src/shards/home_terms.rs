@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use conclave_accounts::credentials::AccountSet;
 use conclave_cluster::home::HomeSettings;
-use conclave_cluster::meta::{Meta, ServiceSettings};
+use conclave_cluster::meta::{Meta, OfferedRelays, ServiceSettings};
 use conclave_muc::ban_lists::BanLists;
 use conclave_muc::{BackendSettings, Budgets, ClockGaps, OwnDomains, Service};
 use conclave_xmpp::Feature;
+use conclave_xmpp::external_services::IceServer;
 use conclave_xmpp::upload::UploadTerms;
 use tokio::sync::watch;
 use tracing::{info, warn};
@@ -22,6 +23,8 @@ pub struct HomeTerms {
     pub home: HomeSettings,
     /// The maximum number of rooms, summed over all shards.
     pub rooms_max: usize,
+    /// The relays for which clients get credentials. `service` has those that the node lists.
+    pub known_relays: Vec<IceServer>,
     pub turn_secret_file: Option<PathBuf>,
     /// After this time without a heartbeat, meta declares a node dead.
     pub node_silent_ms: u64,
@@ -30,13 +33,14 @@ pub struct HomeTerms {
 /// Returns a receiver that follows the service settings in meta, and the `gaps`. `secret` is the key for occupant ids.
 pub fn follow(
     settings: &Settings,
+    node: u32,
     secret: [u8; 32],
     mut meta: watch::Receiver<Arc<Meta>>,
     mut gaps: watch::Receiver<ClockGaps>,
 ) -> watch::Receiver<HomeTerms> {
     let own = settings.clone();
     say_what_is_overruled(settings, &meta.borrow());
-    let mut last = Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update());
+    let mut last = Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update(), node, &own);
     let (terms, followed) = watch::channel(HomeTerms::read(&last, &own, secret));
     vital::spawn("the task that watches the service settings", async move {
         loop {
@@ -44,7 +48,7 @@ pub fn follow(
                 changed = meta.changed() => if changed.is_err() { break },
                 Ok(()) = gaps.changed() => {}
             }
-            let now = Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update());
+            let now = Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update(), node, &own);
             if now != last {
                 say_what_changed(&last.service, &now.service);
                 terms.send_replace(HomeTerms::read(&now, &own, secret));
@@ -70,16 +74,18 @@ struct Inputs {
     upload_key: [u8; 32],
     suspended: AccountSet,
     ban_lists: BanLists,
+    relays: OfferedRelays,
 }
 
 impl Inputs {
-    fn of(meta: &Meta, gaps: &ClockGaps) -> Inputs {
+    fn of(meta: &Meta, gaps: &ClockGaps, node: u32, own: &Settings) -> Inputs {
         let upload_key = meta.accounts().secret("upload").unwrap_or_default();
         let suspended = meta.accounts().suspended();
         Inputs {
             upload_key,
             suspended,
             ban_lists: meta.ban_lists(),
+            relays: meta.offered_relays(node, &own.turn_urls),
             service: meta.service().clone(),
             feature_level: meta.feature_level(),
             gaps: gaps.clone(),
@@ -143,7 +149,7 @@ impl HomeTerms {
             },
             lock_milliseconds: u64::from(limits.room_lock_seconds_max) * 1000,
             room_defaults: terms.room_defaults,
-            turn_urls: own.turn_urls.clone(),
+            turn_urls: inputs.relays.listed.clone(),
             secret,
             feature_level,
             contacts,
@@ -158,6 +164,7 @@ impl HomeTerms {
                 feature_level,
             },
             rooms_max: limits.rooms_max,
+            known_relays: inputs.relays.known.clone(),
             turn_secret_file: own.turn_secret_file.clone(),
             node_silent_ms: terms.node_silent_ms,
         }

@@ -62,7 +62,7 @@ pub enum Alarm {
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 31] = [
+const NAMES: [(Alarm, &str); 32] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::DiskStalled, "disk_stalled"),
     (Alarm::CheckpointSlow, "checkpoint_slow"),
@@ -81,6 +81,7 @@ const NAMES: [(Alarm, &str); 31] = [
     (Alarm::Failing(Dependency::Dns), "dns_failing"),
     (Alarm::Failing(Dependency::Certificate), "certificate_failing"),
     (Alarm::Failing(Dependency::Backend), "backend_failing"),
+    (Alarm::Failing(Dependency::Relay), "relay_failing"),
     (Alarm::BackendMissing, "backend_missing"),
     (Alarm::GuardIgnored, "guard_ignored"),
     (Alarm::BanListStale, "ban_list_stale"),

@@ -35,10 +35,11 @@ pub enum Dependency {
     Dns,
     Certificate,
     Backend,
+    Relay,
 }
 
 /// The values of the label `dependency`.
-const LABELS: [(Dependency, &str); 9] = [
+const LABELS: [(Dependency, &str); 10] = [
     (Dependency::DataDirectory, "data_directory"),
     (Dependency::Bucket, "bucket"),
     (Dependency::Ldap, "ldap"),
@@ -48,6 +49,7 @@ const LABELS: [(Dependency, &str); 9] = [
     (Dependency::Dns, "dns"),
     (Dependency::Certificate, "certificate"),
     (Dependency::Backend, "backend"),
+    (Dependency::Relay, "relay"),
 ];
 
 /// Why a probe runs. A routine probe may leave out costly steps.

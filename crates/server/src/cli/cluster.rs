@@ -22,6 +22,7 @@ use conclave_node::membership;
 use conclave_node::storage::{archives, new_history};
 use conclave_raft::OpenError;
 
+pub(super) use self::drain::drain_for_restart;
 pub(super) use self::wait::await_local_node;
 use crate::admin::call::{CliError, obey, obtain};
 use crate::admin::cluster::{ClusterHealth, Upgraded};

@@ -3,8 +3,10 @@
 //! With `--acme`, a site begins on one machine (`first`), and grows by `--share` and `--join` (`share`, `join`). Without it,
 //! the command only writes the files for machines with HAProxy and certbot (`proxied`).
 //!
-//! Each step accepts its own result, so an interrupted command can be repeated.
+//! Each step accepts its own result, so an interrupted command can be repeated. With other options, a repeated command changes
+//! only their settings (`amend`). It succeeds once the site works for a client (`visit`).
 
+mod amend;
 mod args;
 mod converse;
 mod files;
@@ -14,11 +16,14 @@ mod join;
 mod machine;
 mod network;
 mod proxied;
+mod relay;
 mod retention;
 mod settings;
 mod share;
 #[cfg(test)]
 mod tests;
+mod visit;
+mod web_host;
 
 use std::error::Error;
 use std::io::{self, Write};
@@ -45,6 +50,10 @@ mod port {
 pub fn run(site: &SetupArgs, out: &mut impl Write) -> Outcome {
     // The node's user must be able to read what root creates here.
     rustix::process::umask(Mode::WGRP | Mode::WOTH);
+
+    if !site.calls.is_empty() {
+        relay::stop_if_open(out)?;
+    }
 
     match (&site.domain, &site.join) {
         (Some(domain), _) if site.acme => first::run(site, domain, out),

@@ -9,7 +9,7 @@ use conclave_node::telemetry::dependencies::{Dependency, Occasion, watch};
 use conclave_streams::peers::Transport;
 use tokio::task::spawn_blocking;
 
-use super::data_directory;
+use super::{data_directory, relays};
 use crate::backend::{Backend, alarms};
 
 /// Returns when the node ends.
@@ -24,6 +24,7 @@ pub(super) async fn watch_all(node: Arc<Node>, transport: Arc<Transport>, backen
             watch(metrics(), Dependency::Push, |_| ready(node.metrics.push_services.locked().check())),
             watch(metrics(), Dependency::Host, |_| ready(transport.probe_host())),
             watch(metrics(), Dependency::Dns, |occasion| transport.probe_dns(occasion)),
+            watch(metrics(), Dependency::Relay, |_| relays::probe_and_report(&node)),
             alarms::watch(&node, backend.as_ref()),
         )
     };

@@ -139,7 +139,8 @@ pub(super) async fn start(
     vital::spawn("the cleanup of deleted accounts", forget_deleted_accounts(cluster.clone(), deleted_accounts));
     let (letters, letters_sent) = mpsc::channel(LETTERS_MAX);
     let (envelopes, dispatched) = mpsc::unbounded_channel();
-    let terms = home_terms::follow(settings, accounts.secret("occupant ids"), cluster.meta(), probes.clock_gaps());
+    let number = cluster.me().borrow().node;
+    let terms = home_terms::follow(settings, number, accounts.secret("occupant ids"), cluster.meta(), probes.clock_gaps());
     let shard_shared = shard_task::ShardContext {
         bounces: bounces.clone(),
         letters: letters.clone(),

@@ -1,6 +1,7 @@
 //! The credentials of XEP-0215 at a real TURN server. Needs Debian's package `coturn`.
 
 mod relay;
+mod site;
 
 use std::net::TcpStream;
 use std::process::{Command, Stdio};

@@ -8,7 +8,7 @@ use std::thread;
 
 use conclave_testkit::{Execute, Finished, net};
 
-use crate::common::CONCLAVE;
+use crate::common::{CONCLAVE, between};
 use crate::web_chat::converse;
 
 #[test]
@@ -54,6 +54,22 @@ fn a_folder_with_other_files_is_kept() {
 
     assert!(install("unread.tgz", dir.path()).failure().contains("has other files"));
     assert!(other.exists());
+}
+
+#[test]
+fn another_version_is_replaced_and_set_aside() {
+    let dir = tempfile::tempdir().unwrap();
+    let script = dir.path().join("converse/converse.min.js");
+    fs::create_dir(dir.path().join("converse")).unwrap();
+    fs::write(&script, "older").unwrap();
+
+    install("missing.tgz", dir.path()).failure();
+    assert_eq!(fs::read(&script).unwrap(), b"older");
+
+    let said = install(&serve(vec![response("200 OK", &archive())]), dir.path()).success();
+    let aside = between(&said, "another version to ", ";");
+    assert_eq!(fs::read(Path::new(&aside).join("converse.min.js")).unwrap(), b"older");
+    assert!(install("missing.tgz", dir.path()).success().starts_with("kept "));
 }
 
 /// Without variables, the command uses no proxy.

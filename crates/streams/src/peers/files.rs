@@ -29,6 +29,11 @@ pub(crate) fn turn_secret(servers: &[IceServer], path: Option<&Path>) -> Result<
         return Ok(String::new());
     }
     let path = path.ok_or("`turn_secret_file` must be set, because `turn_urls` names a TURN server")?;
+    read_turn_secret(path)
+}
+
+/// Reads the file of the setting `turn_secret_file`.
+pub fn read_turn_secret(path: &Path) -> Result<String, String> {
     secret("turn_secret_file", path, ("the TURN server", "`static-auth-secret` of the TURN server"))
 }
 

@@ -32,6 +32,19 @@ pub(super) struct Resolver {
     servers: Vec<TokioResolver>,
 }
 
+/// The targets of a name's SRV records, as `host:port`, by the system's name servers.
+pub async fn srv_targets(name: &str) -> Result<Vec<String>, String> {
+    let name = Name::from_ascii(format!("{name}.")).map_err(|cause| cause.to_string())?;
+    let resolver = Resolver::new(&[], Cache::Off).map_err(|cause| cause.to_string())?;
+    let records = resolver.records(&name, RecordType::SRV).await.map_err(|cause| cause.to_string())?;
+
+    let target = |record| match record {
+        RData::SRV(srv) => Some(format!("{}:{}", srv.target.to_ascii().trim_end_matches('.'), srv.port)),
+        _ => None,
+    };
+    Ok(records.into_iter().filter_map(target).collect())
+}
+
 impl Resolver {
     /// Without `addresses`, uses the name servers of the system.
     pub fn new(addresses: &[SocketAddr], cache: Cache) -> Result<Resolver, NetError> {

@@ -6,7 +6,7 @@ use prost::Message;
 
 use super::{
     acme, audit, ban_lists, bans, console, decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token,
-    encode_begin, encode_deletion, encode_node, encode_service, logins, proto, shard, teams,
+    encode_begin, encode_deletion, encode_node, encode_service, logins, proto, relays, shard, teams,
 };
 use crate::incarnation::Incarnation;
 use crate::meta::{
@@ -42,6 +42,9 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         }
         MetaRequest::Locate { node, location } => {
             To::Locate(proto::Locate { node: *node, zone: location.zone.clone(), machine: location.machine.clone() })
+        }
+        MetaRequest::ReportRelays { node, relays } => {
+            To::ReportRelays(proto::ReportRelays { node: *node, relays: relays.as_ref().map(relays::encode) })
         }
         MetaRequest::MarkAbsent { incarnation, is_absent } => {
             To::MarkAbsent(proto::MarkAbsent { node: incarnation.node, incarnation: incarnation.number, absent: *is_absent })
@@ -120,6 +123,9 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             service: decode_service(register.service),
             location: Location { zone: register.zone, machine: register.machine },
         },
+        From::ReportRelays(proto::ReportRelays { node, relays }) => {
+            MetaRequest::ReportRelays { node, relays: relays.map(relays::decode).transpose()? }
+        }
         From::Locate(proto::Locate { node, zone, machine }) => MetaRequest::Locate { node, location: Location { zone, machine } },
         From::MarkAbsent(proto::MarkAbsent { node, incarnation, absent }) => {
             MetaRequest::MarkAbsent { incarnation: Incarnation { node, number: incarnation }, is_absent: absent }

@@ -88,6 +88,23 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
     }
 }
 
+/// Drains the local node when that is safe, unless no other node could take its clients.
+pub(in crate::cli) fn drain_for_restart(which: &WhichNode, timeout: Option<u64>, out: &mut impl Write) -> Result<(), CliError> {
+    // A node that still waits for its cluster has no status.
+    let Ok(status) = status(which) else { return Ok(()) };
+    let number = status.told_by;
+    if !status.nodes.iter().any(|line| line.node != number && line.serves()) {
+        return Ok(());
+    }
+
+    let timeout = Timeout::of(timeout);
+    drain_when_safe(number, timeout, which, out)?;
+    await_drained(number, timeout, which)?;
+
+    let stays = |cause| CliError::NotNow(format!("{cause}; node {number} stays drained until you repeat this command"));
+    after_drain(number, true, timeout, which, out).map(drop).map_err(stays)
+}
+
 /// Asks to drain node `number`, and retries until draining is safe. Prints the reasons for waiting.
 pub(super) fn drain_when_safe(number: u32, timeout: Timeout, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let notice = WaitNotice::new(number, which);

@@ -15,8 +15,19 @@ use crate::coturn;
 pub(super) const DIR_DEFAULT: &str = "/etc/conclave";
 
 /// The options that describe a new site. Further machines learn them by `--share`.
-const OF_A_NEW_SITE: [&str; 10] =
-    ["domain", "nodes", "acme", "agree_tos", "acme_directory", "acme_ca_file", "push", "keep_messages", "keep_files", "shards"];
+const OF_A_NEW_SITE: [&str; 11] = [
+    "domain",
+    "web_host",
+    "nodes",
+    "acme",
+    "agree_tos",
+    "acme_directory",
+    "acme_ca_file",
+    "push",
+    "keep_messages",
+    "keep_files",
+    "shards",
+];
 
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("starts_node").args(["acme", "join"]))]
@@ -25,9 +36,12 @@ pub struct SetupArgs {
     /// key.pem there
     #[arg(default_value = DIR_DEFAULT)]
     pub(super) dir: PathBuf,
-    /// The domain of the accounts, and the host of the web pages, such as chat.example.org
+    /// The domain of the accounts, such as chat.example.org
     #[arg(long, value_parser = domain, requires = "nodes", required_unless_present_any = ["share", "join", "converse"])]
     pub(super) domain: Option<String>,
+    /// The host of the web chat, the uploads and the links, if --domain has its web site elsewhere [default: --domain]
+    #[arg(long, value_name = "HOST", value_parser = domain, requires = "domain")]
+    pub(super) web_host: Option<String>,
     /// With --acme, the private IP address of this machine. Otherwise those of all machines, separated by commas, and in the same
     /// order on each
     #[arg(long, value_name = "ADDRESSES", value_delimiter = ',', requires = "domain")]
@@ -47,12 +61,13 @@ pub struct SetupArgs {
     /// A PEM file with the CAs to trust for --acme-directory [default: the system's]
     #[arg(long, value_name = "FILE", requires = "acme_directory")]
     pub(super) acme_ca_file: Option<PathBuf>,
-    /// Wake phones through the push services of Monal and Conversations. No other server is admitted
+    /// Wake phones through the push services of Monal, Conversations, Siskin and Snikket. No other server is admitted
     #[arg(long, requires = "acme")]
     pub(super) push: bool,
-    /// Configure and restart this machine's coturn as the relay for calls, at this public IP address
-    #[arg(long, value_name = "ADDRESS", value_parser = coturn::public_address, requires = "starts_node")]
-    pub(super) calls: Option<IpAddr>,
+    /// Configure and restart this machine's coturn as the relay for calls, at this public IP address. Also takes one of IPv4
+    /// and one of IPv6, separated by a comma
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',', value_parser = coturn::public_address, requires = "starts_node")]
+    pub(super) calls: Vec<IpAddr>,
     /// How long messages are kept: a number of days, or "forever" [default: 90; --acme asks in a terminal]
     #[arg(long, value_name = "DAYS", requires = "domain")]
     pub(super) keep_messages: Option<Retention>,
@@ -64,7 +79,7 @@ pub struct SetupArgs {
     #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u16).range(1..=1_024), requires = "domain")]
     pub(super) shards: Option<u16>,
     /// Install Converse.js, the web chat, from this file or URL, and check its hash. Without a value, download its makers'
-    /// release, as --acme and --join do by default. Also works by itself
+    /// release, as --acme and --join do by default. Replaces another version. Also works by itself
     #[arg(long, value_name = "ARCHIVE", num_args = 0..=1, default_missing_value = converse::RELEASE)]
     pub(super) converse: Option<String>,
     /// The folder with Converse.js. Without --converse, it is used as it is [default: /opt/converse; with HAProxy and without

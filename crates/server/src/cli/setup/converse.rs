@@ -10,12 +10,18 @@ use flate2::read::GzDecoder;
 use reqwest::{Client, Url};
 use sha2::{Digest, Sha256};
 use tokio::runtime::Runtime;
+use toml::{Table, Value};
 
+use super::network::CA_VARIABLE;
 use super::{Outcome, SetupArgs, files, say};
 
 const VERSION: &str = "14.0.0";
 pub(super) const RELEASE: &str = "https://github.com/conversejs/converse.js/releases/download/v14.0.0/converse.js-14.0.0.tgz";
 const SHA256: &str = "634f31fa0f7b0e47f1abc60d870ff6805c737577399920ebe92da4c7e5bcaff0";
+
+/// The file that tells the version of an installed Converse, and its hash in this version.
+const SCRIPT: &str = "converse.min.js";
+const SCRIPT_SHA256: &str = "d19a3d1553a0072c13acae7ef6c1b079919798b660b43cad302ef3f117aa5282";
 
 /// The archive has 9 MB, so a larger file is the wrong one.
 const ARCHIVE_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -23,27 +29,39 @@ const ARCHIVE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// A download may be slow, but fails after this time without a byte.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
-/// The variable that replaces the system's CAs.
-const CA_VARIABLE: &str = "SSL_CERT_FILE";
+/// Installs Converse for a node with these settings, unless the admin has only named a folder of their own.
+pub(super) fn provide(site: &SetupArgs, settings: &Table, out: &mut impl Write) -> Outcome {
+    let Some(folder) = settings.get("web_chat_dir").and_then(Value::as_str) else { return Ok(()) };
+    let folder = site.dir.join(folder);
 
-/// Installs Converse, unless the admin has only named a folder of their own.
-pub(super) fn provide(site: &SetupArgs, out: &mut impl Write) -> Outcome {
-    match (&site.converse, &site.web_chat_dir) {
-        (None, Some(folder)) if has_converse(folder) => Ok(()),
-        (None, Some(folder)) => {
-            Err(format!("{} has no Converse.js; add --converse to install it there", folder.display()).into())
-        }
-        _ => install(site, out),
+    if site.converse.is_some() || site.web_chat_dir.is_none() {
+        install_into(&folder, site, out)
+    } else if folder.join(SCRIPT).is_file() {
+        Ok(())
+    } else {
+        Err(format!("{} has no Converse.js; add --converse to install it there", folder.display()).into())
     }
 }
 
 pub(super) fn install(site: &SetupArgs, out: &mut impl Write) -> Outcome {
-    let folder = absolute(site.web_chat_folder())?;
+    install_into(site.web_chat_folder(), site, out)
+}
+
+fn install_into(folder: &Path, site: &SetupArgs, out: &mut impl Write) -> Outcome {
+    let folder = absolute(folder)?;
     let shown = folder.display();
-    if has_converse(&folder) {
+    let installed = fs::read(folder.join(SCRIPT)).ok().map(|script| sha256(&script));
+
+    if installed.as_deref() == Some(SCRIPT_SHA256) {
         return Ok(say(out, &format!("kept the Converse.js in {shown}"))?);
     }
-    if folder.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+    if installed.is_some() && site.converse.is_none() {
+        return Ok(say(
+            out,
+            &format!("kept the Converse.js in {shown}, which is not version {VERSION}; --converse replaces it"),
+        )?);
+    }
+    if installed.is_none() && folder.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(format!("{shown} has other files than Converse.js; move it away, or choose another --web-chat-dir").into());
     }
 
@@ -55,12 +73,26 @@ pub(super) fn install(site: &SetupArgs, out: &mut impl Write) -> Outcome {
         )
     })?;
 
-    unpack(&archive, &folder).map_err(|cause| files::cannot("unpack Converse.js into", &folder, &cause))?;
+    // The folder appears whole or not at all.
+    let draft = files::draft_of(&folder);
+    unpack(&archive, &draft).map_err(|cause| files::cannot("unpack Converse.js into", &folder, &cause))?;
+    if let Some(hash) = installed {
+        set_aside(&folder, &hash, out)?;
+    }
+
+    fs::rename(draft, &folder).map_err(|cause| files::cannot("create", &folder, &cause))?;
     Ok(say(out, &format!("installed Converse.js {VERSION} in {shown}"))?)
 }
 
-fn has_converse(folder: &Path) -> bool {
-    folder.join("converse.min.js").is_file()
+/// The folder of another version may have files of the admin's.
+fn set_aside(folder: &Path, hash: &str, out: &mut impl Write) -> Outcome {
+    let former = folder.with_extension(format!("old-{hash:.8}"));
+    fs::rename(folder, &former).map_err(|cause| files::cannot("create", &former, &cause))?;
+    Ok(say(out, &format!("moved another version to {}; a running node serves it until it restarts", former.display()))?)
+}
+
+fn sha256(bytes: &[u8]) -> String {
+    Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn obtain(source: &str, out: &mut impl Write) -> Outcome<Vec<u8>> {
@@ -75,7 +107,7 @@ fn obtain(source: &str, out: &mut impl Write) -> Outcome<Vec<u8>> {
         }
     };
 
-    let hash: String = Sha256::digest(&archive).iter().map(|byte| format!("{byte:02x}")).collect();
+    let hash = sha256(&archive);
     if hash != SHA256 {
         return Err(format!("{source} has the SHA-256 hash {hash}, but version {VERSION} has {SHA256}").into());
     }
@@ -97,11 +129,10 @@ async fn download(url: &Url) -> Result<Vec<u8>, String> {
     body.ok_or_else(|| format!("{url} has more than {ARCHIVE_BYTES_MAX} bytes"))
 }
 
-/// The folder appears whole or not at all. The archive's paths need no check, because its hash is known.
-fn unpack(archive: &[u8], folder: &Path) -> io::Result<()> {
-    let draft = files::draft_of(folder);
+/// The archive's paths need no check, because its hash is known.
+fn unpack(archive: &[u8], draft: &Path) -> io::Result<()> {
     if draft.exists() {
-        fs::remove_dir_all(&draft)?;
+        fs::remove_dir_all(draft)?;
     }
 
     for entry in tar::Archive::new(GzDecoder::new(archive)).entries()? {
@@ -113,7 +144,7 @@ fn unpack(archive: &[u8], folder: &Path) -> io::Result<()> {
             extract(entry, &draft.join("LICENSE"))?;
         }
     }
-    fs::rename(draft, folder)
+    Ok(())
 }
 
 fn extract(mut entry: impl Read, path: &Path) -> io::Result<()> {

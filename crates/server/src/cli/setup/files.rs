@@ -1,9 +1,9 @@
-//! Reads and writes the files of a site. A crash leaves no half file, and an edited file is never replaced.
+//! Reads and writes the files of a site. A crash leaves no half file, and replaced settings keep their owner and mode.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{OpenOptionsExt, fchown};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use conclave_config::decode_text;
@@ -32,27 +32,45 @@ impl NewFile {
         NewFile { path, text, group: Some(group) }
     }
 
+    pub fn exists(&self) -> bool {
+        self.path.exists()
+    }
+
+    /// Reports only a new text. An equal one is written too, which gives a secret its group and mode.
+    pub fn update(&self, out: &mut impl Write) -> Outcome {
+        if has_text(&self.path, &self.text) { self.write(&mut io::sink()) } else { self.write(out) }
+    }
+
     pub fn write(&self, out: &mut impl Write) -> Outcome {
         self.replace().map_err(|cause| cannot("write", &self.path, &cause))?;
         Ok(say(out, &format!("wrote {}", self.path.display()))?)
     }
 
     fn replace(&self) -> io::Result<()> {
-        let dir = parent_of(&self.path);
+        // A symbolic link stays one.
+        let path = fs::canonicalize(&self.path).unwrap_or_else(|_| self.path.clone());
+        let dir = parent_of(&path);
         fs::create_dir_all(dir)?;
 
-        let draft = draft_of(&self.path);
+        let draft = draft_of(&path);
         if draft.exists() {
             fs::remove_file(&draft)?;
         }
 
         let mode = if self.group.is_some() { 0o640 } else { 0o644 };
         let mut file = File::options().write(true).create_new(true).mode(mode).open(&draft)?;
-        fchown(&file, None, self.group)?;
+        match fs::metadata(&path) {
+            Ok(former) if self.group.is_none() => {
+                fchown(&file, Some(former.uid()), Some(former.gid()))?;
+                file.set_permissions(former.permissions())?;
+            }
+            _ => fchown(&file, None, self.group)?,
+        }
+
         file.write_all(self.text.as_bytes())?;
         file.sync_all()?;
 
-        fs::rename(draft, &self.path)?;
+        fs::rename(draft, &path)?;
         File::open(dir)?.sync_all()
     }
 }

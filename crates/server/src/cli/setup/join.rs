@@ -8,17 +8,18 @@ use std::path::{Path, absolute};
 use conclave_config::DIRECTORY_DEFAULT;
 use toml::{Table, Value};
 
+use super::files::NewFile;
 use super::machine::Machine;
 use super::share::Share;
-use super::{Outcome, SetupArgs, converse, files, network, port, say, settings};
+use super::visit::{Trust, Visit};
+use super::{Outcome, SetupArgs, amend, converse, files, network, port, say, settings, web_host};
 use crate::cli::cluster;
+use crate::coturn::Relay;
 
 const HEADER: &str = "# Written by `conclave setup`, and yours to edit. `man conclave-serve` explains each setting.";
 
 /// These settings describe only the machine that shared them.
 const NOT_COPIED: [&str; 5] = ["dir", "zone", "machine", "certificate", "key"];
-
-const LISTENERS: [&str; 9] = ["c2s", "c2s_tls", "websocket", "api", "http", "s2s", "s2s_tls", "component_listen", "acme_listen"];
 
 const FIREWALL: &str = "TCP ports 7400 and 7401 must be open between all machines, in both directions";
 
@@ -26,19 +27,27 @@ pub(super) fn run(site: &SetupArgs, source: &Path, out: &mut impl Write) -> Outc
     let share = Share::read(source)?;
     let machine = Machine::open(site, site.address.ok_or("--join needs --address")?)?;
     install(site, &share, &machine, out)?;
-    machine.start(out)?;
+    machine.start_relay(out)?;
 
     let status = cluster::await_local_node(&machine.node, site.timeout, out)
         .map_err(|cause| format!("{cause}\n{FIREWALL}. The node keeps trying; repeat this command to wait for it"))?;
 
+    let has_default_ca = share.settings.get("acme_directory").and_then(Value::as_str) == Some(settings::LETS_ENCRYPT);
+    let visit = Visit::begin(site, &machine, if has_default_ca { Trust::SystemCas } else { Trust::AnyCa }, out)?;
+    let host = visit.host();
+    machine.check_relay(out)?;
+
     say(out, &format!("This machine is node {}, and its replicas are whole. Publish its DNS record:", status.told_by))?;
-    say(out, &format!("  {}", record(&share.domain, site.calls)))?;
+    for record in records(&site.calls, &visit.published_addresses()) {
+        say(out, &format!("  {host}. 300 IN {record}"))?;
+    }
     if status.nodes.iter().filter(|line| line.is_member()).count() == 2 {
         say(out, "Add the third machine now: with two, the failure of either stops the site.")?;
     }
     Ok(())
 }
 
+/// Writes or amends the files, and starts the node.
 fn install(site: &SetupArgs, share: &Share, machine: &Machine<'_>, out: &mut impl Write) -> Outcome {
     let cluster = machine.cluster()?;
     if let Some(other) = cluster.as_ref().filter(|cluster| **cluster != share.cluster) {
@@ -47,33 +56,60 @@ fn install(site: &SetupArgs, share: &Share, machine: &Machine<'_>, out: &mut imp
     }
 
     // The check refuses unknown keys, so the shared files get no other names than those of settings.
-    let table = own_settings(site, share, machine)?;
-    let text = format!("{HEADER}\n\n{}", toml::to_string(&table)?);
-    settings::check(&text, &site.settings_file())?;
-    let files = machine.files(&share.domain, share.files.clone())?;
-    files::check_unedited(&files)?;
+    let new = own_settings(site, share, machine)?;
+    let text = format!("{HEADER}\n\n{}", toml::to_string(&new)?);
+    settings::check(&text)?;
+
+    let mut amended = settings::read(&site.settings_file())?.map(|former| machine.amend(&former, &new)).transpose()?;
+    if let Some(amended) = &mut amended {
+        // Below feature level 21, a machine without a relay has got a copy of these.
+        amend::replace_items(
+            amended,
+            "turn_urls",
+            &share.relay_urls,
+            &machine.relay.as_ref().map(Relay::urls).unwrap_or_default(),
+        );
+    }
+
+    let files = if cluster.is_some() && amended.is_some() {
+        files_for_member(share, machine)?
+    } else {
+        let files = machine.files(share.files.clone())?;
+        files::check_unedited(&files)?;
+        files
+    };
     check_members(share, machine.address)?;
 
-    if table.contains_key("web_chat_dir") {
-        converse::provide(site, out)?;
-    }
-    files.iter().try_for_each(|file| file.write(out))?;
+    converse::provide(site, amended.as_ref().unwrap_or(&new), out)?;
+    files.iter().try_for_each(|file| file.update(out))?;
 
     if cluster.is_none() {
         // A node that has lost its disk may be waiting for outdated seeds.
         machine.stop()?;
-    } else if site.settings_file().exists() {
-        return Ok(());
+        amended.iter_mut().for_each(|amended| amend::copy(amended, &new, &["seeds"]));
     }
-    machine.write_settings(text, out)?;
+    if let Some(amended) = amended {
+        return machine.start_amended(&amended, out);
+    }
 
     for key in NOT_COPIED.iter().filter(|key| share.settings.contains_key(**key)) {
         say(out, &format!("left out `{key}`, which describes the other machine"))?;
     }
-    if site.calls.is_none() && table.contains_key("turn_urls") {
-        say(out, "without --calls, this node names the same relay as the other machine")?;
+    if site.calls.is_empty() && new.contains_key("turn_secret_file") {
+        say(out, "without --calls, this node names the relays of the other machines")?;
     }
-    Ok(())
+    machine.start_new(text, out)
+}
+
+/// A member keeps its files. Only its relay takes the shared secret, because a node offers just the relays that have its own.
+fn files_for_member(share: &Share, machine: &Machine<'_>) -> Outcome<Vec<NewFile>> {
+    let key = "turn_secret_file";
+    let secret = share.files.get(key).map(|secret| machine.file(key, secret.clone()));
+
+    let mut files = machine.files(share.files.clone())?;
+    files.retain(|file| !file.exists());
+    files.extend(secret.filter(|file| file.exists() && machine.relay.is_some()));
+    Ok(files)
 }
 
 fn check_members(share: &Share, own: IpAddr) -> Result<(), String> {
@@ -98,8 +134,10 @@ fn check_members(share: &Share, own: IpAddr) -> Result<(), String> {
 fn own_settings(site: &SetupArgs, share: &Share, machine: &Machine<'_>) -> Outcome<Table> {
     let own = machine.address;
     let mut table = share.settings.clone();
-    table.retain(|key, _| !NOT_COPIED.contains(&key));
-    move_listeners(&mut table, share, own);
+    table.retain(|key, _| !NOT_COPIED.contains(&key) && !web_host::KEYS.contains(&key));
+
+    // Where the other node listens on its private address, this one listens on its own.
+    amend::replace_addresses(&mut table, &amend::LISTENERS, &Vec::from_iter(share.addresses()), own);
 
     let at = |address, port| Value::from(SocketAddr::new(address, port).to_string());
     let machines: BTreeSet<IpAddr> = share.addresses().chain([own]).collect();
@@ -123,33 +161,21 @@ fn own_settings(site: &SetupArgs, share: &Share, machine: &Machine<'_>) -> Outco
     Ok(table)
 }
 
-/// Where the other node listens on its private address, this one listens on its own.
-fn move_listeners(table: &mut Table, share: &Share, own: IpAddr) {
-    for key in LISTENERS {
-        let values = match table.get_mut(key) {
-            Some(Value::Array(list)) => list.as_mut_slice(),
-            Some(single) => std::slice::from_mut(single),
-            None => continue,
-        };
-
-        for value in values {
-            let listener = value.as_str().and_then(|text| text.parse::<SocketAddr>().ok());
-            if let Some(listener) = listener.filter(|listener| share.addresses().any(|address| address == listener.ip())) {
-                *value = SocketAddr::new(own, listener.port()).to_string().into();
-            }
-        }
-    }
-}
-
 fn path_value(path: &Path) -> Outcome<Value> {
     Ok(Value::try_from(absolute(path)?)?)
 }
 
-/// Only `--calls` tells the public address.
-fn record(domain: &str, public: Option<IpAddr>) -> String {
-    match public {
-        Some(IpAddr::V4(address)) => format!("{domain}. 300 IN A {address}"),
-        Some(IpAddr::V6(address)) => format!("{domain}. 300 IN AAAA {address}"),
-        None => format!("{domain}. 300 IN A PUBLIC_ADDRESS_OF_THIS_MACHINE"),
+/// The type and the value of a record for each family that the site or this machine has. Only `--calls` tells the `own` addresses.
+pub(super) fn records(own: &[IpAddr], published: &[IpAddr]) -> Vec<String> {
+    let kind_of = |address: &IpAddr| if address.is_ipv4() { "A" } else { "AAAA" };
+    let mut kinds: BTreeSet<&str> = own.iter().chain(published).map(kind_of).collect();
+    if kinds.is_empty() {
+        kinds.insert("A");
     }
+
+    let record = |kind| match own.iter().find(|address| kind_of(address) == kind) {
+        Some(address) => format!("{kind} {address}"),
+        None => format!("{kind} PUBLIC_ADDRESS_OF_THIS_MACHINE"),
+    };
+    kinds.into_iter().map(record).collect()
 }

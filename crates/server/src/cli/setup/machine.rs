@@ -12,19 +12,22 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use conclave_config::DIRECTORY_DEFAULT;
+use toml::Table;
 
 use super::args::DIR_DEFAULT;
 use super::files::{self, NamedFiles, NewFile, cannot};
-use super::{Outcome, SetupArgs, network, port, say};
+use super::{Outcome, SetupArgs, amend, network, port, relay, say, settings};
 use crate::admin::call;
 use crate::admin::identity::{self, IdentitySummary};
 use crate::args::WhichNode;
+use crate::cli::cluster;
 use crate::cli::prepare::new_secret;
 use crate::coturn::Relay;
 
 /// The name of the package's user, and of its unit.
 const SERVICE: &str = "conclave";
 
+const LOW_PORTS_PATH: &str = "/etc/systemd/system/conclave.service.d/low-ports.conf";
 const LOW_PORTS: &str = include_str!("../../../../../deploy/low-ports.conf");
 
 /// A node opens its admin socket before it reads its data, so even a large one needs less.
@@ -54,12 +57,9 @@ impl Machine<'_> {
         if !network::is_local(&address) {
             return Err(format!("this machine does not have the address {address}; `ip address` lists its own").into());
         }
-        if site.calls.is_some() && !is_installed("turnserver") {
-            return Err("--calls needs coturn; run `apt install coturn`".into());
-        }
 
         let node = WhichNode { dir: Some(DIRECTORY_DEFAULT.into()), config: None };
-        let relay = site.calls.map(Relay::at).transpose()?;
+        let relay = (!site.calls.is_empty()).then(|| Relay::at(&site.calls)).transpose()?;
         Ok(Machine { site, address, node, relay, user: id("-u")?, group: id("-g")?, _lock: lock(&site.dir)? })
     }
 
@@ -94,38 +94,96 @@ impl Machine<'_> {
         Ok(if path.exists() { files::read_text(&path)? } else { new_secret()? })
     }
 
-    /// All files but the settings. `named` has the texts of those that the settings name.
-    pub fn files(&self, domain: &str, mut named: NamedFiles) -> Outcome<Vec<NewFile>> {
-        let mut all = vec![drop_in("conclave.service.d/low-ports.conf", LOW_PORTS.to_owned())];
+    /// The files that the settings name.
+    pub fn files(&self, mut named: NamedFiles) -> Outcome<Vec<NewFile>> {
+        if self.relay.is_some() {
+            named.entry("turn_secret_file".to_owned()).or_insert(self.secret("turn_secret_file")?);
+        }
+        Ok(named.into_iter().map(|(key, text)| self.file(&key, text)).collect())
+    }
+
+    pub fn file(&self, key: &str, text: String) -> NewFile {
+        NewFile::secret(self.site.file_of(key), text, self.group)
+    }
+
+    /// The `former` settings, with what the options of both `--acme` and `--join` ask for. `new` is what a new machine would get.
+    pub fn amend(&self, former: &Table, new: &Table) -> Outcome<Table> {
+        settings::check_is_same_site(former, new, &self.site.settings_file())?;
+
+        let mut wanted = former.clone();
+        amend::move_node(&mut wanted, self.address);
+        amend::add_push(&mut wanted, new);
+        amend::copy_if_missing(&mut wanted, new, "turn_secret_file");
 
         if let Some(relay) = &self.relay {
-            let secret = named.entry("turn_secret_file".to_owned()).or_insert(self.secret("turn_secret_file")?);
-            let path = absolute(self.site.dir.join("turnserver.conf"))?;
-            let unit = format!(include_str!("coturn.conf.in"), path = path.display());
-            all.push(NewFile::secret(path, relay.config(domain, secret.trim()), self.group));
-            all.push(drop_in("coturn.service.d/conclave.conf", unit));
+            relay::check_replacement(relay, self.site)?;
+            relay::name_in(&mut wanted, relay, self.site);
         }
-
-        all.extend(named.into_iter().map(|(key, text)| NewFile::secret(self.site.file_of(&key), text, self.group)));
-        Ok(all)
+        if self.site.web_chat_dir.is_some() {
+            amend::copy(&mut wanted, new, &["web_chat_dir"]);
+        }
+        Ok(wanted)
     }
 
     /// Call this after all other files are written: from now on, the service starts at each boot.
-    pub fn write_settings(&self, text: String, out: &mut impl Write) -> Outcome {
-        NewFile::public(self.site.settings_file(), text).write(out)?;
+    pub fn start_new(&self, settings: String, out: &mut impl Write) -> Outcome {
+        NewFile::public(self.site.settings_file(), settings).write(out)?;
         if self.is_running() {
             say(out, "the node runs with its former settings until `systemctl restart conclave`")?;
         }
-        Ok(())
+        self.start(out)
     }
 
-    /// Returns when the node answers commands. Never restarts a node that runs.
-    pub fn start(&self, out: &mut impl Write) -> Outcome {
-        systemctl(&["daemon-reload"])?;
-        if let Some(relay) = &self.relay {
-            systemctl(&["restart", "coturn"])?;
-            say(out, &relay.advice())?;
+    /// Gives the existing file the `wanted` values. Restarts a running node only if a setting of its own changes.
+    pub fn start_amended(&self, wanted: &Table, out: &mut impl Write) -> Outcome {
+        let path = self.site.settings_file();
+        let former = files::read_text(&path)?;
+        let changed = amend::changed_keys(&former.parse()?, wanted);
+        if changed.is_empty() {
+            return self.start(out);
         }
+
+        let text = amend::rewrite(&former, wanted)?;
+        settings::check(&text)?;
+        say(out, &format!("changing {}", changed.join(", ")))?;
+
+        // The node stops first. Otherwise, an interruption could leave it running with settings that no repetition would notice.
+        let is_of_cluster = |key: &&str| conclave_config::service_keys().any(|other| other == *key);
+        let restarts = self.is_running() && !changed.iter().all(is_of_cluster);
+        if restarts {
+            say(out, "restarting the node; after an interruption, repeat this command to bring it back")?;
+            cluster::drain_for_restart(&self.node, self.site.timeout, out)?;
+            self.stop()?;
+        }
+
+        let started = NewFile::public(path.clone(), text).write(out).and_then(|()| self.start(out));
+        if let Err(cause) = &started
+            && restarts
+        {
+            let undone = NewFile::public(path, former).update(out).and_then(|()| self.start(out));
+            undone.map_err(|second| format!("{cause}\nThe former settings fail too: {second}"))?;
+            return Err(format!("{cause}\nThe node runs with its former settings again").into());
+        }
+        started
+    }
+
+    /// Call this after the node has taken its settings. Until then, coturn's file must tell which addresses they replace.
+    pub fn start_relay(&self, out: &mut impl Write) -> Outcome {
+        self.relay.iter().try_for_each(|relay| relay::start(relay, self.site, self.group, out))
+    }
+
+    pub fn check_relay(&self, out: &mut impl Write) -> Outcome {
+        self.relay.iter().try_for_each(|relay| relay::check(relay, out))
+    }
+
+    /// Returns when the node answers commands.
+    fn start(&self, out: &mut impl Write) -> Outcome {
+        let low_ports = NewFile::public(LOW_PORTS_PATH.into(), LOW_PORTS.to_owned());
+        if !low_ports.exists() {
+            low_ports.write(out)?;
+        }
+
+        systemctl(&["daemon-reload"])?;
         if self.is_running() {
             return Ok(());
         }
@@ -156,10 +214,6 @@ impl Machine<'_> {
     }
 }
 
-fn drop_in(name: &str, text: String) -> NewFile {
-    NewFile::public(Path::new("/etc/systemd/system").join(name), text)
-}
-
 fn lock(dir: &Path) -> Result<File, String> {
     let file = fs::create_dir_all(dir).and_then(|()| File::open(dir)).map_err(|cause| cannot("open", dir, &cause))?;
     match file.try_lock() {
@@ -167,10 +221,6 @@ fn lock(dir: &Path) -> Result<File, String> {
         Err(TryLockError::WouldBlock) => Err(format!("another `conclave setup` is working on {}", dir.display())),
         Err(TryLockError::Error(cause)) => Err(cannot("lock", dir, &cause)),
     }
-}
-
-fn is_installed(program: &str) -> bool {
-    env::split_paths(&env::var_os("PATH").unwrap_or_default()).any(|dir| dir.join(program).is_file())
 }
 
 /// Asks the program `id`, because a static program cannot load the system's name services.
@@ -184,7 +234,7 @@ fn has_failed() -> Result<bool, String> {
     Ok(matches!(state.as_str(), "auto-restart" | "failed"))
 }
 
-fn systemctl(words: &[&str]) -> Result<String, String> {
+pub(super) fn systemctl(words: &[&str]) -> Result<String, String> {
     output(Command::new("systemctl").args(words)).map_err(|cause| format!("`systemctl {}` failed: {cause}", words.join(" ")))
 }
 

@@ -6,9 +6,12 @@ use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 /// A firewall that drops packets gives no answer. This allows for two lost packets.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
+pub(super) const ANSWER_MAX: Duration = Duration::from_secs(5);
 
-const XMPP_PORT: u16 = 5222;
+pub(super) const XMPP_PORT: u16 = 5222;
+
+/// The variable that replaces the system's CAs.
+pub(super) const CA_VARIABLE: &str = "SSL_CERT_FILE";
 
 pub(super) fn machine_address(text: &str) -> Result<IpAddr, String> {
     let address = text.parse().ok().filter(is_of_a_machine);
@@ -35,17 +38,14 @@ pub(super) fn foreign_addresses(name: &str) -> Result<BTreeSet<IpAddr>, String> 
     Ok(found.map(|address| address.ip()).filter(|address| !is_local(address)).collect())
 }
 
-/// An accepted connection would prove nothing, because a load balancer in front of this machine accepts it too.
-pub(super) fn has_chat_server(address: IpAddr, domain: &str) -> bool {
-    let namespaces = "xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'";
-    let ask = || -> io::Result<bool> {
-        let mut stream = connect(address, XMPP_PORT)?;
-        stream.set_read_timeout(Some(ANSWER_MAX))?;
-        stream.write_all(format!("<stream:stream to='{domain}' version='1.0' {namespaces}>").as_bytes())?;
+/// Succeeds if a chat server answers. An accepted connection would prove nothing, because a load balancer accepts it too.
+pub(super) fn open_stream(address: SocketAddr, domain: &str, namespace: &str) -> io::Result<()> {
+    let namespaces = format!("xmlns='{namespace}' xmlns:stream='http://etherx.jabber.org/streams'");
+    let mut stream = connect(address.ip(), address.port())?;
+    stream.set_read_timeout(Some(ANSWER_MAX))?;
+    stream.write_all(format!("<stream:stream to='{domain}' version='1.0' {namespaces}>").as_bytes())?;
 
-        let mut first = [0];
-        stream.read_exact(&mut first)?;
-        Ok(first == *b"<")
-    };
-    ask().unwrap_or(false)
+    let mut first = [0];
+    let has_answered = stream.read_exact(&mut first).is_ok() && first == *b"<";
+    if has_answered { Ok(()) } else { Err(io::Error::other("no chat server answers")) }
 }

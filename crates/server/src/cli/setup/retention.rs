@@ -7,9 +7,8 @@ use std::str::FromStr;
 use conclave_config::Limits;
 use toml::Table;
 
-use super::{Outcome, SetupArgs, say};
-use crate::admin::call::{CliError, obtain};
-use crate::admin::{AdminRequest, AdminResponse};
+use super::{Outcome, SetupArgs, say, settings};
+use crate::admin::call::CliError;
 use crate::args::WhichNode;
 
 /// The upper limit of `archive_days` and `files_days`.
@@ -90,12 +89,29 @@ pub(super) fn given_lines(site: &SetupArgs) -> String {
     Choice::both(site).iter().filter_map(|choice| Some(choice.line(choice.flag?))).collect()
 }
 
-/// Both lines of `[limits]`. A repeated command finds the admin's answers in the `former` settings.
-pub(super) fn chosen_lines(site: &SetupArgs, former: Option<&Table>, out: &mut impl Write) -> Outcome<String> {
+/// Shortening a period deletes data, so a repeated command changes none.
+pub(super) fn check_unchanged(site: &SetupArgs, former: &Table, node: &WhichNode) -> Result<(), String> {
+    // The file has the periods of the first command, and a running cluster has the present ones.
+    let present = settings::of_cluster(node).unwrap_or_default();
+    let differs = |choice: &Choice| {
+        let Some(flag) = choice.flag else { return false };
+        flag != choice.found_in(former).unwrap_or(choice.default) && present.get(choice.key) != Some(&flag.days.to_string())
+    };
+
+    match Choice::both(site).into_iter().find(differs) {
+        Some(Choice { subject, key, .. }) => Err(format!(
+            "the site has another period for {subject}, so nothing was written; change it with `conclave settings set {key} DAYS`"
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Both lines of `[limits]`.
+pub(super) fn chosen_lines(site: &SetupArgs, out: &mut impl Write) -> Outcome<String> {
     let can_ask = io::stdin().is_terminal() && io::stdout().is_terminal();
     let mut lines = String::new();
     for choice in Choice::both(site) {
-        let retention = match choice.flag.or_else(|| choice.found_in(former?)) {
+        let retention = match choice.flag {
             Some(known) => known,
             None if can_ask => ask(choice.subject, choice.default, &mut io::stdin().lock(), out)?,
             None => choice.default,
@@ -127,10 +143,8 @@ pub(super) fn ask(subject: &str, default: Retention, input: &mut impl BufRead, o
 
 /// States the cluster's values, which overrule the file's.
 pub(super) fn report(node: &WhichNode, out: &mut impl Write) -> Outcome {
-    let AdminResponse::Settings { settings } = obtain(node, &AdminRequest::Settings)? else {
-        return Err(CliError::strange().into());
-    };
-    let value = |key: &str| settings.iter().find(|line| line.key == key).map(|line| &line.value).ok_or_else(CliError::strange);
+    let settings = settings::of_cluster(node)?;
+    let value = |key: &str| settings.get(key).ok_or_else(CliError::strange);
 
     let messages = Retention { days: value("archive_days")?.parse()? };
     let files = Retention { days: value("files_days")?.parse()? };

@@ -1,10 +1,10 @@
 //! The settings file of a site's node. JSON writes the strings and lists of the templates as TOML does.
 
-use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, absolute};
 
+use conclave_cluster::meta::ServiceSettings;
 use conclave_config::{SettingFlags, Settings, SettingsError};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
@@ -12,11 +12,21 @@ use toml::Table;
 
 use super::machine::Machine;
 use super::{Outcome, SetupArgs, files, port, retention};
+use crate::admin::call::{CliError, obtain};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::args::WhichNode;
 
-const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
+pub(super) const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 
-/// The push services of Monal and of Conversations.
-const PUSH_SERVICES: [&str; 2] = ["eu.prod.push.monal-im.org", "p2.siacs.eu"];
+/// The push services of Monal, Conversations, Siskin and Snikket.
+const PUSH_SERVICES: [&str; 6] = [
+    "eu.prod.push.monal-im.org",
+    "p2.siacs.eu",
+    "p2.conversations.im",
+    "push.tigase.im",
+    "push-ios.snikket.net",
+    "push.snikket.net",
+];
 
 pub(super) fn behind_haproxy(site: &SetupArgs, domain: &str, own: IpAddr) -> io::Result<String> {
     let at = |port| SocketAddr::new(own, port);
@@ -96,7 +106,7 @@ fn of_the_service(site: &SetupArgs, domain: &str) -> String {
         Some(number) => format!("\n# The cluster keeps this number from its creation on.\nshards = {number}\n"),
         None => String::new(),
     };
-    format!(include_str!("service.toml.in"), shards = shards, domain = domain)
+    format!(include_str!("service.toml.in"), shards = shards, web_host = site.web_host.as_deref().unwrap_or(domain))
 }
 
 fn quoted(path: &Path) -> io::Result<Value> {
@@ -116,25 +126,39 @@ pub(super) fn read(path: &Path) -> Result<Option<Table>, String> {
     files::read_text(path)?.parse().map(Some).map_err(|cause| format!("{}: {cause}", path.display()))
 }
 
-/// Checks that a node accepts `text`, and that the file at `path`, if any, says the same. `seeds` may differ, because a site grows.
-pub(super) fn check(text: &str, path: &Path) -> Outcome {
+/// The cluster's values, which overrule the file's.
+pub(super) fn of_cluster(node: &WhichNode) -> Result<ServiceSettings, CliError> {
+    let AdminResponse::Settings { settings } = obtain(node, &AdminRequest::Settings)? else {
+        return Err(CliError::strange());
+    };
+    Ok(settings.into_iter().map(|line| (line.key, line.value)).collect())
+}
+
+/// Checks that a node accepts `text`.
+pub(super) fn check(text: &str) -> Outcome {
     let mut draft = NamedTempFile::new()?;
     draft.write_all(text.as_bytes())?;
     load(draft.path()).map_err(|error| error.to_string().replace(&*draft.path().to_string_lossy(), "the new settings"))?;
+    Ok(())
+}
 
-    let Some(former) = read(path)? else { return Ok(()) };
-    let new: Table = text.parse()?;
-    let keys: BTreeSet<&str> = former.keys().chain(new.keys()).map(String::as_str).collect();
-    let changed: Vec<&str> = keys.into_iter().filter(|key| *key != "seeds" && former.get(*key) != new.get(*key)).collect();
-    if changed.is_empty() {
-        return Ok(());
-    }
-
-    let advice = if changed.contains(&"domain") {
-        "a site cannot change its domain. To discard the site, stop its node, and delete its settings and its data directory"
-    } else {
-        "move it away first"
+/// Refuses to amend the file of another site, or of another layout. `new` has `shards` only if the admin has asked for a number.
+pub(super) fn check_is_same_site(former: &Table, new: &Table, path: &Path) -> Result<(), String> {
+    let differs = |key: &str| new.get(key).is_some_and(|value| former.get(key) != Some(value));
+    let refusal = |key: &str, advice: &str| {
+        Err(format!("{} exists with other settings ({key}), so nothing was written; {advice}", path.display()))
     };
-    Err(format!("{} exists with other settings ({}), so nothing was written; {advice}", path.display(), changed.join(", "))
-        .into())
+
+    if differs("domain") {
+        let discard = "To discard the site, stop its node, and delete its settings and its data directory";
+        refusal("domain", &format!("a site cannot change its domain. {discard}"))
+    } else if differs("cluster") {
+        refusal("cluster", &format!("after a restore, set `cluster` to {}. Otherwise move the file away", new["cluster"]))
+    } else if !former.contains_key("acme_directory") {
+        refusal("acme_directory", "move it away first")
+    } else if differs("shards") {
+        refusal("shards", "a site cannot change its number of shards")
+    } else {
+        Ok(())
+    }
 }

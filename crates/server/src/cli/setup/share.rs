@@ -5,11 +5,12 @@ use std::io::{self, IsTerminal, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
+use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 use toml::Table;
 
 use super::files::{self, NamedFiles};
-use super::{Outcome, SetupArgs, settings};
+use super::{Outcome, SetupArgs, amend, relay, settings};
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::NodeLine;
 use crate::admin::{AdminRequest, AdminResponse};
@@ -28,6 +29,8 @@ pub(super) struct Share {
     pub members: Vec<Member>,
     pub settings: Table,
     pub files: NamedFiles,
+    /// The sharing machine's own relay, if the cluster knows it. No other machine's settings need it then.
+    pub relay_urls: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -59,7 +62,11 @@ pub(super) fn run(site: &SetupArgs, out: &mut impl Write) -> Outcome {
         return Err(CliError::strange().into());
     };
 
-    let settings = settings::read(&path)?.unwrap_or_default();
+    // The cluster tells the new node of this machine's relay. A copy of its address would become outdated.
+    let relay_urls = if Feature::SiteRelays.exists_at(status.feature_level) { relay::former_urls(site) } else { Vec::new() };
+    let mut settings = settings::read(&path)?.unwrap_or_default();
+    amend::replace_items(&mut settings, "turn_urls", &relay_urls, &[]);
+
     let share = Share {
         version: VERSION.to_owned(),
         cluster: status.cluster.clone(),
@@ -67,6 +74,7 @@ pub(super) fn run(site: &SetupArgs, out: &mut impl Write) -> Outcome {
         members: status.nodes.iter().filter(|line| line.is_member()).map(Member::of).collect::<Result<_, _>>()?,
         files: named_files(&settings, &site.dir)?,
         settings,
+        relay_urls,
     };
     Ok(writeln!(out, "{}", serde_json::to_string(&share)?)?)
 }

@@ -170,3 +170,27 @@ fn a_wrong_share_is_refused_and_not_quoted() {
     }
     assert!(!dir.path().join("etc").exists());
 }
+
+#[test]
+fn links_lead_to_the_web_host() {
+    let dir = tempfile::tempdir().unwrap();
+    setup("10.0.0.1,10.0.0.2,10.0.0.3 --address 10.0.0.1 --web-host web.example.org", dir.path());
+
+    let service = settings::load(&dir.path().join("conclave.toml")).unwrap().of_the_service();
+    let values = ["domain", "web_url", "files_url"].map(|key| service[key].as_str());
+    assert_eq!(values, ["chat.example.org", "https://web.example.org", "https://web.example.org/files"]);
+}
+
+#[test]
+fn a_new_machine_is_told_a_record_of_each_family() {
+    let addresses = |text: &str| text.split_whitespace().map(|word| word.parse().unwrap()).collect::<Vec<_>>();
+    for (own, published, expected) in [
+        ("", "", "A ?"),
+        ("", "2001:db8::1", "AAAA ?"),
+        ("192.0.2.2", "192.0.2.1 2001:db8::1", "A 192.0.2.2, AAAA ?"),
+        ("2001:db8::2 192.0.2.2", "192.0.2.1", "A 192.0.2.2, AAAA 2001:db8::2"),
+    ] {
+        let records = super::join::records(&addresses(own), &addresses(published)).join(", ");
+        assert_eq!(records, expected.replace('?', "PUBLIC_ADDRESS_OF_THIS_MACHINE"));
+    }
+}

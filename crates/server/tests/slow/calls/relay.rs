@@ -12,9 +12,33 @@ use crate::common::peer::last;
 
 const SECRET: &str = "5ec2e7";
 
-struct Coturn {
+/// A running coturn.
+pub(super) struct TurnServer {
     _process: KillOnDrop,
     _dir: TempDir,
+}
+
+impl TurnServer {
+    pub fn start(config: &str, local: &str) -> TurnServer {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("turnserver.conf");
+        std::fs::write(&file, config.replace("\nsyslog\n", "\n")).unwrap();
+
+        let mut command = Command::new("turnserver");
+        command.args(["--pidfile=", "--db=db", "--log-file=stdout", "-c"]).arg(file);
+        let process = KillOnDrop(command.current_dir(&dir).stdout(Stdio::null()).spawn().expect("install coturn"));
+        await_set_up(STEP_LIMIT, "coturn", || TcpStream::connect((local, 3478)).ok());
+        TurnServer { _process: process, _dir: dir }
+    }
+}
+
+/// Takes the value of `--calls`.
+pub(super) fn relay_at(public: &str) -> Relay {
+    Relay::at(&Vec::from_iter(public.split(',').map(|address| public_address(address).unwrap()))).unwrap()
+}
+
+struct Coturn {
+    _server: TurnServer,
     /// The flags with which an account's client reaches the relay.
     access: String,
 }
@@ -24,25 +48,20 @@ impl Coturn {
     fn start(public: &str, local: &str) -> Coturn {
         let dir = tempfile::tempdir().unwrap();
         let secret = dir.path().join("secret");
-        let config = dir.path().join("turnserver.conf");
-        let relay = Relay::at(public_address(public).unwrap()).unwrap();
         std::fs::write(&secret, SECRET).unwrap();
-        std::fs::write(&config, relay.config("localhost", SECRET).replace("\nsyslog\n", "\n")).unwrap();
 
-        let mut command = Command::new("turnserver");
-        command.args(["--pidfile=", "--db=db", "--log-file=stdout", "-c"]).arg(config);
-        let process = KillOnDrop(command.current_dir(&dir).stdout(Stdio::null()).spawn().expect("install coturn"));
-        await_set_up(STEP_LIMIT, "coturn", || TcpStream::connect((local, 3478)).ok());
+        let relay = relay_at(public);
+        let server = TurnServer::start(&relay.config("localhost", SECRET), local);
 
         let urls = relay.urls().join(",");
         let node =
             DevServer::start_with(&[("CONCLAVE_TURN_URLS", &urls), ("CONCLAVE_TURN_SECRET_FILE", secret.to_str().unwrap())]);
         let query = "<iq type='get' id='1' to='localhost'><services xmlns='urn:xmpp:extdisco:2'/></iq>";
         let services = node.bind("user", "phone").ask(query, "</iq>");
-        assert_eq!(last(&services, "host"), public);
+        assert!(public.split(',').all(|host| services.contains(&format!("type='turn' host='{host}'"))), "{services}");
 
         let [user, password, port] = ["username", "password", "port"].map(|name| last(&services, name));
-        Coturn { _process: process, _dir: dir, access: format!("-u {user} -w {password} -p {port} {local}") }
+        Coturn { _server: server, access: format!("-u {user} -w {password} -p {port} {local}") }
     }
 
     /// Lets coturn's client send one packet.
@@ -75,11 +94,11 @@ impl Coturn {
     }
 }
 
-fn ip(words: &str) {
+pub(super) fn ip(words: &str) {
     Command::new("ip").args(words.split(' ')).execute().success();
 }
 
-fn add_address(address: &str) {
+pub(super) fn add_address(address: &str) {
     // Without the flag, a new IPv6 address is unusable for a moment.
     let flag = if address.contains(':') { " nodad" } else { "" };
     ip(&format!("address add {address} dev lo{flag}"));
@@ -127,7 +146,7 @@ fn a_relay_with_ipv6_passes_media_only_to_public_addresses() {
 #[test]
 fn behind_nat_the_relay_connects_two_clients_but_reaches_no_neighbour() {
     in_own_network(|| {
-        let unrouted = Relay::at(public_address("203.0.113.1").unwrap());
+        let unrouted = Relay::at(&[public_address("203.0.113.1").unwrap()]);
         assert!(unrouted.is_err_and(|error| error.contains("nor a route")));
 
         add_address("10.0.0.1");
@@ -136,5 +155,18 @@ fn behind_nat_the_relay_connects_two_clients_but_reaches_no_neighbour() {
 
         coturn.assert_call("-y", "tot_recv_msgs=2");
         coturn.assert_denies("10.0.0.2");
+    });
+}
+
+#[test]
+fn a_relay_with_both_families_takes_clients_of_each() {
+    in_own_network(|| {
+        add_address("203.0.113.1");
+        add_address("2001:db8::1");
+
+        Coturn::start("203.0.113.1,2001:db8::1", "203.0.113.1").assert_reaches("198.51.100.7");
+        let by_ipv6 = Coturn::start("203.0.113.1,2001:db8::1", "2001:db8::1");
+        by_ipv6.assert_reaches("198.51.100.8");
+        by_ipv6.assert_denies("fd00::2");
     });
 }

@@ -7,7 +7,7 @@ use crate::common::components::{bridge_at, start};
 use crate::common::peer::{SECRET, last};
 use crate::common::sites::{ALLOWS_LOOPBACK, World};
 
-const TURN: &str = "turn:turn.example:3478";
+const TURN: &str = "turn:127.0.0.1:9";
 const SERVICES: &str = "<services xmlns='urn:xmpp:extdisco:2'/>";
 
 fn turn_secret() -> NamedTempFile {

@@ -15,7 +15,15 @@ fn table() -> SessionTable {
     let service = Arc::new(Service { budgets, admins: vec![BareJid::parse("admin@h").unwrap()], ..Service::default() });
     let home = HomeSettings { grace_ms: 0, sessions_per_account_max: 32, feature_level: 1 };
     table.budgets.follow(
-        watch::channel(HomeTerms { service, home, turn_secret_file: None, rooms_max: 1, node_silent_ms: 5000 }).1,
+        watch::channel(HomeTerms {
+            service,
+            home,
+            known_relays: Vec::new(),
+            turn_secret_file: None,
+            rooms_max: 1,
+            node_silent_ms: 5000,
+        })
+        .1,
         Arc::default(),
     );
     table
