@@ -36,7 +36,7 @@ fn set(decision: &mut Decision, request: &AccountIq, vcard: &Element) -> Result<
     let text = without_photo(vcard);
     text.iter().try_for_each(check_size)?;
 
-    // An empty vCard is stored too, because XEP-0054 §3.3 gives others an error only if there is none.
+    // The account stores an empty vCard too. XEP-0054 §3.3 prescribes an error only for an account without a vCard.
     let stored = Some(text.clone().unwrap_or_else(|| Fragment::of([&empty()])));
     if stored != data.vcard {
         text.iter().try_for_each(|_| decision.check_disk())?;

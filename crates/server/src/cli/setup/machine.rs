@@ -106,7 +106,7 @@ impl Machine<'_> {
         NewFile::secret(self.site.file_of(key), text, self.group)
     }
 
-    /// The `former` settings, with what the options of both `--acme` and `--join` ask for. `new` is what a new machine would get.
+    /// Applies the options that `--acme` and `--join` share to the `former` settings. `new` has the settings of a fresh install.
     pub fn amend(&self, former: &Table, new: &Table) -> Outcome<Table> {
         settings::check_is_same_site(former, new, &self.site.settings_file())?;
 
