@@ -5,6 +5,7 @@ mod backpressure;
 mod binding;
 mod close;
 pub(crate) mod handshake;
+mod hang_up;
 mod login;
 mod refusals;
 pub mod silence;
@@ -412,9 +413,9 @@ impl Connection {
                     };
                     match written {
                         Ok(None) => {}
-                        // Writing to the client failed. Finish routing its stanza anyway: stream management has already counted
-                        // it, so the client will not resend it.
-                        Err(error) if unhandled.get().is_some() => return routed.map(|()| Err(error)).await,
+                        // Writing to the client failed. Finish routing its stanza anyway. A client resends only with stream
+                        // management, and only what the server has not counted.
+                        Err(error) if self.managed.is_none() || unhandled.get().is_some() => return routed.map(|()| Err(error)).await,
                         ended => break ended,
                     }
                 }

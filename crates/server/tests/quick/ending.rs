@@ -11,7 +11,7 @@ use conclave_testkit::{Execute, Serving};
 use conclave_xmpp::FullJid;
 use rustix::process::Signal;
 
-use crate::common::{CONCLAVE, DevServer, HEADER, LIMIT, RawClient, Reach, SHUTDOWN, join, small};
+use crate::common::{CONCLAVE, DevServer, HEADER, LIMIT, RawClient, Reach, SHUTDOWN, between, join, small};
 
 #[test]
 fn a_node_that_ends_says_so_and_keeps_what_was_stored() {
@@ -41,6 +41,29 @@ fn a_node_that_ends_says_so_and_keeps_what_was_stored() {
     node.bound("romeo");
     node.bound("juliet");
     node.end();
+}
+
+#[test]
+fn a_script_that_hangs_up_after_a_burst_loses_no_line() {
+    // They need more than one read, and exceed the burst of the rate limit.
+    const LINES: usize = 260;
+    let limits = [("CONCLAVE_SESSION_STANZAS_BURST", "100"), ("CONCLAVE_SESSION_STANZAS_PER_SECOND", "500")];
+    let server = DevServer::start_with(&limits);
+    let mut reader = server.bind("user", "desk");
+    reader.create_room("hall", "Reader");
+
+    let say = |line| format!("<message type='groupchat' to='hall@conference.localhost'><body>{line}</body></message>");
+    let burst: String = (0..LINES).map(say).collect();
+    for (resource, ending) in [("closes", "</stream:stream>"), ("exits", "")] {
+        let mut script = server.bind("user2", resource);
+        script.enter("hall", resource);
+        script.send(&format!("{burst}{ending}"));
+        drop(script);
+
+        let heard = reader.until("type='unavailable'");
+        let lines: Vec<usize> = heard.split("<body").skip(1).map(|rest| between(rest, ">", "<").parse().unwrap()).collect();
+        assert_eq!(lines, Vec::from_iter(0..LINES), "the script {resource}");
+    }
 }
 
 #[test]

@@ -11,6 +11,7 @@ use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::time::timeout;
 
+use super::hang_up::is_hang_up;
 use super::{Connection, Done, tcp_of};
 
 /// How long a closing connection waits for the client to accept the last bytes, and then again for TLS and TCP to close.
@@ -29,6 +30,10 @@ impl Connection {
         self.reset_on_close(true);
         let served = self.serve_stream().await;
         self.reset_on_close(false);
+
+        if self.managed.is_none() && served.as_ref().is_err_and(is_hang_up) {
+            Box::pin(self.route_remaining_input()).await;
+        }
 
         let is_adopted = self.session.as_ref().is_some_and(|session| session.handle().is_adopted_elsewhere());
         if served.is_err() || self.farewell == SessionEnd::Lost {

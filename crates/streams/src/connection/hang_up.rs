@@ -1,0 +1,60 @@
+//! Routes what a client has sent before it hung up.
+//!
+//! A script often closes its socket right after its last stanza. The server's next write then fails, while stanzas still wait
+//! in the socket. Without stream management, that client never learns which of them were lost.
+
+use std::io;
+use std::time::Duration;
+
+use conclave_xmpp::stream::Action;
+use tokio::time::{sleep, sleep_until};
+use tracing::info;
+
+use super::Connection;
+use super::backpressure::asks_for_page;
+use super::refusals::session_ended;
+use super::transfer::read;
+use crate::router;
+
+/// How long a session outlives its client's socket. The rate limit still holds, and the session keeps its nicknames meanwhile.
+const REMAINING_INPUT_MAX: Duration = Duration::from_secs(60);
+
+pub(super) fn is_hang_up(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset)
+}
+
+impl Connection {
+    /// Writes nothing. Stanzas for the client stay in the session's queue, as after any lost connection.
+    pub(super) async fn route_remaining_input(&mut self) {
+        let Some(handle) = self.session.as_ref().map(|session| session.handle().clone()) else { return };
+
+        tokio::select! {
+            () = self.route_to_end() => {}
+            _ = session_ended(handle.clone()) => {}
+            () = sleep(REMAINING_INPUT_MAX) => {
+                info!(session = %handle.session.jid, "a client hung up far ahead of its rate limit; dropping its last stanzas");
+            }
+        }
+    }
+
+    async fn route_to_end(&mut self) {
+        while let Some(session) = self.session.as_mut().filter(|session| session.is_heard()) {
+            match self.actions.pop_front() {
+                // Nobody reads the results of an archive query, and they could fill the queue.
+                Some(Action::Stanza(stanza)) if !asks_for_page(&stanza) => {
+                    self.meter.count_local(&stanza, &self.terms.hub.service_domain);
+                    router::route(&mut session.requests, stanza, &self.terms).await;
+                }
+                Some(Action::Closing | Action::Close) => return,
+                Some(_) => {}
+                None => {
+                    if let Some(pause) = self.meter.pause() {
+                        sleep_until(pause).await;
+                    }
+
+                    let Ok(1..) = read(&mut self.io, &mut self.stream, &mut self.actions).await else { return };
+                }
+            }
+        }
+    }
+}
