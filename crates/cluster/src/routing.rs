@@ -6,6 +6,7 @@ pub mod bounce;
 mod direct_messages;
 mod domain;
 mod guests;
+mod push_services;
 mod remote;
 #[cfg(test)]
 mod tests;
@@ -25,6 +26,7 @@ use conclave_xmpp::{
 };
 
 pub use domain::caps;
+pub use push_services::ExcludedPushService;
 pub use remote::{RemoteDestination, route_component, route_remote};
 
 /// What routing needs to know about the server. The functions are lazy, because each costs a lock or a system

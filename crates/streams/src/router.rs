@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use conclave_accounts::RemoteStanza;
-use conclave_accounts::features::push::{self, PushId};
+use conclave_accounts::features::push::PushId;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::routing::{self, Destination, RemoteDestination, RoutingContext};
+use conclave_cluster::routing::{self, Destination, ExcludedPushService, RemoteDestination, RoutingContext};
 use conclave_muc::discovery;
 use conclave_muc::discovery::commands::{self, CommandPlan};
 use conclave_node::locks::Locked;
@@ -16,7 +16,7 @@ use conclave_node::sessions::session::proxy_requests::ask_as;
 use conclave_node::sessions::session::requests::Requests;
 use conclave_node::ticks::wall_clock;
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{BareJid, Condition, Encoded, Jid, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Encoded, Stanza, StanzaError};
 
 use crate::calls;
 use crate::connection::Terms;
@@ -27,28 +27,20 @@ pub async fn route(requests: &mut Requests, stanza: Stanza, terms: &Terms) {
     requests.hub().metrics.stanzas_in.inc();
     requests.note_client_stanza(&stanza);
     let Some(stanza) = requests.within_budget(stanza) else { return };
-    if let Some(error) = refuse_push_service(&stanza, terms) {
+    if let Some(error) = refuse_push_service(requests, &stanza, terms) {
         return requests.reply(stanza.error_reply(&error));
     }
 
     deliver(requests, stanza, terms.rooms_max, Some(&terms.registrar)).await;
 }
 
-/// Refuses an `<enable/>` whose pushes the gateway would drop. The account's home makes all other checks.
-fn refuse_push_service(stanza: &Stanza, terms: &Terms) -> Option<StanzaError> {
-    let address = push::service_to_enable(stanza)?;
+fn refuse_push_service(requests: &Requests, stanza: &Stanza, terms: &Terms) -> Option<StanzaError> {
     let transport = terms.transport.as_ref()?;
-    let settings = terms.hub.service();
+    let is_excluded = |domain: &str| transport.push_only_excludes(domain);
+    let service = in_context(requests, true, |context| ExcludedPushService::of(stanza, context, is_excluded))?;
 
-    let service = Jid::parse_at(address, settings.feature_level).ok()?;
-    let domain = service.domain();
-    if !settings.domains.is_remote(&service) || !transport.push_only_excludes(domain) {
-        return None;
-    }
-
-    transport.note_excluded_push_service(domain);
-    let text = format!("this site does not allow the push service {domain}; ask an admin to add it to `s2s_push_only`");
-    Some(StanzaError::new(Condition::NotAllowed).text(text))
+    transport.note_excluded_push_service(&service.domain);
+    Some(service.refusal())
 }
 
 /// Routes a stanza that is within its sender's budget. A remote session needs no `registrar`.
