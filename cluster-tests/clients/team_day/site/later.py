@@ -138,7 +138,14 @@ def add_calls(site: Site, setup: str, join: str) -> None:
     files = first.run(f"cat {SETTINGS} {RELAY_SETTINGS}")
     assert RELAY_EDIT in files and "192.0.2.99" not in files, files
 
+    # An earlier version has copied the first machine's relay, and an interrupted command has left the node drained.
+    copied = f"turn:{first.public}:3478"
+    second.run(f"""sed -i 's/^turn_urls = \\[/&"{copied}", /' {SETTINGS}; grep {copied} {SETTINGS}""")
+    second.run("conclave cluster drain 2")
     second.run(join)
+    assert copied not in second.run(f"cat {SETTINGS}"), "the second machine keeps a copy of the first one's relay"
+    assert "drain" not in second.attempt("conclave cluster status").stdout, "the second node stays drained"
+
     secrets = f"cat /etc/conclave/turn-secret; grep static-auth-secret {RELAY_SETTINGS}; systemctl is-enabled coturn"
     assert first.run(secrets) == second.run(secrets), "the relays have different secrets"
     until("the site has no alarm", lambda: "relay" not in second.attempt("conclave cluster status").stdout)

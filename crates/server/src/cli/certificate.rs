@@ -55,15 +55,13 @@ pub fn obtain(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
 }
 
 fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    let suffices =
-        |status: &CertificateStatus| status.serves_clients() && (request.if_missing || status.is_renewal_due == Some(false));
     ask(node, &AdminRequest::CertificateRenew(request.clone()))?;
 
     let status = poll(Timeout::of(Some(ATTEMPT_SECONDS_MAX)), out, || {
         let status = ask(node, &AdminRequest::CertificateStatus).map_err(pending)?;
         let is_complete = request.if_missing && status.serves_clients() && status.missing_names.is_empty();
         let retries_soon = status.retries_at.is_some_and(|time| time <= acme::now() + PAUSE_SECONDS_MAX);
-        let is_pending = status.is_ordering || retries_soon && !suffices(&status);
+        let is_pending = status.is_ordering || retries_soon && !suffices(&status, request);
         if is_complete || !is_pending {
             return Ok(status);
         }
@@ -72,10 +70,15 @@ fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> 
         Err(Pending { advice, ..pending(format!("ordering a certificate from {}", status.directory)) })
     })?;
 
-    match status.failure().filter(|_| !suffices(&status)) {
+    match status.failure().filter(|_| !suffices(&status, request)) {
         Some(failure) => Err(CliError::NotNow(failure)),
         None => out.write_all(for_people(&status).as_bytes()).map_err(CliError::Output),
     }
+}
+
+/// Whether the command succeeds although the last order has failed.
+fn suffices(status: &CertificateStatus, request: &CertificateRenew) -> bool {
+    status.serves_clients() && (request.if_missing || status.is_renewal_due == Some(false))
 }
 
 fn ask(node: &WhichNode, request: &AdminRequest) -> Result<CertificateStatus, CliError> {
@@ -113,4 +116,22 @@ fn for_people(status: &CertificateStatus) -> String {
     lines.extend(status.is_ordering.then(|| format!("ordering a certificate from {}", status.directory)));
     lines.extend(status.failure().map(|failure| format!("the last attempt failed: {failure}")));
     lines.iter().map(|line| terminal::line(line)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_renewal_is_an_error_unless_the_node_says_that_none_is_due() {
+        let request = CertificateRenew { new_keys: false, if_missing: false };
+        for (status, expected) in [
+            (r#"{"expires_at":1,"is_renewal_due":false}"#, true),
+            (r#"{"expires_at":1,"is_renewal_due":true}"#, false),
+            // The answer of 0.21.0.
+            (r#"{"expires_at":1}"#, false),
+        ] {
+            assert_eq!(suffices(&serde_json::from_str(status).unwrap(), &request), expected, "{status}");
+        }
+    }
 }

@@ -126,8 +126,8 @@ impl Visit {
             }
         }
 
-        let may_be_own = |address: IpAddr| own.is_empty() || own.contains(&address);
-        judge(&format!("browsers cannot open {url}"), &attempts, may_be_own, &advice, out)
+        let is_own_router = |address: IpAddr| (own.is_empty() || own.contains(&address)) && address_behind_nat(address).is_some();
+        judge(&format!("browsers cannot open {url}"), &attempts, is_own_router, &advice, out)
     }
 
     fn check_service(&self, service: &XmppService, out: &mut impl Write) -> Outcome {
@@ -157,7 +157,8 @@ impl Visit {
         let attempts: Vec<Attempt> = addresses.into_iter().map(attempt).collect();
 
         let own = self.published_addresses();
-        judge(&format!("{users} cannot reach {domain}"), &attempts, |address| own.contains(&address), &advice, out)
+        let is_own_router = |address: IpAddr| own.contains(&address) && address_behind_nat(address).is_some();
+        judge(&format!("{users} cannot reach {domain}"), &attempts, is_own_router, &advice, out)
     }
 }
 
@@ -165,7 +166,7 @@ impl Visit {
 fn judge(
     problem: &str,
     attempts: &[Attempt],
-    may_be_own: impl Fn(IpAddr) -> bool,
+    is_own_router: impl Fn(IpAddr) -> bool,
     advice: &str,
     out: &mut impl Write,
 ) -> Outcome {
@@ -179,7 +180,6 @@ fn judge(
         return Ok(());
     }
 
-    let is_own_router = |address: IpAddr| may_be_own(address) && address_behind_nat(address).is_some();
     let warning = if attempts.iter().any(|attempt| is_own_router(attempt.address.ip())) {
         format!("warning: from behind this NAT, {problem} ({failures}), so try it from outside. {advice}")
     } else if attempts.iter().any(|attempt| attempt.failure.is_none()) {
@@ -199,5 +199,37 @@ pub(super) fn retry<T, E>(check: impl Fn() -> Result<T, E>) -> Result<T, E> {
             return outcome;
         }
         sleep(RETRY_INTERVAL);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ROUTER: [u8; 4] = [192, 0, 2, 1];
+
+    fn attempt(word: &str) -> Attempt {
+        let address = if word == "router" { ROUTER } else { [192, 0, 2, 2] };
+        Attempt { address: (address, 443).into(), failure: (word != "works").then(|| "refused".to_owned()) }
+    }
+
+    #[test]
+    fn a_visit_fails_only_if_no_address_can_work_from_outside() {
+        for (addresses, expected) in [
+            ("", "error: closed: DNS has no address"),
+            ("works", "passed"),
+            ("fails", "error: closed (192.0.2.2:443: refused)"),
+            ("fails works", "warning: closed at some addresses"),
+            ("router", "warning: from behind this NAT"),
+            ("fails router", "warning: from behind this NAT"),
+        ] {
+            let attempts: Vec<Attempt> = addresses.split_whitespace().map(attempt).collect();
+            let mut out = Vec::new();
+            let verdict = match judge("closed", &attempts, |address| address == IpAddr::from(ROUTER), "", &mut out) {
+                Ok(()) => String::from_utf8(out).unwrap() + "passed",
+                Err(error) => format!("error: {error}"),
+            };
+            assert!(verdict.starts_with(expected), "{addresses}: {verdict}");
+        }
     }
 }
