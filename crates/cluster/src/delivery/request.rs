@@ -68,9 +68,9 @@ pub enum RequestKind {
     EndSessions(Vec<Session>),
     /// A vCard IQ of a session without the account features, or the query that begins a list of conversations. The node gets the
     /// reply. Since feature level 8.
-    LegacyVCardIq(Box<AccountIq>),
+    AccountIq(Box<AccountIq>),
     /// Reads an account's vCard. From feature level 8 on, it serves only queries that are addressed to a room occupant; other
-    /// queries use [`RequestKind::LegacyVCardIq`]. At levels 4 to 7 it serves all vCard queries.
+    /// queries use [`RequestKind::AccountIq`]. At levels 4 to 7 it serves all vCard queries.
     VCardOf(BareJid),
     /// Replaces the vCard of the session's account; `None` deletes it. The sending node has validated the vCard. Used only at
     /// feature levels 4 to 7.
@@ -177,7 +177,7 @@ impl RequestKind {
             | RequestKind::DescribeRoomPage(_)
             | RequestKind::Search(_)
             | RequestKind::Sessions(_)
-            | RequestKind::LegacyVCardIq(_)
+            | RequestKind::AccountIq(_)
             | RequestKind::VCardOf(_)
             | RequestKind::SetVCard(_)
             | RequestKind::FastTokens(_)

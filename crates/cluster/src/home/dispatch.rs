@@ -81,7 +81,7 @@ impl Parts {
             }
             RequestKind::DirectStanza(to, stanza) => self.accounts.ask_user(home, to, stanza, asking, context.now),
             RequestKind::Session(asked) => self.sessions.ask_session(home, &mut self.accounts, asked, asking, context.now),
-            RequestKind::LegacyVCardIq(iq) => self.accounts.ask_account(home, iq, asking, context),
+            RequestKind::AccountIq(iq) => self.accounts.ask_account(home, iq, asking, context),
             RequestKind::VCardOf(account) => {
                 self.accounts.query(home, Query::VCard(account.clone()), asking);
                 home.begin_barrier();

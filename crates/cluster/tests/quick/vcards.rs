@@ -24,7 +24,7 @@ fn card(name: &str) -> Option<Fragment> {
 fn to_ann(sender: &str, attributes: &str, fields: &str) -> RequestKind {
     let text = format!("<iq id='v' {attributes}><vCard xmlns='vcard-temp'>{fields}</vCard></iq>");
     let Ok(Stanza::Iq(iq)) = Stanza::from_text(text.as_bytes()) else { panic!("{text}") };
-    RequestKind::LegacyVCardIq(Box::new(AccountIq { account: ann(), sender: session(sender).jid, iq }))
+    RequestKind::AccountIq(Box::new(AccountIq { account: ann(), sender: session(sender).jid, iq }))
 }
 
 fn set(bench: &mut Bench, who: &str, vcard: Option<Fragment>) {

@@ -43,7 +43,7 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
         }
         RequestKind::EdgeEnds => To::EdgeEnds(proto::Nothing {}),
         RequestKind::LegacyRoomList => To::Listings(proto::Nothing {}),
-        RequestKind::LegacyVCardIq(request) => To::Account(accounts::encode_iq(request)),
+        RequestKind::AccountIq(request) => To::Account(accounts::encode_iq(request)),
         RequestKind::AccountStanza(stanza) => To::Accounts(accounts::encode_stanza(&from.to_bare(), from, stanza)),
         RequestKind::Envelopes(shard, envelopes) => To::Envelopes(account_steps::encode_envelopes(*shard, envelopes)),
         RequestKind::Push(request) => To::Push(accounts::encode_push(request)),
@@ -141,7 +141,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         }
         From::EdgeEnds(_) => RequestKind::EdgeEnds,
         From::Listings(_) => RequestKind::LegacyRoomList,
-        From::Account(request) => RequestKind::LegacyVCardIq(Box::new(accounts::decode_iq(&request)?)),
+        From::Account(request) => RequestKind::AccountIq(Box::new(accounts::decode_iq(&request)?)),
         From::Accounts(request) => RequestKind::AccountStanza(accounts::decode_stanza(&request)?),
         From::Envelopes(batch) => {
             RequestKind::Envelopes(account_steps::decode_shard(batch.from)?, account_steps::decode_envelopes(batch)?)

@@ -93,7 +93,7 @@ impl Asker<'_> {
         let shard = self.hub.shard_of(&account);
 
         let iq = Iq { head: Head { id: Some("list".into()), ..Head::default() }, kind: IqKind::Get, payloads: vec![payload] };
-        self.ask(shard, RequestKind::LegacyVCardIq(Box::new(AccountIq { account, sender, iq }))).await
+        self.ask(shard, RequestKind::AccountIq(Box::new(AccountIq { account, sender, iq }))).await
     }
 
     /// Returns the payload of the home's result.

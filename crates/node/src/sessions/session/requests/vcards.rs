@@ -52,7 +52,7 @@ impl Requests {
 
     async fn set(&self, request: &AccountIq) -> Result<Encoded, StanzaError> {
         let kind = if homes_decide(&self.hub) {
-            RequestKind::LegacyVCardIq(Box::new(request.clone()))
+            RequestKind::AccountIq(Box::new(request.clone()))
         } else {
             RequestKind::SetVCard(vcard::validate(request)?)
         };
@@ -76,7 +76,7 @@ fn homes_decide(hub: &Hub) -> bool {
 fn get(hub: &Hub, request: &AccountIq) -> HomeDecision {
     let account = &request.account;
     let kind = if homes_decide(hub) && !request.is_through_room() {
-        RequestKind::LegacyVCardIq(Box::new(request.clone()))
+        RequestKind::AccountIq(Box::new(request.clone()))
     } else {
         RequestKind::VCardOf(account.clone())
     };
