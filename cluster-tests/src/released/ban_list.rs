@@ -72,7 +72,7 @@ fn answer(request: &Element) -> Option<String> {
     let id = request.attribute("id")?;
     let from = request.attribute("from")?;
 
-    let hash: String = Sha256::digest(LISTED).iter().map(|byte| format!("{byte:02x}")).collect();
+    let hash = hex::encode(Sha256::digest(LISTED));
     let list = format!("<pubsub xmlns='{}'><items node='bans'><item id='{hash}'/></items></pubsub>", ns::PUBSUB);
     let wants_items = request.children().any(|payload| payload.child("items", ns::PUBSUB).is_some());
     let payload = if wants_items { list.as_str() } else { "" };

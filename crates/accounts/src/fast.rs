@@ -136,10 +136,9 @@ impl TokenLogin<'_> {
 
     /// Each password has another salt, so a new password ends all tokens.
     fn token(&self, slot: &TokenSlot) -> Hidden {
-        let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-        let salt = if planted::is(Bug::FastSaltIgnored) { String::new() } else { hex(&self.account.credentials.salt) };
-        let named = format!("{} {} {} {} {salt}", self.jid, self.account.generation, self.wish.agent, hex(&slot.nonce));
-        Hidden(hex(&keyed_hash(&self.secret, &named)[..TOKEN_BYTES]))
+        let salt = if planted::is(Bug::FastSaltIgnored) { String::new() } else { hex::encode(&self.account.credentials.salt) };
+        let named = format!("{} {} {} {} {salt}", self.jid, self.account.generation, self.wish.agent, hex::encode(slot.nonce));
+        Hidden(hex::encode(&keyed_hash(&self.secret, &named)[..TOKEN_BYTES]))
     }
 }
 

@@ -180,7 +180,7 @@ fn to_own_account(sender: &FullJid, stanza: Stanza) -> Destination {
 fn to_service(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Destination {
     let (service, account) = ((context.service)(), sender.to_bare());
     // A name for a new room. It has 128 random bits, so no room has had it before.
-    let unused_name: String = (context.random)()[..16].iter().map(|byte| format!("{byte:02x}")).collect();
+    let unused_name = hex::encode(&(context.random)()[..16]);
     let caller = CommandCaller { account: &account, service: &service, domain: context.service_domain };
     match commands::plan(&stanza, &caller, &unused_name) {
         Some(Ok(plan)) => Destination::Command(account, plan, stanza),

@@ -36,7 +36,7 @@ impl Blob {
 
     /// The hash in hexadecimal digits.
     pub fn hex_hash(&self) -> String {
-        self.hash.iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(self.hash)
     }
 }
 

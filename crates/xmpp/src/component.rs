@@ -6,7 +6,7 @@ use std::sync::Arc;
 use sha1::{Digest, Sha1};
 use subtle::ConstantTimeEq;
 
-use crate::peer::{self, End, Machine, PeerLimits, Role, Verdict, Wire, hex};
+use crate::peer::{self, End, Machine, PeerLimits, Role, Verdict, Wire};
 use crate::{BareJid, Element, StreamCondition, StreamHeader, ns, upload};
 
 /// The secret of each component, by its domain.
@@ -14,7 +14,7 @@ pub type Secrets = Arc<BTreeMap<BareJid, String>>;
 
 /// The content of `<handshake/>` (XEP-0114 §3).
 pub fn handshake(stream_id: &str, secret: &str) -> String {
-    hex(&Sha1::digest([stream_id, secret].concat()))
+    hex::encode(Sha1::digest([stream_id, secret].concat()))
 }
 
 /// We are a component of the host.
@@ -77,7 +77,7 @@ impl FromComponent {
     /// Awaits a component's header. `ours` has the domains of the accounts and of the rooms. `seed` must be random.
     pub fn begin(ours: [BareJid; 2], secrets: Secrets, seed: [u8; 32], limits: PeerLimits) -> Machine<FromComponent> {
         let uploads = BareJid::from_stored(&format!("{}{}", upload::PREFIX, ours[0]));
-        let role = FromComponent { ours, uploads, secrets, id: hex(&seed[..16]), domain: None };
+        let role = FromComponent { ours, uploads, secrets, id: hex::encode(&seed[..16]), domain: None };
         Machine { role, wire: Wire::new(ns::COMPONENT, limits) }
     }
 }

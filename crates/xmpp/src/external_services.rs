@@ -114,7 +114,7 @@ impl TurnCredentials {
     /// `pseudonym` stands for the user, because TURN sends the user name in the clear.
     pub fn new(secret: &str, pseudonym: &[u8], now: Timestamp) -> TurnCredentials {
         let until = now.0 / 1000 + VALID_SECONDS;
-        let username = format!("{until}:{}", pseudonym.iter().map(|byte| format!("{byte:02x}")).collect::<String>());
+        let username = format!("{until}:{}", hex::encode(pseudonym));
         let mac = <Hmac<Sha1> as KeyInit>::new_from_slice(secret.as_bytes()).expect("HMAC takes any key").chain_update(&username);
         TurnCredentials { username, password: STANDARD.encode(mac.finalize().into_bytes()), expires: Timestamp(until * 1000) }
     }

@@ -17,7 +17,7 @@ impl Jid {
 impl BareJid {
     /// The address of a new guest. `domain` must be normalised, and `random` must have at least 16 bytes.
     pub fn of_guest(random: &[u8], domain: &str) -> BareJid {
-        let digits: String = random.iter().take(DIGITS / 2).map(|byte| format!("{byte:02x}")).collect();
+        let digits = hex::encode(&random[..DIGITS / 2]);
         BareJid::from_stored(&format!("{PREFIX}{digits}@{domain}"))
     }
 }

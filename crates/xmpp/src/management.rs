@@ -36,7 +36,7 @@ const TOKEN_DIGITS: usize = 48;
 /// under the same name again, so its token ends in that name.
 pub fn token(secret: &[u8; 32], account: &BareJid, session: u64) -> String {
     let proof = keyed_hash(secret, &format!("{session} {account}"));
-    let digits: String = session.to_be_bytes().iter().chain(&proof[..16]).map(|byte| format!("{byte:02x}")).collect();
+    let digits = hex::encode(session.to_be_bytes()) + &hex::encode(&proof[..16]);
     digits + account.local().filter(|_| account.has_guest_name()).unwrap_or_default()
 }
 

@@ -215,8 +215,3 @@ pub(crate) fn reason(error: &Element) -> String {
 pub(crate) fn domain(text: Option<&str>) -> Option<BareJid> {
     BareJid::parse(text?).ok().filter(|jid| jid.local().is_none())
 }
-
-/// The bytes as lowercase hexadecimal digits.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}

@@ -104,7 +104,7 @@ fn data_of(photo: &Element) -> Result<Vec<u8>, PhotoError> {
 }
 
 fn hash(bytes: &[u8]) -> String {
-    Sha1::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha1::digest(bytes))
 }
 
 /// Why a `PHOTO` is rejected.

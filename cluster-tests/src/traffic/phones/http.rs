@@ -61,7 +61,7 @@ impl Slot {
 
 /// The hash by which a run recognises a file, in hexadecimal digits.
 pub fn sha256(content: &[u8]) -> String {
-    Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(content))
 }
 
 pub(crate) async fn exchange(node: SocketAddr, head: &str, body: &[u8]) -> io::Result<Response> {

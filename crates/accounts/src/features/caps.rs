@@ -24,7 +24,7 @@ pub fn is_answer(iq: &Iq) -> bool {
 pub(super) fn query(state: &mut SessionState, account: &BareJid, presence: &Presence) -> Option<Encoded> {
     let caps = presence.payloads.iter().find(|payload| payload.is("c", ns::CAPS))?;
     let node = format!("{}#{}", caps.attribute("node")?, caps.attribute("ver")?);
-    let digits: String = Sha256::digest(&node).iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+    let digits = hex::encode(&Sha256::digest(&node)[..8]);
     let id: Arc<str> = format!("{ID_PREFIX}{digits}").into();
     if state.caps.ends_with(&digits) {
         return None;

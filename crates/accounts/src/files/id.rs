@@ -3,7 +3,6 @@
 use std::fmt;
 
 use conclave_xmpp::keyed_hash;
-use conclave_xmpp::peer::hex;
 
 const RANDOM_BYTES: usize = 16;
 const SHARD_END: usize = RANDOM_BYTES + 2;
@@ -19,7 +18,7 @@ impl FileId {
         let mut id = [0; ID_BYTES];
         id[..RANDOM_BYTES].copy_from_slice(&random);
         id[RANDOM_BYTES..SHARD_END].copy_from_slice(&(shard ^ mask(key, &random)).to_be_bytes());
-        let check = keyed_hash(key, &format!("check {}", hex(&id[..SHARD_END])));
+        let check = keyed_hash(key, &format!("check {}", hex::encode(&id[..SHARD_END])));
         id[SHARD_END..].copy_from_slice(&check[..ID_BYTES - SHARD_END]);
         FileId(id)
     }
@@ -35,7 +34,7 @@ impl FileId {
 
     /// The header `Authorization` of the upload.
     pub fn authorization(&self, key: &[u8; 32]) -> String {
-        format!("Bearer {}", hex(&keyed_hash(key, &format!("put {self}"))))
+        format!("Bearer {}", hex::encode(keyed_hash(key, &format!("put {self}"))))
     }
 
     /// Whether `given` is the header `Authorization` of the upload.
@@ -46,12 +45,12 @@ impl FileId {
 
 impl fmt::Display for FileId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&hex(&self.0))
+        f.write_str(&hex::encode(self.0))
     }
 }
 
 fn mask(key: &[u8; 32], random: &[u8]) -> u16 {
-    let [high, low, ..] = keyed_hash(key, &format!("mask {}", hex(random)));
+    let [high, low, ..] = keyed_hash(key, &format!("mask {}", hex::encode(random)));
     u16::from_be_bytes([high, low])
 }
 

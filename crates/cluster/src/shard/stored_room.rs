@@ -300,7 +300,7 @@ fn named(name: &str) -> Cow<'_, str> {
     if name.len() <= NAME_BYTES_MAX {
         return Cow::Borrowed(name);
     }
-    let digits: String = Sha256::digest(name.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect();
+    let digits = hex::encode(Sha256::digest(name.as_bytes()));
     Cow::Owned(format!("\0{digits}"))
 }
 

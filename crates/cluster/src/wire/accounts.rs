@@ -172,7 +172,7 @@ mod tests {
     #[test]
     fn what_is_on_disk_keeps_its_form() {
         let put = encode_change(&AccountChange::Put(BareJid::from_stored("a@b"), first(credentials())));
-        let hex: String = put.iter().map(|byte| format!("{byte:02x}")).collect();
+        let hex = hex::encode(put);
         expect!["1291010a036140621289010a10303132333435363738396162636465661080201a2c0a14460a53747a9e90fec4e8d8d0db9ebefb5df378231214551d05227c9c5d22ae57fefe41a33fea248c6d6922440a20c231822a80887045a23f1486eedff09dbfd820230416bd4964d65228d8ded7681220e8d1bfbe4cce8cada8ca5d75a9e34405e2ae398dd04386adb305d86c804eefd4"].assert_eq(&hex);
     }
 

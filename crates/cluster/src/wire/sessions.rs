@@ -179,9 +179,8 @@ mod tests {
 
     #[test]
     fn what_is_on_disk_keeps_its_form() {
-        let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-        let mut lines: Vec<String> = changes().iter().map(|change| hex(encode_change(change))).collect();
-        lines.push(hex(encode_bound(&BoundSession {
+        let mut lines: Vec<String> = changes().iter().map(|change| hex::encode(encode_change(change))).collect();
+        lines.push(hex::encode(encode_bound(&BoundSession {
             session: session(),
             attachment: Attachment(9),
             priority: Some(-1),

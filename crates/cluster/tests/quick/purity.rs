@@ -15,6 +15,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "base64",
             "bytes",
             "compact_str",
+            "hex",
             "hmac",
             "idna",
             "jid",
@@ -28,9 +29,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "unicode-normalization",
         ],
     ),
-    ("conclave-muc", &["compact_str", "conclave-xmpp", "rpds", "sha2", "unicode-normalization"]),
-    ("conclave-accounts", &["conclave-xmpp", "rpds", "sha2"]),
-    ("conclave-cluster", &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "prost", "rpds", "sha2"]),
+    ("conclave-muc", &["compact_str", "conclave-xmpp", "hex", "rpds", "sha2", "unicode-normalization"]),
+    ("conclave-accounts", &["conclave-xmpp", "hex", "rpds", "sha2"]),
+    ("conclave-cluster", &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "hex", "prost", "rpds", "sha2"]),
 ];
 
 /// What must not be reached by any way: runtimes, sockets, disks, threads, clocks, chance.

@@ -93,12 +93,12 @@ impl Setup {
     pub fn detect(program: &Path) -> Result<Setup> {
         let peers = output(Command::new("dpkg-query").args(["-W", "-f", "${Package} ${Version}\n"]).args(PEER_PACKAGES))
             .map_err(|error| format!("{error}; install the peers with `apt-get install {}`", PEER_PACKAGES.join(" ")))?;
-        let digits: Vec<String> = Sha256::digest(fs::read(program)?).iter().map(|byte| format!("{byte:02x}")).collect();
+        let digits = hex::encode(Sha256::digest(fs::read(program)?));
         let cpuinfo = fs::read_to_string("/proc/cpuinfo")?;
 
         Ok(Setup {
             version: output(Command::new(program).arg("--version"))?,
-            sha256: digits.concat(),
+            sha256: digits,
             peers: peers.lines().map(str::to_owned).collect(),
             processor: between(&cpuinfo, "model name\t: ", "\n").unwrap_or(std::env::consts::ARCH).to_owned(),
             cores: std::thread::available_parallelism()?.get(),

@@ -126,7 +126,7 @@ impl Work {
 }
 
 fn hash(user: &str) -> String {
-    Sha256::digest(user).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(user))
 }
 
 fn report(what: &str, costs: &[Cost]) {

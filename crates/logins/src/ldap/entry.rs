@@ -111,7 +111,7 @@ fn chosen_id(entry: &SearchEntry, attribute: &str) -> Option<String> {
     let id = match str::from_utf8(value) {
         _ if attribute.eq_ignore_ascii_case(GUID) => guid(value)?,
         Ok(text) if !text.contains(char::is_control) => text.to_ascii_lowercase(),
-        _ => value.iter().map(|byte| format!("{byte:02x}")).collect(),
+        _ => hex::encode(value),
     };
     fits_subject(&id).then_some(id)
 }

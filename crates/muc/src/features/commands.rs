@@ -137,7 +137,7 @@ fn session_id(existing: &Existing, asked: &Element, request: &RoomRequest) -> Re
         Some(id) => Ok(id.to_owned()),
         None => {
             let asked = format!("command {} {}", request.session.id, request.number);
-            Ok(keyed_hash(&existing.occupant_key, &asked)[..8].iter().map(|byte| format!("{byte:02x}")).collect())
+            Ok(hex::encode(&keyed_hash(&existing.occupant_key, &asked)[..8]))
         }
     }
 }

@@ -95,7 +95,7 @@ pub(crate) fn info(existing: &Existing) -> Option<Field> {
         return None;
     }
     let hash = keyed_hash(&existing.occupant_key, Fragment::of(&listed).as_str());
-    let digits: String = hash.iter().take(HASH_BYTES).map(|byte| format!("{byte:02x}")).collect();
+    let digits = hex::encode(&hash[..HASH_BYTES]);
     Some(Field::new(FieldKind::TextSingle, "hats#hash", &digits).label("Hash of the room's hats"))
 }
 

@@ -64,7 +64,7 @@ fn issue(iq: &RoomIq, asker: &Asker) -> Result<Outcome, Refusal> {
     let delay = number(asked, "delay")?.unwrap_or(DELAY_DEFAULT).min(DELAY_MAX);
     let secret = format!("invite {} {} {}", request.session.id, request.number, context.now.0);
     let hash = keyed_hash(&existing.occupant_key, &secret);
-    let token = hash.iter().take(TOKEN_BYTES).map(|byte| format!("{byte:02x}")).collect::<String>().into();
+    let token = hex::encode(&hash[..TOKEN_BYTES]).into();
     let until = context.now.plus(u64::from(delay) * 1000);
     let issued = InviteToken { token, creator: asker.jid.clone(), until, left: number(asked, "counter")? };
     Ok(Outcome::Log(Change::Token(TokenChange::Issued(issued))))

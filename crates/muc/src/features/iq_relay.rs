@@ -135,7 +135,7 @@ fn route_reply(room: &Room, existing: &Existing, sender: &Occupant, iq: &Iq, ask
 /// The prefix for the id of an IQ relayed from `asker` to `asked`. It identifies `asker` without revealing the real JID.
 fn mark(existing: &Existing, asker: &FullJid, asked: &FullJid) -> String {
     let hash = keyed_hash(&existing.occupant_key, &format!("iq {asker} {asked}"));
-    hash.iter().take(MARK_DIGITS / 2).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&hash[..MARK_DIGITS / 2])
 }
 
 fn relayed(room: &Room, sender: &Occupant, iq: &Iq, id: &str) -> Encoded {

@@ -55,6 +55,6 @@ pub(crate) fn identity_of(authority: &Authority, record: NodeRecord) -> Result<S
 /// Generates a cluster name. The name is random, so that no node mistakes another cluster for its own. It has the form of a DNS
 /// name, because it appears in certificates.
 pub(crate) fn cluster_name() -> String {
-    let random: String = seed::fresh()[..16].iter().map(|byte| format!("{byte:02x}")).collect();
+    let random = hex::encode(&seed::fresh()[..16]);
     format!("conclave-{random}")
 }

@@ -81,7 +81,7 @@ pub(super) fn check(hello: &Hello, expected: &Expected<'_>) -> Result<Remembered
 /// Compares a peer with our earlier record of it, and rejects a replaced, copied or rolled-back data directory.
 fn same(node: NodeId, before: &Remembered, now: Remembered) -> Result<Remembered, Refusal> {
     if now.storage != before.storage {
-        return Err(Refusal::Storage { node, theirs: hex(&now.storage), ours: hex(&before.storage) });
+        return Err(Refusal::Storage { node, theirs: hex::encode(now.storage), ours: hex::encode(before.storage) });
     }
     if now.incarnation < before.incarnation {
         return Err(Refusal::Incarnation { node, theirs: now.incarnation, ours: before.incarnation });
@@ -134,10 +134,6 @@ fn read(hello: &Hello) -> Result<Remembered, Refusal> {
     }
     let (storage, life) = (sixteen("the storage id", &hello.storage)?, sixteen("the run id", &hello.life)?);
     Ok(Remembered { storage, incarnation: hello.incarnation, life, synced: hello.synced, refused: false })
-}
-
-fn hex(bytes: &[u8; 16]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Writes a message with a 4-byte big-endian length prefix.

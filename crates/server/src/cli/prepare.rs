@@ -98,7 +98,7 @@ pub(super) fn new_secret() -> io::Result<String> {
         .secure_random
         .fill(&mut bytes)
         .map_err(|_| io::Error::other("the system gives no random bytes"))?;
-    Ok(bytes.map(|byte| format!("{byte:02x}")).concat() + "\n")
+    Ok(hex::encode(bytes) + "\n")
 }
 
 fn create_pair(dir: &Path, domain: &str, old: Option<&Path>) -> io::Result<bool> {

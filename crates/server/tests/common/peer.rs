@@ -56,7 +56,7 @@ impl Host {
 }
 
 fn handshake(id: &str, secret: &str) -> String {
-    let digest: String = Sha1::digest(format!("{id}{secret}")).iter().map(|byte| format!("{byte:02x}")).collect();
+    let digest = hex::encode(Sha1::digest(format!("{id}{secret}")));
     format!("<handshake>{digest}</handshake>")
 }
 

@@ -13,7 +13,6 @@ use conclave_node::telemetry::alarms::Alarm;
 use conclave_node::{seed, ticks};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::jid::is_same_domain;
-use conclave_xmpp::peer::hex;
 use tokio::time::sleep;
 use tracing::{debug, info};
 
@@ -86,7 +85,7 @@ impl Gateway {
         let sources = self.node.cluster.meta().borrow().ban_list_sources();
         let mut subscriptions = self.subscriptions.locked();
         for source in &sources {
-            let subscribe = || Subscription::new(source.clone(), self.domains.rooms.clone(), hex(&seed::fresh()[..16]));
+            let subscribe = || Subscription::new(source.clone(), self.domains.rooms.clone(), hex::encode(&seed::fresh()[..16]));
             subscriptions.entry(source.clone()).or_insert_with(subscribe);
         }
 

@@ -117,7 +117,7 @@ impl Gateway {
 
         let mut links = self.links.locked();
         let link = links.entry(LinkKey::new(&route, kind)).or_insert_with(|| {
-            let ping_prefix = seed::fresh()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+            let ping_prefix = hex::encode(&seed::fresh()[..8]);
             let ghosts = ghosts::Ghosts::default();
             let link = Arc::new(Link { route, kind, ping_prefix, state: Mutex::default(), changed: Notify::new(), ghosts });
             self.link_tasks.spawn(task::run(self.clone(), link.clone()));

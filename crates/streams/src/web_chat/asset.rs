@@ -52,6 +52,6 @@ fn compress(plain: &Representation) -> Option<Representation> {
 }
 
 fn tag_of(body: &[u8]) -> String {
-    let hash: String = Sha256::digest(body).iter().map(|byte| format!("{byte:02x}")).collect();
+    let hash = hex::encode(Sha256::digest(body));
     format!("\"{hash}\"")
 }

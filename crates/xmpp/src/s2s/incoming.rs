@@ -8,7 +8,7 @@ use subtle::ConstantTimeEq;
 
 use super::{Claim, dialback, dialback_key, management};
 use crate::jid::is_same_domain;
-use crate::peer::{self, End, Event, Machine, PeerLimits, Role, Verdict, Wire, hex};
+use crate::peer::{self, End, Event, Machine, PeerLimits, Role, Verdict, Wire};
 use crate::stream::{features, header::check_version};
 use crate::{BareJid, Condition, Element, StanzaError, StreamCondition, StreamHeader, keyed_hash, ns};
 
@@ -148,7 +148,7 @@ impl Role for FromServer {
     fn header(&mut self, header: &StreamHeader, wire: &mut Wire) -> Result<(), End> {
         let local = peer::domain(header.to.as_deref()).filter(|to| self.is_ours(to.as_str())).ok_or_else(host_unknown)?;
         let remote = peer::domain(header.from.as_deref());
-        self.id = hex(&keyed_hash(&self.seed, &self.id)[..16]);
+        self.id = hex::encode(&keyed_hash(&self.seed, &self.id)[..16]);
         let mut attributes = vec![("id", self.id.as_str()), ("from", local.as_str())];
         attributes.extend(remote.as_ref().map(|remote| ("to", remote.as_str())));
         wire.send_header(&attributes);

@@ -171,7 +171,7 @@ pub struct Installation(String);
 impl Installation {
     fn of(secret: &[u8; 32], account: &BareJid, agent: &str) -> Installation {
         let hash = keyed_hash(secret, &format!("resource {account} {agent}"));
-        Installation(hash[..HASH_BYTES].iter().map(|byte| format!("{byte:02x}")).collect())
+        Installation(hex::encode(&hash[..HASH_BYTES]))
     }
 
     /// The resource for this client installation, without the client's `<tag/>` as a prefix.

@@ -24,7 +24,7 @@ pub fn digest(recorded: &[u8]) -> String {
             [&lengths[0], &key[..], &is_there, &lengths[1], &value[..]].into_iter().for_each(|part| digest.update(part));
         }
     }
-    digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(digest.finalize())
 }
 
 /// Each entry with its shard and its index.

@@ -42,7 +42,7 @@ pub struct AnnouncementReport {
 
 impl SendAnnouncement {
     pub(crate) fn id_or_random(&self) -> String {
-        self.id.clone().unwrap_or_else(|| seed::fresh()[..8].iter().map(|byte| format!("{byte:02x}")).collect())
+        self.id.clone().unwrap_or_else(|| hex::encode(&seed::fresh()[..8]))
     }
 
     pub(crate) async fn run(self, node: &Node) -> AdminResult {

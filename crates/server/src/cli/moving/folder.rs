@@ -21,7 +21,7 @@ pub(super) type XmlFile = Document<BufReader<File>>;
 /// The file of a room or an account in `dir`. A JID can be too long for a file name, so a hash stands for it.
 pub(super) fn path_of(dir: &Path, jid: &BareJid) -> PathBuf {
     let hint: String = jid.local().unwrap_or_default().chars().filter(char::is_ascii_alphanumeric).take(32).collect();
-    let hash: String = Sha256::digest(jid.as_str()).iter().take(16).map(|byte| format!("{byte:02x}")).collect();
+    let hash = hex::encode(&Sha256::digest(jid.as_str())[..16]);
     dir.join(format!("{hint}_{hash}.xml"))
 }
 

@@ -92,7 +92,7 @@ fn set_aside(folder: &Path, hash: &str, out: &mut impl Write) -> Outcome {
 }
 
 fn sha256(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(bytes))
 }
 
 fn obtain(source: &str, out: &mut impl Write) -> Outcome<Vec<u8>> {
