@@ -3,7 +3,6 @@
 //! The socket is in the node's directory, and only the node's user can open it. A program that can open it may do everything.
 
 pub mod addresses;
-pub mod after_drain;
 pub mod backup;
 pub mod call;
 mod changes;

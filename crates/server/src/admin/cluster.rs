@@ -3,11 +3,13 @@
 mod gray;
 mod health;
 mod moves;
+mod objections;
 mod replicas;
 mod survival;
 #[cfg(test)]
 mod tests;
 pub mod units;
+mod view;
 mod warnings;
 
 use conclave_node::sessions::gateway_state::GatewayStatus;
@@ -17,6 +19,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::http::api::schema::Health;
+pub use conclave_cluster::survival::LAG_OF_EMPTY_MIN;
 pub use gray::ScoreFigures;
 pub use moves::{AwaitedMoves, MoveLine};
 pub use replicas::NodeProgress;
@@ -243,17 +246,17 @@ impl NodeLine {
 
     /// Whether the node takes clients and homes.
     pub fn serves(&self) -> bool {
-        self.stands == NodeStands::Serving || self.stands == NodeStands::Leaving && self.leaves_gradually
+        self.view().serves()
     }
 
     /// Whether the node has joined the cluster, and will stay in it.
     pub fn is_member(&self) -> bool {
-        !matches!(self.stands, NodeStands::Invited | NodeStands::Leaving) && !self.leaves_gradually
+        self.view().is_member()
     }
 
     /// Whether the node is down or not responding.
     pub fn is_away(&self) -> bool {
-        matches!(self.stands, NodeStands::Down | NodeStands::Silent)
+        self.view().is_away()
     }
 
     #[cfg(test)]
@@ -317,9 +320,6 @@ pub struct GroupLine {
     /// How far other replicas lag behind the leader, as the leader knows it. Replicas that have everything are left out.
     pub behind: Vec<Behind>,
 }
-
-/// A restore skips at least this many log indexes. A replica that lags further has no entry yet, and the figure says nothing.
-pub const LAG_OF_EMPTY_MIN: u64 = 1 << 32;
 
 /// A replica that lags behind its leader.
 #[derive(Clone, Copy, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]

@@ -35,12 +35,7 @@ impl ScoreFigures {
 
 impl ClusterStatus {
     pub(crate) fn is_disk_stalled(&self, node: u32) -> bool {
-        self.figures_of(node).is_some_and(|figures| figures.alarms.contains_key(Alarm::DiskStalled.name()))
-    }
-
-    /// Whether another node knows that `node` runs, but has a bad link to it.
-    pub(crate) fn is_behind_bad_link(&self, node: u32) -> bool {
-        self.scores().any(|score| score.bad_links.contains(&node))
+        self.nodes.iter().any(|line| line.node == node && line.has_alarm(Alarm::DiskStalled))
     }
 
     pub(crate) fn silent_nodes(&self) -> impl Iterator<Item = u32> {
@@ -52,24 +47,6 @@ impl ClusterStatus {
         let has_good_links = |node: u32| self.score_of(node).is_some_and(|score| score.bad_links.is_empty());
         let mut others = self.nodes.iter().filter(|line| line.node != self.told_by && !line.is_away()).map(|line| line.node);
         others.find(|node| has_good_links(*node) && !self.is_disk_stalled(*node))
-    }
-
-    /// Whether `node` is the worse end of a bad link between two of `voters`. Without all such nodes, the rest reach each other.
-    pub(super) fn is_worse_end(&self, node: u32, voters: &[u32]) -> bool {
-        let rank = |node: u32| (self.score_of(node).map(|score| score.value), node);
-        voters.iter().any(|other| self.is_link_bad(node, *other) && rank(node) < rank(*other))
-    }
-
-    fn is_link_bad(&self, one: u32, other: u32) -> bool {
-        let complains = |one: u32, other: u32| self.score_of(one).is_some_and(|score| score.bad_links.contains(&other));
-        complains(one, other) || complains(other, one)
-    }
-
-    /// How many of `voters` would store an entry, under the best leader among them.
-    pub(crate) fn working_together(&self, voters: &[u32]) -> usize {
-        let with_disk = || voters.iter().copied().filter(|voter| !self.is_disk_stalled(*voter));
-        let reached_by = |leader| with_disk().filter(|voter| !self.is_link_bad(leader, *voter)).count();
-        with_disk().map(reached_by).max().unwrap_or(0)
     }
 
     /// The alarms about links and disks, as they appear in `reasons`.

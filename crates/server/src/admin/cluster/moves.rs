@@ -1,6 +1,7 @@
 //! The moves of replicas that are left, and what `cluster wait` makes of them.
 
 use conclave_cluster::meta::{MoveStage, Obstacle, PlannedMove, REPLICAS};
+use conclave_cluster::survival::Fault;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -95,7 +96,7 @@ fn awaited_scrub(planned: &PlannedMove, nodes: &[NodeLine]) -> Option<MoveObstac
 impl ClusterStatus {
     /// Says which of the `awaited` moves are left, and what holds them up. Empty if none is left.
     pub fn moves_left(&self, awaited: AwaitedMoves) -> Vec<String> {
-        let mut texts = self.gradual_removals();
+        let mut texts = self.faults_where(Fault::is_gradual_removal);
 
         let shards = shards_of(self.awaited(awaited));
         if !shards.is_empty() {
@@ -129,7 +130,8 @@ impl ClusterStatus {
         let is_at_rest = self.moves.iter().all(|line| line.lasting_obstacle().is_some());
 
         // A member that does not serve may be restarting, and a large one takes minutes.
-        let mut members = self.nodes.iter().filter(|line| line.is_member() && !self.is_replaced(line));
+        let view = self.view();
+        let mut members = self.nodes.iter().filter(|line| line.is_member() && !view.is_replaced(line.node));
         let all_serve = members.all(|line| line.stands == NodeStands::Serving);
         let lacks_space =
             |obstacle: &MoveObstacle| [Obstacle::NoSpace, Obstacle::ArchiveLimit].map(Obstacle::name).contains(&&*obstacle.name);
@@ -247,7 +249,7 @@ mod tests {
     fn a_blocked_removal_holds_up_no_restart() {
         let status = cluster(Leaving).with_move(MoveReason::Leaving, Blocked(Obstacle::NoSpace));
 
-        assert!(status.is_settled(), "{:?}", status.reasons);
+        assert!(status.view().is_settled(), "{:?}", status.reasons);
         (1..=4).for_each(|node| assert_eq!(status.against_stopping(node), [""; 0], "node {node}"));
     }
 

@@ -19,13 +19,22 @@ pub struct NodeProgress {
 impl ClusterStatus {
     /// Whether the replica of `group` on `node` is whole. The health and all commands that wait or stop ask this.
     pub fn wholeness(&self, group: &GroupLine, node: u32) -> Wholeness {
+        self.replicas(group).wholeness(node)
+    }
+
+    pub(super) fn replicas(&self, group: &GroupLine) -> GroupReplicas {
         let report = |line: &NodeLine| Some((line.node, line.inventory.as_ref()?.report(group.shard?)));
-        let replicas = GroupReplicas {
+        GroupReplicas {
             committed: group.committed.unwrap_or(0),
             unstored: group.behind.iter().map(|behind| (behind.node, behind.entries)).collect(),
             reports: self.nodes.iter().filter(|line| group.has(line.node)).filter_map(report).collect(),
-        };
-        replicas.wholeness(node)
+        }
+    }
+
+    /// How many log entries `node` is behind, in the Raft group in which it lags most.
+    pub fn lag_of(&self, node: u32) -> u64 {
+        let behind = self.groups.iter().flat_map(|group| &group.behind).filter(|behind| behind.node == node);
+        behind.map(|behind| behind.entries).max().unwrap_or(0)
     }
 
     /// The groups in which the replica of `node` is as `matches` says.
@@ -219,7 +228,7 @@ mod tests {
             assert_eq!(status.reasons, [&*reason]);
             assert_eq!(status.against_stopping(1), ["shard 0 would have no quorum of up-to-date replicas", &reason]);
             assert_eq!(status.may_stop, [3]);
-            assert!(!status.is_settled() && !status.has_caught_up(3) && status.has_caught_up(1));
+            assert!(!status.view().is_settled() && !status.view().has_caught_up(3) && status.view().has_caught_up(1));
         }
     }
 
@@ -228,7 +237,7 @@ mod tests {
         let mut status = ClusterStatus::for_tests(&[Serving; 3]).with_gaps(&[Some(LOST); 2]);
         status.look_ahead(0, None);
 
-        assert!(status.is_settled());
+        assert!(status.view().is_settled());
         assert_eq!(status.may_stop, [1, 2, 3]);
         assert!(status.gap_warning(&status.nodes[0]).unwrap().starts_with("no replica has a part of the archive of shard 0;"));
         assert!(status.gap_warning(&status.nodes[2]).unwrap().starts_with("version 0.1.0 does not report"));

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use conclave_cluster::meta::ZONES_MIN;
-use conclave_cluster::survival::{FailureDomains, Votes, nodes_survived};
-use conclave_cluster::wholeness::{BEHIND_MAX, Wholeness};
+use conclave_cluster::survival::{ClusterView, FailureDomains, Flaw, GroupView, Votes, nodes_survived};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -25,15 +24,15 @@ pub struct Survival {
 }
 
 impl ClusterStatus {
-    pub(super) fn survival(&self) -> Survival {
-        let groups: Vec<Votes> = self.groups.iter().map(|group| self.votes(group)).collect();
+    pub(super) fn survival(&self, view: &ClusterView) -> Survival {
+        let groups: Vec<Votes> = view.groups.iter().map(|group| view.votes(group)).collect();
         let nodes = nodes_survived(&groups);
         let zones = self.domains(|line| &line.zone);
         let machines = self.domains(|line| &line.machine);
         let zone = zones.any_may_fail(&groups);
 
         let mut summary = match (nodes, zone) {
-            (0, _) => format!("no failure, because {}", self.weaknesses().join(", and ")),
+            (0, _) => format!("no failure, because {}", weaknesses(view).join(", and ")),
             (1, true) => "any one zone".to_owned(),
             (1, false) => "any one node".to_owned(),
             (_, true) => "any one zone, or any two nodes".to_owned(),
@@ -50,50 +49,6 @@ impl ClusterStatus {
         }
 
         Survival { nodes: nodes.try_into().unwrap_or(0), zone, machine: machines.any_may_fail(&groups), summary }
-    }
-
-    fn votes(&self, group: &GroupLine) -> Votes {
-        let sound = group.voters.iter().copied().filter(|voter| group.is_led() && self.flaw(group, *voter).is_none());
-        Votes { voters: group.voters.len(), sound: sound.collect() }
-    }
-
-    /// Why the group could not rely on this voter.
-    fn flaw(&self, group: &GroupLine, voter: u32) -> Option<&'static str> {
-        let Some(line) = self.nodes.iter().find(|line| line.node == voter) else { return Some("was removed") };
-        match (line.stands, self.wholeness(group, voter)) {
-            (NodeStands::Down, _) => Some("is down"),
-            _ if self.is_disk_stalled(voter) => Some("has a stalled disk"),
-            _ if self.is_worse_end(voter, &group.voters) => Some("has a bad link"),
-            (NodeStands::Silent, _) => Some("is not responding"),
-            // Under load, a sound replica is often a moment behind.
-            (_, Wholeness::Whole | Wholeness::Unstored(..=BEHIND_MAX) | Wholeness::Unapplied(..=BEHIND_MAX)) => None,
-            _ => Some("is catching up"),
-        }
-    }
-
-    /// Why some groups can spare no voter.
-    fn weaknesses(&self) -> Vec<String> {
-        match self.members() {
-            1 => return vec!["the cluster has only one node".to_owned()],
-            2 => return vec!["the cluster has only two nodes".to_owned()],
-            _ => {}
-        }
-
-        let weak: Vec<&GroupLine> = self.groups.iter().filter(|group| self.votes(group).spare() < Some(1)).collect();
-        let mut flaws = BTreeSet::new();
-        for group in &weak {
-            flaws.extend(group.voters.iter().filter_map(|voter| Some((*voter, self.flaw(group, *voter)?))));
-        }
-        if !flaws.is_empty() {
-            return flaws.into_iter().map(|(node, flaw)| format!("node {node} {flaw}")).collect();
-        }
-
-        let unled: Vec<Option<u16>> = weak.iter().filter(|group| !group.is_led()).map(|group| group.shard).collect();
-        if !unled.is_empty() {
-            return vec![format!("{} no reachable leader", have(&unled))];
-        }
-        let small: Vec<Option<u16>> = weak.iter().map(|group| group.shard).collect();
-        vec![format!("{} fewer than three voters", have(&small))]
     }
 
     fn domains(&self, name: fn(&NodeLine) -> &Option<String>) -> FailureDomains {
@@ -118,7 +73,8 @@ impl ClusterStatus {
             }
         }
 
-        for NodeLine { node, .. } in self.nodes.iter().filter(|line| self.is_replaced(line)) {
+        let view = self.view();
+        for node in view.nodes.keys().filter(|node| view.is_replaced(**node)) {
             warnings.push(format!(
                 "node {node} is down, and other nodes have replaced its replicas: restart it, or remove it with `conclave \
                  cluster remove {node}`"
@@ -142,10 +98,41 @@ impl ClusterStatus {
             format!("there are only the zones {}; the cluster needs three to survive the loss of one", names.join(" and "))
         })
     }
+}
 
-    /// Whether the node is down, and no group needs it any more.
-    pub fn is_replaced(&self, line: &NodeLine) -> bool {
-        line.absent && !self.groups.iter().any(|group| group.voters.contains(&line.node) || group.incoming.contains(&line.node))
+/// Why some groups can spare no voter.
+fn weaknesses(view: &ClusterView) -> Vec<String> {
+    match view.members().count() {
+        1 => return vec!["the cluster has only one node".to_owned()],
+        2 => return vec!["the cluster has only two nodes".to_owned()],
+        _ => {}
+    }
+
+    let weak: Vec<&GroupView> = view.groups.iter().filter(|group| view.votes(group).spare() < Some(1)).collect();
+    let mut flaws = BTreeSet::new();
+    for group in &weak {
+        flaws.extend(group.voters.iter().filter_map(|voter| Some((*voter, described(view.flaw(group, *voter)?)))));
+    }
+    if !flaws.is_empty() {
+        return flaws.into_iter().map(|(node, flaw)| format!("node {node} {flaw}")).collect();
+    }
+
+    let unled: Vec<Option<u16>> = weak.iter().filter(|group| !group.is_led).map(|group| group.name).collect();
+    if !unled.is_empty() {
+        return vec![format!("{} no reachable leader", have(&unled))];
+    }
+    let small: Vec<Option<u16>> = weak.iter().map(|group| group.name).collect();
+    vec![format!("{} fewer than three voters", have(&small))]
+}
+
+fn described(flaw: Flaw) -> &'static str {
+    match flaw {
+        Flaw::Removed => "was removed",
+        Flaw::Down => "is down",
+        Flaw::StalledDisk => "has a stalled disk",
+        Flaw::BadLink => "has a bad link",
+        Flaw::Silent => "is not responding",
+        Flaw::CatchingUp => "is catching up",
     }
 }
 
@@ -205,7 +192,7 @@ mod tests {
         assert_eq!(status("abcC", &[1, 2, 4]).against_stopping(1)[0], "node 4 is down");
 
         let repaired = status("abcC", &[1, 2, 3]);
-        assert!(repaired.against_stopping(1).is_empty() && repaired.is_settled());
+        assert!(repaired.against_stopping(1).is_empty() && repaired.view().is_settled());
         assert!(repaired.placement_warnings()[0].starts_with("node 4 is down, and other nodes have replaced"));
     }
 }

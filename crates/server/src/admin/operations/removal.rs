@@ -3,10 +3,11 @@
 //! Most checks only spare the operator a removal that would stall: the planner and the groups' leaders repeat them at each step.
 //! But nothing else protects the last copies on a node that is down.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use conclave_cluster::meta::{Meta, MetaRequest, MovePlan, MoveReason, MoveStage, PlannedMove, ZONES_MIN};
+use conclave_cluster::survival::{Action, FutureVoters, Objection};
 use conclave_node::Node;
 use conclave_node::membership::moves;
 use conclave_node::shards::probes::Probes;
@@ -16,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::cluster::RemoveNode;
 use super::refusals::{ask_meta, conflict, refused};
 use crate::admin::cluster::units::bytes;
-use crate::admin::cluster::{ClusterStatus, NodeStands, named};
+use crate::admin::cluster::{ClusterStatus, NodeStands};
 use crate::admin::cluster_of_node::cluster_status_now;
 use crate::admin::node_states::witness;
 use crate::admin::{AdminError, AdminResponse, AdminResult};
@@ -51,9 +52,6 @@ pub struct LastCopies {
     pub can_be_fetched: bool,
 }
 
-/// The voters of each group that a removal changes, by shard; `None` stands for meta.
-type FutureVoters = BTreeMap<Option<u16>, Vec<u32>>;
-
 impl RemoveNode {
     pub(crate) async fn run(self, local: &Node, accepts_loss: bool) -> AdminResult {
         let plan = self.plan(local).await?;
@@ -83,7 +81,7 @@ impl RemoveNode {
         if meta.is_leaving(node) {
             // No move shows what holds up the change of meta's voters.
             plan.has_begun = true;
-            plan.check_voters(&[(None, after.meta_voters_after_removals())].into(), &status, &[]);
+            plan.check_voters(node, &[(None, after.meta_voters_after_removals())].into(), &status, &[]);
             return Ok(plan);
         }
 
@@ -92,7 +90,7 @@ impl RemoveNode {
         plan.warnings.extend(zone_warning(&status, node));
         if plan.obstacles.is_empty() {
             let hung = hung_disks(local, &status, node).await?;
-            plan.check_voters(&future_voters(&meta, &after, &moves, node), &status, &hung);
+            plan.check_voters(node, &future_voters(&meta, &after, &moves, node), &status, &hung);
         }
         Ok(plan)
     }
@@ -152,27 +150,18 @@ impl RemovalPlan {
         }
     }
 
-    /// Each group needs a majority of future voters whose disks and links work. Unlike a stop, a removal may go on while another
-    /// node is down, or two dead nodes would block each other.
-    fn check_voters(&mut self, future: &FutureVoters, status: &ClusterStatus, hung: &[u32]) {
-        let stalling = |excluded: &[NodeStands]| -> Vec<Option<u16>> {
-            let counts = |node: &u32| status.nodes.iter().any(|line| line.node == *node && !excluded.contains(&line.stands));
-            let stalls = |voters: &[u32]| {
-                let working: Vec<u32> = voters.iter().copied().filter(|node| counts(node) && !hung.contains(node)).collect();
-                status.working_together(&working) * 2 <= voters.len()
-            };
-            future.iter().filter(|(_, voters)| stalls(voters)).map(|(group, _)| *group).collect()
-        };
+    fn check_voters(&mut self, node: u32, future: &FutureVoters, status: &ClusterStatus, hung: &[u32]) {
+        let mut view = status.view();
+        for (number, other) in &mut view.nodes {
+            other.is_disk_stalled |= hung.contains(number);
+        }
 
-        let stalled = stalling(&[NodeStands::Down]);
-        let in_doubt = stalling(&[NodeStands::Down, NodeStands::Silent]);
-        if !stalled.is_empty() {
-            self.obstacles.push(format!(
-                "{} would have no quorum with working disks and links; first repair or remove the faulty node",
-                named(&stalled)
-            ));
-        } else if !in_doubt.is_empty() {
-            self.delays.push(format!("{} would need a node that is not responding", named(&in_doubt)));
+        for objection in view.check(Action::Remove(future), node) {
+            let text = status.describe_objection(node, &objection);
+            match objection {
+                Objection::NeedsSilentNode(_) => self.delays.push(text),
+                _ => self.obstacles.push(format!("{text}; first repair or remove the faulty node")),
+            }
         }
 
         // A wait for a hung disk does not end by itself.
@@ -189,7 +178,7 @@ impl RemovalPlan {
 impl LastCopies {
     pub fn at(node: u32, status: &ClusterStatus) -> Option<LastCopies> {
         let can_be_fetched = status.nodes.iter().any(|line| line.node == node && !line.is_away());
-        if !can_be_fetched && status.has_two_histories() {
+        if !can_be_fetched && status.view().has_two_histories {
             return Some(LastCopies { shards: "one of two histories (see docs/recovery.md)".to_owned(), can_be_fetched });
         }
         Some(LastCopies { shards: status.only_whole_at(node)?, can_be_fetched })
@@ -300,7 +289,7 @@ mod tests {
         ] {
             let future = [(None, (1..).take(stands.len()).collect())].into();
             let mut plan = RemovalPlan::default();
-            plan.check_voters(&future, &ClusterStatus::for_tests(stands), hung);
+            plan.check_voters(9, &future, &ClusterStatus::for_tests(stands), hung);
 
             let found = match plan.refusal(9, true) {
                 Some(_) => "refuse",

@@ -5,11 +5,11 @@ use std::io::Write;
 use std::thread::sleep;
 
 use clap::Args;
+use conclave_cluster::survival::AfterDrain;
 
 use super::polling::{AGAIN, Pending, Timeout, Waiting, poll};
 use super::say;
 use super::wait::look;
-use crate::admin::after_drain::AfterDrain;
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::{ClusterStatus, NodeLine};
 use crate::admin::operations::cluster::DrainNode;
@@ -158,7 +158,7 @@ pub(super) fn after_drain(
     timeout: Timeout,
     which: &WhichNode,
     out: &mut impl Write,
-) -> Result<AfterDrain, CliError> {
+) -> Result<AfterDrain<Vec<String>>, CliError> {
     let notice = WaitNotice::new(number, which);
     poll(timeout, out, || match status(which).map(|status| (status.after_drain(number, when_safe), status)) {
         Ok((AfterDrain::Wait(reasons), status)) => {

@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use clap::Args;
+use conclave_cluster::survival::{Fault, NodeFault};
 
 use super::drain::status;
 use super::polling::{Pending, Timeout, poll};
@@ -179,7 +180,9 @@ fn is_gone(status: &ClusterStatus, number: u32, plan: Option<&RemovalPlan>) -> R
     }
 
     let mut reasons = vec![format!("node {number} still has replicas")];
-    reasons.extend(status.faults().into_iter().filter(|fault| !fault.starts_with(&format!("node {number} is "))));
+    let is_its_own =
+        |fault: &Fault| matches!(fault, Fault::Node(node, why) if *node == number && *why != NodeFault::BehindBadLink);
+    reasons.extend(status.faults_where(|fault| !fault.is_gradual_removal() && !is_its_own(fault)));
     for reason in plan.into_iter().flat_map(progress).chain(status.stuck_moves()) {
         if !reasons.contains(&reason) {
             reasons.push(reason);

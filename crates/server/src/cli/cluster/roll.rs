@@ -46,7 +46,7 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
     for node in left.extract_if(.., |node| runs_it(node)) {
         say(out, &format!("node {} already runs {}", node.node, node.version))?;
     }
-    for node in left.extract_if(.., |node| before.is_replaced(node)) {
+    for node in left.extract_if(.., |node| before.view().is_replaced(node.node)) {
         say(out, &format!("skipping node {}: it is down, and other nodes have replaced its replicas", node.node))?;
     }
     // Validate all addresses first, so that a bad one fails the command before any node is drained.
@@ -95,8 +95,10 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
     let command = filled_in(&asked.run, node)?;
     // Only the other nodes must be up. Node `number` may still be drained or stopped from an interrupted `cluster roll`.
     let others_serve = |status: &ClusterStatus| {
-        let down =
-            status.nodes.iter().find(|line| line.node != number && line.stands == NodeStands::Down && !status.is_replaced(line));
+        let down = status
+            .nodes
+            .iter()
+            .find(|line| line.node != number && line.stands == NodeStands::Down && !status.view().is_replaced(line.node));
         down.map_or(Ok(()), |line| Err(format!("node {} is down", line.node)))
     };
     let until_or_left = |is_so: &dyn Fn(&ClusterStatus) -> Result<(), String>, out: &mut _| {

@@ -62,7 +62,7 @@ fn await_rest(asked: &ClusterWait, which: &WhichNode, out: &mut impl Write) -> R
             return Ok(Err(CliError::NotNow(format!("replicas cannot move: {}", status.move_obstacles(awaited).join("; ")))));
         }
 
-        let mut reasons = if status.is_settled() { Vec::new() } else { status.faults() };
+        let mut reasons = if status.view().is_settled() { Vec::new() } else { status.faults() };
         if !stay_blocked {
             reasons.extend(status.moves_left(awaited));
         }
@@ -86,7 +86,7 @@ pub(in crate::cli) fn await_local_node(
 pub(super) fn caught_up(status: &ClusterStatus, number: u32) -> Result<(), String> {
     let shortfalls = status.shortfalls(number);
     Err(match status.lag_of(number) {
-        _ if status.has_caught_up(number) => return Ok(()),
+        _ if status.view().has_caught_up(number) => return Ok(()),
         _ if !status.nodes.iter().any(|line| line.node == number) => format!("there is no node {number}"),
         _ if !shortfalls.is_empty() => shortfalls.join("; "),
         0 => format!("node {number} is not serving yet"),
@@ -111,7 +111,7 @@ pub(super) fn until(
 pub(super) fn settled(which: &WhichNode, is_so: impl Fn(&ClusterStatus) -> Result<(), String>) -> Result<ClusterStatus, Pending> {
     let status = look(which)?;
     match is_so(&status) {
-        Ok(()) if status.is_settled() => Ok(status),
+        Ok(()) if status.view().is_settled() => Ok(status),
         Ok(()) => Err(Pending::new(status.faults().join("; "), &status)),
         Err(why) => Err(Pending::new(why, &status)),
     }

@@ -143,9 +143,9 @@ fn a_roll_refuses_a_bad_address_before_it_drains_any_node() {
 #[test]
 fn alarms_keep_no_node_from_stopping() {
     for nodes in 1..=3 {
-        assert!(with(ClusterStatus::for_tests(&vec![Serving; nodes]), alarmed).is_settled(), "{nodes} nodes");
+        assert!(with(ClusterStatus::for_tests(&vec![Serving; nodes]), alarmed).view().is_settled(), "{nodes} nodes");
     }
-    assert!(!with(ClusterStatus::for_tests(&[Serving, Serving, Down]), alarmed).is_settled());
+    assert!(!with(ClusterStatus::for_tests(&[Serving, Serving, Down]), alarmed).view().is_settled());
     let mut status = with(ClusterStatus::for_tests(&[Serving; 3]), alarmed);
     status.look_ahead(NOW, None);
     assert_eq!(status.reasons, ["nodes 1, 2, 3: no file descriptors are left"]);
