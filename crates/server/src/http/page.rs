@@ -6,7 +6,7 @@ pub(super) const PAGE: &str = include_str!("page.html");
 /// After a change to the page, a test prints the new hashes.
 pub(super) const POLICY: &str = "default-src 'none'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'; style-src 'sha256-vzrJlGvHNphHOP7CrwSiRckFTRPiaT+y/nDzvsfrdJI='; \
-                      script-src 'sha256-8JQPSfNcih/8JRzLpWn76zte3lBOHs77WnCJet7g83k='";
+                      script-src 'sha256-Fc7x9NSyvUZktHhjcmwix+y/+UTmCSHRQ5VHESxwp1I='";
 
 #[cfg(test)]
 mod tests {
