@@ -82,6 +82,9 @@ impl Checksums {
 
     /// Whether `piece` is known to be what the blob has at `offset`.
     pub fn confirm(&self, blob: Blob, offset: u64, piece: &[u8]) -> bool {
+        debug_assert!(offset.is_multiple_of(PIECE_BYTES as u64), "no piece begins at byte {offset}");
+        debug_assert_eq!(piece.len() as u64, (blob.size - offset).min(PIECE_BYTES as u64), "a checksum covers a whole piece");
+
         if is_one_piece(blob) {
             return Sha256::digest(piece)[..] == blob.hash;
         }
@@ -90,6 +93,9 @@ impl Checksums {
 
     pub fn save(&self, blob: Blob, hasher: &BlobHasher) {
         debug_assert_eq!(hasher.hash(), blob.hash);
+        debug_assert_eq!(hasher.length, blob.size);
+        debug_assert_eq!(hasher.pieces.len() as u64, blob.size.div_ceil(PIECE_BYTES as u64), "each piece has one checksum");
+
         if is_one_piece(blob) || self.write(blob, hasher.pieces.as_flattened()).is_ok() {
             return;
         }

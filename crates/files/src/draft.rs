@@ -89,6 +89,7 @@ impl Draft {
         self.hasher = hasher;
         self.written += length;
         self.unallocated.release(growth);
+        debug_assert!(self.unallocated.1 <= self.missing(), "written bytes still count as unallocated");
         Ok(())
     }
 

@@ -68,6 +68,8 @@ pub fn begin(buffer: &mut Vec<u8>) {
 }
 
 pub fn finish(buffer: &mut Vec<u8>, kind: FrameKind, number: u64, binding: &Binding) {
+    debug_assert!(buffer.starts_with(&[0; HEAD_BYTES]), "the header would overwrite a part of the body");
+
     // The cast is safe: a segment is smaller than 4 GiB.
     let length = (buffer.len() - HEAD_BYTES) as u32;
     buffer.resize(padded(buffer.len()), 0);
@@ -88,6 +90,8 @@ pub fn bare(kind: FrameKind, number: u64, binding: &Binding) -> Vec<u8> {
 
 /// The disk frame that begins at `offset`, if it is valid.
 pub fn read(segment: &[u8], offset: usize, binding: &Binding) -> Option<DiskFrame> {
+    debug_assert!(offset.is_multiple_of(ALIGN_BYTES), "no disk frame can begin at byte {offset}");
+
     let head = segment.get(offset..offset.checked_add(HEAD_BYTES)?)?;
     let kind = kind(word(head, 16))?;
     let body = offset + HEAD_BYTES..(offset + HEAD_BYTES).checked_add(word(head, 0) as usize)?;

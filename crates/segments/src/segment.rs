@@ -15,6 +15,7 @@ use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
 use crate::error::SegmentError;
+use crate::frame::ALIGN_BYTES;
 use crate::planted::{self, Bug};
 
 pub const HEADER_BYTES: usize = 64;
@@ -73,6 +74,8 @@ impl BadHeader {
 impl Segment {
     /// Creates a segment with its first disk frames. When this returns, the segment is on disk under its final name.
     pub fn create(dir: &Path, header: &Header, frames: &[u8]) -> Result<Self, SegmentError> {
+        debug_assert!((HEADER_BYTES + frames.len()) as u64 <= header.size, "the first disk frames exceed the segment");
+
         let temporary = dir.join(TEMPORARY);
         let file = open_new(&temporary).map_err(SegmentError::io(&temporary, "create"))?;
         allocate(&file, header.size).map_err(SegmentError::io(&temporary, "allocate"))?;
@@ -86,6 +89,9 @@ impl Segment {
     }
 
     pub fn write(&self, bytes: &[u8], offset: u64) -> Result<(), SegmentError> {
+        debug_assert!(offset.is_multiple_of(ALIGN_BYTES as u64), "no disk frame can begin at byte {offset}");
+        self.assert_within(offset, bytes.len());
+
         self.file.write_all_at(bytes, offset).map_err(SegmentError::io(&self.path, "write to"))
     }
 
@@ -97,9 +103,16 @@ impl Segment {
     }
 
     pub fn read(&self, offset: u64, length: usize) -> Result<Vec<u8>, SegmentError> {
+        self.assert_within(offset, length);
+
         let mut bytes = vec![0; length];
         self.file.read_exact_at(&mut bytes, offset).map_err(SegmentError::io(&self.path, "read"))?;
         Ok(bytes)
+    }
+
+    fn assert_within(&self, offset: u64, length: usize) {
+        debug_assert!(offset >= HEADER_BYTES as u64, "byte {offset} belongs to the header");
+        debug_assert!(offset + length as u64 <= self.size, "{length} bytes at {offset} exceed the segment");
     }
 }
 

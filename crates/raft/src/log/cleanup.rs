@@ -33,7 +33,14 @@ impl Index {
     /// Removes the oldest segment from the index and returns its id; `None` if that segment has live entries or is `current`.
     pub fn take_unused(&mut self, current: u64) -> Option<u64> {
         let oldest = self.segments.first_entry().filter(|oldest| *oldest.key() != current && oldest.get().entries == 0)?;
-        Some(oldest.remove().segment.number)
+        let (number, held) = oldest.remove_entry();
+
+        debug_assert_eq!(held.bytes, 0, "a segment without live entries has no live bytes");
+        debug_assert!(
+            self.groups.values().filter_map(|stored| stored.places.front()).all(|place| place.segment > number),
+            "a group still begins in segment {number}"
+        );
+        Some(number)
     }
 
     /// Selects about `bytes_max` of live entries to copy out of the oldest segment. Selects entries only if the log exceeds

@@ -78,6 +78,7 @@ impl Group {
     }
 
     fn tail_first(&self) -> u64 {
+        debug_assert!(self.tail.len() as u64 <= self.span.len(), "the cache has entries that the log has dropped");
         self.span.next - self.tail.len() as u64
     }
 }

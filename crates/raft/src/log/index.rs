@@ -98,6 +98,11 @@ impl Index {
                 self.groups.insert(*group, Stored { span: span.clone(), slots: BTreeMap::new(), places });
             }
         }
+
+        if let Some(Stored { span, places, .. }) = self.groups.get(&op.group()) {
+            debug_assert!(span.is_valid(), "{span:?}");
+            debug_assert_eq!(places.len() as u64, span.len(), "each entry has one location");
+        }
         Ok(())
     }
 

@@ -30,6 +30,9 @@ pub(super) const ENTRIES_AT: u32 = 1 + 4 + 8 + 4;
 /// The size of an entry's header: its length and its checksum.
 pub(super) const ENTRY_HEAD_BYTES: u32 = 8;
 
+/// The most entries that a stored range may claim. Recovery allocates a location for each, and this many take 64 GiB.
+const SPAN_ENTRIES_MAX: u64 = 1 << 32;
+
 const APPEND: u8 = 1;
 const COPY: u8 = 2;
 const TRUNCATE: u8 = 3;
@@ -77,6 +80,7 @@ impl Op {
     }
 
     pub fn write(&self, to: &mut Vec<u8>) {
+        let start = to.len();
         match self {
             Self::Append { group, first, entries } => write_entries(APPEND, *group, *first, entries, to),
             Self::Copy { group, first, entries } => write_entries(COPY, *group, *first, entries, to),
@@ -95,6 +99,7 @@ impl Op {
             }
             Self::Span { group, span } => write_span(*group, span, to),
         }
+        debug_assert_eq!(to.len() - start, self.len(), "the index computes offsets from the same sizes");
     }
 
     /// Decodes and consumes the op at the start of `from`. `None` if it is truncated, corrupt or of an unknown type.
@@ -170,10 +175,13 @@ fn write_entries(kind: u8, group: u32, first: u64, entries: &[Bytes], to: &mut V
 
 fn read_entries(group: u32, first: u64, from: &mut Bytes) -> Option<Vec<Bytes>> {
     let count = from.try_get_u32_le().ok()?;
-    (0..u64::from(count)).map(|n| read_entry(group, first.checked_add(n)?, from)).collect()
+    let next = first.checked_add(count.into()).filter(|next| *next < u64::MAX)?;
+    (first..next).map(|index| read_entry(group, index, from)).collect()
 }
 
 fn write_span(group: u32, span: &Span, to: &mut Vec<u8>) {
+    debug_assert!(span.is_valid(), "recovery would refuse {span:?}");
+
     write_head(if span.purged.is_some() { SPAN_PURGED } else { SPAN }, group, span.first, to);
     to.extend_from_slice(&span.next.to_le_bytes());
     if let Some((index, note)) = &span.purged {
@@ -188,7 +196,9 @@ fn read_span(first: u64, is_purged: bool, from: &mut Bytes) -> Option<Span> {
         true => Some((from.try_get_u64_le().ok()?, read_bytes(from)?)),
         false => None,
     };
-    (first <= next).then_some(Span { purged, first, next })
+
+    let span = Span { purged, first, next };
+    (span.is_valid() && span.len() <= SPAN_ENTRIES_MAX).then_some(span)
 }
 
 #[cfg(test)]

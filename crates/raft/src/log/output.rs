@@ -62,6 +62,8 @@ impl Output {
     /// Appends the segment frame in `buffer` to the log, overwriting the end marker. Fills in the frame's header first, and syncs
     /// afterwards. Returns the frame's offset.
     pub fn put(&mut self, kind: FrameKind, buffer: &mut Vec<u8>) -> Result<u64, LogError> {
+        debug_assert!(kind == FrameKind::Last || self.fits(buffer.len()), "the frame leaves no room for the end marker");
+
         frame::finish(buffer, kind, self.next_frame, &self.binding);
         let offset = self.end;
         self.segment.write(buffer, offset)?;

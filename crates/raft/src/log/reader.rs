@@ -35,6 +35,8 @@ pub(super) fn read(shared: &Shared, group: u32, range: Range<u64>, bytes_max: us
             Part::File(run) => entries.extend((run.first..).zip(run.read()?)),
         }
     }
+
+    debug_assert!(entries.is_sorted_by(|(index, _), (next, _)| index + 1 == *next), "a read skips or repeats an entry");
     Ok(entries)
 }
 
@@ -81,7 +83,7 @@ impl Index {
     pub fn runs(&self, bytes_max: usize, wanted: impl Fn(&EntryLocation) -> bool) -> Vec<Run> {
         let (mut runs, mut bytes) = (Vec::<Run>::new(), 0);
         for (group, stored) in &self.groups {
-            for (index, place) in (stored.span.first..).zip(&stored.places).filter(|(_, place)| wanted(place)) {
+            for (index, place) in (stored.span.first..stored.span.next).zip(&stored.places).filter(|(_, place)| wanted(place)) {
                 let Some(held) = self.segments.get(&place.segment) else { continue };
                 bytes += place.whole() as usize;
                 if bytes > bytes_max || !runs.last_mut().is_some_and(|run| run.extend(*group, index, *place)) {

@@ -80,6 +80,10 @@ impl<'a> Replay<'a> {
     /// Handles a segment that does not end with `FrameKind::Last`. That is valid only for the final segment, or if just one
     /// unused segment follows.
     fn tail(&self, loaded: &Loaded, end: usize, content_end: usize, last: u64) -> Result<Tail, LogError> {
+        if end + HEAD_BYTES > loaded.bytes.len() {
+            return Err(loaded.damaged(end, "the segment has no room for its end marker"));
+        }
+
         let number = loaded.segment.number;
         let unused = match last - number {
             0 => None,
@@ -209,7 +213,7 @@ impl Loaded {
             let (offset, kind) = (frame.body.end - body.len(), body[0]);
             let op = Op::read(&mut body).ok_or_else(|| match op::is_unknown(kind) {
                 true => self.unknown_type_error(offset, "change"),
-                false => self.damaged(offset, "this change is truncated"),
+                false => self.damaged(offset, "this change is truncated or invalid"),
             })?;
             ops.push((offset as u32, op));
         }

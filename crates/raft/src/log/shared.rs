@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use super::group::Group;
 use super::index::Index;
 use super::op::{ENTRY_HEAD_BYTES, Op};
-use super::span::Gap;
+use super::span::{Gap, Span};
 use super::{Done, FRAME_BYTES_MAX, LogError, LogSettings, LogStats};
 use crate::SyncTimer;
 
@@ -174,6 +174,8 @@ impl Shared {
     }
 
     pub fn set_synced(&self, frame: u64, ops: &[&Op]) {
+        debug_assert!(frame > self.synced.load(Ordering::Acquire), "peers take a lower frame number for a rollback");
+
         self.synced.store(frame, Ordering::Release);
         if ops.iter().any(|op| op.group() != self.settings.notes) {
             self.synced_but_notes.store(frame, Ordering::Release);
@@ -211,6 +213,14 @@ impl State {
         self.counts.frames += 1;
         self.counts.syncs += 1;
         self.counts.entries += entries as u64;
+    }
+
+    /// Whether all changes are written, and a restart would still find another range of the group than the callers see.
+    pub fn contradicts_disk(&self, group: u32) -> bool {
+        let empty = Span::default();
+        let seen = self.groups.get(&group).map_or(&empty, |seen| &seen.span);
+        let stored = self.index.groups.get(&group).map_or(&empty, |stored| &stored.span);
+        self.queue_bytes == 0 && seen != stored
     }
 
     /// Applies `op` in memory, and queues it for the writer thread. On an error nothing has changed.

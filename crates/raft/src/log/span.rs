@@ -23,6 +23,15 @@ pub(super) struct Gap {
 }
 
 impl Span {
+    /// Whether appends, truncations and purges can lead to this range.
+    pub fn is_valid(&self) -> bool {
+        let has_valid_first = match &self.purged {
+            Some((purged, _)) => purged.checked_add(1) == Some(self.first),
+            None => self.first == 0 || !self.is_empty(),
+        };
+        has_valid_first && self.first <= self.next
+    }
+
     pub fn is_empty(&self) -> bool {
         self.first == self.next
     }

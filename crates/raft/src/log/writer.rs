@@ -69,6 +69,8 @@ impl Writer {
                 account(state, &ops, &written);
             }
         });
+        debug_assert!(!ops.iter().any(|op| self.shared.lock().contradicts_disk(op.group())), "memory and disk have diverged");
+
         jobs.into_iter().filter_map(|job| job.done).for_each(|done| done());
     }
 

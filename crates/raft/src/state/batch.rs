@@ -10,6 +10,7 @@ use sled::{IVec, Transactional, Tree};
 
 use super::gate::Gate;
 use super::head::{SAVES_KEY, encode_saves};
+use super::record::CHUNK_BYTES_MAX;
 
 /// The keys in each part of the transaction, within which the order is random. This is half of a page.
 const PART_KEYS: usize = 8;
@@ -20,6 +21,7 @@ pub(super) struct Batch(BTreeMap<IVec, Option<IVec>>);
 
 impl Batch {
     pub(super) fn insert(&mut self, key: impl Into<IVec>, value: Vec<u8>) {
+        debug_assert!(value.len() <= CHUNK_BYTES_MAX, "sled may move so large a record to a file that it never syncs");
         self.0.insert(key.into(), Some(value.into()));
     }
 

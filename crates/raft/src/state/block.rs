@@ -88,6 +88,9 @@ impl Writer<'_> {
 
     /// Writes the current block with its length and checksum, and starts a new one.
     fn put_block(&mut self) -> io::Result<()> {
+        debug_assert!(self.block.len() > BLOCK_HEAD_BYTES, "a reader takes an empty block for the trailer");
+        debug_assert!(self.block.len() - BLOCK_HEAD_BYTES <= BLOCK_BYTES_MAX, "a reader would refuse so large a block");
+
         let mut block = std::mem::replace(&mut self.block, new_block());
         let length = ((block.len() - BLOCK_HEAD_BYTES) as u32).to_be_bytes();
         let crc = block_crc(length, &block[BLOCK_HEAD_BYTES..]).to_be_bytes();

@@ -20,6 +20,9 @@ use crate::steps::is_large;
 /// lie between long-lived ones.
 const BLOCK_BYTES: usize = 1024 * 1024;
 
+/// A load reserves memory for at most this many pairs (256 MiB), because the header's count is not verified yet.
+const RESERVED_PAIRS_MAX: u64 = 4 * 1024 * 1024;
+
 /// A group's state as its last checkpoint left it. Everything in it was verified.
 #[derive(Debug)]
 pub(crate) struct Stored {
@@ -115,7 +118,7 @@ fn read(database: &Database, group: u32, head: Option<&Head>, scope: Scope) -> R
 /// Reads and verifies the group's records. If `skipped` is given, that sum stands in for the large values.
 fn scan(database: &Database, group: u32, head: Option<&Head>, skipped: Option<Sum>) -> Result<Found, StateError> {
     let damaged = |reason: String| StateError::damaged(database.path(), format!("group {group}: {reason}"));
-    let pairs = Vec::with_capacity(head.map_or(0, |head| head.count as usize));
+    let pairs = Vec::with_capacity(head.map_or(0, |head| head.count.min(RESERVED_PAIRS_MAX) as usize));
     let values = skipped.unwrap_or_default();
     let mut found = Found { pairs, all: values, values };
 
@@ -163,6 +166,7 @@ fn scan(database: &Database, group: u32, head: Option<&Head>, skipped: Option<Su
 
     // The application then builds one room or account after the other. Growing all of them at once fragments its memory.
     sort(&mut found.pairs);
+    debug_assert!(found.pairs.is_sorted_by_key(|(key, _)| key), "the pairs are not in the order of their keys");
     Ok(found)
 }
 

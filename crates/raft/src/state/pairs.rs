@@ -105,6 +105,8 @@ impl Pairs {
 
     /// Reads and verifies the next block. Returns false if it finds the trailer instead.
     fn read_block(&mut self) -> Result<bool, StateError> {
+        debug_assert!(self.block.is_empty(), "the previous block has unread pairs");
+
         let length = u32::from_be_bytes(self.read_array()?);
         if length == 0 {
             return self.read_end().map(|()| false);

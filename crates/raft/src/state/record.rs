@@ -132,6 +132,8 @@ impl PairLocation {
 
 /// Splits a key-value pair into chunks. Returns them in order, each with its sled key.
 pub(super) fn encode(place: PairLocation, digest: StateHash, key: &[u8], value: &[u8]) -> Vec<([u8; CHUNK_KEY_BYTES], Vec<u8>)> {
+    debug_assert!(key.len() <= KEY_BYTES_MAX && value.len() <= VALUE_BYTES_MAX, "a load would refuse this pair");
+
     let body = [key, value].concat();
     let (first, rest) = body.split_at(body.len().min(FIRST_BODY_MAX));
     let mut head = Vec::with_capacity(FIRST_HEAD_BYTES - CRC_BYTES + first.len());
@@ -140,6 +142,12 @@ pub(super) fn encode(place: PairLocation, digest: StateHash, key: &[u8], value: 
     head.extend((value.len() as u32).to_be_bytes());
     head.extend(first);
     let chunks = std::iter::once(head.as_slice()).chain(rest.chunks(REST_BODY_MAX));
+    debug_assert_eq!(
+        chunks.clone().count(),
+        First { digest, key_bytes: key.len(), value_bytes: value.len() }.chunks() as usize,
+        "readers compute the number of chunks from the lengths"
+    );
+
     (0..).zip(chunks).map(|(number, bytes)| (place.chunk_key(number), seal(&place.chunk_key(number), bytes))).collect()
 }
 

@@ -54,6 +54,9 @@ impl Writer {
 
         let mut writer = Writer { database, reader, saves, count, heads, next_generation, live };
         for (group, generation) in marks {
+            if writer.is_current(group, generation) {
+                return Err(writer.damaged(&format!("group {group}: its current state is marked for deletion")));
+            }
             while writer.sweep(group, generation)? {}
         }
         writer.sync()?;
@@ -149,6 +152,8 @@ impl Writer {
     /// Switches the group to a new copy of its state, described by `head`. Marks the old copy for deletion and returns its
     /// number. Returns `None` if there was no old copy.
     pub(super) fn switch(&mut self, group: u32, head: Head) -> Result<Option<u32>, StateError> {
+        debug_assert!(!self.is_current(group, head.generation), "the switch would mark the new state for deletion");
+
         let mut batch = Batch::default();
         batch.remove(head::sweep_key(group, head.generation));
         let old = self.heads.get(&group).map(|old| old.generation);
@@ -177,6 +182,8 @@ impl Writer {
     /// Deletes one batch of records from an unused copy of a group's state, and returns true. If no records are left, removes the
     /// copy's deletion marker and returns false.
     pub(super) fn sweep(&mut self, group: u32, generation: u32) -> Result<bool, StateError> {
+        debug_assert!(!self.is_current(group, generation), "the sweep would delete the current state");
+
         let mut batch = Batch::default();
         let mut found = 0;
         for record in self.database.scan(&generation_prefix(group, generation))?.take(SWEEP_KEYS) {
@@ -240,6 +247,10 @@ impl Writer {
 
     fn damaged(&self, reason: &str) -> StateError {
         StateError::damaged(self.database.path(), reason)
+    }
+
+    fn is_current(&self, group: u32, generation: u32) -> bool {
+        self.head(group).is_some_and(|head| head.generation == generation)
     }
 
     fn new_generation(&mut self) -> u32 {

@@ -2,6 +2,7 @@
 
 mod damage;
 mod interrupted;
+mod invalid;
 mod loss;
 mod memory;
 mod model;

@@ -3,6 +3,7 @@
 mod damage;
 mod damaged_snapshot;
 mod history;
+mod invalid;
 mod queue;
 mod records;
 mod rewriting;
