@@ -190,6 +190,7 @@ impl Archive {
             return Ok(());
         }
         if let Some(tail) = &self.tail {
+            debug_assert!(tail.unwritten.heads.is_empty(), "the sync mark would cover unwritten records");
             tail.file.sync()?;
         }
         self.mark(synced)
@@ -254,6 +255,8 @@ impl Archive {
 
 impl Tail {
     fn append(&mut self, head: &RecordHeader, body: &[u8]) -> io::Result<()> {
+        debug_assert_eq!(body.len(), head.length as usize, "readers find the next record by this length");
+
         if self.bytes > u64::from(u32::MAX) {
             let what = format!("the records of index {} exceed the maximum segment size", head.index);
             return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
@@ -270,6 +273,8 @@ impl Tail {
     fn flush(&mut self) -> io::Result<()> {
         let Unwritten { bytes, heads } = std::mem::take(&mut self.unwritten);
         let Some((start, ..)) = heads.first() else { return Ok(()) };
+        debug_assert_eq!(start + bytes.len() as u64, self.bytes, "the write must end where the next record begins");
+
         self.file.write(&bytes, *start)?;
         heads.iter().for_each(|(offset, head, head_bytes)| self.segment.add(*offset, head, head_bytes));
         Ok(())

@@ -53,7 +53,7 @@ impl Runs {
                 *count += 1;
             }
             // Start no `Filler` at a record header that spans two sectors: a power loss could tear the rewrite of that header.
-            _ if offset % SECTOR_BYTES + HEAD_BYTES as u64 > SECTOR_BYTES => {}
+            _ if header_spans_sectors(offset) => {}
             _ => self.runs.push((Filler { offset, head, end }, 1)),
         }
     }
@@ -68,6 +68,10 @@ impl Runs {
     }
 }
 
+fn header_spans_sectors(offset: u64) -> bool {
+    offset % SECTOR_BYTES + HEAD_BYTES as u64 > SECTOR_BYTES
+}
+
 impl Filler {
     fn body(&self) -> (u64, usize) {
         let offset = self.offset + HEAD_BYTES as u64;
@@ -77,17 +81,26 @@ impl Filler {
 
 impl Archive {
     /// Writes `fillers` into a segment, and rebuilds its index. The file stays valid even if only some of them survive a power
-    /// loss.
+    /// loss. A file of the wrong length stays as it is, and is noted as damaged.
     pub(crate) fn write_fillers(&mut self, segment: &ArchiveSegment, fillers: &[Filler]) -> io::Result<()> {
         self.sync()?;
         self.layout += 1;
         let file = File::open_to_write(&segment.path)?;
+
+        // If the file was cut between two records, only the old index reveals the loss.
+        let length = file.length()?;
+        if segment.summary().is_some_and(|summary| summary.bytes != length) {
+            self.shared.note(Damage::new(&segment.path, length, "the file length does not match its index"));
+            return Ok(());
+        }
+
         {
             let shared = Arc::clone(&self.shared);
             let _files = writing(&shared.files);
             disk::remove(&segment.path.with_extension(names::INDEX))?;
             disk::sync_dir(&self.dir)?;
             for filler in fillers {
+                debug_assert!(!header_spans_sectors(filler.offset), "a power loss could tear this header");
                 let head = RecordHeader { wiped: true, length: filler.body().1 as u32, ..filler.head.clone() };
                 file.write(&head.write(segment.first, filler.offset), filler.offset)?;
             }

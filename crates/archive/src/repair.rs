@@ -234,11 +234,16 @@ fn hole_bytes(record: &StoredRecord) -> Option<u64> {
 }
 
 fn write_segment(path: &Path, first: u64, records: &[StoredRecord]) -> io::Result<()> {
+    debug_assert!(records.is_sorted_by(|one, next| one.head.position() < next.head.position()), "a scan would refuse this order");
+
     let file = File::create(path)?;
     let mut piece = header(first).to_vec();
     let mut piece_offset = 0;
 
     for record in records {
+        let body_bytes = if record.head.wiped { 0 } else { record.head.length as usize };
+        debug_assert_eq!(record.body.len(), body_bytes, "a merge writes whole bodies, and nothing of wiped ones");
+
         let offset = piece_offset + piece.len() as u64;
         let end = offset + record.head.whole_bytes();
         piece.extend_from_slice(&record.head.write(first, offset));

@@ -16,6 +16,8 @@ use crate::{Position, Record, RecordQuery, SegmentInfo, names};
 /// How many bytes of a record's body are read together with its header. Most messages fit, and so need only one read.
 const FIRST_READ_BYTES: usize = 1024;
 
+const NOT_AS_INDEXED: &str = "the record at this offset does not match the index";
+
 #[derive(Debug)]
 pub struct ArchiveSegment {
     /// The log index of the segment's first record.
@@ -170,6 +172,16 @@ impl ArchiveSegment {
         Ok(head.map_err(|what| Damage::new(&self.path, offset, what))?)
     }
 
+    /// Reads the header that an index entry points to. Fails if another record is there, which a wipe must not erase.
+    pub fn head_of(&self, file: &File, entry: &IndexEntry) -> io::Result<RecordHeader> {
+        let offset = u64::from(entry.offset);
+        let head = self.head(file, offset)?;
+        if head.position() != entry.position() {
+            return Err(Damage::new(&self.path, offset, NOT_AS_INDEXED).into());
+        }
+        Ok(head)
+    }
+
     /// Reads and verifies the record that an index entry points to.
     pub fn read(&self, file: &File, owner: u64, entry: &IndexEntry) -> io::Result<Record> {
         let offset = u64::from(entry.offset);
@@ -184,7 +196,7 @@ impl ArchiveSegment {
         body.truncate(length);
         head.check(&body).map_err(damage)?;
         if (head.owner, head.position()) != (owner, entry.position()) {
-            return Err(damage("the record at this offset does not match the index").into());
+            return Err(damage(NOT_AS_INDEXED).into());
         }
         Ok(head.with(body))
     }

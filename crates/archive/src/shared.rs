@@ -99,6 +99,10 @@ impl SegmentsSnapshot {
         self.place(first).ok().map(|at| &self.segments[at])
     }
 
+    fn assert_ordered(&self) {
+        debug_assert!(self.segments.is_sorted_by(|one, next| one.first < next.first), "lookups need the segments in order");
+    }
+
     fn place(&self, first: u64) -> Result<usize, usize> {
         self.segments.binary_search_by_key(&first, |segment| segment.first)
     }
@@ -110,6 +114,7 @@ impl SharedArchive {
     }
 
     pub fn set_view(&self, view: SegmentsSnapshot) {
+        view.assert_ordered();
         *writing(&self.view) = Arc::new(view);
     }
 
@@ -117,6 +122,7 @@ impl SharedArchive {
         let mut lock = writing(&self.view);
         // This copies the counts of all owners only while a query uses them.
         change(Arc::make_mut(&mut lock));
+        lock.assert_ordered();
     }
 
     pub fn note(&self, damage: Damage) {

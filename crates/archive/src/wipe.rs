@@ -181,8 +181,8 @@ fn entries(reader: &ArchiveReader, first: u64, query: &RecordQuery) -> io::Resul
 
 fn add_heads(segment: &ArchiveSegment, entries: &[IndexEntry], runs: &mut Runs) -> io::Result<()> {
     let file = File::open(&segment.path)?;
-    for offset in entries.iter().map(|entry| u64::from(entry.offset)) {
-        runs.add(offset, segment.head(&file, offset)?);
+    for entry in entries {
+        runs.add(entry.offset.into(), segment.head_of(&file, entry)?);
     }
     Ok(())
 }
@@ -195,7 +195,7 @@ struct Body {
 
 fn find_body(segment: &ArchiveSegment, file: &File, entry: &IndexEntry) -> io::Result<Option<Body>> {
     let at = u64::from(entry.offset);
-    let head = segment.head(file, at)?;
+    let head = segment.head_of(file, entry)?;
     let body = Body { offset: at + HEAD_BYTES as u64, length: head.length as usize };
     let is_done = head.wiped && is_zero(&file.read(body.offset, body.length)?);
     Ok((!is_done).then_some(body))

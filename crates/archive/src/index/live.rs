@@ -27,6 +27,9 @@ impl Live {
     }
 
     pub fn add(&mut self, offset: u64, head: &RecordHeader, head_bytes: &[u8; HEAD_BYTES]) {
+        debug_assert!(offset >= self.bytes(), "the record at byte {offset} overlaps the previous one");
+        debug_assert!(self.is_empty() || head.position() > self.last(), "record {:?} is out of order", head.position());
+
         let summary = &mut self.summary;
         if summary.records == 0 {
             (summary.first, summary.oldest_ms) = (head.position(), head.time_ms);

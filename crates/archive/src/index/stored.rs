@@ -44,6 +44,8 @@ pub struct Stored {
 impl Stored {
     /// Writes the index of a segment that has closed. The caller syncs the directory.
     pub fn write(path: &Path, live: &Live) -> io::Result<Self> {
+        debug_assert!(!live.is_empty(), "a closed segment has a record");
+
         let (stored, bytes) = Self::of(path, live);
         disk::replace(path, &bytes)?;
         Ok(stored)
@@ -70,6 +72,9 @@ impl Stored {
             let fields: [&[u8]; 4] = [&index.to_le_bytes(), &time_ms.to_le_bytes(), &part.to_le_bytes(), &offset.to_le_bytes()];
             push_row(&mut bytes, seed, number, &fields);
         }
+
+        debug_assert_eq!(first, stored.summary.records, "each record has one owner");
+        debug_assert_eq!(bytes.len() as u64, stored.entry_offset(first), "a reader computes the length from the header");
         (Self { seed, ..stored }, bytes)
     }
 
@@ -139,7 +144,7 @@ impl Stored {
     pub fn offsets(&self) -> io::Result<Vec<(u32, u64)>> {
         let mut all = StoredRun { rows: Rows::open(self)?, first: 0, count: self.summary.records };
         let owners = self.owners()?.into_iter().flat_map(|(owner, count)| std::iter::repeat_n(owner, count as usize));
-        (0..).zip(owners).map(|(at, owner)| Ok((all.entry(at)?.offset, owner))).collect()
+        (0..self.summary.records).zip(owners).map(|(at, owner)| Ok((all.entry(at)?.offset, owner))).collect()
     }
 
     /// The index entries for the records of `owner`, a room or an account; `None` if it has no records in the segment.
@@ -175,6 +180,8 @@ impl OwnerEntries for StoredRun<'_> {
     }
 
     fn entry(&mut self, at: u32) -> io::Result<IndexEntry> {
+        debug_assert!(at < self.count, "entry {at} belongs to another owner");
+
         let at = self.first + at;
         let number = u64::from(self.rows.index.owners) + u64::from(at);
         let row = self.rows.row(self.rows.index.entry_offset(at), ENTRY_BYTES, number)?;
@@ -202,8 +209,14 @@ impl<'a> Rows<'a> {
     }
 
     fn owner(&mut self, at: u32) -> io::Result<Owner> {
-        let row = self.row((HEADER_BYTES + at as usize * OWNER_BYTES) as u64, OWNER_BYTES, u64::from(at))?;
-        Ok(Owner { owner: long(row, 0), first: word(row, 8), count: word(row, 12) })
+        let offset = (HEADER_BYTES + at as usize * OWNER_BYTES) as u64;
+        let row = self.row(offset, OWNER_BYTES, u64::from(at))?;
+        let owner = Owner { owner: long(row, 0), first: word(row, 8), count: word(row, 12) };
+
+        if owner.first.checked_add(owner.count).is_none_or(|end| end > self.index.summary.records) {
+            return Err(Damage::new(&self.index.path, offset, "an index row refers to entries that do not exist").into());
+        }
+        Ok(owner)
     }
 
     /// Reads a row of the index file, and verifies its checksum. Returns the row without the checksum.

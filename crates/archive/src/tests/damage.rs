@@ -1,5 +1,8 @@
 //! Whatever happens to the files: what comes back is what was written, or the answer names the file.
 
+use conclave_preload::Dice;
+
+use super::space::{large, sized};
 use super::*;
 
 const COUNT: u64 = 24;
@@ -215,4 +218,94 @@ fn a_lone_node_goes_on_with_what_can_be_read() {
             assert_eq!((archive.damaged(), content(&archive).unwrap().len()), (vec![], left.len() + 5), "{what}");
         });
     }
+}
+
+/// Overwrites a range of the file with one byte or with another of its ranges, or cuts the file.
+fn garble(dice: &mut Dice, path: &Path) {
+    let mut bytes = fs::read(path).unwrap();
+    let at = dice.below(bytes.len());
+    let length = dice.below(bytes.len() - at) + 1;
+    match dice.below(3_u32) {
+        0 => bytes[at..at + length].fill(*dice.pick(&[0, 0xff])),
+        1 => bytes.copy_within(..length, at),
+        _ => bytes.truncate(at),
+    }
+    fs::write(path, bytes).unwrap();
+}
+
+#[test]
+fn damage_in_several_files_gives_no_panic_and_no_wrong_record() {
+    let written = records(COUNT + 5);
+    for seed in 0..200 {
+        let mut dice = Dice::new(seed);
+        let (dir, mut archive) = example(COUNT);
+        archive.raise_floor(3).unwrap();
+        archive.set_missing(Some(5)).unwrap();
+
+        let mut files: Vec<_> = fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().path()).collect();
+        files.sort();
+        for _ in 0..4 {
+            let file = files.remove(dice.below(files.len()));
+            garble(&mut dice, &file);
+        }
+        if seed % 2 == 0 {
+            archive = open(dir.path());
+        }
+
+        crate::usage_by_owner(dir.path()).unwrap();
+        archive.reader().digest(&(0..=u64::MAX)).unwrap();
+        let mut remains = crate::Remains::of([dir.path().to_owned()]).unwrap();
+        assert!(remains.all(|record| written.contains(&record.unwrap())), "seed {seed}");
+
+        feed(&mut archive, &written);
+        find_damage(&mut archive);
+        archive.accept_loss().unwrap();
+        assert!(content(&archive).unwrap().iter().all(|record| written.contains(record)), "seed {seed}");
+    }
+}
+
+#[test]
+fn an_index_row_with_a_valid_checksum_and_an_impossible_range_is_rebuilt() {
+    let (dir, archive) = example(COUNT);
+    let path = segment_path(dir.path(), &archive.segments()[0]).with_extension(names::INDEX);
+    let mut bytes = fs::read(&path).unwrap();
+    let mut checksum = crc32fast::Hasher::new_with_initial(crate::record::word(&bytes, 12));
+
+    let first_row = &mut bytes[104..124];
+    first_row[8..16].fill(0xff);
+    checksum.update(&0_u64.to_le_bytes());
+    checksum.update(&first_row[..16]);
+    first_row[16..].copy_from_slice(&checksum.finalize().to_le_bytes());
+
+    fs::write(&path, bytes).unwrap();
+    assert_eq!(check(dir.path(), "an impossible range"), []);
+}
+
+#[test]
+fn an_eviction_does_not_hide_that_a_segment_was_cut_between_two_records() {
+    let dir = temp_dir();
+    let mut archive = large(dir.path());
+    feed(&mut archive, &Vec::from_iter((1..=30).map(|index| sized(index, 1, 40_000))));
+    let closed = archive.segments().remove(0);
+    let path = segment_path(dir.path(), &closed);
+    crate::disk::File::open_to_write(&path).unwrap().cut(bounds(&path)[20]).unwrap();
+
+    crate::evict(&mut [&mut archive], 100_000, u64::MAX).unwrap();
+    for archive in [archive, large(dir.path())] {
+        assert_eq!(archive.reader().damaged_segments(), [closed.name.as_str()]);
+    }
+}
+
+#[test]
+fn a_wipe_erases_no_other_record_if_the_file_does_not_match_its_index() {
+    let ((dir, mut archive), (other_dir, mut other)) = (example(0), example(0));
+    feed(&mut archive, &[sized(1, 1, 9), sized(2, 1, 9)]);
+    feed(&mut other, &[sized(1, 1, 9), sized(3, 2, 9)]);
+    let name = names::segment_name(1);
+    let bytes = fs::read(other_dir.path().join(&name)).unwrap();
+    fs::write(dir.path().join(&name), &bytes).unwrap();
+
+    archive.wipe(1, 2, 0).unwrap();
+    assert_eq!(fs::read(dir.path().join(&name)).unwrap(), bytes);
+    assert_eq!(archive.reader().damaged_segments(), [name]);
 }

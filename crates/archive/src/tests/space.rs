@@ -104,3 +104,17 @@ fn usage_is_counted_in_closed_and_open_segments() {
     let expected = OwnerUsage { records: own.len() as u64, bytes: own.iter().map(|bytes| bytes + 56).sum() };
     assert_eq!(usage_by_owner(dir.path()).unwrap()[&1], expected);
 }
+
+#[test]
+fn a_merge_needs_disk_for_all_but_the_wiped_bodies_of_a_block_or_more() {
+    let dir = temp_dir();
+    let mut peer = large(dir.path());
+    feed(&mut peer, &[sized(1, 1, 4095), sized(2, 1, 4096), sized(3, 1, 50_000), sized(4, 1, 30_000)]);
+    (1..=3).for_each(|index| assert!(peer.wipe(1, index, 0).unwrap()));
+    let expected = peer.segments()[0].bytes - 4096 - 50_000;
+
+    let (_empty_dir, empty) = example(0);
+    let plan = |archive: &Archive| archive.plan_merge(&union([&peer]), 1..=4, Loss::Refused).unwrap();
+    assert_eq!((plan(&empty).disk_bytes(), plan(&empty).growth()), (expected, expected));
+    assert_eq!(plan(&peer).growth(), expected.saturating_sub(peer.disk_bytes()));
+}
