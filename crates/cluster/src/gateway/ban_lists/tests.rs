@@ -119,6 +119,40 @@ fn a_failed_fetch_removes_nothing_and_events_still_apply() {
 }
 
 #[test]
+fn the_count_ends_a_fetch_only_on_its_first_page() {
+    let mut single = Bench::new();
+    single.page(1..3, "<last>two</last><count>2</count>");
+    assert_eq!(single.stored(), [1, 2]);
+
+    let mut paged = Bench::new();
+    paged.page(1..3, "<last>two</last><count>4</count>");
+    paged.page(3..5, "<last>four</last><count>4</count>");
+    assert!(paged.request_at(0).contains("<after>four</after>"));
+}
+
+#[test]
+fn a_source_that_pages_for_ever_fails_at_the_thousandth_page() {
+    let mut bench = Bench::new();
+    for page in 1..1000 {
+        bench.page(1..2, &format!("<last>{page}</last>"));
+        assert!(bench.request_at(0).contains("<after>"), "page {page}");
+    }
+
+    bench.page(1..2, "<last>1000</last>");
+    bench.discover(0..0);
+    bench.assert_fault("does not page");
+}
+
+#[test]
+fn an_item_without_a_hash_counts_towards_the_whole_list() {
+    let mut bench = Bench::new();
+    let items = format!("<items node='n'><item id='other'/>{}</items>", entries("item id", 1..2));
+    let set = format!("<set xmlns='{}'><count>2</count></set>", ns::RSM);
+    bench.answer("result", &format!("<pubsub xmlns='{}'>{items}{set}</pubsub>", ns::PUBSUB));
+    assert_eq!(bench.stored(), [1]);
+}
+
+#[test]
 fn discovery_reads_a_list_whose_items_exceed_a_stanza() {
     let mut bench = Bench::new();
     bench.refuse("resource-constraint");
