@@ -25,3 +25,46 @@ pub mod settings;
 pub mod setup;
 pub mod token;
 pub mod user;
+
+use std::error::Error;
+
+use tokio::runtime::Runtime;
+
+use crate::admin::AdminRequest;
+use crate::admin::call::obey;
+use crate::dev::{self, demo};
+use args::Command;
+use program::serve_node;
+
+fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Box<dyn Error>> {
+    match command {
+        Command::Serve(serve) => serve_node(&serve)?,
+        Command::Dev { dev, log } => Runtime::new()?.block_on(dev::run(dev, log))?,
+        Command::Demo => Runtime::new()?.block_on(demo::run())?,
+        Command::Prepare(asked) => prepare::run(&asked, out)?,
+        Command::Setup(asked) => setup::run(&asked, out)?,
+        Command::Cluster(asked) => cluster::run(&asked, out)?,
+        Command::Settings(asked) => settings::run(&asked, out)?,
+        Command::Room(asked) => room::run(&asked, out)?,
+        Command::User(asked) => user::run(&asked, out)?,
+        Command::File(asked) => file::run(asked, out)?,
+        Command::Group(asked) => group::run(&asked, out)?,
+        Command::Session(asked) => session::run(&asked, out)?,
+        Command::Announce(asked) => announce::run(asked, out)?,
+        Command::Events(asked) => events::run(&asked, out)?,
+        Command::Ban(asked) => ban::run(&asked, out)?,
+        Command::Token(asked) => token::run(&asked, out)?,
+        Command::Reports(asked) => reports::run(&asked, out)?,
+        Command::Audit(asked) => audit::run(&asked, out)?,
+        Command::Backup(asked) => backup::run(&asked, out)?,
+        Command::Import(asked) => moving::import::run(&asked, out)?,
+        Command::Export(asked) => moving::export::run(&asked, out)?,
+        Command::Disk(asked) => disk::run(&asked, out)?,
+        Command::Certificate(asked) => certificate::run(&asked, out)?,
+        Command::Reload { node } => obey(&node, &AdminRequest::Reload, out)?,
+        Command::Log { request, node } => obey(&node, &AdminRequest::Log(request), out)?,
+        Command::Health { node } => health::run(&node)?,
+        Command::Generate { dir } => generate::run(&dir)?,
+    }
+    Ok(())
+}

@@ -12,16 +12,10 @@ use conclave_config::Settings;
 use conclave_node::telemetry::logging;
 use tokio::runtime::Runtime;
 
-use crate::admin::AdminRequest;
-use crate::admin::call::obey;
+use super::run_command;
 use crate::args::Serve;
-use crate::cli::args::{Command, ConclaveArgs};
-use crate::cli::{
-    announce, audit, backup, ban, certificate, cluster, disk, events, file, generate, group, health, moving, prepare, reports,
-    room, session, settings, setup, token, user,
-};
+use crate::cli::args::ConclaveArgs;
 use crate::complaint::complain;
-use crate::dev::{self, demo};
 use crate::run;
 
 pub fn main() -> ExitCode {
@@ -34,40 +28,7 @@ pub fn main() -> ExitCode {
     }
 }
 
-fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Box<dyn Error>> {
-    match command {
-        Command::Serve(serve) => serve_node(&serve)?,
-        Command::Dev { dev, log } => Runtime::new()?.block_on(dev::run(dev, log))?,
-        Command::Demo => Runtime::new()?.block_on(demo::run())?,
-        Command::Prepare(asked) => prepare::run(&asked, out)?,
-        Command::Setup(asked) => setup::run(&asked, out)?,
-        Command::Cluster(asked) => cluster::run(&asked, out)?,
-        Command::Settings(asked) => settings::run(&asked, out)?,
-        Command::Room(asked) => room::run(&asked, out)?,
-        Command::User(asked) => user::run(&asked, out)?,
-        Command::File(asked) => file::run(asked, out)?,
-        Command::Group(asked) => group::run(&asked, out)?,
-        Command::Session(asked) => session::run(&asked, out)?,
-        Command::Announce(asked) => announce::run(asked, out)?,
-        Command::Events(asked) => events::run(&asked, out)?,
-        Command::Ban(asked) => ban::run(&asked, out)?,
-        Command::Token(asked) => token::run(&asked, out)?,
-        Command::Reports(asked) => reports::run(&asked, out)?,
-        Command::Audit(asked) => audit::run(&asked, out)?,
-        Command::Backup(asked) => backup::run(&asked, out)?,
-        Command::Import(asked) => moving::import::run(&asked, out)?,
-        Command::Export(asked) => moving::export::run(&asked, out)?,
-        Command::Disk(asked) => disk::run(&asked, out)?,
-        Command::Certificate(asked) => certificate::run(&asked, out)?,
-        Command::Reload { node } => obey(&node, &AdminRequest::Reload, out)?,
-        Command::Log { request, node } => obey(&node, &AdminRequest::Log(request), out)?,
-        Command::Health { node } => health::run(&node)?,
-        Command::Generate { dir } => generate::run(&dir)?,
-    }
-    Ok(())
-}
-
-fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
+pub(super) fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
     let settings = Settings::load(serve.settings_file(), std::env::vars_os(), &serve.settings)?;
     if serve.check {
         return check::run(&settings, &mut std::io::stdout());
