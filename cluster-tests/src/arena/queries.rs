@@ -10,10 +10,12 @@ use std::time::Duration;
 
 use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus};
 use conclave_server::admin::operations::accounts::UserList;
+use conclave_server::admin::operations::cluster::GetClusterStatus;
 use conclave_server::admin::operations::rooms::RoomShow;
+use conclave_server::admin::operations::upkeep::GetStatus;
 use conclave_server::admin::rooms::RoomShown;
-use conclave_server::admin::safe_stop::DrainWhenSafe;
-use conclave_server::admin::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, NodeStatus, socket};
+use conclave_server::admin::safe_stop::{DrainWhenSafe, Drains};
+use conclave_server::admin::{NodeStatus, Response, SocketRequest, socket};
 use conclave_testkit::net;
 
 /// A healthy node answers within milliseconds, and a node that cannot reach the others says so after 2 s. If a node is silent for
@@ -24,41 +26,28 @@ const ANSWER_MAX: Duration = Duration::from_secs(5);
 const BEHIND_MAX: u64 = 100;
 
 pub(super) fn status(dir: &Path) -> Result<NodeStatus, String> {
-    match ask(dir, &AdminRequest::Status)? {
-        AdminResponse::Status(status) => Ok(status),
-        other => Err(strange(&other)),
-    }
+    ask(dir, &GetStatus {})
 }
 
 pub(super) fn cluster(dir: &Path) -> Result<ClusterStatus, String> {
-    match ask(dir, &AdminRequest::ClusterStatus)? {
-        AdminResponse::Cluster(status) => Ok(status),
-        other => Err(strange(&other)),
-    }
+    ask(dir, &GetClusterStatus {})
 }
 
 pub(super) fn room(dir: &Path, room: &str) -> Result<RoomShown, String> {
-    match ask(dir, &AdminRequest::RoomShow(RoomShow { room: room.to_owned() }))? {
-        AdminResponse::Room(shown) => Ok(shown),
-        other => Err(strange(&other)),
-    }
+    ask(dir, &RoomShow { room: room.to_owned() })
 }
 
 /// The bare JIDs of all accounts that the node knows.
 pub(super) fn accounts(dir: &Path) -> Result<Vec<String>, String> {
-    match ask(dir, &AdminRequest::UserList(UserList { after: None, prefix: None }))? {
-        AdminResponse::Accounts { accounts, .. } => Ok(accounts),
-        other => Err(strange(&other)),
-    }
+    ask(dir, &UserList { after: None, prefix: None }).map(|page| page.rows)
 }
 
 /// Asks for what `conclave cluster drain --when-safe --wait` asks for. Fails until the node is drained.
 pub(super) fn drain_when_safe(dir: &Path, node: u32) -> Result<(), String> {
-    match ask(dir, &AdminRequest::DrainWhenSafe(DrainWhenSafe { node }))? {
-        AdminResponse::Drains { waits, is_done: true } if waits.is_empty() => Ok(()),
-        AdminResponse::Drains { waits, .. } if waits.is_empty() => Err(format!("node {node} still has clients")),
-        AdminResponse::Drains { waits, .. } => Err(waits.join("; ")),
-        other => Err(strange(&other)),
+    match ask(dir, &DrainWhenSafe { node })? {
+        Drains { waits, is_done: true } if waits.is_empty() => Ok(()),
+        Drains { waits, .. } if waits.is_empty() => Err(format!("node {node} still has clients")),
+        Drains { waits, .. } => Err(waits.join("; ")),
     }
 }
 
@@ -92,24 +81,18 @@ pub(super) fn complaint(dir: &Path) -> Option<String> {
     }
 }
 
-fn ask(dir: &Path, ask: &AdminRequest) -> Result<AdminResponse, String> {
+fn ask<R: SocketRequest>(dir: &Path, ask: &R) -> Result<R::Output, String> {
     let path = socket(dir);
-    exchange(&path, ask).map_err(|error| format!("{}: {error}", path.display()))
+    let response = exchange(&path, ask).map_err(|error| format!("{}: {error}", path.display()))?;
+    response.map_err(|refusal| refusal.to_string())
 }
 
-fn exchange(path: &Path, ask: &AdminRequest) -> std::io::Result<AdminResponse> {
+fn exchange<R: SocketRequest>(path: &Path, ask: &R) -> std::io::Result<Response<R>> {
     let mut stream = UnixStream::connect(path)?;
     stream.set_read_timeout(Some(ANSWER_MAX))?;
     stream.set_write_timeout(Some(ANSWER_MAX))?;
-    stream.write_all(format!("{}\n", serde_json::to_string(ask)?).as_bytes())?;
+    stream.write_all(format!("{}\n", ask.encode()?).as_bytes())?;
     let mut line = String::new();
-    BufReader::new(stream).take(ANSWER_BYTES_MAX as u64).read_line(&mut line)?;
-    Ok(serde_json::from_str(&line)?)
-}
-
-fn strange(answer: &AdminResponse) -> String {
-    match answer {
-        AdminResponse::Refused { text, .. } => text.clone(),
-        other => format!("the node gave an unexpected answer: {other:?}"),
-    }
+    BufReader::new(stream).take(R::ANSWER_BYTES_MAX as u64).read_line(&mut line)?;
+    Ok(R::decode_response(&line)?)
 }

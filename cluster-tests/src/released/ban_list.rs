@@ -9,7 +9,7 @@ use std::{fs, thread};
 
 use conclave_scansion::stream::{Incoming, IncomingStream};
 use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::{AdminRequest, AdminResponse};
+use conclave_server::admin::operations::upkeep::GetStatus;
 use conclave_testkit::net;
 use conclave_xmpp::component::handshake;
 use conclave_xmpp::{Element, ns};
@@ -31,9 +31,7 @@ pub(super) fn admit_source(dir: &Path, dev: &mut Command) -> Result<(), String> 
 
 /// Returns when the cluster has stored the list.
 pub(super) fn follow(program: &Path, node: &Path) -> Result<(), Box<dyn Error>> {
-    let AdminResponse::Status(status) = AdminClient::connect(node)?.ask(&AdminRequest::Status)? else {
-        return Err("the node gives no status".into());
-    };
+    let status = AdminClient::connect(node)?.obtain(&GetStatus {})?;
     let mut stream = TcpStream::connect(status.addresses.component.as_slice())?;
     stream.set_read_timeout(Some(START_LIMIT))?;
 

@@ -16,7 +16,9 @@ pub mod identity;
 pub mod listener;
 pub mod message_json;
 pub mod node_states;
+mod operation;
 pub mod operations;
+mod outputs;
 pub(crate) mod pages;
 mod prefix;
 mod protocol;
@@ -35,9 +37,13 @@ use std::time::Duration;
 
 pub use error::{AdminError, AdminResult, Reason};
 pub use feed::event_json::EventJson;
-#[cfg(test)]
-pub(crate) use protocol::Target;
-pub use protocol::{AdminRequest, AdminResponse, NodeStatus, SettingLine};
+pub use operation::Request;
+pub(crate) use operation::{AdminContext, Operation, Query, Target};
+pub use operations::AdminRequest;
+pub use operations::upkeep::NodeStatus;
+pub use outputs::{Accepted, Done, Exported, NewToken, Obeyed, RoomChanged};
+pub use pages::Page;
+pub use protocol::{Line, Refusal, Response, SocketRequest};
 
 /// How long a shard may be without a home before that affects this node's readiness. A normal handover or failover takes less
 /// time.

@@ -30,8 +30,8 @@ use std::error::Error;
 
 use tokio::runtime::Runtime;
 
-use crate::admin::AdminRequest;
 use crate::admin::call::obey;
+use crate::admin::operations::upkeep::Reload;
 use crate::dev::{self, demo};
 use args::Command;
 use program::serve_node;
@@ -61,8 +61,8 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
         Command::Export(asked) => moving::export::run(&asked, out)?,
         Command::Disk(asked) => disk::run(&asked, out)?,
         Command::Certificate(asked) => certificate::run(&asked, out)?,
-        Command::Reload { node } => obey(&node, &AdminRequest::Reload, out)?,
-        Command::Log { request, node } => obey(&node, &AdminRequest::Log(request), out)?,
+        Command::Reload { node } => obey(&node, &Reload {}, out)?,
+        Command::Log { request, node } => obey(&node, &request, out)?,
         Command::Health { node } => health::run(&node)?,
         Command::Generate { dir } => generate::run(&dir)?,
     }

@@ -6,7 +6,6 @@ use cluster_tests::arena::wait::{awaited, awaited_while};
 use conclave_server::admin::client::AdminClient;
 use conclave_server::admin::cluster::NodeLine;
 use conclave_server::admin::safe_stop::DrainWhenSafe;
-use conclave_server::admin::{AdminRequest, AdminResponse};
 
 use super::three;
 
@@ -49,8 +48,5 @@ fn the_gateway_leaves_a_cut_link_and_only_one_end_may_stop() {
 
 fn may_drain_itself(cluster: &ProcessCluster, node: u32) -> bool {
     let mut client = AdminClient::connect(&cluster.node_dir(node)).unwrap();
-    match client.ask(&AdminRequest::DrainWhenSafe(DrainWhenSafe { node })).unwrap() {
-        AdminResponse::Drains { waits, .. } => waits.is_empty(),
-        other => panic!("{other:?}"),
-    }
+    client.obtain(&DrainWhenSafe { node }).unwrap().waits.is_empty()
 }

@@ -1,6 +1,6 @@
 //! Sends the bytes of a backup over the admin socket.
 //!
-//! They follow [`AdminResponse::BackupFollows`], in the format of `proto/backup.proto`, so the client can detect truncation. When the
+//! They follow `backup_follows`, in the format of `proto/backup.proto`, so the client can detect truncation. When the
 //! client has stored the backup, it sends [`KEPT`]. The node then records the time in meta and closes the connection. If the
 //! uploaded files did not fit, it first says so in one line of text.
 
@@ -24,7 +24,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::listener::{read_line, say};
-use super::{AdminError, AdminResponse, changes};
+use super::{Accepted, AdminError, SocketRequest, changes};
 
 /// The line with which the client confirms that the backup is stored.
 pub const KEPT: &str = "kept";
@@ -36,7 +36,14 @@ pub const SILENCE_MAX: Duration = Duration::from_secs(10 * 60);
 /// The maximum number of backup chunks that wait to be written to the socket. Most chunks have 64 KiB.
 const PARTS_MAX: usize = 8;
 
-/// The disk to which the client writes a backup.
+/// Requests a backup without the uploaded files.
+#[derive(Serialize, Deserialize)]
+pub struct Backup {}
+
+#[derive(Serialize, Deserialize)]
+pub struct BackupWithFiles {}
+
+/// The disk to which the client writes a backup. As a request, it asks for the uploaded files if they fit there.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BackupSpace {
@@ -69,7 +76,7 @@ pub(crate) enum Uploads {
 /// Sends the backup and closes the connection.
 pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads: Uploads) -> io::Result<()> {
     if let Err(why) = keep_alive(&mut stream, envelopes::flush(&node.hub)).await? {
-        return say(&mut stream, &AdminError::unavailable(why).into()).await;
+        return say(&mut stream, AdminError::unavailable(why).encode()).await;
     }
 
     let (files, destination) = match uploads {
@@ -87,12 +94,12 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads
         first = keep_alive(&mut stream, waiting.recv()) => first?,
         () = node.cluster.raft().backup_progress().stalled() => {
             let why = "the backup makes no progress with the state of meta; check the disks of the nodes".to_owned();
-            return say(&mut stream, &AdminError::unavailable(why).into()).await;
+            return say(&mut stream, AdminError::unavailable(why).encode()).await;
         }
     };
     if next.is_some() {
         changes::record(node, "begin a backup").await;
-        say(&mut stream, &AdminResponse::BackupFollows).await?;
+        say(&mut stream, Backup::encode_output(Accepted {})).await?;
     }
     let has_begun = next.is_some();
     while let Some(part) = next {
@@ -114,7 +121,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads
             warn!(name: "backup_failed", "backup failed: {why}");
             Ok(())
         }
-        Err(why) => say(&mut stream, &AdminError::unavailable(why).into()).await,
+        Err(why) => say(&mut stream, AdminError::unavailable(why).encode()).await,
     }
 }
 
@@ -161,7 +168,7 @@ mod tests {
         keep_alive(&mut line, tokio::time::sleep(KEEPALIVE_INTERVAL * 9 / 2)).await.unwrap();
         assert_eq!(line.len(), 4);
 
-        line.extend(serde_json::to_vec(&AdminResponse::BackupFollows).unwrap());
-        assert_eq!(serde_json::from_slice::<AdminResponse>(&line).unwrap(), AdminResponse::BackupFollows);
+        line.extend(Backup::encode_output(Accepted {}).unwrap().bytes());
+        assert!(Backup::decode_response(str::from_utf8(&line).unwrap()).unwrap().is_ok());
     }
 }

@@ -6,7 +6,7 @@ use conclave_config::SettingsError;
 
 use super::client::{AdminClient, ClientError};
 use super::startup::Starting;
-use super::{AdminRequest, AdminResponse};
+use super::{Obeyed, Refusal, SocketRequest};
 use crate::args::WhichNode;
 use crate::terminal;
 
@@ -43,30 +43,28 @@ fn is_in_a_nodes_container() -> bool {
 }
 
 /// Sends one admin request. Each request gets a new connection, because the node closes idle connections.
-pub fn obtain(node: &WhichNode, request: &AdminRequest) -> Result<AdminResponse, CliError> {
+pub fn obtain<R: SocketRequest>(node: &WhichNode, request: &R) -> Result<R::Output, CliError> {
     connect(node)?.obtain(request)
 }
 
 /// Sends a request whose response is a message for the operator, and prints that message.
-pub fn obey(node: &WhichNode, request: &AdminRequest, out: &mut impl Write) -> Result<(), CliError> {
-    let AdminResponse::Obeyed { text } = obtain(node, request)? else { return Err(CliError::strange()) };
+pub fn obey(node: &WhichNode, request: &impl SocketRequest<Output = Obeyed>, out: &mut impl Write) -> Result<(), CliError> {
+    let Obeyed { text } = obtain(node, request)?;
     writeln!(out, "{text}").map_err(CliError::Output)
 }
 
 impl AdminClient {
     /// Sends a request and returns the node's response. If the node refuses the request, returns an error.
-    pub fn obtain(&mut self, ask: &AdminRequest) -> Result<AdminResponse, CliError> {
-        match self.ask(ask)? {
-            AdminResponse::Refused { text, .. } => Err(CliError::Refused(text)),
-            AdminResponse::Starting(starting) => Err(CliError::Starting(Box::new(starting))),
-            answer => Ok(answer),
-        }
+    pub fn obtain<R: SocketRequest>(&mut self, request: &R) -> Result<R::Output, CliError> {
+        Ok(self.ask(request)??)
     }
 }
 
-impl CliError {
-    /// The error for a response of the wrong type.
-    pub fn strange() -> CliError {
-        CliError::Refused("unexpected response from the node; check that it runs the same version as this command".to_owned())
+impl From<Refusal> for CliError {
+    fn from(refusal: Refusal) -> CliError {
+        match refusal {
+            Refusal::Refused { text, .. } => CliError::Refused(text),
+            Refusal::Starting(starting) => CliError::Starting(starting),
+        }
     }
 }

@@ -7,9 +7,7 @@ use std::time::{Duration, Instant};
 
 use conclave_config::Need;
 
-use super::operations::accounts::UserExport;
-use super::operations::feed::FeedRead;
-use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, identity, socket};
+use super::{Line, Refusal, Response, SocketRequest, identity, socket};
 use crate::terminal;
 
 /// The timeout for one response. It is long because the node may be busy hashing passwords for several administrators.
@@ -44,7 +42,7 @@ pub enum ClientError {
     #[error("no response from the node at {0} ({1}); the request may have taken effect, so check before you retry")]
     NoAnswer(PathBuf, io::Error),
     #[error("invalid response from the node at {0} ({1}); check that it runs the same version as this command")]
-    Strange(PathBuf, String),
+    Invalid(PathBuf, String),
 }
 
 impl AdminClient {
@@ -83,12 +81,14 @@ impl AdminClient {
 
     /// Sends a request and waits for the response. Escapes the text of a refusal for the terminal, because it may contain user
     /// input.
-    pub fn ask(&mut self, ask: &AdminRequest) -> Result<AdminResponse, ClientError> {
-        let line = self.exchange(ask).map_err(|cause| ClientError::NoAnswer(self.path.clone(), cause))?;
-        match serde_json::from_str(&line) {
-            Ok(AdminResponse::Refused { reason, text }) => Ok(AdminResponse::Refused { reason, text: terminal::escaped(&text) }),
+    pub fn ask<R: SocketRequest>(&mut self, request: &R) -> Result<Response<R>, ClientError> {
+        let line = self
+            .exchange(request.encode(), R::ANSWER_BYTES_MAX)
+            .map_err(|cause| ClientError::NoAnswer(self.path.clone(), cause))?;
+        match R::decode_response(&line) {
+            Ok(Err(Refusal::Refused { reason, text })) => Ok(Err(Refusal::Refused { reason, text: terminal::escaped(&text) })),
             Ok(answer) => Ok(answer),
-            Err(cause) => Err(ClientError::Strange(self.path.clone(), cause.to_string())),
+            Err(cause) => Err(ClientError::Invalid(self.path.clone(), cause.to_string())),
         }
     }
 
@@ -97,32 +97,10 @@ impl AdminClient {
         self.stream
     }
 
-    fn exchange(&mut self, ask: &AdminRequest) -> io::Result<String> {
-        let mut line = serde_json::to_string(ask)?;
-        line.push('\n');
+    fn exchange(&mut self, request: Line, bytes_max: usize) -> io::Result<String> {
+        let mut line = request? + "\n";
         self.stream.get_mut().write_all(line.as_bytes())?;
         line.clear();
-        let bytes_max = if let AdminRequest::RoomMessages(_)
-        | AdminRequest::SenderMessages(_)
-        | AdminRequest::RoomMessage(_)
-        | AdminRequest::GroupCreate(_)
-        | AdminRequest::GroupShow(_)
-        | AdminRequest::GroupSet(_)
-        | AdminRequest::GroupDelete(_)
-        | AdminRequest::GroupAdd(_)
-        | AdminRequest::GroupRemove(_)
-        | AdminRequest::GroupAttach(_)
-        | AdminRequest::GroupDetach(_)
-        | AdminRequest::UserExport(_)
-        | AdminRequest::ExportAccount(_)
-        | AdminRequest::ExportRoom(_) = ask
-        {
-            UserExport::ANSWER_BYTES_MAX
-        } else if let AdminRequest::FeedRead(_) = ask {
-            FeedRead::ANSWER_BYTES_MAX
-        } else {
-            ANSWER_BYTES_MAX
-        };
         self.stream.by_ref().take(bytes_max as u64).read_line(&mut line)?;
         if line.ends_with('\n') { Ok(line) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }

@@ -2,12 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::AdminResponse;
-
 /// The result of handling an admin request.
-pub type AdminResult = Result<AdminResponse, AdminError>;
+pub type AdminResult<T> = Result<T, AdminError>;
 
-/// The failure of an admin request. It is sent as `AdminResponse::Refused`.
+/// The failure of an admin request. It is sent as `Refusal::Refused`.
 #[derive(Debug)]
 pub struct AdminError {
     pub reason: Reason,
@@ -21,12 +19,6 @@ impl AdminError {
 
     pub fn unavailable(text: impl Into<String>) -> AdminError {
         AdminError { reason: Reason::Unavailable, text: text.into() }
-    }
-}
-
-impl From<AdminError> for AdminResponse {
-    fn from(AdminError { reason, text }: AdminError) -> AdminResponse {
-        AdminResponse::Refused { reason, text }
     }
 }
 

@@ -10,8 +10,9 @@ use std::time::Instant;
 use conclave_cluster::meta::NodeEntry;
 use conclave_node::telemetry::about::EVENTS_MAX;
 use conclave_node::{Node, ticks};
+use serde::{Deserialize, Serialize};
 
-use super::{AdminResponse, node_states};
+use super::{AdminContext, AdminResult, Query, node_states};
 
 pub use conclave_node::telemetry::about::NodeEvent;
 use nodes::Ended;
@@ -32,8 +33,18 @@ pub async fn record(node: Arc<Node>) {
     node.ended.run_until_cancelled(all).await;
 }
 
-pub(super) async fn answer(node: &Node) -> AdminResponse {
-    AdminResponse::Events { events: gather(node, EVENTS_MAX).await }
+#[derive(Serialize, Deserialize, Debug)]
+pub struct NodeEvents {
+    pub events: Vec<NodeEvent>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct GetEvents {}
+
+impl Query for GetEvents {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<NodeEvents> {
+        Ok(NodeEvents { events: gather(context.node(), EVENTS_MAX).await })
+    }
 }
 
 /// Collects up to `most` of the newest events from each node, sorted by time. Appends a `not_told` event for each running node

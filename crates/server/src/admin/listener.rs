@@ -18,10 +18,11 @@ use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
 use super::backup::Uploads;
-use super::operations::accounts::UserExport;
 use super::operations::certificate;
-use super::operations::feed::FeedRead;
-use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Reason, backup};
+use super::{
+    AdminContext, AdminError, AdminRequest, AdminResult, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Line, Operation, Reason, Refusal,
+    SocketRequest, Target, backup, changes,
+};
 use crate::terminal;
 
 /// How many admin connections are served at once; others wait. This bounds CPU use, because a request with a password spends
@@ -111,40 +112,46 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
             Ok(None) => return Ok(()),
             Err(cause) if cause.kind() == io::ErrorKind::InvalidData => {
                 // Close the connection, or the rest of the overlong line would be read as further requests.
-                return say(&mut stream, &malformed(&cause)).await;
+                return say(&mut stream, malformed(&cause)).await;
             }
             Err(cause) => return Err(cause),
         };
         let answer = match serde_json::from_slice(&asked) {
-            Ok(AdminRequest::Backup) => return backup::send(stream, node, Uploads::Never).await,
-            Ok(AdminRequest::BackupWithFiles) => return backup::send(stream, node, Uploads::Always).await,
-            Ok(AdminRequest::BackupWithin(space)) => return backup::send(stream, node, Uploads::Within(space)).await,
-            Ok(ask @ AdminRequest::ClusterStatus) => match certificate::awaited(node) {
-                Some(starting) => starting,
+            Ok(AdminRequest::Backup(_)) => return backup::send(stream, node, Uploads::Never).await,
+            Ok(AdminRequest::BackupWithFiles(_)) => return backup::send(stream, node, Uploads::Always).await,
+            Ok(AdminRequest::BackupSpace(space)) => return backup::send(stream, node, Uploads::Within(space)).await,
+            Ok(ask @ AdminRequest::GetClusterStatus(_)) => match certificate::awaited(node) {
+                Some(starting) => Refusal::Starting(Box::new(starting)).encode(),
                 None => ask.answer(node).await,
             },
             // The request runs without a timeout, because cancelling it could leave a change half done.
-            Ok(ask) => carry_out(ask, node).await,
+            Ok(ask) => ask.answer(node).await,
             Err(cause) => malformed(&cause),
         };
-        say(&mut stream, &answer).await?;
+        say(&mut stream, answer).await?;
     }
 }
 
-async fn carry_out(request: AdminRequest, node: &Node) -> AdminResponse {
-    let Some(change) = request.change() else { return request.answer(node).await };
+pub(super) async fn answer<O: Operation + SocketRequest>(operation: O, target: &dyn Target) -> Line {
+    let result = carry_out(operation, &AdminContext { target, actor: &Actor::Socket }).await;
+    result.map_or_else(AdminError::encode, O::encode_output)
+}
 
-    let audited = node.cluster.audit(&Actor::Socket, &change, "").await;
-    let answer = request.answer(node).await;
-    // Nothing has changed, and the command repeats its request with a password.
-    if answer == AdminResponse::PasswordNeeded {
-        return answer;
+async fn carry_out<O: Operation>(operation: O, context: &AdminContext<'_>) -> AdminResult<O::Output> {
+    let Some(change) = operation.audit().filter(|_| context.target.has_audit_trail()) else {
+        return operation.run(context).await;
+    };
+
+    let audited = context.node().cluster.audit(context.actor, &change, "").await;
+    let result = operation.run(context).await;
+    if result.as_ref().is_ok_and(O::will_be_repeated) {
+        return result;
     }
-    audited.finish(answer.outcome());
+    audited.finish(changes::outcome::<O>(&result));
 
-    let outcome = if let AdminResponse::Refused { text, .. } = &answer { text } else { "done" };
+    let outcome = result.as_ref().err().map_or("done", |error| &error.text);
     info!("admin request: {}: {}", terminal::escaped(&change), terminal::escaped(outcome));
-    answer
+    result
 }
 
 /// Reads the next line, without its line feed. `None`: the peer has closed the connection.
@@ -165,24 +172,11 @@ pub(super) async fn read_line(from: &mut (impl AsyncBufRead + Unpin)) -> io::Res
     }
 }
 
-pub(super) async fn say(stream: &mut BufReader<UnixStream>, answer: &AdminResponse) -> io::Result<()> {
-    let mut line = serde_json::to_vec(answer)?;
-    line.push(b'\n');
-    let bytes_max = if let AdminResponse::Exported { .. }
-    | AdminResponse::Messages(_)
-    | AdminResponse::SenderPage(_)
-    | AdminResponse::Message(_) = answer
-    {
-        UserExport::ANSWER_BYTES_MAX
-    } else if let AdminResponse::Feed(_) = answer {
-        FeedRead::ANSWER_BYTES_MAX
-    } else {
-        ANSWER_BYTES_MAX
-    };
-    debug_assert!(line.len() <= bytes_max);
-    timeout(SILENCE_MAX, stream.write_all(&line)).await?
+pub(super) async fn say(stream: &mut BufReader<UnixStream>, answer: Line) -> io::Result<()> {
+    let line = answer? + "\n";
+    timeout(SILENCE_MAX, stream.write_all(line.as_bytes())).await?
 }
 
-pub(super) fn malformed(cause: &dyn std::fmt::Display) -> AdminResponse {
-    AdminResponse::Refused { reason: Reason::Malformed, text: format!("invalid request: {cause}") }
+pub(super) fn malformed(cause: &dyn std::fmt::Display) -> Line {
+    Refusal::Refused { reason: Reason::Malformed, text: format!("invalid request: {cause}") }.encode()
 }

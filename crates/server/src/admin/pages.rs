@@ -1,16 +1,11 @@
 //! Splits long lists into pages, so that each page fits into one response on the admin socket.
 
-use serde::Serialize;
+use serde::de::{DeserializeOwned, Error};
+use serde::ser::SerializeMap;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
 
-use super::operations::audit::AuditLine;
-use super::operations::bans::BanLine;
-use super::operations::invitations::InvitationLine;
-use super::operations::names::NameLine;
-use super::operations::sessions::SessionLine;
-use super::operations::suspensions::AccountLine;
-use super::operations::teams::replies::GroupLine;
-use super::rooms::{AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, RoomRow, UserRoomLine};
-use super::{ANSWER_BYTES_MAX, AdminResponse};
+use super::ANSWER_BYTES_MAX;
 
 /// The maximum total size of a page's rows. Half the response limit leaves ample space for the response's other fields.
 const ROWS_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
@@ -22,47 +17,68 @@ const HOME_ROWS_MAX: usize = 1000;
 pub(super) const HOME_ROWS_ASKED: usize = HOME_ROWS_MAX + 1;
 
 /// An item of a list that comes in pages.
-pub(crate) trait Row: Serialize + Sized {
+pub trait Row: Serialize {
+    /// The JSON field that has the rows.
+    const FIELD: &str;
+
     /// The sort key, which is also the cursor for the next page.
     fn key(&self) -> &str;
-    /// Extracts the rows from a response, and whether more pages follow. `None` if the response is not a list of this row type.
-    fn of(response: AdminResponse) -> Option<(Vec<Self>, bool)>;
 }
 
-macro_rules! rows {
-    ($($row:ident $(.$key:ident)? in $page:ident.$rows:ident,)*) => {$(
-        impl Row for $row {
+/// Implements [`Row`], as in `row!(BanLine.jid in "bans")`.
+macro_rules! row {
+    ($row:ident $(.$key:ident)? in $field:literal) => {
+        impl $crate::admin::pages::Row for $row {
+            const FIELD: &str = $field;
+
             fn key(&self) -> &str {
                 &self$(.$key)?[..]
             }
-
-            fn of(response: AdminResponse) -> Option<(Vec<Self>, bool)> {
-                if let AdminResponse::$page { $rows, more } = response { Some(($rows, more)) } else { None }
-            }
         }
-    )*};
+    };
 }
 
-rows! {
-    RoomRow.room in Rooms.rooms,
-    IdleRoomLine.room in IdleRooms.rooms,
-    UserRoomLine.room in RoomsOfUser.rooms,
-    AffiliationLine.jid in Affiliations.affiliations,
-    OccupantLine.nick in Occupants.occupants,
-    ModerationLine.id in Moderations.moderations,
-    GroupLine.name in Groups.groups,
-    SessionLine.jid in Sessions.sessions,
-    AccountLine.account in AccountLines.accounts,
-    NameLine.account in Names.names,
-    InvitationLine.id in Invitations.invitations,
-    AuditLine.id in AuditRows.rows,
-    BanLine.jid in Bans.bans,
-    String in Accounts.accounts,
+pub(super) use row;
+
+pub struct Page<T> {
+    pub rows: Vec<T>,
+    /// Whether another page follows.
+    pub more: bool,
 }
 
-/// Returns one page of the rows whose key is greater than `after`, and whether more rows follow. Assumes that any single row fits
-/// a page.
-pub(super) fn page<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str>) -> (Vec<T>, bool) {
+impl<T: Row> Page<T> {
+    /// Truncates the page to `limit` rows. If more rows follow, returns the `after` cursor for the next page.
+    pub(crate) fn shorten(&mut self, limit: usize) -> Option<String> {
+        self.more |= self.rows.len() > limit;
+        self.rows.truncate(limit);
+        self.rows.last().filter(|_| self.more).map(|row| row.key().to_owned())
+    }
+
+    pub(super) fn map<U>(self, convert: fn(T) -> U) -> Page<U> {
+        Page { rows: self.rows.into_iter().map(convert).collect(), more: self.more }
+    }
+}
+
+impl<T: Row> Serialize for Page<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_map(Some(2))?;
+        fields.serialize_entry(T::FIELD, &self.rows)?;
+        fields.serialize_entry("more", &self.more)?;
+        fields.end()
+    }
+}
+
+impl<'de, T: Row + DeserializeOwned> Deserialize<'de> for Page<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Page<T>, D::Error> {
+        let fields = Value::deserialize(deserializer)?;
+        let rows = Vec::deserialize(&fields[T::FIELD]).map_err(Error::custom)?;
+        let more = bool::deserialize(&fields["more"]).map_err(Error::custom)?;
+        Ok(Page { rows, more })
+    }
+}
+
+/// Returns one page of the rows whose key is greater than `after`. Assumes that any single row fits a page.
+pub(super) fn page<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str>) -> Page<T> {
     let mut rows: Vec<T> = rows.into_iter().filter(|row| after.is_none_or(|after| row.key() > after)).collect();
     rows.sort_by(|one, other| one.key().cmp(other.key()));
     let mut bytes = 0;
@@ -73,15 +89,14 @@ pub(super) fn page<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str
     let count = rows.iter().map(fits).take_while(|fits| *fits).count();
     let more = rows.len() > count;
     rows.truncate(count);
-    (rows, more)
+    Page { rows, more }
 }
 
 /// Like [`page`], for the answer of a home that was asked for [`HOME_ROWS_ASKED`] rows.
-pub(super) fn page_from_home<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str>) -> (Vec<T>, bool) {
-    let (mut rows, is_cut) = page(rows, after);
-    let more = is_cut || rows.len() > HOME_ROWS_MAX;
-    rows.truncate(HOME_ROWS_MAX);
-    (rows, more)
+pub(super) fn page_from_home<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str>) -> Page<T> {
+    let mut page = page(rows, after);
+    page.shorten(HOME_ROWS_MAX);
+    page
 }
 
 #[cfg(test)]
@@ -93,7 +108,7 @@ mod tests {
         let all: Vec<String> = (0..100).map(|number| format!("{number:03}{}", "x".repeat(20_000))).collect();
         let (mut got, mut after, mut pages) = (Vec::new(), None, 0);
         loop {
-            let (lines, more) = page(all.iter().rev().cloned(), after.as_deref());
+            let Page { rows: lines, more } = page(all.iter().rev().cloned(), after.as_deref());
             assert!(!lines.is_empty() && serde_json::to_vec(&lines).unwrap().len() < ANSWER_BYTES_MAX);
             after = lines.last().cloned();
             got.extend(lines);

@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::addresses::Domains;
 use super::operations::in_time;
+use super::pages::row;
 use super::room_actions::NotDone;
-use super::{AdminError, AdminResponse, AdminResult};
+use super::{AdminError, AdminResult, RoomChanged};
 use crate::http::api::schema::Affiliation;
 
 /// The rooms of the whole cluster, on all nodes.
@@ -40,9 +41,9 @@ impl dyn Rooms + '_ {
         Ok((room, payload))
     }
 
-    pub(super) async fn change(&self, name: &str, request: ServiceRequest) -> AdminResult {
+    pub(super) async fn change(&self, name: &str, request: ServiceRequest) -> AdminResult<RoomChanged> {
         let (room, _) = self.send(name, request).await?;
-        Ok(AdminResponse::RoomChanged { room: room.to_string(), stanza_id: None })
+        Ok(RoomChanged { room: room.to_string(), stanza_id: None })
     }
 
     pub(super) async fn read<T>(
@@ -75,6 +76,8 @@ pub struct RoomRow {
     pub traits: Vec<String>,
 }
 
+row!(RoomRow.room in "rooms");
+
 /// A room and its home. Even a room that does not exist has a home, because the JID alone determines the shard.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct RoomShown {
@@ -105,6 +108,8 @@ pub struct AffiliationLine {
     pub until: Option<u64>,
 }
 
+row!(AffiliationLine.jid in "affiliations");
+
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct OccupantLine {
     /// The nick in the room.
@@ -122,6 +127,8 @@ pub struct OccupantLine {
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "super::node_states::parked::read_field")]
     pub parked: Option<Option<bool>>,
 }
+
+row!(OccupantLine.nick in "occupants");
 
 /// An entry of the moderation log: a change of a role or an affiliation.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
@@ -147,6 +154,8 @@ pub struct ModerationLine {
     pub until: Option<u64>,
 }
 
+row!(ModerationLine.id in "moderations");
+
 /// A field of a room's form (XEP-0045 §10.2).
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct OptionLine {
@@ -166,6 +175,8 @@ pub struct IdleRoomLine {
     pub used: u64,
 }
 
+row!(IdleRoomLine.room in "rooms");
+
 /// A room that an account has joined or is affiliated with.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct UserRoomLine {
@@ -177,3 +188,5 @@ pub struct UserRoomLine {
     /// The nicks with which the account is in the room now.
     pub nicks: Vec<String>,
 }
+
+row!(UserRoomLine.room in "rooms");

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::cluster::{ClusterStatus, NodeStands};
 use super::cluster_of_node::cluster_status_now;
 use super::node_states::witness;
-use super::{AdminError, AdminResponse, changes};
+use super::{Accepted, AdminContext, AdminError, AdminResult, Obeyed, Operation, Query, changes};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -22,10 +22,16 @@ pub struct CanStop {
     pub node: u32,
 }
 
-impl CanStop {
-    pub(super) async fn run(self, node: &Node) -> AdminResponse {
-        let status = cluster_status_now(node).await;
-        AdminResponse::CanStop { reasons: status.against_stopping_after_trial(node, self.node).await }
+#[derive(Serialize, Deserialize, Debug)]
+pub struct StopVerdict {
+    /// Why the node cannot be stopped; empty if it can.
+    pub reasons: Vec<String>,
+}
+
+impl Query for CanStop {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<StopVerdict> {
+        let status = cluster_status_now(context.node()).await;
+        Ok(StopVerdict { reasons: status.against_stopping_after_trial(context.node(), self.node).await })
     }
 }
 
@@ -63,11 +69,16 @@ pub struct Linger {
     pub seconds: u32,
 }
 
-impl Linger {
-    pub(super) fn run(self, node: &Node) -> AdminResponse {
+impl Operation for Linger {
+    fn audit(&self) -> Option<String> {
+        // It changes only the running process.
+        None
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
         let seconds = self.seconds;
-        node.linger_seconds.store(seconds, Ordering::Relaxed);
-        AdminResponse::Obeyed { text: format!("clients stay connected for {seconds} s after this node starts to drain") }
+        context.node().linger_seconds.store(seconds, Ordering::Relaxed);
+        Ok(Obeyed { text: format!("clients stay connected for {seconds} s after this node starts to drain") })
     }
 }
 
@@ -79,11 +90,16 @@ pub struct StopWaits {
     pub reasons: Vec<String>,
 }
 
-impl StopWaits {
-    pub(super) fn run(self, node: &Node) -> AdminResponse {
+impl Operation for StopWaits {
+    fn audit(&self) -> Option<String> {
+        // It changes only the running process.
+        None
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Accepted> {
         let text = format!("the stop of node {} waits, and forcing it is not safe: {}", self.node, self.reasons.join("; "));
-        node.stop_wait.set(&node.metrics.alarms, (!self.reasons.is_empty()).then_some(text));
-        AdminResponse::Decided
+        context.node().stop_wait.set(&context.node().metrics.alarms, (!self.reasons.is_empty()).then_some(text));
+        Ok(Accepted {})
     }
 }
 
@@ -95,15 +111,29 @@ pub struct DrainWhenSafe {
     pub node: u32,
 }
 
-impl DrainWhenSafe {
-    pub(super) async fn run(self, node: &Node) -> AdminResponse {
+#[derive(Serialize, Deserialize, Debug)]
+pub struct Drains {
+    /// Why the drain cannot begin yet.
+    pub waits: Vec<String>,
+    /// Whether the node has no clients left.
+    pub is_done: bool,
+}
+
+impl Operation for DrainWhenSafe {
+    fn audit(&self) -> Option<String> {
+        // The command repeats its request, so the handler records the drain when it begins.
+        None
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Drains> {
+        let node = context.node();
         let (number, status) = (self.node, cluster_status_now(node).await);
         let is_us = node.cluster.me().borrow().node == number;
         let line = status.nodes.iter().find(|line| line.node == number);
         let is_over = line.is_some_and(|line| matches!(line.stands, NodeStands::Drained | NodeStands::Down));
         let is_done = is_over || is_us && node.streams_ended.initialized();
         if is_done {
-            return AdminResponse::Drains { waits: Vec::new(), is_done };
+            return Ok(Drains { waits: Vec::new(), is_done });
         }
 
         let mut reasons = status.worth_waiting_for(number);
@@ -118,7 +148,7 @@ impl DrainWhenSafe {
         let request = match (knows, reasons.is_empty()) {
             (true, is_safe) => MetaRequest::DrainWhenSafe { node: number, is_safe, leaving: Vec::new() },
             (false, true) => MetaRequest::Drain { node: number },
-            (false, false) => return AdminResponse::Drains { waits: reasons, is_done },
+            (false, false) => return Ok(Drains { waits: reasons, is_done }),
         };
 
         // The command repeats its request until the drain is over.
@@ -129,21 +159,21 @@ impl DrainWhenSafe {
         }
 
         match decided {
-            Err(MetaError::Late { .. }) if is_us && cannot_drain => AdminResponse::Drains { waits: Vec::new(), is_done: true },
-            Ok(_) => AdminResponse::Drains { waits: Vec::new(), is_done: cannot_drain },
+            Err(MetaError::Late { .. }) if is_us && cannot_drain => Ok(Drains { waits: Vec::new(), is_done: true }),
+            Ok(_) => Ok(Drains { waits: Vec::new(), is_done: cannot_drain }),
             Err(MetaError::Refused(refusal @ MetaRefusal::Away { .. })) => {
                 let waits = if reasons.is_empty() { vec![refusal.to_string()] } else { reasons };
-                AdminResponse::Drains { waits, is_done }
+                Ok(Drains { waits, is_done })
             }
             // This node is asked to drain itself, but cannot reach a meta leader. Perhaps the whole cluster is shutting down. A
             // node without a quorum serves nothing, so report it as drained.
             Err(MetaError::Late { .. }) if is_us && is_meta_down(node, &status).await => {
-                AdminResponse::Drains { waits: Vec::new(), is_done: true }
+                Ok(Drains { waits: Vec::new(), is_done: true })
             }
             // Meta did not confirm in time. Tell the CLI to retry, which is safe. An error would end the command, and its caller
             // (such as Kubernetes) might then stop the node while the cluster is unstable.
-            Err(error @ MetaError::Late { .. }) => AdminResponse::Drains { waits: vec![error.to_string()], is_done },
-            Err(error) => AdminError::unavailable(error.to_string()).into(),
+            Err(error @ MetaError::Late { .. }) => Ok(Drains { waits: vec![error.to_string()], is_done }),
+            Err(error) => Err(AdminError::unavailable(error.to_string())),
         }
     }
 }

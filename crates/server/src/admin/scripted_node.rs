@@ -5,10 +5,10 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::pin::Pin;
 
-use super::{AdminRequest, AdminResponse, socket};
+use super::{AdminRequest, Line, socket};
 
 /// Serves an admin socket in `dir`, one connection at a time, until the test process exits. `answer` makes each response.
-pub(crate) fn serve(dir: &Path, answer: impl Fn(AdminRequest) -> Pin<Box<dyn Future<Output = AdminResponse>>> + Send + 'static) {
+pub(crate) fn serve(dir: &Path, answer: impl Fn(AdminRequest) -> Pin<Box<dyn Future<Output = Line>>> + Send + 'static) {
     let listener = UnixListener::bind(socket(dir)).unwrap();
     std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
@@ -18,7 +18,7 @@ pub(crate) fn serve(dir: &Path, answer: impl Fn(AdminRequest) -> Pin<Box<dyn Fut
             while stream.read_line(&mut line).is_ok_and(|bytes| bytes > 0) {
                 let answer = runtime.block_on(answer(serde_json::from_str(&line).unwrap()));
                 line.clear();
-                if writeln!(stream.get_mut(), "{}", serde_json::to_string(&answer).unwrap()).is_err() {
+                if writeln!(stream.get_mut(), "{}", answer.unwrap()).is_err() {
                     break;
                 }
             }

@@ -15,7 +15,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::identity::IdentitySummary;
 use super::listener::{self, SILENCE_MAX, SocketFile, malformed, read_line, say};
-use super::{AdminError, AdminRequest, AdminResponse};
+use super::operations::upkeep::SetLogLevel;
+use super::{AdminError, AdminRequest, Refusal, SocketRequest};
 
 /// The status of a node that has not yet registered with meta.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
@@ -73,11 +74,13 @@ impl Early {
         let waits = (self.waits_for)().unwrap_or_else(|| "for nothing any more; retry".to_owned());
         let starting = Starting { waits, identity: IdentitySummary::read(&self.settings.dir), http: self.http };
         let answer = match serde_json::from_slice(&asked) {
-            Ok(AdminRequest::Status | AdminRequest::ClusterStatus) => AdminResponse::Starting(starting),
-            Ok(AdminRequest::Log(log)) => log.run(&self.settings, &self.ended).unwrap_or_else(Into::into),
-            Ok(_) => AdminError::unavailable(format!("{starting}. Retry after `conclave cluster wait`")).into(),
+            Ok(AdminRequest::GetStatus(_) | AdminRequest::GetClusterStatus(_)) => Refusal::Starting(Box::new(starting)).encode(),
+            Ok(AdminRequest::SetLogLevel(log)) => {
+                log.apply(&self.settings, &self.ended).map_or_else(AdminError::encode, SetLogLevel::encode_output)
+            }
+            Ok(_) => AdminError::unavailable(format!("{starting}. Retry after `conclave cluster wait`")).encode(),
             Err(cause) => malformed(&cause),
         };
-        say(&mut stream, &answer).await
+        say(&mut stream, answer).await
     }
 }

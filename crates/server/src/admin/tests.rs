@@ -5,8 +5,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 
 use super::operations::accounts::page_of;
+use super::operations::cluster::GetClusterStatus;
 use super::operations::messages::RoomSay;
 use super::operations::rooms::RoomSet;
+use super::operations::upkeep::GetStatus;
 use super::*;
 use crate::run::tests::lone_node;
 
@@ -96,13 +98,13 @@ async fn who_says_nothing_is_sent_away() {
 async fn the_status_says_where_the_node_listens() {
     let (directory, running) = lone_node().await;
     let answer = conversation(directory.path(), b"{\"ask\":\"status\"}\n").await;
-    let expected = AdminResponse::Status(NodeStatus {
+    let expected = NodeStatus {
         pid: std::process::id(),
         domain: "localhost".to_owned(),
         service_domain: "conference.localhost".to_owned(),
         addresses: running.node.addresses.clone(),
-    });
-    assert_eq!(serde_json::from_str::<AdminResponse>(&answer).unwrap(), expected);
+    };
+    assert_eq!(GetStatus::decode_response(&answer).unwrap().unwrap(), expected);
     running.stop().await;
 }
 
@@ -112,10 +114,7 @@ fn a_page_of_the_longest_names_fits_a_line() {
     let accounts: Vec<BareJid> = (0..LIST_MAX + 1).map(name).collect();
     let full = page_of(&accounts);
     assert!(serde_json::to_string(&full).unwrap().len() < LINE_BYTES_MAX);
-    let counted = |answer| match answer {
-        AdminResponse::Accounts { accounts, more } => (accounts.len(), more),
-        other => panic!("{other:?}"),
-    };
+    let counted = |page: Page<String>| (page.rows.len(), page.more);
     assert_eq!(counted(full), (LIST_MAX, true));
     assert_eq!(counted(page_of(&accounts[..LIST_MAX])), (LIST_MAX, false));
 }
@@ -145,8 +144,46 @@ async fn settings_of_the_service_are_listed_and_set() {
 #[test]
 fn a_change_is_recorded_without_its_secrets() {
     let say = RoomSay { room: "garden".to_owned(), body: Some("the key is under the mat".to_owned()), ..RoomSay::default() };
-    assert_eq!(AdminRequest::RoomSay(say).change().as_deref(), Some("send a message to the room garden"));
+    assert_eq!(say.audit().as_deref(), Some("send a message to the room garden"));
     let set = RoomSet { room: "garden".to_owned(), options: [("roomsecret".to_owned(), vec!["mat".to_owned()])].into() };
-    assert_eq!(AdminRequest::RoomSet(set).change().as_deref(), Some("set roomsecret of the room garden"));
-    assert_eq!(AdminRequest::ClusterStatus.change(), None);
+    assert_eq!(set.audit().as_deref(), Some("set roomsecret of the room garden"));
+    assert_eq!(GetClusterStatus {}.audit(), None);
+}
+
+/// Lines that commands and nodes have exchanged: each request, and then its response. Add new ones, and change none.
+const EXCHANGES: &str = include_str!("exchanges.jsonl");
+
+fn exchanges() -> impl Iterator<Item = (&'static str, &'static str)> {
+    EXCHANGES.lines().step_by(2).zip(EXCHANGES.lines().skip(1).step_by(2))
+}
+
+pub(super) fn encode_again<R: SocketRequest>(request: &R, response: &str) -> [String; 2] {
+    let response = match R::decode_response(response).unwrap() {
+        Ok(output) => R::encode_output(output),
+        Err(refusal) => refusal.encode(),
+    };
+    [request.encode().unwrap(), response.unwrap()]
+}
+
+#[test]
+fn recorded_exchanges_keep_their_bytes() {
+    for (request, response) in exchanges() {
+        let parsed: AdminRequest = serde_json::from_str(request).unwrap();
+        assert_eq!(parsed.encode_again(response), [request, response]);
+    }
+}
+
+#[test]
+fn every_request_has_a_recorded_output() {
+    let succeeded = || exchanges().filter(|(_, response)| serde_json::from_str::<Refusal>(response).is_err());
+    for name in AdminRequest::NAMES {
+        let start = format!(r#"{{"ask":"{name}""#);
+        assert!(succeeded().any(|(request, _)| request.starts_with(&start)), "exchanges.jsonl lacks {name}");
+    }
+}
+
+#[test]
+fn the_answer_to_another_request_is_an_error_even_if_its_fields_fit() {
+    let error = RoomSet::decode_response(r#"{"answer":"room_destroyed","room":"a@b"}"#).unwrap_err();
+    assert_eq!(error.to_string(), r#""room_destroyed" is no answer to "room_set""#);
 }

@@ -6,7 +6,6 @@ use clap::Args;
 
 use crate::admin::call::{CliError, connect};
 use crate::admin::operations::announcements::{AnnouncementReport, SendAnnouncement};
-use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::WhichNode;
 
 #[derive(Args, Debug)]
@@ -21,14 +20,11 @@ pub fn run(AnnounceArgs { request, node }: AnnounceArgs, out: &mut impl Write) -
     // The command chooses the id, so that it can name it even if the node dies.
     let id = request.id_or_random();
     let incomplete = |why: String| CliError::NotNow(format!("{why}; to reach the rest, repeat the command with --id {id:?}"));
-    let request = AdminRequest::Announce(SendAnnouncement { id: Some(id.clone()), ..request });
+    let request = SendAnnouncement { id: Some(id.clone()), ..request };
 
-    let response = match connect(&node)?.obtain(&request) {
+    let AnnouncementReport { recipients, taken, .. } = match connect(&node)?.obtain(&request) {
         Err(CliError::Client(cause)) => return Err(incomplete(cause.to_string())),
         response => response?,
-    };
-    let AdminResponse::Announced(AnnouncementReport { recipients, taken, .. }) = response else {
-        return Err(CliError::strange());
     };
 
     let report = format!("the announcement has reached {taken} of {recipients} accounts");

@@ -5,7 +5,6 @@ use std::io::Write;
 use clap::Args;
 use conclave_xmpp::Timestamp;
 
-use crate::admin::AdminRequest;
 use crate::admin::call::CliError;
 use crate::admin::operations::audit::{AuditLine, AuditList};
 use crate::args::{AsJson, WhichNode};
@@ -22,7 +21,7 @@ pub struct AuditArgs {
 }
 
 pub fn run(AuditArgs { filter, form, node }: &AuditArgs, out: &mut impl Write) -> Result<(), CliError> {
-    let mut lines: Vec<AuditLine> = listing::all(node, |after| AdminRequest::AuditList(AuditList { after, ..filter.clone() }))?;
+    let mut lines: Vec<AuditLine> = listing::all(node, |after| AuditList { after, ..filter.clone() })?;
     // A terminal shows the end of a long output.
     lines.reverse();
 

@@ -6,8 +6,8 @@ use clap::{Args, Subcommand};
 use conclave_xmpp::Timestamp;
 
 use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::bans::{BanAdd, BanLine, BanShown, ListBans, OneBan};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::bans::{BanAdd, BanDel, BanLine, BanShow, BanShown, ListBans};
+use crate::admin::{Done, SocketRequest};
 use crate::args::{AsJson, WhichNode, WithJson};
 use crate::cli::listing;
 use crate::terminal;
@@ -25,22 +25,20 @@ pub enum BanCommand {
     /// Remove a remote user from all rooms, and refuse the user's stanzas. Messages and affiliations stay
     Add(BanAdd),
     /// Lift a ban
-    Del(OneBan),
+    Del(BanShow),
     /// List the bans
     List(AsJson),
     /// Show whether an address is banned, and which shared lists have it
-    Show(WithJson<OneBan>),
+    Show(WithJson<BanShow>),
 }
 
 pub fn run(BanArgs { command, node }: &BanArgs, out: &mut impl Write) -> Result<(), CliError> {
     let text = match command {
-        BanCommand::Add(request) => change(node, &AdminRequest::BanAdd(request.clone()), "is banned")?,
-        BanCommand::Del(request) => change(node, &AdminRequest::BanDel(request.clone()), "is not banned")?,
+        BanCommand::Add(request) => change(node, request, "is banned")?,
+        BanCommand::Del(request) => change(node, &BanDel(request.clone()), "is not banned")?,
         BanCommand::List(form) => listing::print(&all(node)?, form, "no address is banned", describe)?,
         BanCommand::Show(WithJson { request, form }) => {
-            let AdminResponse::Ban(shown) = obtain(node, &AdminRequest::BanShow(request.clone()))? else {
-                return Err(CliError::strange());
-            };
+            let shown = obtain(node, request)?;
             if form.json { listing::json(&shown)? } else { for_people(&shown) }
         }
     };
@@ -48,11 +46,11 @@ pub fn run(BanArgs { command, node }: &BanArgs, out: &mut impl Write) -> Result<
 }
 
 pub(super) fn all(node: &WhichNode) -> Result<Vec<BanLine>, CliError> {
-    listing::all(node, |after| AdminRequest::ListBans(ListBans { after }))
+    listing::all(node, |after| ListBans { after })
 }
 
-fn change(node: &WhichNode, request: &AdminRequest, outcome: &str) -> Result<String, CliError> {
-    let AdminResponse::Done { account } = obtain(node, request)? else { return Err(CliError::strange()) };
+fn change(node: &WhichNode, request: &impl SocketRequest<Output = Done>, outcome: &str) -> Result<String, CliError> {
+    let Done { account } = obtain(node, request)?;
     Ok(terminal::line(&format!("{account} {outcome}")))
 }
 

@@ -5,8 +5,8 @@ use std::io::Write;
 use clap::{Args, Subcommand};
 
 use crate::admin::call::{self, CliError};
-use crate::admin::operations::certificate::{CertificateRenew, CertificateStatus, time};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::certificate::{CertificateRenew, CertificateStatus, GetCertificate, time};
+use crate::admin::operations::upkeep::GetStatus;
 use crate::args::{AsJson, WhichNode};
 use crate::cli::cluster::polling::{Pending, Timeout, poll};
 use crate::cli::listing;
@@ -41,7 +41,7 @@ pub fn run(CertificateArgs { command, node }: &CertificateArgs, out: &mut impl W
     match command {
         CertificateCommand::Renew(request) => renew(request, node, out),
         CertificateCommand::Status(form) => {
-            let status = ask(node, &AdminRequest::CertificateStatus)?;
+            let status = call::obtain(node, &GetCertificate {})?;
             let text = if form.json { listing::json(&status)? } else { for_people(&status) };
             out.write_all(text.as_bytes()).map_err(CliError::Output)
         }
@@ -50,15 +50,15 @@ pub fn run(CertificateArgs { command, node }: &CertificateArgs, out: &mut impl W
 
 /// Waits for a starting node, and then for a valid certificate with the required names. Warns of missing optional ones.
 pub fn obtain(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    poll(Timeout::of(Some(START_SECONDS_MAX)), out, || call::obtain(node, &AdminRequest::Status).map_err(pending))?;
+    poll(Timeout::of(Some(START_SECONDS_MAX)), out, || call::obtain(node, &GetStatus {}).map_err(pending))?;
     renew(&CertificateRenew { new_keys: false, if_missing: true }, node, out)
 }
 
 fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    ask(node, &AdminRequest::CertificateRenew(request.clone()))?;
+    call::obtain(node, request)?;
 
     let status = poll(Timeout::of(Some(ATTEMPT_SECONDS_MAX)), out, || {
-        let status = ask(node, &AdminRequest::CertificateStatus).map_err(pending)?;
+        let status = call::obtain(node, &GetCertificate {}).map_err(pending)?;
         let is_complete = request.if_missing && status.serves_clients() && status.missing_names.is_empty();
         let retries_soon = status.retries_at.is_some_and(|time| time <= acme::now() + PAUSE_SECONDS_MAX);
         let is_pending = status.is_ordering || retries_soon && !suffices(&status, request);
@@ -79,11 +79,6 @@ fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> 
 /// Whether the command succeeds although the last order has failed.
 fn suffices(status: &CertificateStatus, request: &CertificateRenew) -> bool {
     status.serves_clients() && (request.if_missing || status.is_renewal_due == Some(false))
-}
-
-fn ask(node: &WhichNode, request: &AdminRequest) -> Result<CertificateStatus, CliError> {
-    let AdminResponse::Certificate(status) = call::obtain(node, request)? else { return Err(CliError::strange()) };
-    Ok(status)
 }
 
 fn pending(why: impl ToString) -> Pending {

@@ -26,9 +26,8 @@ pub(super) use self::drain::drain_for_restart;
 pub(super) use self::wait::await_local_node;
 use crate::admin::call::{CliError, obey, obtain};
 use crate::admin::cluster::{ClusterHealth, Upgraded};
-use crate::admin::operations::cluster::{Invite, RepairTime};
+use crate::admin::operations::cluster::{Invite, RepairTime, Upgrade};
 use crate::admin::operations::undrain::Undrain;
-use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::{first_line, listing};
 use crate::terminal;
@@ -134,7 +133,7 @@ pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), CliError> 
         ClusterCommand::Events(form) => events::show(form, node, out),
         ClusterCommand::Remove(asked) => remove::remove(asked, node, out),
         ClusterCommand::Upgrade => upgrade(node, out),
-        ClusterCommand::RepairTime(request) => obey(node, &AdminRequest::RepairTime(request.clone()), out),
+        ClusterCommand::RepairTime(request) => obey(node, request, out),
         ClusterCommand::AcceptLoss { archives } => accept_loss(node, *archives, out),
     }
 }
@@ -211,10 +210,7 @@ fn refused_loss(error: OpenError) -> CliError {
 
 /// Prints nothing but the token, because the output is meant for a file or a pipe.
 fn invite(request: &Invite, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    match obtain(node, &AdminRequest::Invite(request.clone()))? {
-        AdminResponse::Invited { token } => writeln!(out, "{token}").map_err(CliError::Output),
-        _ => Err(CliError::strange()),
-    }
+    writeln!(out, "{}", obtain(node, request)?.token).map_err(CliError::Output)
 }
 
 fn status(form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
@@ -235,21 +231,13 @@ fn status(form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), C
 }
 
 fn upgrade(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    let said = match obtain(node, &AdminRequest::Upgrade)? {
-        AdminResponse::Upgraded(Upgraded { from, to }) if from == to => {
+    let said = match obtain(node, &Upgrade {})? {
+        Upgraded { from, to } if from == to => {
             format!("the feature level is already {to}, and no node supports a higher one")
         }
-        AdminResponse::Upgraded(Upgraded { from, to }) => format!("the feature level is {to} now; it was {from}"),
-        _ => return Err(CliError::strange()),
+        Upgraded { from, to } => format!("the feature level is {to} now; it was {from}"),
     };
     writeln!(out, "{said}").map_err(CliError::Output)
-}
-
-fn decide(node: &WhichNode, ask: &AdminRequest, said: &str, out: &mut impl Write) -> Result<(), CliError> {
-    match obtain(node, ask)? {
-        AdminResponse::Decided => writeln!(out, "{said}").map_err(CliError::Output),
-        _ => Err(CliError::strange()),
-    }
 }
 
 fn say(out: &mut impl Write, text: &str) -> Result<(), CliError> {

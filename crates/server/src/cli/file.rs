@@ -4,8 +4,7 @@ use std::io::Write;
 
 use clap::{Args, Subcommand};
 
-use crate::admin::AdminRequest;
-use crate::admin::call::{CliError, obey};
+use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::files::FileDelete;
 use crate::args::WhichNode;
 
@@ -25,5 +24,5 @@ pub enum FileCommand {
 
 pub fn run(asked: FileArgs, out: &mut impl Write) -> Result<(), CliError> {
     let FileCommand::Delete(request) = asked.command;
-    obey(&asked.node, &AdminRequest::FileDelete(request), out)
+    writeln!(out, "{}", obtain(&asked.node, &request)?.text).map_err(CliError::Output)
 }

@@ -4,11 +4,13 @@ use std::io::Write;
 
 use clap::{Args, Subcommand};
 
+use crate::admin::SocketRequest;
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::ranges;
 use crate::admin::operations::teams::replies::{GroupLine, GroupShown, RemainingLine, UnfitItems};
-use crate::admin::operations::teams::{GroupAdd, GroupCreate, GroupList, GroupRemove, GroupRoom, GroupSet, OneGroup};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::teams::{
+    GroupAdd, GroupAttach, GroupCreate, GroupDelete, GroupDetach, GroupList, GroupRemove, GroupSet, GroupShow,
+};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::terminal;
@@ -31,7 +33,7 @@ pub enum GroupCommand {
     /// List the groups
     List(GroupList),
     /// Show the members and rooms of a group, and what they still lack
-    Show(OneGroup),
+    Show(GroupShow),
     /// Change the name or the options of a group
     Set(GroupSet),
     /// Add accounts to a group: all of them, or none
@@ -39,47 +41,44 @@ pub enum GroupCommand {
     /// Remove a member, who loses the contacts and rooms that the group gave
     Remove(GroupRemove),
     /// Give the members an existing room; it must be persistent, members-only and without a password
-    Attach(GroupRoom),
+    Attach(GroupAttach),
     /// Take a room from the members; the room stays
-    Detach(GroupRoom),
+    Detach(GroupAttach),
     /// Delete a group; its accounts and rooms stay
-    Del(OneGroup),
+    Del(GroupShow),
 }
 
 pub fn run(args: &GroupArgs, out: &mut impl Write) -> Result<(), CliError> {
     let text = match args.command.clone() {
         GroupCommand::List(request) => list(&request, args),
-        GroupCommand::Create(request) => ask(&AdminRequest::GroupCreate(request), args),
-        GroupCommand::Show(request) => ask(&AdminRequest::GroupShow(request), args),
-        GroupCommand::Set(request) => ask(&AdminRequest::GroupSet(request), args),
-        GroupCommand::Add(request) => ask(&AdminRequest::GroupAdd(request), args),
-        GroupCommand::Remove(request) => ask(&AdminRequest::GroupRemove(request), args),
-        GroupCommand::Attach(request) => ask(&AdminRequest::GroupAttach(request), args),
-        GroupCommand::Detach(request) => ask(&AdminRequest::GroupDetach(request), args),
-        GroupCommand::Del(request) => ask(&AdminRequest::GroupDelete(request), args),
+        GroupCommand::Create(request) => ask(&request, args),
+        GroupCommand::Show(request) => ask(&request, args),
+        GroupCommand::Set(request) => ask(&request, args),
+        GroupCommand::Add(request) => ask(&request, args),
+        GroupCommand::Remove(request) => ask(&request, args),
+        GroupCommand::Attach(request) => ask(&request, args),
+        GroupCommand::Detach(request) => ask(&GroupDetach(request), args),
+        GroupCommand::Del(request) => ask(&GroupDelete(request), args),
     }?;
     out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
 
 fn list(request: &GroupList, args: &GroupArgs) -> Result<String, CliError> {
-    let groups: Vec<GroupLine> =
-        listing::all(&args.node, |after| AdminRequest::GroupList(GroupList { after, ..request.clone() }))?;
+    let groups = listing::all(&args.node, |after| GroupList { after, ..request.clone() })?;
     listing::print(&groups, &AsJson { json: args.json }, "there are no groups", summary)
 }
 
-fn ask(request: &AdminRequest, args: &GroupArgs) -> Result<String, CliError> {
-    let (AdminResponse::Group(group) | AdminResponse::GroupChanged(group)) = obtain(&args.node, request)? else {
-        return Err(CliError::strange());
-    };
+fn ask(request: &impl SocketRequest<Output = GroupShown>, args: &GroupArgs) -> Result<String, CliError> {
+    let group = obtain(&args.node, request)?;
     if args.json {
         return listing::json(&group);
     }
 
-    let mut lines = match request {
-        AdminRequest::GroupDelete(_) => vec![format!("{} deleted", group.line.name)],
+    let mut lines = match args.command {
+        GroupCommand::Del(_) => vec![format!("{} deleted", group.line.name)],
         _ => vec![summary(&group.line)],
     };
-    if let AdminRequest::GroupShow(_) = request {
+    if let GroupCommand::Show(_) = args.command {
         lines.extend(group.members.iter().map(|member| format!("  {member}")));
     }
     lines.extend(remarks(&group));

@@ -12,7 +12,7 @@ use std::{env, thread};
 use conclave_config::{SettingFlags, Settings, variable_of};
 
 use crate::admin::call::{CliError, obtain};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::upkeep::GetStatus;
 use crate::args::WhichNode;
 
 /// The timeout for asking the node for its addresses. If it expires, the command takes the address from the settings.
@@ -62,11 +62,10 @@ fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, CliError> {
     let node = WhichNode { dir: node.dir.clone(), config: node.config.clone() };
     let (said, hears) = mpsc::channel();
     // Run the admin client on a detached thread, because its own timeout is too long.
-    thread::spawn(move || drop(said.send(obtain(&node, &AdminRequest::Status))));
+    thread::spawn(move || drop(said.send(obtain(&node, &GetStatus {}))));
     match hears.recv_timeout(ASK_MAX) {
-        Ok(Ok(AdminResponse::Status(status))) => Ok(status.addresses.http),
+        Ok(Ok(status)) => Ok(status.addresses.http),
         Ok(Err(CliError::Starting(starting))) => Ok(starting.http),
-        Ok(Ok(_)) => Err(CliError::strange()),
         Ok(Err(cause)) => Err(cause),
         Err(_) => Err(CliError::Refused(format!("the node did not report its addresses within {} s", ASK_MAX.as_secs()))),
     }

@@ -2,20 +2,23 @@
 
 use serde::Serialize;
 
-use crate::admin::AdminRequest;
 use crate::admin::call::{CliError, connect};
 use crate::admin::pages::Row;
+use crate::admin::{Page, SocketRequest};
 use crate::args::{AsJson, WhichNode};
 use crate::complaint::complain;
 use crate::terminal;
 
 /// Fetches all pages. `ask` builds the request for the next page from the key of the last row fetched.
-pub(crate) fn all<T: Row>(node: &WhichNode, ask: impl Fn(Option<String>) -> AdminRequest) -> Result<Vec<T>, CliError> {
+pub(crate) fn all<T: Row, R>(node: &WhichNode, ask: impl Fn(Option<String>) -> R) -> Result<Vec<T>, CliError>
+where
+    R: SocketRequest<Output = Page<T>>,
+{
     let mut client = connect(node)?;
     let mut all: Vec<T> = Vec::new();
     loop {
         let after = all.last().map(|row| row.key().to_owned());
-        let (rows, more) = T::of(client.obtain(&ask(after))?).ok_or_else(CliError::strange)?;
+        let Page { rows, more } = client.obtain(&ask(after))?;
         let is_last = !more || rows.is_empty();
         all.extend(rows);
         if is_last {

@@ -22,8 +22,8 @@ use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_node::locks::Locked;
 
 use crate::admin::call::{CliError, connect, obtain};
-use crate::admin::operations::room_moves::ImportTerms;
-use crate::admin::{AdminRequest, AdminResponse, Reason};
+use crate::admin::operations::room_moves::{GetImportTerms, ImportTerms};
+use crate::admin::{Reason, Refusal, SocketRequest};
 use crate::args::WhichNode;
 use crate::complaint::complain;
 
@@ -59,7 +59,7 @@ impl From<CliError> for Failure {
 }
 
 /// Repeats the request for as long as its home is busy, so a slow state store only slows an import down.
-pub(super) fn ask(node: &WhichNode, request: &AdminRequest) -> Result<AdminResponse, Failure> {
+pub(super) fn ask<R: SocketRequest>(node: &WhichNode, request: &R) -> Result<R::Output, Failure> {
     // All workers share one notice.
     static NOTICE: Once = Once::new();
 
@@ -67,33 +67,31 @@ pub(super) fn ask(node: &WhichNode, request: &AdminRequest) -> Result<AdminRespo
 }
 
 /// Calls `notify` before each retry once the pauses add up to [`BUSY_NOTICE_AFTER`].
-fn ask_with(
+fn ask_with<R: SocketRequest>(
     node: &WhichNode,
-    request: &AdminRequest,
+    request: &R,
     sleep: fn(Duration),
     mut notify: impl FnMut(),
-) -> Result<AdminResponse, Failure> {
+) -> Result<R::Output, Failure> {
     let mut waited = Duration::ZERO;
     loop {
         let response = connect(node)?.ask(request).map_err(CliError::from)?;
         match response {
-            AdminResponse::Refused { reason: Reason::Unavailable, text } if text.ends_with(BUSY_TEXT) => {
+            Err(Refusal::Refused { reason: Reason::Unavailable, text }) if text.ends_with(BUSY_TEXT) => {
                 sleep(BUSY_PAUSE);
                 waited += BUSY_PAUSE;
                 if waited >= BUSY_NOTICE_AFTER {
                     notify();
                 }
             }
-            AdminResponse::Refused { reason: Reason::Unavailable, text } => return Err(CliError::Refused(text).into()),
-            AdminResponse::Refused { text, .. } => return Err(text.into()),
-            response => return Ok(response),
+            Err(Refusal::Refused { reason: Reason::Unavailable, text }) => return Err(CliError::Refused(text).into()),
+            response => return response.map_err(|refusal| refusal.to_string().into()),
         }
     }
 }
 
 fn terms(node: &WhichNode) -> Result<ImportTerms, CliError> {
-    let AdminResponse::ImportTerms(terms) = obtain(node, &AdminRequest::ImportTerms)? else { return Err(CliError::strange()) };
-    Ok(terms)
+    obtain(node, &GetImportTerms {})
 }
 
 /// Runs `work` for each job on [`WORKERS`] threads. After an error, no further job begins.
@@ -123,13 +121,13 @@ mod tests {
         let errors = Mutex::new(errors.chain([AdminError::unavailable("no home")]));
         let dir = tempfile::tempdir().unwrap();
         scripted_node::serve(dir.path(), move |_| {
-            let response = AdminResponse::from(errors.locked().next().unwrap());
+            let response = errors.locked().next().unwrap().encode();
             Box::pin(async move { response })
         });
 
         let node = WhichNode { dir: Some(dir.path().to_owned()), config: None };
         let mut notices = 0;
-        let answer = ask_with(&node, &AdminRequest::ImportTerms, |_| {}, || notices += 1);
+        let answer = ask_with(&node, &GetImportTerms {}, |_| {}, || notices += 1);
         assert_eq!(notices, 1);
         assert!(matches!(answer, Err(Failure::Fatal(CliError::Refused(text))) if text == "no home"));
     }

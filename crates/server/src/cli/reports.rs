@@ -6,7 +6,6 @@ use clap::Args;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::reports::{ReportLine, ReportList};
-use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 
@@ -29,8 +28,8 @@ pub fn run(ReportsArgs { after, form, node }: &ReportsArgs, out: &mut impl Write
 fn fetch_all(mut after: Option<String>, node: &WhichNode) -> Result<Vec<ReportLine>, CliError> {
     let mut reports = Vec::new();
     loop {
-        let request = AdminRequest::ReportList(ReportList { after, ..ReportList::default() });
-        let AdminResponse::Reports(page) = obtain(node, &request)? else { return Err(CliError::strange()) };
+        let request = ReportList { after, ..ReportList::default() };
+        let page = obtain(node, &request)?;
 
         reports.extend(page.reports);
         if page.next.is_none() {

@@ -19,7 +19,7 @@ use crate::admin::operations::mutes::{RoomMute, RoomUnmute};
 use crate::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
 use crate::admin::operations::rooms::{OptionValues, RoomCreate, RoomDestroy, RoomIdle, RoomSet, RoomShow};
 use crate::admin::rooms::{RoomRow, RoomShown};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::{RoomChanged, SocketRequest};
 use crate::args::{AsJson, ListArgs, WhichNode, WithJson};
 use crate::cli::listing::json;
 use crate::terminal;
@@ -125,47 +125,42 @@ fn last_pair(text: &str) -> Result<(String, String), String> {
 }
 
 pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Result<(), CliError> {
-    // Sends a request that changes a room, and returns the line to print: the room's JID, followed by the text `done`.
-    let change = |done: &str, request| match obtain(node, &request)? {
-        AdminResponse::RoomChanged { room, .. } | AdminResponse::RoomDestroyed { room } => {
-            Ok(terminal::line(&format!("{room}{done}")))
-        }
-        _ => Err(CliError::strange()),
-    };
     let text = match command.clone() {
         RoomCommand::List(asked) => lists::rooms(node, &asked),
         RoomCommand::Show(WithJson { request, form }) => show(request, node, &form),
         RoomCommand::Create { room, options, owner, affiliations } => {
             let create = RoomCreate { room, owner, options: grouped(options), affiliations: affiliations.into_iter().collect() };
-            change(" created", AdminRequest::RoomCreate(create))
+            change(node, &create, " created")
         }
         RoomCommand::Set { room, options, form } if options.is_empty() => lists::options(RoomShow { room }, node, &form),
-        RoomCommand::Set { room, options, .. } => {
-            change(" changed", AdminRequest::RoomSet(RoomSet { room, options: grouped(options) }))
-        }
+        RoomCommand::Set { room, options, .. } => change(node, &RoomSet { room, options: grouped(options) }, " changed"),
         RoomCommand::Affiliations(WithJson { request, form }) => lists::affiliations(&request, node, &form),
         RoomCommand::Affiliate(set) => {
-            change(&format!(": the affiliation of {} is {} now", set.jid, set.affiliation), AdminRequest::RoomAffiliate(set))
+            change(node, &set, &format!(": the affiliation of {} is {} now", set.jid, set.affiliation))
         }
         RoomCommand::Occupants(WithJson { request, form }) => lists::occupants(&request, node, &form),
-        RoomCommand::Role(set) => change(&format!(": the role of {} is {} now", set.nick, set.role), AdminRequest::RoomRole(set)),
-        RoomCommand::Mute(mute) => change(&format!(": {} is muted", mute.jid), AdminRequest::RoomMute(mute)),
-        RoomCommand::Unmute(unmute) => {
-            change(&format!(": {} has no timed mute now", unmute.jid), AdminRequest::RoomUnmute(unmute))
-        }
+        RoomCommand::Role(set) => change(node, &set, &format!(": the role of {} is {} now", set.nick, set.role)),
+        RoomCommand::Mute(mute) => change(node, &mute, &format!(": {} is muted", mute.jid)),
+        RoomCommand::Unmute(unmute) => change(node, &unmute, &format!(": {} has no timed mute now", unmute.jid)),
         RoomCommand::Audit(WithJson { request, form }) => lists::moderations(&request, node, &form),
-        RoomCommand::Kick(kick) => change(&format!(": {} was kicked", kick.nick), AdminRequest::RoomKick(kick)),
-        RoomCommand::Say(say) => change(": message sent", AdminRequest::RoomSay(say)),
-        RoomCommand::Invite(invite) => change(&format!(": {} is invited", invite.jid), AdminRequest::RoomInvite(invite)),
+        RoomCommand::Kick(kick) => change(node, &kick, &format!(": {} was kicked", kick.nick)),
+        RoomCommand::Say(say) => change(node, &say, ": message sent"),
+        RoomCommand::Invite(invite) => change(node, &invite, &format!(": {} is invited", invite.jid)),
         RoomCommand::Purge(asked) => return asked.run(node, out),
         RoomCommand::Messages(WithJson { request, form }) => messages::list(request, node, &form),
         RoomCommand::Message(WithJson { request, form }) => messages::show(request, node, &form),
-        RoomCommand::Retract(retract) => change(": message retracted", AdminRequest::RoomRetract(retract)),
+        RoomCommand::Retract(retract) => change(node, &retract, ": message retracted"),
         RoomCommand::Idle { request, destroy: false, form } => idle::list(request.days, node, &form),
         RoomCommand::Idle { request, destroy: true, form } => idle::destroy(request.days, node, &form, out),
-        RoomCommand::Destroy(destroy) => change(" destroyed", AdminRequest::RoomDestroy(destroy)),
+        RoomCommand::Destroy(destroy) => change(node, &destroy, " destroyed"),
     }?;
     out.write_all(text.as_bytes()).map_err(CliError::Output)
+}
+
+/// Sends a request that changes a room, and returns the line to print: the room's JID, followed by the text `done`.
+fn change(node: &WhichNode, request: &impl SocketRequest<Output = RoomChanged>, done: &str) -> Result<String, CliError> {
+    let RoomChanged { room, .. } = obtain(node, request)?;
+    Ok(terminal::line(&format!("{room}{done}")))
 }
 
 /// Groups the values by option name, so a repeated option gets several values.
@@ -179,8 +174,7 @@ fn grouped(options: Vec<(String, String)>) -> OptionValues {
 
 /// Shows a room. A missing room is an error, except with `--json`, which reports it in the field `exists`.
 fn show(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
-    let asked = AdminRequest::RoomShow(request);
-    let AdminResponse::Room(shown) = obtain(node, &asked)? else { return Err(CliError::strange()) };
+    let shown = obtain(node, &request)?;
     if form.json {
         return json(&shown);
     }

@@ -6,8 +6,7 @@ use clap::{Args, Subcommand};
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::node_states::parked::remark;
-use crate::admin::operations::sessions::{SessionEnd, SessionLine, SessionList};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::sessions::{SessionEnd, SessionList, SessionsEnded};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 
@@ -39,17 +38,14 @@ pub enum SessionCommand {
 pub fn run(asked: &SessionArgs, out: &mut impl Write) -> Result<(), CliError> {
     let text = match &asked.command {
         SessionCommand::List { account, parked, form } => {
-            let request = |after| AdminRequest::SessionList(SessionList { after, account: account.clone(), parked: *parked });
-            let sessions: Vec<SessionLine> = listing::all(&asked.node, request)?;
+            let request = |after| SessionList { after, account: account.clone(), parked: *parked };
+            let sessions = listing::all(&asked.node, request)?;
             listing::print(&sessions, form, "there are no sessions", |line| {
                 format!("{} on node {}{}", line.jid, line.node, remark(line.parked))
             })?
         }
         SessionCommand::End(request) => {
-            let ask = AdminRequest::SessionEnd(request.clone());
-            let AdminResponse::SessionsEnded { sessions } = obtain(&asked.node, &ask)? else {
-                return Err(CliError::strange());
-            };
+            let SessionsEnded { sessions } = obtain(&asked.node, request)?;
             let plural = if sessions == 1 { "" } else { "s" };
             format!("{sessions} session{plural} closed\n")
         }

@@ -6,8 +6,7 @@ use clap::{Args, Subcommand};
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::remote_settings::CompareAndSet;
-use crate::admin::operations::settings::SetSetting;
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::settings::{ListSettings, SetSetting, SettingChanged, SettingLines};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::complaint::complain;
@@ -41,9 +40,7 @@ pub enum SettingsCommand {
 pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) -> Result<(), CliError> {
     let text = match command {
         SettingsCommand::List(form) => {
-            let AdminResponse::Settings { settings } = obtain(node, &AdminRequest::Settings)? else {
-                return Err(CliError::strange());
-            };
+            let SettingLines { settings } = obtain(node, &ListSettings {})?;
             if form.json {
                 listing::json(&settings)?
             } else {
@@ -53,12 +50,11 @@ pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) 
         }
         SettingsCommand::Set { key, values, old } => {
             let value = values.join(" ");
-            let ask = match old.clone() {
-                Some(old) => AdminRequest::CompareAndSet(CompareAndSet { key: key.clone(), value, old }),
-                None => AdminRequest::Set(SetSetting { key: key.clone(), value }),
+            let SettingChanged { from, to, warning } = match old.clone() {
+                Some(old) => obtain(node, &CompareAndSet { key: key.clone(), value, old })?,
+                None => obtain(node, &SetSetting { key: key.clone(), value })?,
             };
 
-            let AdminResponse::Set { from, to, warning } = obtain(node, &ask)? else { return Err(CliError::strange()) };
             if let Some(warning) = warning {
                 complain(&format_args!("warning: {}", terminal::escaped(&warning)));
             }

@@ -6,9 +6,9 @@ use clap::{Args, Subcommand};
 use conclave_xmpp::Timestamp;
 use serde::Serialize;
 
+use crate::admin::NewToken;
 use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::tokens::{TokenAdd, TokenDel, TokenLine, now};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::tokens::{TokenAdd, TokenDel, TokenDeleted, TokenLine, TokenLines, TokenList, now};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::terminal;
@@ -43,20 +43,17 @@ pub fn run(TokenArgs { command, node }: &TokenArgs, out: &mut impl Write) -> Res
     let text = match command {
         TokenCommand::Add(request) => {
             let may = request.may.iter().map(|right| right.trim().to_owned()).collect();
-            let ask = AdminRequest::TokenAdd(TokenAdd { may, ..request.clone() });
-            let AdminResponse::TokenMade { token } = obtain(node, &ask)? else { return Err(CliError::strange()) };
+            let ask = TokenAdd { may, ..request.clone() };
+            let NewToken { token } = obtain(node, &ask)?;
             // Print only the token, so that scripts can use the output without parsing it.
             token + "\n"
         }
         TokenCommand::List(form) => {
-            let AdminResponse::Tokens { tokens } = obtain(node, &AdminRequest::TokenList)? else {
-                return Err(CliError::strange());
-            };
+            let TokenLines { tokens } = obtain(node, &TokenList {})?;
             if form.json { json(&tokens, now())? } else { for_people(&tokens, now()) }
         }
         TokenCommand::Del(request) => {
-            let ask = AdminRequest::TokenDel(request.clone());
-            let AdminResponse::TokenDeleted { name } = obtain(node, &ask)? else { return Err(CliError::strange()) };
+            let TokenDeleted { name } = obtain(node, request)?;
             terminal::line(&format!("{name} deleted"))
         }
     };

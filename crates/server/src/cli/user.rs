@@ -19,15 +19,16 @@ use conclave_config::Need;
 
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
-use crate::admin::operations::accounts::{UserDel, UserExport, UserList, UserPassword, UserRooms};
+use crate::admin::operations::accounts::{
+    UserAdd, UserCheck, UserDel, UserExport, UserList, UserPasswd, UserPassword, UserRooms,
+};
 use crate::admin::operations::conversations::UserConversations;
 use crate::admin::operations::lockouts::UserLockout;
 use crate::admin::operations::logins::{SourceKind, UserSetSource, UserSource};
 use crate::admin::operations::names::UserNames;
 use crate::admin::operations::resets::UserReset;
-use crate::admin::operations::suspensions::{AccountLine, UserSuspension};
-use crate::admin::rooms::UserRoomLine;
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::suspensions::{UserLines, UserSuspend, UserSuspension, UserUnsuspend};
+use crate::admin::{Done, Exported, Page, SocketRequest};
 use crate::args::{AsJson, ListArgs, WhichNode, WithJson};
 use crate::cli::moving::user_import::{self, UserImport};
 use crate::cli::{first_line, listing};
@@ -114,17 +115,15 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
     // connection, because it could time out while the user types.
     drop(connect(node)?);
     let text = match command {
-        UserCommand::Add(account) => change(&AdminRequest::UserAdd(account.read(Typed::Twice)?), "added", node)?,
-        UserCommand::Passwd(account) => {
-            change(&AdminRequest::UserPasswd(account.read(Typed::Twice)?), "has a new password", node)?
-        }
+        UserCommand::Add(account) => change(&UserAdd(account.read(Typed::Twice)?), "added", node)?,
+        UserCommand::Passwd(account) => change(&UserPasswd(account.read(Typed::Twice)?), "has a new password", node)?,
         UserCommand::Admin(asked) => admins::run(asked, node)?,
-        UserCommand::Del(request) => change(&AdminRequest::UserDel(request.clone()), "deleted", node)?,
-        UserCommand::Suspend(request) => change(&AdminRequest::UserSuspend(request.clone()), "suspended", node)?,
-        UserCommand::Unsuspend(request) => change(&AdminRequest::UserUnsuspend(request.clone()), "can log in again", node)?,
+        UserCommand::Del(request) => change(request, "deleted", node)?,
+        UserCommand::Suspend(request) => change(&UserSuspend(request.clone()), "suspended", node)?,
+        UserCommand::Unsuspend(request) => change(&UserUnsuspend(request.clone()), "can log in again", node)?,
         UserCommand::List(ListArgs { prefix, form }) if form.json => {
-            let request = |after| AdminRequest::UserLines(UserList { after, prefix: prefix.clone() });
-            listing::json(&listing::all::<AccountLine>(node, request)?)?
+            let request = |after| UserLines(UserList { after, prefix: prefix.clone() });
+            listing::json(&listing::all(node, request)?)?
         }
         UserCommand::List(asked) => return list(&mut connect(node)?, asked, out),
         UserCommand::Import(asked) => return user_import::run(asked, node, out),
@@ -147,26 +146,23 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
     out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
 
-fn change(request: &AdminRequest, done: &str, node: &WhichNode) -> Result<String, CliError> {
-    let AdminResponse::Done { account } = obtain(node, request)? else { return Err(CliError::strange()) };
+fn change(request: &impl SocketRequest<Output = Done>, done: &str, node: &WhichNode) -> Result<String, CliError> {
+    let Done { account } = obtain(node, request)?;
     Ok(format!("{} {done}\n", escaped(&account)))
 }
 
 /// Checks an account's password. A wrong password is an error, so that scripts can use the exit status.
 fn check(request: UserPassword, node: &WhichNode) -> Result<String, CliError> {
     let name = escaped(&request.name);
-    match obtain(node, &AdminRequest::UserCheck(request))? {
-        AdminResponse::Checked { fits: true } => Ok(format!("the password of {name} is correct\n")),
-        AdminResponse::Checked { fits: false } => {
-            Err(CliError::Refused(format!("wrong password, or there is no account {name}, or it is suspended")))
-        }
-        _ => Err(CliError::strange()),
+    if !obtain(node, &UserCheck(request))?.fits {
+        return Err(CliError::Refused(format!("wrong password, or there is no account {name}, or it is suspended")));
     }
+    Ok(format!("the password of {name} is correct\n"))
 }
 
 /// Lists an account's rooms, as in `garden@conference.example.org: owner, joined as Romeo`.
 fn rooms(WithJson { request, form }: &WithJson<UserRooms>, node: &WhichNode) -> Result<String, CliError> {
-    let rooms: Vec<UserRoomLine> = listing::all(node, |after| AdminRequest::UserRooms(UserRooms { after, ..request.clone() }))?;
+    let rooms = listing::all(node, |after| UserRooms { after, ..request.clone() })?;
     listing::print(&rooms, form, "this account is in no room and has no affiliations", |line| {
         let there = if line.nicks.is_empty() { String::new() } else { format!(", joined as {}", line.nicks.join(" and ")) };
         format!("{}: {}{there}", line.room, line.affiliation)
@@ -175,11 +171,10 @@ fn rooms(WithJson { request, form }: &WithJson<UserRooms>, node: &WhichNode) -> 
 
 fn source(WithJson { request, form }: &WithJson<WithSource>, node: &WhichNode) -> Result<String, CliError> {
     let WithSource { name, source, subject } = request.clone();
-    let request = match source {
-        Some(source) => AdminRequest::UserSetSource(UserSetSource { name, source, subject }),
-        None => AdminRequest::UserSource(UserSource { name }),
+    let shown = match source {
+        Some(source) => obtain(node, &UserSetSource { name, source, subject })?,
+        None => obtain(node, &UserSource { name })?,
     };
-    let AdminResponse::Source(shown) = obtain(node, &request)? else { return Err(CliError::strange()) };
     if form.json {
         return listing::json(&shown);
     }
@@ -196,8 +191,7 @@ fn source(WithJson { request, form }: &WithJson<WithSource>, node: &WhichNode) -
 fn list(client: &mut AdminClient, asked: &ListArgs, out: &mut impl Write) -> Result<(), CliError> {
     let mut after = None;
     loop {
-        let page = client.obtain(&AdminRequest::UserList(UserList { after, prefix: asked.prefix.clone() }))?;
-        let AdminResponse::Accounts { accounts, more } = page else { return Err(CliError::strange()) };
+        let Page { rows: accounts, more } = client.obtain(&UserList { after, prefix: asked.prefix.clone() })?;
         accounts.iter().try_for_each(|account| writeln!(out, "{}", escaped(account))).map_err(CliError::Output)?;
         if !more {
             return Ok(());
@@ -209,8 +203,7 @@ fn list(client: &mut AdminClient, asked: &ListArgs, out: &mut impl Write) -> Res
 /// Writes each page as soon as it arrives. After a failure the document lacks its end, so no parser takes it for complete.
 fn export(mut request: UserExport, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     loop {
-        let page = obtain(node, &AdminRequest::UserExport(request.clone()))?;
-        let AdminResponse::Exported { xml, next } = page else { return Err(CliError::strange()) };
+        let Exported { xml, next } = obtain(node, &request)?;
         out.write_all(xml.as_bytes()).map_err(CliError::Output)?;
         if next.is_none() {
             return out.flush().map_err(CliError::Output);

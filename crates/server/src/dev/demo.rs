@@ -20,7 +20,6 @@ use tokio::time::{sleep, timeout};
 
 use crate::admin::client::{AdminClient, ClientError};
 use crate::admin::operations::rooms::RoomShow;
-use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::DevArgs;
 use crate::dev::{DevError, Nodes};
 use crate::run::Signals;
@@ -143,17 +142,13 @@ async fn start_speakers(
 async fn home(dir: &Path) -> Result<usize, DemoError> {
     let first: PathBuf = dir.join("node1");
     let asked = tokio::task::spawn_blocking(move || {
-        AdminClient::connect(&first)
-            .and_then(|mut client| client.ask(&AdminRequest::RoomShow(RoomShow { room: ROOM.to_owned() })))
+        AdminClient::connect(&first).and_then(|mut client| client.ask(&RoomShow { room: ROOM.to_owned() }))
     });
     let answer = asked.await.map_err(|cause| DemoError::Unexpected(cause.to_string()))?.map_err(DemoError::Admin)?;
-    match answer {
-        AdminResponse::Room(shown) => match shown.home {
-            Some(home @ 1..=3) => Ok(home as usize),
-            _ => Err(DemoError::Unexpected("the room has no home".to_owned())),
-        },
-        AdminResponse::Refused { text, .. } => Err(DemoError::Unexpected(text)),
-        other => Err(DemoError::Unexpected(format!("unexpected response from node 1: {other:?}"))),
+    let shown = answer.map_err(|refusal| DemoError::Unexpected(refusal.to_string()))?;
+    match shown.home {
+        Some(home @ 1..=3) => Ok(home as usize),
+        _ => Err(DemoError::Unexpected("the room has no home".to_owned())),
     }
 }
 

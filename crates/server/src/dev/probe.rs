@@ -7,34 +7,31 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 
 use crate::admin::operations::rooms::RoomShow;
-use crate::admin::operations::upkeep::SetLogLevel;
-use crate::admin::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, NodeStatus, socket};
+use crate::admin::operations::upkeep::{GetStatus, SetLogLevel};
+use crate::admin::{NodeStatus, Response, SocketRequest, socket};
 
 /// The process id and addresses of the node that uses this directory.
 pub(super) async fn status(dir: &Path) -> io::Result<NodeStatus> {
-    match ask(dir, &AdminRequest::Status).await? {
-        AdminResponse::Status(status) => Ok(status),
-        _ => Err(io::ErrorKind::InvalidData.into()),
-    }
+    ask(dir, &GetStatus {}).await?.map_err(|_| io::ErrorKind::InvalidData.into())
 }
 
 /// The node number of a room's home, or `None` if the home does not respond. Takes several seconds while the room has no home.
 pub(super) async fn home(dir: &Path, room: &str) -> Option<usize> {
-    match ask(dir, &AdminRequest::RoomShow(RoomShow { room: room.to_owned() })).await {
-        Ok(AdminResponse::Room(shown)) if shown.home_answered => shown.home?.try_into().ok(),
+    match ask(dir, &RoomShow { room: room.to_owned() }).await {
+        Ok(Ok(shown)) if shown.home_answered => shown.home?.try_into().ok(),
         _ => None,
     }
 }
 
 /// Changes the log filter of a node until it restarts.
 pub(super) async fn set_log(dir: &Path, filter: &str) -> io::Result<()> {
-    ask(dir, &AdminRequest::Log(SetLogLevel { level: filter.to_owned(), seconds: None })).await.map(drop)
+    ask(dir, &SetLogLevel { level: filter.to_owned(), seconds: None }).await.map(drop)
 }
 
-async fn ask(dir: &Path, ask: &AdminRequest) -> io::Result<AdminResponse> {
+async fn ask<R: SocketRequest>(dir: &Path, ask: &R) -> io::Result<Response<R>> {
     let mut stream = UnixStream::connect(socket(dir)).await?;
-    stream.write_all((serde_json::to_string(ask)? + "\n").as_bytes()).await?;
+    stream.write_all((ask.encode()? + "\n").as_bytes()).await?;
     let mut line = String::new();
-    BufReader::new(stream.take(ANSWER_BYTES_MAX as u64)).read_line(&mut line).await?;
-    Ok(serde_json::from_str(&line)?)
+    BufReader::new(stream.take(R::ANSWER_BYTES_MAX as u64)).read_line(&mut line).await?;
+    Ok(R::decode_response(&line)?)
 }

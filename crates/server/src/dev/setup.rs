@@ -13,10 +13,11 @@ use super::members::NodeLayout;
 use super::{ACCOUNTS, ADMIN, DOMAIN, DevError, PASSWORD};
 use crate::admin::client::AdminClient;
 use crate::admin::cluster::ClusterStatus;
-use crate::admin::operations::accounts::{UserList, UserPassword};
+use crate::admin::operations::accounts::{UserAdd, UserList, UserPassword};
 use crate::admin::operations::admins::GrantAdmin;
+use crate::admin::operations::cluster::GetClusterStatus;
 use crate::admin::operations::settings::SetSetting;
-use crate::admin::{AdminRequest, AdminResponse, NodeStatus, Reason};
+use crate::admin::{NodeStatus, Reason, Refusal, Response, SocketRequest};
 use crate::args::DevArgs;
 
 /// The timeout for a cluster to become fully available.
@@ -66,18 +67,17 @@ pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &DevArgs) -> Re
 
 fn grant_console(dir: &Path) -> Result<(), DevError> {
     let grant = GrantAdmin { name: ADMIN.to_owned(), password: None, keeps_password: true };
-    match ask_leader(dir, &AdminRequest::GrantAdmin(grant), Instant::now() + COMPLETE_MAX)? {
-        AdminResponse::Refused { reason: Reason::Unavailable, text } => Err(DevError::Account(text)),
+    match ask_leader(dir, &grant, Instant::now() + COMPLETE_MAX)? {
+        Err(Refusal::Refused { reason: Reason::Unavailable, text }) => Err(DevError::Account(text)),
         // The cluster of an older directory refuses the flag until it is upgraded.
         _ => Ok(()),
     }
 }
 
 fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), DevError> {
-    match ask_leader(dir, &AdminRequest::UserAdd(UserPassword { name: name.to_owned(), password: password.to_owned() }), until)? {
-        AdminResponse::Done { .. } | AdminResponse::Refused { reason: Reason::Exists, .. } => Ok(()),
-        AdminResponse::Refused { text, .. } => Err(DevError::Account(text)),
-        other => Err(DevError::Account(format!("unexpected response {other:?}"))),
+    match ask_leader(dir, &UserAdd(UserPassword { name: name.to_owned(), password: password.to_owned() }), until)? {
+        Ok(_) | Err(Refusal::Refused { reason: Reason::Exists, .. }) => Ok(()),
+        Err(refusal) => Err(DevError::Account(refusal.to_string())),
     }
 }
 
@@ -94,12 +94,12 @@ pub(super) async fn prepare_urls(place: &NodeLayout, port: u16) -> Result<(), De
 
     for (key, url) in urls {
         let value = std::env::var(variable_of(key)).unwrap_or(url);
-        let request = AdminRequest::Set(SetSetting { key: key.to_owned(), value });
+        let request = SetSetting { key: key.to_owned(), value };
         let dir = place.dir.clone();
         let response = blocking(move || ask_leader(&dir, &request, Instant::now() + COMPLETE_MAX)).await?;
 
         // The cluster of an older directory refuses a setting until it is upgraded, and runs without it.
-        if let AdminResponse::Refused { reason: Reason::Unavailable, text } = response {
+        if let Err(Refusal::Refused { reason: Reason::Unavailable, text }) = response {
             return Err(DevError::Incomplete(text));
         }
     }
@@ -107,10 +107,10 @@ pub(super) async fn prepare_urls(place: &NodeLayout, port: u16) -> Result<(), De
 }
 
 /// Retries a request while there is no leader, which happens before the first election and on an overloaded machine.
-fn ask_leader(dir: &Path, request: &AdminRequest, until: Instant) -> Result<AdminResponse, DevError> {
+fn ask_leader<R: SocketRequest>(dir: &Path, request: &R, until: Instant) -> Result<Response<R>, DevError> {
     loop {
         match ask(dir, request)? {
-            AdminResponse::Refused { reason: Reason::Unavailable, .. } if Instant::now() < until => {
+            Err(Refusal::Refused { reason: Reason::Unavailable, .. }) if Instant::now() < until => {
                 std::thread::sleep(POLL_INTERVAL)
             }
             response => return Ok(response),
@@ -151,10 +151,9 @@ fn missing(nodes: &[(NodeLayout, Option<SocketAddr>)]) -> Result<Option<String>,
         // In a one-node cluster, there are no other replicas to wait for.
         return Ok(None);
     }
-    match ask(&first.dir, &AdminRequest::ClusterStatus)? {
-        AdminResponse::Cluster(status) => Ok(lacking(&status, nodes.len())),
-        AdminResponse::Refused { text, .. } => Ok(Some(text)),
-        other => Ok(Some(format!("unexpected response from node 1: {other:?}"))),
+    match ask(&first.dir, &GetClusterStatus {})? {
+        Ok(status) => Ok(lacking(&status, nodes.len())),
+        Err(refusal) => Ok(Some(refusal.to_string())),
     }
 }
 
@@ -172,13 +171,13 @@ fn lacking(status: &ClusterStatus, nodes: usize) -> Option<String> {
 
 /// The first page of a node's account list. The caller compares it between nodes, to see whether the accounts have replicated.
 fn accounts(dir: &Path) -> Result<Vec<String>, DevError> {
-    match ask(dir, &AdminRequest::UserList(UserList { after: None, prefix: None }))? {
-        AdminResponse::Accounts { accounts, .. } => Ok(accounts),
-        other => Err(DevError::Account(format!("unexpected response {other:?}"))),
+    match ask(dir, &UserList { after: None, prefix: None })? {
+        Ok(page) => Ok(page.rows),
+        Err(refusal) => Err(DevError::Account(refusal.to_string())),
     }
 }
 
-fn ask(dir: &Path, ask: &AdminRequest) -> Result<AdminResponse, DevError> {
+fn ask<R: SocketRequest>(dir: &Path, ask: &R) -> Result<Response<R>, DevError> {
     AdminClient::connect(dir).and_then(|mut client| client.ask(ask)).map_err(DevError::Admin)
 }
 

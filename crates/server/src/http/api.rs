@@ -1,6 +1,6 @@
 //! The HTTP API. It offers the operations of the admin commands to programs that have a token.
 //!
-//! Each call is translated into an `AdminRequest`. Loopback addresses are served without TLS.
+//! Loopback addresses are served without TLS.
 
 mod audit;
 mod bearer;
@@ -9,10 +9,10 @@ mod caller;
 pub(crate) mod calls;
 mod components;
 mod delays;
-mod login;
+pub(crate) mod login;
 mod openapi;
 mod passwords;
-mod percent;
+pub(crate) mod percent;
 mod problem;
 mod proxy;
 pub(crate) mod reply;

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::{AdminRequest, AdminResponse};
+use conclave_server::admin::operations::upkeep::GetStatus;
 use conclave_testkit::{STEP_LIMIT, within};
 
 use super::peer::SECRET;
@@ -22,8 +22,7 @@ pub fn start_for(domain: &str, settings: &[(&str, &str)]) -> (DevServer, SocketA
     within(STEP_LIMIT, "a gateway", || {
         (server.dev.status(1)?["nodes"][0]["figures"]["gateway"]["is_taking_over"] == false).then_some(())
     });
-    let status = AdminClient::connect(&server.dev.node_dir(1)).unwrap().ask(&AdminRequest::Status).unwrap();
-    let AdminResponse::Status(status) = status else { panic!("{status:?}") };
+    let status = AdminClient::connect(&server.dev.node_dir(1)).unwrap().obtain(&GetStatus {}).unwrap();
     (server, status.addresses.component[0])
 }
 

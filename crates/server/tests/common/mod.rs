@@ -27,8 +27,9 @@ use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use conclave_client::login;
+use conclave_server::admin::NodeStatus;
 use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::{AdminRequest, AdminResponse, NodeStatus};
+use conclave_server::admin::operations::upkeep::GetStatus;
 use conclave_testkit::{Dev, Program, Serving, net};
 use conclave_xmpp::{FullJid, Jid};
 use rcgen::{CertificateParams, KeyPair};
@@ -136,10 +137,7 @@ pub trait Reach {
 
 impl Reach for Serving {
     fn status(&self) -> NodeStatus {
-        match AdminClient::connect(&self.dir).unwrap().ask(&AdminRequest::Status).unwrap() {
-            AdminResponse::Status(status) => status,
-            other => panic!("{other:?}"),
-        }
+        AdminClient::connect(&self.dir).unwrap().obtain(&GetStatus {}).unwrap()
     }
 }
 

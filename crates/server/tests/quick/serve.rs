@@ -4,7 +4,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use conclave_server::admin::client::AdminClient as Admin;
-use conclave_server::admin::{AdminRequest, AdminResponse};
+use conclave_server::admin::operations::upkeep::GetStatus;
 use conclave_testkit::{Execute, Finished, WITHOUT_TLS, net, poll, send_signal};
 use rustix::process::Signal;
 
@@ -55,8 +55,8 @@ fn a_node_goes_on_when_nobody_reads_its_log() {
     drop(node.stderr.take());
     poll(Duration::from_secs(90), Duration::from_millis(10), || {
         assert!(node.try_wait().unwrap().is_none(), "it has ended");
-        match Admin::connect(dir.path()).and_then(|mut node| node.ask(&AdminRequest::Status)) {
-            Ok(AdminResponse::Status(_)) => Ok(()),
+        match Admin::connect(dir.path()).and_then(|mut node| node.ask(&GetStatus {})) {
+            Ok(Ok(_)) => Ok(()),
             _ => Err("it does not serve"),
         }
     });

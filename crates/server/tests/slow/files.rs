@@ -5,7 +5,6 @@ use std::path::Path;
 use std::process::Command;
 
 use conclave_preload::{Disk, LimitedVolume, Orders};
-use conclave_server::admin::AdminRequest;
 use conclave_server::admin::client::AdminClient;
 use conclave_server::admin::cluster::ClusterStatus;
 use conclave_server::admin::operations::cluster::RemoveNode;
@@ -130,7 +129,7 @@ fn an_upload_during_a_move_needs_a_majority_of_the_future_voters() {
     // The move cannot end while only one future voter has this file.
     client.upload(web, b"before");
     let slot = client.slot(6, "").unwrap();
-    AdminClient::connect(&dir(staying)).unwrap().obtain(&AdminRequest::Remove(RemoveNode { node: leaving as u32 })).unwrap();
+    AdminClient::connect(&dir(staying)).unwrap().obtain(&RemoveNode { node: leaving as u32 }).unwrap();
     server.dev.admin(staying).await_status(&format!("a move from {leaving} to {new}"), |status: &ClusterStatus| {
         // The new replica is a learner only for a moment.
         let shard = &status.groups[1];

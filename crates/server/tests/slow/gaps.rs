@@ -1,7 +1,7 @@
 //! A local user is in the room of a component, whose streams end in order or break.
 
 use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::{AdminRequest, AdminResponse};
+use conclave_server::admin::operations::upkeep::GetStatus;
 use conclave_testkit::{Dev, STEP_LIMIT, send_signal, within};
 use conclave_xmpp::ns;
 use rustix::process::Signal;
@@ -36,10 +36,8 @@ fn assert_seated(bridge: &mut RawClient, desk: &mut RawClient) {
 }
 
 fn bridge_through(dev: &Dev, node: usize) -> RawClient {
-    match AdminClient::connect(&dev.node_dir(node)).unwrap().ask(&AdminRequest::Status).unwrap() {
-        AdminResponse::Status(status) => bridge_at(status.addresses.component[0]),
-        other => panic!("{other:?}"),
-    }
+    let status = AdminClient::connect(&dev.node_dir(node)).unwrap().obtain(&GetStatus {}).unwrap();
+    bridge_at(status.addresses.component[0])
 }
 
 #[test]

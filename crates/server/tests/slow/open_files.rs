@@ -4,9 +4,8 @@
 
 use std::net::{SocketAddr, TcpStream};
 
-use conclave_server::admin::AdminRequest;
 use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::operations::accounts::UserPassword;
+use conclave_server::admin::operations::accounts::{UserAdd, UserPassword};
 use conclave_testkit::{WITHOUT_TLS, net};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
@@ -33,7 +32,7 @@ fn idle_connections_leave_descriptors_for_archives_commands_and_monitoring() {
     let add = |name: &str| {
         AdminClient::connect(&node.dir)
             .unwrap()
-            .ask(&AdminRequest::UserAdd(UserPassword { name: name.into(), password: "password".into() }))
+            .obtain(&UserAdd(UserPassword { name: name.into(), password: "password".into() }))
             .unwrap();
     };
     let (status, api) = (node.status(), node.await_said("HTTP API on http://"));

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use conclave_config::Addresses;
 use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::{AdminRequest, AdminResponse};
+use conclave_server::admin::operations::upkeep::GetStatus;
 use conclave_testkit::name_server::NameServer;
 use conclave_testkit::{WITHOUT_TLS, send_signal, within};
 use conclave_xmpp::component::handshake;
@@ -43,10 +43,7 @@ fn start(names: &NameServer) -> DevServer {
 }
 
 fn addresses(server: &DevServer, node: usize) -> Addresses {
-    match AdminClient::connect(&server.dev.node_dir(node)).unwrap().ask(&AdminRequest::Status) {
-        Ok(AdminResponse::Status(status)) => status.addresses,
-        other => panic!("{other:?}"),
-    }
+    AdminClient::connect(&server.dev.node_dir(node)).unwrap().obtain(&GetStatus {}).unwrap().addresses
 }
 
 fn gateway(server: &DevServer) -> usize {

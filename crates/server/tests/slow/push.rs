@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, TcpStream};
 
 use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::{AdminRequest, AdminResponse};
+use conclave_server::admin::operations::upkeep::GetStatus;
 use conclave_testkit::authority::Issued;
 use conclave_testkit::net::talk;
 use conclave_testkit::{STEP_LIMIT, send_signal, within};
@@ -252,8 +252,7 @@ fn a_sleeping_phone_keeps_its_seat_when_its_node_is_killed() {
     let gateway = within(STEP_LIMIT, "a gateway", || {
         dev.status(1)?["nodes"].as_array()?.iter().position(|node| node["figures"]["gateway"]["is_taking_over"] == false)
     });
-    let status = AdminClient::connect(&dev.node_dir(gateway + 1)).unwrap().ask(&AdminRequest::Status).unwrap();
-    let AdminResponse::Status(status) = status else { panic!("{status:?}") };
+    let status = AdminClient::connect(&dev.node_dir(gateway + 1)).unwrap().obtain(&GetStatus {}).unwrap();
     let (mut service, killed) = (PushService::component(status.addresses.component[0]), (gateway + 1) % 3);
     let mut desk = RawClient::after(dev.address(gateway, "c2s"), 4, "admin", "desk");
     desk.create_room("hall", "Desk");

@@ -17,7 +17,7 @@ use super::accounts::UserExport;
 use super::in_time;
 use super::room_moves::shortened;
 use crate::admin::room_actions::RETRY_PAUSE;
-use crate::admin::{AdminError, AdminResponse, AdminResult, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Exported, Operation, Reason};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -55,8 +55,13 @@ struct Planned {
     plan: AccountPlan,
 }
 
-impl ImportAccount {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for ImportAccount {
+    fn audit(&self) -> Option<String> {
+        (!self.dry_run).then(|| format!("import the account {:?}", self.name))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<AccountImport> {
+        let node = context.node();
         let (jid, replaces, dry_run) = (node.accounts.account(&self.name)?, self.replaces, self.dry_run);
         let present = node.accounts.get(&jid);
         if present.is_none() && (jid.has_guest_name() || jid.local().is_some_and(conclave_xmpp::is_dot_segment)) {
@@ -100,15 +105,17 @@ impl ImportAccount {
             (is_guessable, "the password equals the name; change it with `conclave user passwd`, or suspend the account"),
             (overwrites, "the file replaces this account, whose messages and rooms stay; delete it first if it is another's"),
         ];
-        Ok(AdminResponse::AccountImport(AccountImport {
+        Ok(AccountImport {
             is_new: present.is_none(),
             differs,
             mechanisms: service.sasl_mechanisms.iter().map(|one| (one.as_str().to_owned(), works(*one))).collect(),
             losses: shortened(&Vec::from_iter(plan.losses)),
             warnings: warnings.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect(),
-        }))
+        })
     }
+}
 
+impl ImportAccount {
     /// Uses a blocking thread, because PBKDF2 and a long roster take milliseconds of CPU time.
     async fn plan(self, node: &Node, jid: BareJid, present: Option<Account>) -> Result<Planned, AdminError> {
         let fresh = node.accounts.fresh_decoy();
@@ -129,15 +136,18 @@ impl ImportAccount {
     }
 }
 
-impl ExportAccount {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for ExportAccount {
+    fn audit(&self) -> Option<String> {
+        Some(format!("export the keys of the account {:?}", self.name))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Exported> {
+        let node = context.node();
         let jid = node.accounts.account(&self.name)?;
-        let mut page = UserExport { name: self.name, page: None }.run(node).await?;
+        let mut page = UserExport { name: self.name, page: None }.run(context).await?;
         let full_name = node.accounts.full_name(&jid);
         let account = node.accounts.get(&jid).ok_or(AccountError::Refused(AccountRefusal::Absent(jid)))?;
-        if let AdminResponse::Exported { xml, .. } = &mut page {
-            xml.push_str(&login::write(&account, full_name.as_ref(), self.for_ejabberd));
-        }
+        page.xml.push_str(&login::write(&account, full_name.as_ref(), self.for_ejabberd));
         Ok(page)
     }
 }

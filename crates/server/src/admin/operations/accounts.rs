@@ -15,13 +15,20 @@ use serde_json::json;
 use tracing::info;
 
 use super::in_time;
-use crate::admin::pages::page;
+use super::suspensions::{AccountLine, UserLines};
+use crate::admin::pages::{page, row};
 use crate::admin::prefix::Prefix;
 use crate::admin::rooms::{Rooms, UserRoomLine};
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Done, Exported, LIST_MAX, Operation, Page, Query, Reason};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::reply::{AccountCreated, AccountPage, Checked, Exported};
+use crate::http::api::reply::Cursor;
 use crate::http::api::schema::{AccountName, After, JidPrefix, Password};
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct Checked {
+    /// Whether the account exists, has this password and is not suspended
+    pub fits: bool,
+}
 
 /// The request to add an account, to change its password, or to check it.
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -35,25 +42,48 @@ pub struct UserPassword {
     pub password: String,
 }
 
-impl UserPassword {
-    pub(crate) async fn add(self, node: &Node) -> AdminResult {
-        Ok(done(&node.accounts.add(&self.name, &self.password).await?))
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct UserAdd(pub UserPassword);
+
+impl Operation for UserAdd {
+    fn audit(&self) -> Option<String> {
+        Some(format!("add the account {:?}", self.0.name))
     }
 
-    pub(crate) async fn set(self, node: &Node, actor: &Actor) -> AdminResult {
-        let account = node.accounts.set_password(&self.name, &self.password, actor).await?;
-        node.hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
+        Ok(done(&context.node().accounts.add(&self.0.name, &self.0.password).await?))
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct UserPasswd(pub UserPassword);
+
+impl Operation for UserPasswd {
+    fn audit(&self) -> Option<String> {
+        Some(format!("set the password of the account {:?}", self.0.name))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
+        let account = context.node().accounts.set_password(&self.0.name, &self.0.password, context.actor).await?;
+        context.node().hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
         Ok(done(&account))
     }
+}
 
-    pub(crate) async fn check(self, node: &Node, actor: &Actor) -> AdminResult {
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct UserCheck(pub UserPassword);
+
+impl Query for UserCheck {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Checked> {
+        let node = context.node();
+
         // No brake slows this check down, so it could serve to guess an admin's password.
-        let account = node.accounts.account(&self.name)?;
-        if *actor != Actor::Socket && node.accounts.has_admin_flag(&account) {
+        let account = node.accounts.account(&self.0.name)?;
+        if *context.actor != Actor::Socket && node.accounts.has_admin_flag(&account) {
             return Err(AccountError::Refused(AccountRefusal::ConsoleAdmin(account)).into());
         }
 
-        Ok(AdminResponse::Checked { fits: node.accounts.check(&self.name, &self.password).await? })
+        Ok(Checked { fits: node.accounts.check(&self.0.name, &self.0.password).await? })
     }
 }
 
@@ -65,9 +95,13 @@ pub struct UserDel {
     pub name: String,
 }
 
-impl UserDel {
-    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
-        Ok(done(&node.accounts.delete(&self.name, actor).await?))
+impl Operation for UserDel {
+    fn audit(&self) -> Option<String> {
+        Some(format!("delete the account {:?}", self.name))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
+        Ok(done(&context.node().accounts.delete(&self.name, context.actor).await?))
     }
 }
 
@@ -82,11 +116,15 @@ pub struct UserList {
     pub prefix: Option<String>,
 }
 
-impl UserList {
-    pub(crate) fn run(self, node: &Node) -> AdminResult {
-        Ok(page_of(&self.jids(node)))
-    }
+row!(String in "accounts");
 
+impl Query for UserList {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<String>> {
+        Ok(page_of(&self.jids(context.node())))
+    }
+}
+
+impl UserList {
     /// The accounts of the page, and the next one if there is one.
     pub(super) fn jids(&self, node: &Node) -> Vec<BareJid> {
         let prefix = Prefix::new(self.prefix.as_deref());
@@ -111,14 +149,14 @@ pub struct UserRooms {
     pub after: Option<String>,
 }
 
-impl UserRooms {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Query for UserRooms {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<UserRoomLine>> {
+        let node = context.node();
         let remote = node.domains().account(&self.name).ok().filter(|jid| node.hub.service().domains.is_remote(jid));
         let account = remote.map_or_else(|| node.accounts.find(&self.name), Ok)?;
         let found = in_time(node.search(Search::Of(account))).await?.into_iter();
         let rows = found.map(|found| UserRoomLine { room: found.jid, affiliation: found.affiliation, nicks: found.nicks });
-        let (rooms, more) = page(rows, self.after.as_deref());
-        Ok(AdminResponse::RoomsOfUser { rooms, more })
+        Ok(page(rows, self.after.as_deref()))
     }
 }
 
@@ -134,11 +172,13 @@ pub struct UserExport {
     pub page: Option<String>,
 }
 
-impl UserExport {
-    /// The size limit of a response. The fullest account has a page of about 5 MiB, and JSON can double that.
-    pub(crate) const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
+impl Operation for UserExport {
+    fn audit(&self) -> Option<String> {
+        self.page.is_none().then(|| format!("export the account {:?}", self.name))
+    }
 
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Exported> {
+        let node = context.node();
         let account = node.accounts.find(&self.name)?;
         let invalid =
             || AdminError { reason: Reason::Invalid, text: "`page` must be the `next` of the previous page".to_owned() };
@@ -157,18 +197,18 @@ impl UserExport {
             return Err(AdminError { reason: Reason::Absent, text: format!("{account} was deleted during the export") });
         }
         info!(name: "account_exported", %account, page = %cursor, "account data exported");
-        Ok(AdminResponse::Exported { xml: page.xml, next: page.next.map(|next| format!("{next}.{generation}")) })
+        Ok(Exported { xml: page.xml, next: page.next.map(|next| format!("{next}.{generation}")) })
     }
 }
 
 /// Builds a page of at most `LIST_MAX` accounts. If `accounts` is longer, the response says that more follow.
-pub(crate) fn page_of(accounts: &[BareJid]) -> AdminResponse {
+pub(crate) fn page_of(accounts: &[BareJid]) -> Page<String> {
     let more = accounts.len() > LIST_MAX;
-    AdminResponse::Accounts { accounts: accounts.iter().take(LIST_MAX).map(BareJid::to_string).collect(), more }
+    Page { rows: accounts.iter().take(LIST_MAX).map(BareJid::to_string).collect(), more }
 }
 
-fn done(account: &BareJid) -> AdminResponse {
-    AdminResponse::Done { account: account.to_string() }
+fn done(account: &BareJid) -> Done {
+    Done { account: account.to_string() }
 }
 
 impl From<AccountError> for AdminError {
@@ -184,41 +224,59 @@ impl From<AccountError> for AdminError {
     }
 }
 
+#[derive(Serialize, JsonSchema)]
+struct AccountPage {
+    /// One page of accounts
+    accounts: Vec<String>,
+    /// The same accounts with their state, in the same order
+    details: Vec<AccountLine>,
+    #[serde(flatten)]
+    cursor: Cursor,
+}
+
+impl AccountPage {
+    fn of(mut page: Page<AccountLine>, limit: usize) -> AccountPage {
+        let next = page.shorten(limit);
+        let accounts = page.rows.iter().map(|line| line.account.clone()).collect();
+        AccountPage { accounts, details: page.rows, cursor: Cursor { next } }
+    }
+}
+
 pub(crate) fn calls() -> Vec<Call> {
+    let page = json!({
+        "accounts": ["romeo@example.org"], "next": null,
+        "details": [{"account": "romeo@example.org", "source": "password", "suspended": false, "admin": false}],
+    });
     vec![
-        Call::new(Verb::Get, "/accounts", ApiRight::Accounts, AdminRequest::UserLines)
+        Call::of::<UserLines>(Verb::Get, "/accounts", ApiRight::Accounts)
+            .gives_as(AccountPage::of, page)
             .named("list_accounts", "user list", "List accounts, sorted by JID")
-            .gives::<AccountPage>(json!({
-                "accounts": ["romeo@example.org"], "next": null,
-                "details": [{"account": "romeo@example.org", "source": "password", "suspended": false, "admin": false}],
-            }))
             .fails(&[422]),
-        Call::new(Verb::Post, "/accounts", ApiRight::Accounts, AdminRequest::UserAdd)
-            .named("add_account", "user add", "Create an account")
-            .creates::<AccountCreated>(json!({"account": "romeo@example.org"})),
-        Call::new(Verb::Put, "/accounts/{account}/password", ApiRight::Accounts, AdminRequest::UserPasswd)
+        Call::of::<UserAdd>(Verb::Post, "/accounts", ApiRight::Accounts)
+            .creates(json!({"account": "romeo@example.org"}), |created| &created.account)
+            .named("add_account", "user add", "Create an account"),
+        Call::of::<UserPasswd>(Verb::Put, "/accounts/{account}/password", ApiRight::Accounts)
+            .gives_nothing()
             .named("set_password", "user passwd", "Change the password of an account; its sessions stay open")
             .rename("name", "account"),
-        Call::new(Verb::Delete, "/accounts/{account}", ApiRight::Accounts, AdminRequest::UserDel)
+        Call::of::<UserDel>(Verb::Delete, "/accounts/{account}", ApiRight::Accounts)
+            .gives_nothing()
             .named("delete_account", "user del", "Delete an account and close its sessions")
             .rename("name", "account"),
         // The password check answers `fits: false` for an unknown account. It answers 404 only if `{account}` is empty.
-        Call::new(Verb::Post, "/accounts/{account}/check", ApiRight::Accounts, AdminRequest::UserCheck)
-            .changes_nothing()
+        Call::of::<UserCheck>(Verb::Post, "/accounts/{account}/check", ApiRight::Accounts)
+            .gives(json!({"fits": true}))
             .named("check_password", "user check", "Check the password of an account")
-            .rename("name", "account")
-            .gives::<Checked>(json!({"fits": true})),
-        Call::new(Verb::Get, "/accounts/{account}/export", ApiRight::Accounts, AdminRequest::UserExport)
+            .changes_nothing()
+            .rename("name", "account"),
+        Call::of::<UserExport>(Verb::Get, "/accounts/{account}/export", ApiRight::Accounts)
+            .gives(json!({"xml": "</archive></user></host></server-data>", "next": null}))
             .named("export_account", "user export", "Export the data of an account as XEP-0227, page by page")
             .rename("name", "account")
-            .logs_reads()
-            .gives::<Exported>(json!({"xml": "</archive></user></host></server-data>", "next": null})),
-        Call::new(Verb::Get, "/accounts/{account}/rooms", ApiRight::Accounts, AdminRequest::UserRooms)
+            .logs_reads(),
+        Call::of::<UserRooms>(Verb::Get, "/accounts/{account}/rooms", ApiRight::Accounts)
+            .lists(json!({"room": "garden@conference.example.org", "affiliation": "owner", "nicks": ["Romeo"]}))
             .named("list_rooms_of_account", "user rooms", "List the rooms that an account has joined or is affiliated with")
-            .rename("name", "account")
-            .lists::<UserRoomLine>(
-                "rooms",
-                json!({"room": "garden@conference.example.org", "affiliation": "owner", "nicks": ["Romeo"]}),
-            ),
+            .rename("name", "account"),
     ]
 }

@@ -10,7 +10,7 @@ use conclave_node::membership::links::web_url;
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
-use crate::admin::{AdminError, AdminResponse, AdminResult};
+use crate::admin::{AdminContext, AdminError, AdminResult, Done, Operation};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -21,17 +21,35 @@ pub struct GrantAdmin {
     pub keeps_password: bool,
 }
 
-#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
-pub struct AdminGranted {
-    pub account: String,
-    /// The link at which the admin chooses a password.
-    pub url: Option<String>,
-    /// The id of that link.
-    pub link_id: Option<String>,
+#[derive(Serialize, Deserialize)]
+#[serde(tag = "answer", rename_all = "snake_case")]
+pub enum Grant {
+    AdminGranted {
+        account: String,
+        /// The link at which the admin chooses a password.
+        url: Option<String>,
+        /// The id of that link.
+        link_id: Option<String>,
+    },
+    /// Nothing has changed: no link can set the password, so the request must have one.
+    PasswordNeeded,
 }
 
-impl GrantAdmin {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for GrantAdmin {
+    fn audit(&self) -> Option<String> {
+        Some(format!("make the account {:?} a console admin", self.name))
+    }
+
+    fn link(grant: &Grant) -> Option<&str> {
+        if let Grant::AdminGranted { link_id, .. } = grant { link_id.as_deref() } else { None }
+    }
+
+    fn will_be_repeated(grant: &Grant) -> bool {
+        matches!(grant, Grant::PasswordNeeded)
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Grant> {
+        let node = context.node();
         let checked = node.cluster.meta().borrow().check_level_of_console();
         checked.map_err(|refusal| AdminError::invalid(refusal.to_string()))?;
 
@@ -48,7 +66,7 @@ impl GrantAdmin {
 
         let needs_link = self.password.is_none() && !self.keeps_password && !is_outside;
         if needs_link && !has_reset_page(node) {
-            return Ok(AdminResponse::PasswordNeeded);
+            return Ok(Grant::PasswordNeeded);
         }
 
         let password = self.password_for(found.as_ref());
@@ -63,9 +81,11 @@ impl GrantAdmin {
         let link = if needs_link { Some(node.accounts.offer_reset(account.as_str(), &Actor::Socket).await?) } else { None };
         let link_id = link.as_ref().map(|link| link.id.to_string());
         let url = link.and_then(|link| link.url);
-        Ok(AdminResponse::AdminGranted(AdminGranted { account: account.to_string(), url, link_id }))
+        Ok(Grant::AdminGranted { account: account.to_string(), url, link_id })
     }
+}
 
+impl GrantAdmin {
     fn password_for(&self, found: Option<&Account>) -> AdminPassword<'_> {
         match &self.password {
             Some(password) => AdminPassword::New(password),
@@ -87,11 +107,15 @@ pub struct RevokeAdmin {
     pub name: String,
 }
 
-impl RevokeAdmin {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        let account = node.accounts.account(&self.name)?;
-        node.accounts.ask_console(ConsoleRequest::Revoke(account.clone())).await?;
+impl Operation for RevokeAdmin {
+    fn audit(&self) -> Option<String> {
+        Some(format!("revoke the console admin {:?}", self.name))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
+        let account = context.node().accounts.account(&self.name)?;
+        context.node().accounts.ask_console(ConsoleRequest::Revoke(account.clone())).await?;
         info!(name: "admin_revoked", %account, "console admin removed");
-        Ok(AdminResponse::Done { account: account.to_string() })
+        Ok(Done { account: account.to_string() })
     }
 }

@@ -10,8 +10,8 @@ use serde_json::json;
 
 use super::unix_seconds;
 use crate::admin::pages::{HOME_ROWS_ASKED, page, page_from_home};
-use crate::admin::rooms::{AffiliationLine, ModerationLine, Rooms};
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
+use crate::admin::rooms::{AffiliationLine, ModerationLine};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Page, Query, RoomChanged};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, Affiliation, After, ReasonText, ReservedNick, RoomName, Seconds};
@@ -28,14 +28,13 @@ pub struct RoomAffiliations {
     pub after: Option<String>,
 }
 
-impl RoomAffiliations {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+impl Query for RoomAffiliations {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<AffiliationLine>> {
         // Any text is a cursor, but the room takes only a JID.
         let after = self.after.as_deref().and_then(|text| BareJid::parse_lenient(text).ok().filter(|jid| jid.as_str() == text));
         let max = if after.is_some() == self.after.is_some() { HOME_ROWS_ASKED } else { usize::MAX };
-        let listed = rooms.read(&self.room, ServiceRequest::ListAffiliations { after, max }, Listed::read).await?;
-        let (affiliations, more) = page_from_home(listed.into_iter().map(affiliation), self.after.as_deref());
-        Ok(AdminResponse::Affiliations { affiliations, more })
+        let listed = context.rooms().read(&self.room, ServiceRequest::ListAffiliations { after, max }, Listed::read).await?;
+        Ok(page_from_home(listed.into_iter().map(affiliation), self.after.as_deref()))
     }
 }
 
@@ -77,8 +76,13 @@ pub struct RoomAffiliate {
     pub domain: bool,
 }
 
-impl RoomAffiliate {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+impl Operation for RoomAffiliate {
+    fn audit(&self) -> Option<String> {
+        Some(format!("set the affiliation of {} to {} in the room {}", self.jid, self.affiliation, self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
+        let rooms = context.rooms();
         let RoomAffiliate { room, jid, affiliation, reason, seconds, nick, domain } = self;
         let reserves_nick = nick.as_ref().is_some_and(|nick| !nick.is_empty());
 
@@ -110,11 +114,10 @@ pub struct RoomModerations {
     pub after: Option<String>,
 }
 
-impl RoomModerations {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        let listed = rooms.read(&self.room, ServiceRequest::ListModerations, ListedModeration::read).await?;
-        let (moderations, more) = page(listed.into_iter().map(moderation), self.after.as_deref());
-        Ok(AdminResponse::Moderations { moderations, more })
+impl Query for RoomModerations {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<ModerationLine>> {
+        let listed = context.rooms().read(&self.room, ServiceRequest::ListModerations, ListedModeration::read).await?;
+        Ok(page(listed.into_iter().map(moderation), self.after.as_deref()))
     }
 }
 
@@ -126,31 +129,26 @@ fn moderation(ListedModeration { id, time, by, given }: ListedModeration) -> Mod
 
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::new(Verb::Get, "/rooms/{room}/affiliations", ApiRight::Rooms, AdminRequest::RoomAffiliations)
-            .named("list_affiliations", "room affiliations", "List the affiliations of a room, sorted by JID")
-            .lists::<AffiliationLine>(
-                "affiliations",
-                json!({"jid": "romeo@example.org", "affiliation": "owner", "nick": null, "reason": null, "until": null}),
-            ),
-        Call::new(Verb::Put, "/rooms/{room}/affiliations/{jid}", ApiRight::Rooms, AdminRequest::RoomAffiliate)
+        Call::of::<RoomAffiliations>(Verb::Get, "/rooms/{room}/affiliations", ApiRight::Rooms)
+            .lists(json!({"jid": "romeo@example.org", "affiliation": "owner", "nick": null, "reason": null, "until": null}))
+            .named("list_affiliations", "room affiliations", "List the affiliations of a room, sorted by JID"),
+        Call::of::<RoomAffiliate>(Verb::Put, "/rooms/{room}/affiliations/{jid}", ApiRight::Rooms)
+            .gives_nothing()
             .named(
                 "set_affiliation",
                 "room affiliate",
                 "Set a user's affiliation with a room; `none` removes it, `outcast` is a ban",
             )
             .fails(&[404, 409, 422]),
-        Call::new(Verb::Get, "/rooms/{room}/moderations", ApiRight::Rooms, AdminRequest::RoomModerations)
+        Call::of::<RoomModerations>(Verb::Get, "/rooms/{room}/moderations", ApiRight::Rooms)
+            .lists(json!({
+                "id": "000000000000002a", "time": 1793239200, "by": "romeo@example.org", "jid": "tybalt@example.org",
+                "affiliation": "outcast", "reason": "brawling", "until": 1793246400,
+            }))
             .named(
                 "list_moderations",
                 "room audit",
                 "List the moderation log of a room: the last 200 role and affiliation changes, oldest first",
-            )
-            .lists::<ModerationLine>(
-                "moderations",
-                json!({
-                    "id": "000000000000002a", "time": 1793239200, "by": "romeo@example.org", "jid": "tybalt@example.org",
-                    "affiliation": "outcast", "reason": "brawling", "until": 1793246400,
-                }),
             ),
     ]
 }

@@ -3,13 +3,13 @@
 use clap::Args;
 use conclave_accounts::features::announcement::Announcement;
 use conclave_cluster::meta::ApiRight;
+use conclave_node::seed;
 use conclave_node::sessions::hub::announcements::{AnnounceError, Announced};
-use conclave_node::{Node, seed};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, MessageText};
 
@@ -40,28 +40,34 @@ pub struct AnnouncementReport {
     pub taken: usize,
 }
 
-impl SendAnnouncement {
-    pub(crate) fn id_or_random(&self) -> String {
-        self.id.clone().unwrap_or_else(|| hex::encode(&seed::fresh()[..8]))
+impl Operation for SendAnnouncement {
+    fn audit(&self) -> Option<String> {
+        Some("send an announcement".to_owned())
     }
 
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<AnnouncementReport> {
         let id = self.id_or_random();
         let announcement = Announcement::new(&id, &self.text, self.all).map_err(AdminError::invalid)?;
 
-        match node.hub.announce(&announcement).await {
-            Ok(Announced { recipients, taken }) => Ok(AdminResponse::Announced(AnnouncementReport { id, recipients, taken })),
+        match context.node().hub.announce(&announcement).await {
+            Ok(Announced { recipients, taken }) => Ok(AnnouncementReport { id, recipients, taken }),
             Err(error @ AnnounceError::TooManyRecipients) => Err(AdminError::invalid(error.to_string())),
             Err(error) => Err(AdminError::unavailable(error.to_string())),
         }
     }
 }
 
+impl SendAnnouncement {
+    pub(crate) fn id_or_random(&self) -> String {
+        self.id.clone().unwrap_or_else(|| hex::encode(&seed::fresh()[..8]))
+    }
+}
+
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::new(Verb::Post, "/announcements", ApiRight::Announce, AdminRequest::Announce)
+        Call::of::<SendAnnouncement>(Verb::Post, "/announcements", ApiRight::Announce)
+            .gives(json!({"id": "closing-2026-12-24", "recipients": 30, "taken": 30}))
             .named("announce", "announce", "Send a message from the server to the accounts that are online, or to all")
-            .gives::<AnnouncementReport>(json!({"id": "closing-2026-12-24", "recipients": 30, "taken": 30}))
             .fails(&[422]),
     ]
 }

@@ -15,10 +15,9 @@ use super::in_time;
 use crate::admin::message_json::MessageJson;
 use crate::admin::room_actions::NotDone;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, room_actions};
+use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Operation, RoomChanged, room_actions};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, ContentKindName, DirectionName, ReasonText, RoomName, SearchText, StanzaId, Time};
-use crate::http::api::work::Work;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -83,12 +82,13 @@ pub struct MessagePage {
     pub next: Option<String>,
 }
 
-impl RoomMessages {
-    pub(crate) fn is_backward(&self) -> bool {
-        self.direction == Some(Direction::Backward)
+impl Operation for RoomMessages {
+    fn audit(&self) -> Option<String> {
+        Some(format!("read the archive of the room {}", self.room))
     }
 
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<MessagePage> {
+        let node = context.node();
         let content_kind = self.content_kind.as_deref().map(ContentKind::parse).transpose().map_err(AdminError::invalid)?;
         if content_kind.is_some() {
             // An older home would ignore the filter.
@@ -107,7 +107,13 @@ impl RoomMessages {
             content_kind,
             max: self.limit.clamp(1, LIST_MAX),
         };
-        find(node, &self.room, search).await.map(AdminResponse::Messages)
+        find(node, &self.room, search).await
+    }
+}
+
+impl RoomMessages {
+    pub(crate) fn is_backward(&self) -> bool {
+        self.direction == Some(Direction::Backward)
     }
 }
 
@@ -122,11 +128,14 @@ pub struct RoomMessage {
     pub id: String,
 }
 
-impl RoomMessage {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for RoomMessage {
+    fn audit(&self) -> Option<String> {
+        Some(format!("read the message {:?} in the room {}", self.id, self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<MessageJson> {
         let search = MessageSearch { id: Some(self.id), max: 1, ..MessageSearch::default() };
-        let message = find(node, &self.room, search).await?.messages.pop().ok_or_else(incomplete)?;
-        Ok(AdminResponse::Message(Box::new(message)))
+        find(context.node(), &self.room, search).await?.messages.pop().ok_or_else(incomplete)
     }
 }
 
@@ -145,9 +154,13 @@ pub struct RoomRetract {
     pub reason: Option<String>,
 }
 
-impl RoomRetract {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        rooms.change(&self.room, ServiceRequest::Retract { id: self.id, reason: self.reason, is_purge: false }).await
+impl Operation for RoomRetract {
+    fn audit(&self) -> Option<String> {
+        Some(format!("retract the message {:?} in the room {}", self.id, self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
+        context.rooms().change(&self.room, ServiceRequest::Retract { id: self.id, reason: self.reason, is_purge: false }).await
     }
 }
 
@@ -192,15 +205,16 @@ pub(super) fn example_message() -> Value {
 pub(crate) fn calls() -> Vec<Call> {
     let message = example_message();
     vec![
-        Call::new(Verb::Get, "/rooms/{room}/messages", ApiRight::Archive, Work::ListMessages)
+        Call::of::<RoomMessages>(Verb::Get, "/rooms/{room}/messages", ApiRight::Archive)
+            .gives(json!({"messages": [message], "next": null}))
             .named("list_messages", "room messages", "List or search the archived messages of a room")
-            .logs_reads()
-            .gives::<MessagePage>(json!({"messages": [message], "next": null})),
-        Call::new(Verb::Get, "/rooms/{room}/messages/{id}", ApiRight::Archive, AdminRequest::RoomMessage)
+            .passes_limit()
+            .logs_reads(),
+        Call::of::<RoomMessage>(Verb::Get, "/rooms/{room}/messages/{id}", ApiRight::Archive)
+            .gives(message)
             .named("show_message", "room message", "Show one archived message")
-            .logs_reads()
-            .gives::<MessageJson>(message),
-        Call::new(Verb::Delete, "/rooms/{room}/messages/{id}", ApiRight::Moderate, AdminRequest::RoomRetract).named(
+            .logs_reads(),
+        Call::of::<RoomRetract>(Verb::Delete, "/rooms/{room}/messages/{id}", ApiRight::Moderate).gives_nothing().named(
             "retract_message",
             "room retract",
             "Retract a message and its corrections; a retry changes nothing",

@@ -2,14 +2,14 @@
 
 use clap::Args;
 use conclave_cluster::meta::{ActorKind, ApiRight, AuditOutcome, AuditRow};
-use conclave_node::Node;
 use conclave_xmpp::Feature;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::unix_seconds;
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX};
+use crate::admin::pages::row;
+use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{ActorKindName, After, OutcomeName, SearchText};
 
@@ -36,6 +36,8 @@ pub struct AuditLine {
     /// The id of the invitation or reset link that was created or withdrawn
     pub link: Option<String>,
 }
+
+row!(AuditLine.id in "rows");
 
 impl AuditLine {
     fn new(number: u64, row: &AuditRow) -> AuditLine {
@@ -88,15 +90,15 @@ pub struct AuditList {
     pub contains: Option<String>,
 }
 
-impl AuditList {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Query for AuditList {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<AuditLine>> {
         let below = self.after.as_deref().map(parse_cursor).transpose()?;
         if below.is_none() {
             // The caller expects to see what it has just done.
-            node.cluster.flush_audit_rows().await;
+            context.node().cluster.flush_audit_rows().await;
         }
 
-        let meta = node.cluster.meta().borrow().clone();
+        let meta = context.node().cluster.meta().borrow().clone();
         meta.check_level(Feature::AuditTrail).map_err(|refusal| AdminError::invalid(refusal.to_string()))?;
 
         let actor = self.actor.unwrap_or_default().to_lowercase();
@@ -107,7 +109,7 @@ impl AuditList {
 
         let rows = matches.by_ref().take(LIST_MAX).collect();
         let more = matches.next().is_some();
-        Ok(AdminResponse::AuditRows { rows, more })
+        Ok(Page { rows, more })
     }
 }
 
@@ -121,9 +123,9 @@ pub(crate) fn calls() -> Vec<Call> {
         "action": "reset_password", "arguments": "account=\"romeo\"", "outcome": "done", "link": "5f1c0a7be2d94e63",
     });
     vec![
-        Call::new(Verb::Get, "/audit", ApiRight::Audit, AdminRequest::AuditList)
+        Call::of::<AuditList>(Verb::Get, "/audit", ApiRight::Audit)
+            .lists(line)
             .named("list_audit_trail", "audit", "List what admins, commands and tokens have done, newest first")
-            .lists::<AuditLine>("rows", line)
             .fails(&[422]),
     ]
 }

@@ -1,7 +1,7 @@
 //! Bans of remote addresses from the whole service.
 
 use clap::Args;
-use conclave_cluster::meta::{Actor, ApiRight, Ban, MetaRequest};
+use conclave_cluster::meta::{ApiRight, Ban, MetaRequest};
 use conclave_node::{Node, ticks};
 use conclave_xmpp::{BareJid, Feature, Jid};
 use schemars::JsonSchema;
@@ -10,8 +10,8 @@ use serde_json::json;
 
 use super::refusals::ask_meta;
 use super::unix_seconds;
-use crate::admin::pages::page;
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX};
+use crate::admin::pages::{page, row};
+use crate::admin::{AdminContext, AdminError, AdminResult, Done, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{After, BanReason, RemoteAddress};
 
@@ -27,6 +27,8 @@ pub struct BanLine {
     /// When it was banned, in seconds since 1970
     pub time: u64,
 }
+
+row!(BanLine.jid in "bans");
 
 impl BanLine {
     fn of(jid: &BareJid, ban: &Ban) -> BanLine {
@@ -57,8 +59,13 @@ pub struct BanAdd {
     pub reason: Option<String>,
 }
 
-impl BanAdd {
-    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
+impl Operation for BanAdd {
+    fn audit(&self) -> Option<String> {
+        Some(format!("ban {:?}", self.jid))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
+        let node = context.node();
         let jid = parse(node, &self.jid)?;
         check_bannable(node, &jid).map_err(AdminError::invalid)?;
         if self.reason.as_ref().is_some_and(|reason| reason.chars().count() > Ban::REASON_CHARS_MAX) {
@@ -66,30 +73,39 @@ impl BanAdd {
         }
 
         let reason = self.reason.filter(|reason| !reason.is_empty());
-        commit(node, jid, Some(Ban { reason, actor: actor.to_string(), time: unix_seconds(ticks::wall_clock()) })).await
+        commit(node, jid, Some(Ban { reason, actor: context.actor.to_string(), time: unix_seconds(ticks::wall_clock()) })).await
     }
 }
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct OneBan {
+pub struct BanShow {
     /// The bare JID of a user of another server
     #[schemars(with = "RemoteAddress")]
     pub jid: String,
 }
 
-impl OneBan {
-    pub(crate) async fn lift(self, node: &Node) -> AdminResult {
-        commit(node, parse(node, &self.jid)?, None).await
-    }
-
-    pub(crate) fn show(self, node: &Node) -> AdminResult {
-        let jid = parse(node, &self.jid)?;
-        let meta = node.cluster.meta().borrow().clone();
+impl Query for BanShow {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<BanShown> {
+        let jid = parse(context.node(), &self.jid)?;
+        let meta = context.node().cluster.meta().borrow().clone();
 
         let ban = meta.bans().of(&jid).map(|ban| BanLine::of(&jid, ban));
         let lists = meta.ban_lists().matching(&jid).into_iter().map(str::to_owned).collect();
-        Ok(AdminResponse::Ban(BanShown { jid: jid.to_string(), ban, lists }))
+        Ok(BanShown { jid: jid.to_string(), ban, lists })
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct BanDel(pub BanShow);
+
+impl Operation for BanDel {
+    fn audit(&self) -> Option<String> {
+        Some(format!("lift the ban of {:?}", self.0.jid))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
+        commit(context.node(), parse(context.node(), &self.0.jid)?, None).await
     }
 }
 
@@ -100,13 +116,13 @@ pub struct ListBans {
     pub after: Option<String>,
 }
 
-impl ListBans {
-    pub(crate) fn run(self, node: &Node) -> AdminResponse {
-        let meta = node.cluster.meta().borrow().clone();
+impl Query for ListBans {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<BanLine>> {
+        let meta = context.node().cluster.meta().borrow().clone();
         let mut rest = meta.bans().after(self.after.as_deref().map(BareJid::from_stored));
 
-        let (bans, is_cut) = page(rest.by_ref().take(LIST_MAX).map(|(jid, ban)| BanLine::of(jid, ban)), None);
-        AdminResponse::Bans { bans, more: is_cut || rest.next().is_some() }
+        let Page { rows, more: is_cut } = page(rest.by_ref().take(LIST_MAX).map(|(jid, ban)| BanLine::of(jid, ban)), None);
+        Ok(Page { rows, more: is_cut || rest.next().is_some() })
     }
 }
 
@@ -137,30 +153,31 @@ fn check_bannable(node: &Node, jid: &BareJid) -> Result<(), String> {
     Ok(())
 }
 
-async fn commit(node: &Node, jid: BareJid, ban: Option<Ban>) -> AdminResult {
+async fn commit(node: &Node, jid: BareJid, ban: Option<Ban>) -> AdminResult<Done> {
     // An older leader could not read the request.
     node.cluster.meta().borrow().check_level(Feature::Bans)?;
     ask_meta(node, MetaRequest::Ban(jid.clone(), ban)).await?;
 
     // The gateway may be another node, and a purge that follows should be the last word.
     node.cluster.wait_for_peers().await;
-    Ok(AdminResponse::Done { account: jid.to_string() })
+    Ok(Done { account: jid.to_string() })
 }
 
 pub(crate) fn calls() -> Vec<Call> {
     let ban = json!({"jid": "tybalt@example.net", "reason": "spam", "actor": "moderation", "time": 1_769_868_309});
     vec![
-        Call::new(Verb::Get, "/bans", ApiRight::Bans, AdminRequest::ListBans)
+        Call::of::<ListBans>(Verb::Get, "/bans", ApiRight::Bans)
+            .lists(ban.clone())
             .named("list_bans", "ban list", "List the remote addresses that are banned from this server")
-            .lists::<BanLine>("bans", ban.clone())
             .fails(&[]),
-        Call::new(Verb::Get, "/bans/{jid}", ApiRight::Bans, AdminRequest::BanShow)
-            .named("show_ban", "ban show", "Show whether an address is banned, and which shared lists have it")
-            .gives::<BanShown>(json!({"jid": "tybalt@example.net", "ban": ban, "lists": []})),
-        Call::new(Verb::Put, "/bans/{jid}", ApiRight::Bans, AdminRequest::BanAdd)
+        Call::of::<BanShow>(Verb::Get, "/bans/{jid}", ApiRight::Bans)
+            .gives(json!({"jid": "tybalt@example.net", "ban": ban, "lists": []}))
+            .named("show_ban", "ban show", "Show whether an address is banned, and which shared lists have it"),
+        Call::of::<BanAdd>(Verb::Put, "/bans/{jid}", ApiRight::Bans)
+            .gives_nothing()
             .named("add_ban", "ban add", "Ban a remote address from all rooms and accounts; a retry changes nothing")
             .fails(&[404, 409, 422]),
-        Call::new(Verb::Delete, "/bans/{jid}", ApiRight::Bans, AdminRequest::BanDel).named(
+        Call::of::<BanDel>(Verb::Delete, "/bans/{jid}", ApiRight::Bans).gives_nothing().named(
             "delete_ban",
             "ban del",
             "Lift a ban; a retry changes nothing",

@@ -11,7 +11,7 @@ use super::in_time;
 use crate::acme::{self, Record};
 use crate::admin::identity::IdentitySummary;
 use crate::admin::startup::Starting;
-use crate::admin::{AdminError, AdminResponse, AdminResult};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Query};
 
 /// Times are in seconds since 1970. An older node omits some fields.
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug, Default)]
@@ -90,8 +90,13 @@ pub(crate) fn time(seconds: u64) -> String {
     Timestamp(seconds.saturating_mul(1000)).to_string().replace(".000", "")
 }
 
-pub(crate) fn status(node: &Node) -> AdminResult {
-    CertificateStatus::of(node).map(AdminResponse::Certificate).map_err(AdminError::unavailable)
+#[derive(Serialize, Deserialize)]
+pub struct GetCertificate {}
+
+impl Query for GetCertificate {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<CertificateStatus> {
+        CertificateStatus::of(context.node()).map_err(AdminError::unavailable)
+    }
 }
 
 /// Says why the node admits no clients, if it has no certificate files and the cluster has no certificate yet.
@@ -109,13 +114,13 @@ pub(crate) fn waits_for(node: &Node) -> Option<String> {
 }
 
 /// Replaces the cluster's status while the node lacks its first certificate. A cluster that admits no clients is not healthy.
-pub(crate) fn awaited(node: &Node) -> Option<AdminResponse> {
+pub(crate) fn awaited(node: &Node) -> Option<Starting> {
     let waits = waits_for(node)?;
 
     // With the peers, the command would advise on a lost majority.
     let mut identity = IdentitySummary::read(&node.settings.dir);
     identity.iter_mut().for_each(|identity| identity.peers.clear());
-    Some(AdminResponse::Starting(Starting { waits, identity, http: node.addresses.http.clone() }))
+    Some(Starting { waits, identity, http: node.addresses.http.clone() })
 }
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize)]
@@ -130,13 +135,20 @@ pub struct CertificateRenew {
     pub if_missing: bool,
 }
 
-impl CertificateRenew {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        status(node)?;
-        in_time(self.commit(node)).await?;
-        status(node)
+impl Operation for CertificateRenew {
+    fn audit(&self) -> Option<String> {
+        let keys = if self.new_keys { " with new keys" } else { "" };
+        Some(format!("renew the certificate{keys}"))
     }
 
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<CertificateStatus> {
+        GetCertificate {}.read(context).await?;
+        in_time(self.commit(context.node())).await?;
+        GetCertificate {}.read(context).await
+    }
+}
+
+impl CertificateRenew {
     async fn commit(&self, node: &Node) -> Result<(), String> {
         loop {
             node.cluster.confirmed_meta().await.ok_or("the leader of meta does not answer; check the cluster's status")?;

@@ -2,18 +2,28 @@
 
 use clap::Args;
 use conclave_cluster::meta::{ApiRight, MetaRequest};
-use conclave_node::Node;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::in_time;
 use super::refusals::{ask_meta, conflict, refused};
+use super::removal::RemovalPlan;
 use super::undrain::Undrain;
-use crate::admin::cluster::{ClusterStatus, Membership};
+use crate::admin::cluster::{ClusterStatus, Upgraded};
 use crate::admin::cluster_of_node::cluster_status_now;
-use crate::admin::{AdminRequest, AdminResponse, AdminResult};
+use crate::admin::{Accepted, AdminContext, AdminResult, NewToken, Obeyed, Operation, Query};
 use crate::http::api::calls::{Call, Verb};
+use crate::http::api::work::Work;
+
+#[derive(Serialize, Deserialize)]
+pub struct GetClusterStatus {}
+
+impl Query for GetClusterStatus {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<ClusterStatus> {
+        in_time(context.target.membership().status()).await
+    }
+}
 
 /// Creates the token with which a new node joins.
 #[derive(Args, Clone, Debug, Serialize, Deserialize)]
@@ -24,9 +34,13 @@ pub struct Invite {
     pub peer: String,
 }
 
-impl Invite {
-    pub(crate) async fn run(self, membership: &dyn Membership) -> AdminResult {
-        Ok(AdminResponse::Invited { token: in_time(membership.invite(self.peer)).await? })
+impl Operation for Invite {
+    fn audit(&self) -> Option<String> {
+        Some(format!("invite a node at {}", self.peer))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<NewToken> {
+        Ok(NewToken { token: in_time(context.target.membership().invite(self.peer)).await? })
     }
 }
 
@@ -39,18 +53,32 @@ pub struct DrainNode {
     pub node: u32,
 }
 
-impl DrainNode {
-    pub(crate) async fn run(self, membership: &dyn Membership) -> AdminResult {
-        in_time(membership.drain(self.node)).await.map(|()| AdminResponse::Decided)
+impl Operation for DrainNode {
+    fn audit(&self) -> Option<String> {
+        Some(format!("drain node {}", self.node))
     }
 
-    /// Drains the node only if it could be stopped now. Meta checks again, so of simultaneous requests only one passes.
-    pub(crate) async fn run_if_safe(self, local: &Node) -> AdminResult {
-        let number = self.node;
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Accepted> {
+        in_time(context.target.membership().drain(self.node)).await.map(|()| Accepted {})
+    }
+}
+
+/// Drains the node only if it could be stopped now. Meta checks again, so of simultaneous requests only one passes.
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct DrainIfSafe(pub DrainNode);
+
+impl Operation for DrainIfSafe {
+    fn audit(&self) -> Option<String> {
+        Some(format!("drain node {} if that is safe", self.0.node))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Accepted> {
+        let local = context.node();
+        let number = self.0.node;
         let request = MetaRequest::DrainIfOthersServe { node: number };
         let (changes, _) = local.cluster.meta().borrow().decide(&request).map_err(refused)?;
         if changes.is_empty() {
-            return Ok(AdminResponse::Decided);
+            return Ok(Accepted {});
         }
 
         let status = cluster_status_now(local).await;
@@ -59,15 +87,75 @@ impl DrainNode {
             return Err(conflict(format!("node {number} cannot be drained safely now: {}", reasons.join("; "))));
         }
 
-        ask_meta(local, request).await.map(|_| AdminResponse::Decided)
+        ask_meta(local, request).await.map(|_| Accepted {})
     }
 }
 
-/// Moves the replicas off a node, and then removes it from the cluster. The handlers are in `removal.rs`.
+/// Moves the replicas off a node, and then removes it from the cluster. The steps are in `removal.rs`.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveNode {
     pub node: u32,
+}
+
+impl Operation for RemoveNode {
+    fn audit(&self) -> Option<String> {
+        Some(format!("remove node {}", self.node))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Accepted> {
+        self.begin(context.node(), false).await
+    }
+}
+
+/// Also removes a node that is down, and may have the only copy of some data.
+#[derive(Serialize, Deserialize)]
+pub struct RemoveAcceptingLoss(pub RemoveNode);
+
+impl Operation for RemoveAcceptingLoss {
+    fn audit(&self) -> Option<String> {
+        Some(format!("remove node {}, accepting a loss", self.0.node))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Accepted> {
+        self.0.begin(context.node(), true).await
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct PlanRemoval(pub RemoveNode);
+
+impl Query for PlanRemoval {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<RemovalPlan> {
+        self.0.plan(context.node()).await
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct CancelRemoval(pub RemoveNode);
+
+impl Operation for CancelRemoval {
+    fn audit(&self) -> Option<String> {
+        Some(format!("cancel the removal of node {}", self.0.node))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
+        self.0.cancel(context.node()).await
+    }
+}
+
+/// Raises the feature level to the highest that all nodes support.
+#[derive(Serialize, Deserialize)]
+pub struct Upgrade {}
+
+impl Operation for Upgrade {
+    fn audit(&self) -> Option<String> {
+        Some("raise the feature level".to_owned())
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Upgraded> {
+        in_time(context.target.membership().upgrade()).await
+    }
 }
 
 /// Resets the time of the shards that are ahead of the system clocks.
@@ -80,9 +168,15 @@ pub struct RepairTime {
     pub accept_clocks: bool,
 }
 
-impl RepairTime {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        Ok(AdminResponse::Obeyed { text: in_time(node.probes.repair_time(&node.cluster, self.accept_clocks)).await? })
+impl Operation for RepairTime {
+    fn audit(&self) -> Option<String> {
+        let text = if self.accept_clocks { "accept the system clocks" } else { "repair the time of the shards" };
+        Some(text.to_owned())
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
+        let node = context.node();
+        Ok(Obeyed { text: in_time(node.probes.repair_time(&node.cluster, self.accept_clocks)).await? })
     }
 }
 
@@ -90,11 +184,10 @@ impl RepairTime {
 pub(crate) struct NoFields {}
 
 pub(crate) fn calls() -> Vec<Call> {
-    let undrain = |DrainNode { node }| AdminRequest::Undrain(Undrain { node, force: false });
     vec![
-        Call::new(Verb::Get, "/cluster", ApiRight::Cluster, |NoFields {}| AdminRequest::ClusterStatus)
+        Call::new(Verb::Get, "/cluster", ApiRight::Cluster, |NoFields {}| Work::Status)
             .named("show_cluster", "cluster status", "Show the status of the cluster, its nodes and its shards")
-            .gives::<ClusterStatus>(json!({
+            .documents::<ClusterStatus>(json!({
                 "cluster": "conclave-3f9a", "told_by": 1, "feature_level": 1, "health": "healthy",
                 "reasons": [], "warnings": [], "may_stop": [1],
                 "nodes": [{
@@ -107,10 +200,12 @@ pub(crate) fn calls() -> Vec<Call> {
                 }],
             }))
             .fails(&[]),
-        Call::new(Verb::Put, "/nodes/{node}/drain", ApiRight::Operate, AdminRequest::DrainIfSafe)
+        Call::of::<DrainIfSafe>(Verb::Put, "/nodes/{node}/drain", ApiRight::Operate)
+            .gives_nothing()
             .named("drain_node", "cluster drain", "Move the homes and clients off a node, if the other nodes can do without it")
             .fails(&[404, 409]),
-        Call::new(Verb::Delete, "/nodes/{node}/drain", ApiRight::Operate, undrain)
+        Call::of::<Undrain>(Verb::Delete, "/nodes/{node}/drain", ApiRight::Operate)
+            .gives_nothing()
             .named("undrain_node", "cluster undrain", "End a drain; the node restarts itself, and serves again")
             .fails(&[404, 409]),
     ]

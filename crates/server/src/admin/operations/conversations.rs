@@ -3,7 +3,6 @@
 use clap::Args;
 use conclave_accounts::features::conversations::{ListRequest, Positions};
 use conclave_cluster::meta::ApiRight;
-use conclave_node::Node;
 use conclave_node::sessions::session::conversations::list_for_backend;
 use conclave_xmpp::{Condition, Element, Feature, StanzaError, ns};
 use schemars::JsonSchema;
@@ -11,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, After, RoomNames};
 
@@ -72,8 +71,13 @@ pub struct LastMessage {
     pub encrypted: bool,
 }
 
-impl UserConversations {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for UserConversations {
+    fn audit(&self) -> Option<String> {
+        Some(format!("read the conversations of the account {:?}", self.name))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<ConversationPage> {
+        let node = context.node();
         node.cluster.meta().borrow().check_level(Feature::UnreadCounts)?;
         let account = node.accounts.find(&self.name)?;
 
@@ -85,7 +89,7 @@ impl UserConversations {
 
         let list = list_for_backend(&node.hub, &account, &request).await.map_err(refusal)?;
         let conversations = list.children().map(Conversation::of).collect();
-        Ok(AdminResponse::Conversations(ConversationPage { conversations, next: attribute(&list, "next") }))
+        Ok(ConversationPage { conversations, next: attribute(&list, "next") })
     }
 }
 
@@ -132,11 +136,11 @@ pub(crate) fn calls() -> Vec<Call> {
     });
     let room = json!({"jid": "garden@conference.example.org", "count": 3, "exact": true, "error": null, "last": last});
     vec![
-        Call::new(Verb::Get, "/accounts/{account}/conversations", ApiRight::Accounts, AdminRequest::UserConversations)
+        Call::of::<UserConversations>(Verb::Get, "/accounts/{account}/conversations", ApiRight::Accounts)
+            .gives(json!({"conversations": [room], "next": null}))
             .named("list_conversations", "user conversations", "List the unread counts of an account; needs `archive` too")
             .rename("name", "account")
             .restricts("account", ApiRight::Archive)
-            .logs_reads()
-            .gives::<ConversationPage>(json!({"conversations": [room], "next": null})),
+            .logs_reads(),
     ]
 }

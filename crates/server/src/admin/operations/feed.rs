@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::admin::feed::cursor::{FeedCursor, Origin};
 use crate::admin::feed::event_json::EventJson;
 use crate::admin::feed::{self, PageBuilder};
-use crate::admin::{AdminError, LIST_MAX};
+use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{EventCursor, WaitSeconds};
 use crate::http::api::work::Work;
@@ -26,6 +26,9 @@ pub const OLDEST: &str = "oldest";
 
 /// How long a command waits in the node for an event. It is short, because the admin socket takes few connections.
 const COMMAND_WAIT: Duration = Duration::from_millis(500);
+
+/// The size limit of a page. Its one event can hold a message of 16 MiB, which grows by escaping.
+pub(crate) const PAGE_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -60,15 +63,14 @@ pub struct FeedPage {
     pub unavailable: Vec<u16>,
 }
 
-impl FeedRead {
-    /// The size limit of a page. Its one event can hold a message of 16 MiB, which grows by escaping.
-    pub(crate) const ANSWER_BYTES_MAX: usize = 128 * 1024 * 1024;
-
-    pub(crate) async fn run(self, node: &Node) -> Result<FeedPage, AdminError> {
-        self.read(node, COMMAND_WAIT).await
+impl Query for FeedRead {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<FeedPage> {
+        self.read_within(context.node(), COMMAND_WAIT).await
     }
+}
 
-    async fn read(self, node: &Node, wait: Duration) -> Result<FeedPage, AdminError> {
+impl FeedRead {
+    async fn read_within(self, node: &Node, wait: Duration) -> Result<FeedPage, AdminError> {
         let deadline = Instant::now() + wait;
         let origin = origin(node)?;
         let stopping = || AdminError::unavailable("this node is stopping; read on at another node");
@@ -103,7 +105,7 @@ impl ListEvents {
 
     pub(crate) async fn run(self, node: &Node, limit: usize) -> Result<FeedPage, AdminError> {
         let wait = self.wait();
-        FeedRead { after: self.after, limit, waits: !wait.is_zero() }.read(node, wait).await
+        FeedRead { after: self.after, limit, waits: !wait.is_zero() }.read_within(node, wait).await
     }
 }
 
@@ -128,7 +130,7 @@ pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::new(Verb::Get, "/events", ApiRight::Events, Work::ListEvents)
             .named("list_events", "events", "Read the events of all rooms, and wait for new ones")
-            .gives::<FeedPage>(json!({"events": [event], "next": "AXLNboQixAf7AgAGBQlkAACzdGoUgP98Iw", "unavailable": []}))
+            .documents::<FeedPage>(json!({"events": [event], "next": "AXLNboQixAf7AgAGBQlkAACzdGoUgP98Iw", "unavailable": []}))
             .fails(&[422]),
     ]
 }

@@ -1,19 +1,15 @@
 //! Operations on uploaded files.
 
-use std::fmt;
-
 use clap::Args;
 use conclave_cluster::meta::ApiRight;
-use conclave_node::Node;
 use conclave_node::sessions::transfers::TransferError;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::admin::{AdminError, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::FileUrl;
-use crate::http::api::work::Work;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -30,8 +26,16 @@ pub struct FileDelete {
     pub dry_run: bool,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub struct FileDeletion {
+#[derive(Serialize, Deserialize)]
+pub struct FileDeleted {
+    /// The admin socket answers only with this text, for the commands of older versions.
+    pub text: String,
+    #[serde(skip)]
+    file: FileDeletion,
+}
+
+#[derive(Default, Serialize, JsonSchema)]
+struct FileDeletion {
     /// The name that the uploader gave the file
     name: String,
     /// Its size in bytes
@@ -42,41 +46,47 @@ pub struct FileDeletion {
     deleted: bool,
 }
 
-impl FileDelete {
-    pub(crate) async fn run(self, node: &Node) -> Result<FileDeletion, AdminError> {
+impl Operation for FileDelete {
+    fn audit(&self) -> Option<String> {
+        // The URL is a secret, and can carry the key of an encrypted file.
+        (!self.dry_run).then(|| "delete a file".to_owned())
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<FileDeleted> {
         // A path behind these would name another file than the one that the link opens.
         let url = self.url.split(['#', '?']).next().unwrap_or_default();
         // Scheme and host do not matter: `files_url` may have changed, and encrypted files have `aesgcm://`.
         let (_, path) =
             url.rsplit_once("/files/").ok_or_else(|| AdminError::invalid("the URL of a file ends in /files/ID/NAME"))?;
 
-        let record = if self.dry_run { node.transfers.describe(path).await } else { node.transfers.delete(path).await };
+        let record = if self.dry_run {
+            context.node().transfers.describe(path).await
+        } else {
+            context.node().transfers.delete(path).await
+        };
         let record = record.map_err(|error| {
             let reason = if error == TransferError::Absent { Reason::Absent } else { Reason::Unavailable };
             AdminError { reason, text: error.to_string() }
         })?;
-        Ok(FileDeletion {
+
+        let file = FileDeletion {
             name: record.name.to_string(),
             size: record.size,
             uploader: record.owner.to_string(),
             deleted: !self.dry_run,
-        })
-    }
-}
-
-impl fmt::Display for FileDeletion {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let verb = if self.deleted { "deleted" } else { "would delete" };
-        write!(f, "{verb} {:?} ({} bytes) of {}", self.name, self.size, self.uploader)
+        };
+        let verb = if file.deleted { "deleted" } else { "would delete" };
+        Ok(FileDeleted { text: format!("{verb} {:?} ({} bytes) of {}", file.name, file.size, file.uploader), file })
     }
 }
 
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::new(Verb::Post, "/files/deletions", ApiRight::Files, Work::DeleteFile)
-            .named("delete_file", "file delete", "Delete an uploaded file on all nodes, or show who uploaded it")
-            .gives::<FileDeletion>(
+        Call::of::<FileDelete>(Verb::Post, "/files/deletions", ApiRight::Files)
+            .gives_as(
+                |deleted, _| deleted.file,
                 json!({"name": "rose.png", "size": 52_113, "uploader": "romeo@example.org", "deleted": false}),
-            ),
+            )
+            .named("delete_file", "file delete", "Delete an uploaded file on all nodes, or show who uploaded it"),
     ]
 }

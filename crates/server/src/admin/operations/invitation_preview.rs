@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 
 use super::teams::confirmed_meta;
 use super::{in_time, logins};
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
+use crate::admin::{AdminContext, AdminError, AdminResult, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{CsvText, RowStateName};
 use crate::sheet::Row;
@@ -75,8 +75,9 @@ pub struct PreviewInvitations {
     pub csv: String,
 }
 
-impl PreviewInvitations {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Query for PreviewInvitations {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<InvitationPreview> {
+        let node = context.node();
         logins::check_takes_invitations(node)?;
         let Invitees { rows, ignored } = parse(self.csv).await?;
 
@@ -90,7 +91,7 @@ impl PreviewInvitations {
         mark_invited(&mut rows, node);
 
         let warnings = warnings(&rows, &ignored, &meta);
-        Ok(AdminResponse::InvitationPreview(InvitationPreview { rows, warnings }))
+        Ok(InvitationPreview { rows, warnings })
     }
 }
 
@@ -250,12 +251,12 @@ pub(crate) fn calls() -> Vec<Call> {
         "mail": "romeo@example.com", "groups": [], "invitation": null,
     });
     vec![
-        Call::new(Verb::Post, "/invitations/preview", ApiRight::Accounts, AdminRequest::PreviewInvitations)
+        Call::of::<PreviewInvitations>(Verb::Post, "/invitations/preview", ApiRight::Accounts)
+            .gives(json!({"rows": [row], "warnings": []}))
             .named("preview_invitations", "user invite --from FILE --dry-run", "Check a spreadsheet of people to invite")
             .restricts("csv", ApiRight::Groups)
             .restricts("csv", ApiRight::Names)
             .changes_nothing()
-            .gives::<InvitationPreview>(json!({"rows": [row], "warnings": []}))
             .fails(&[422]),
     ]
 }

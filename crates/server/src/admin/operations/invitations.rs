@@ -1,16 +1,15 @@
 //! Lists and withdraws the invitations to create an account, and the resets of passwords.
 
 use conclave_accounts::AccountRefusal;
-use conclave_cluster::meta::{Actor, ApiRight, InvitationId, InvitationKind, PendingInvitation};
-use conclave_node::Node;
+use conclave_cluster::meta::{ApiRight, InvitationId, InvitationKind, PendingInvitation};
 use conclave_node::membership::accounts::AccountError;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::names;
-use crate::admin::pages::page;
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, Reason};
+use crate::admin::pages::{page, row};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Page, Query, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{After, Invitation};
 
@@ -40,6 +39,8 @@ pub struct InvitationLine {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub full_name: Option<String>,
 }
+
+row!(InvitationLine.id in "invitations");
 
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[serde(rename_all = "snake_case")]
@@ -75,12 +76,12 @@ pub struct UserInvitations {
     pub after: Option<String>,
 }
 
-impl UserInvitations {
-    pub(crate) fn run(self, node: &Node, actor: &Actor) -> AdminResponse {
-        let shows_names = names::may_read(node, actor);
-        let lines = node.accounts.pending_invitations().into_iter().map(|pending| InvitationLine::of(pending, shows_names));
-        let (invitations, more) = page(lines, self.after.as_deref());
-        AdminResponse::Invitations { invitations, more }
+impl Query for UserInvitations {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<InvitationLine>> {
+        let shows_names = names::may_read(context.node(), context.actor);
+        let lines =
+            context.node().accounts.pending_invitations().into_iter().map(|pending| InvitationLine::of(pending, shows_names));
+        Ok(page(lines, self.after.as_deref()))
     }
 }
 
@@ -92,16 +93,30 @@ pub struct UserUninvite {
     pub invitation: String,
 }
 
-impl UserUninvite {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+#[derive(Serialize, Deserialize, Debug)]
+pub struct InvitationWithdrawn {
+    pub id: String,
+}
+
+impl Operation for UserUninvite {
+    fn audit(&self) -> Option<String> {
+        // The caller may have passed the token in place of the id.
+        Some("withdraw an invitation".to_owned())
+    }
+
+    fn link(withdrawn: &InvitationWithdrawn) -> Option<&str> {
+        Some(&withdrawn.id)
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<InvitationWithdrawn> {
         let absent = || AdminError {
             reason: Reason::Absent,
             text: "there is no such invitation; it may have been used. `conclave user invitations` lists the ids".to_owned(),
         };
         let id = InvitationId::parse(&self.invitation).ok_or_else(absent)?;
 
-        match node.accounts.withdraw_invitation(id).await {
-            Ok(()) => Ok(AdminResponse::InvitationWithdrawn { id: id.to_string() }),
+        match context.node().accounts.withdraw_invitation(id).await {
+            Ok(()) => Ok(InvitationWithdrawn { id: id.to_string() }),
             Err(AccountError::Refused(AccountRefusal::BadInvitation)) => Err(absent()),
             Err(error) => Err(error.into()),
         }
@@ -114,11 +129,12 @@ pub(crate) fn calls() -> Vec<Call> {
         "kind": "account", "issuer": "juliet@example.org", "groups": [1],
     });
     vec![
-        Call::new(Verb::Get, "/invitations", ApiRight::Accounts, AdminRequest::UserInvitations)
+        Call::of::<UserInvitations>(Verb::Get, "/invitations", ApiRight::Accounts)
+            .lists(line)
             .named("list_invitations", "user invitations", "List the unused invitations without their links, sorted by id")
-            .lists::<InvitationLine>("invitations", line)
             .fails(&[]),
-        Call::new(Verb::Delete, "/invitations/{invitation}", ApiRight::Accounts, AdminRequest::UserUninvite)
+        Call::of::<UserUninvite>(Verb::Delete, "/invitations/{invitation}", ApiRight::Accounts)
+            .gives_nothing()
             .named("withdraw_invitation", "user uninvite", "Withdraw an invitation, so that its link creates no account")
             .fails(&[404]),
     ]

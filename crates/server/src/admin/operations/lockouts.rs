@@ -1,15 +1,14 @@
 //! Locks all devices out of an account, as after the loss of a phone.
 
 use clap::Args;
-use conclave_cluster::meta::{Actor, ApiRight};
-use conclave_node::Node;
+use conclave_cluster::meta::ApiRight;
 use conclave_node::sessions::registration::lock_out_devices;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::resets::{self, ResetMade};
-use crate::admin::{AdminRequest, AdminResponse, AdminResult};
+use crate::admin::{AdminContext, AdminResult, Operation};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::AccountName;
 
@@ -36,27 +35,37 @@ pub struct UserLockout {
     pub reinstate: bool,
 }
 
-impl UserLockout {
-    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
+impl Operation for UserLockout {
+    fn audit(&self) -> Option<String> {
+        let reinstate = if self.reinstate { ", and reinstate it" } else { "" };
+        Some(format!("lock out the devices of the account {:?}{reinstate}", self.name))
+    }
+
+    fn link(locked: &LockedOut) -> Option<&str> {
+        Some(&locked.reset.as_ref()?.id)
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<LockedOut> {
+        let node = context.node();
         resets::check_has_accounts(node)?;
         let account = node.accounts.account(&self.name)?;
 
-        let link = node.accounts.lock_out(&account, self.reinstate, actor).await?;
+        let link = node.accounts.lock_out(&account, self.reinstate, context.actor).await?;
         lock_out_devices(&node.hub, &account, None).await;
 
-        Ok(AdminResponse::LockedOut(LockedOut {
+        Ok(LockedOut {
             account: account.to_string(),
             suspended: node.accounts.get(&account).is_some_and(|found| found.is_suspended),
             reset: link.map(ResetMade::from),
-        }))
+        })
     }
 }
 
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::new(Verb::Post, "/accounts/{account}/lockout", ApiRight::Accounts, AdminRequest::UserLockout)
+        Call::of::<UserLockout>(Verb::Post, "/accounts/{account}/lockout", ApiRight::Accounts)
+            .gives(json!({"account": "romeo@example.org", "suspended": false, "reset": resets::example()}))
             .named("lock_out_devices", "user lockout", "End an account's password, sessions and pushes, and create a reset link")
-            .rename("name", "account")
-            .gives::<LockedOut>(json!({"account": "romeo@example.org", "suspended": false, "reset": resets::example()})),
+            .rename("name", "account"),
     ]
 }

@@ -2,7 +2,7 @@
 
 use clap::{Args, ValueEnum};
 use conclave_accounts::Source;
-use conclave_cluster::meta::{Actor, ApiRight, Issuer};
+use conclave_cluster::meta::{ApiRight, Issuer};
 use conclave_logins::SUBJECT_BYTES_MAX;
 use conclave_node::Node;
 use conclave_node::membership::account_invitations::{InvitationTerms, NewInvitation};
@@ -11,9 +11,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::names;
 use super::teams::{self, WhichGroup};
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
+use super::{listed, names};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, GroupId, PersonName, SourceName, Subject};
 
@@ -23,6 +23,14 @@ pub enum SourceKind {
     Password,
     Ldap,
     Token,
+}
+
+fn source_name(source: SourceKind) -> &'static str {
+    match source {
+        SourceKind::Password => "password",
+        SourceKind::Ldap => "ldap",
+        SourceKind::Token => "token",
+    }
 }
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
@@ -46,17 +54,17 @@ pub struct UserSource {
     pub name: String,
 }
 
-impl UserSource {
-    pub(crate) fn run(self, node: &Node) -> AdminResult {
-        let account = node.accounts.find(&self.name)?;
-        let stored = node.accounts.get(&account).map(|found| found.source).unwrap_or_default();
+impl Query for UserSource {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<SourceShown> {
+        let account = context.node().accounts.find(&self.name)?;
+        let stored = context.node().accounts.get(&account).map(|found| found.source).unwrap_or_default();
         let (source, (issuer, subject)) = match &stored {
             Source::Password => (SourceKind::Password, ("", "")),
             Source::Ldap(subject) => (SourceKind::Ldap, ("", subject.as_str())),
             Source::Token(subject) => (SourceKind::Token, subject.split_once(' ').unwrap_or_default()),
         };
         let [issuer, subject] = [issuer, subject].map(|text| (!text.is_empty()).then(|| text.to_owned()));
-        Ok(AdminResponse::Source(SourceShown { account: account.to_string(), source, subject, issuer }))
+        Ok(SourceShown { account: account.to_string(), source, subject, issuer })
     }
 }
 
@@ -74,13 +82,18 @@ pub struct UserSetSource {
     pub subject: Option<String>,
 }
 
-impl UserSetSource {
-    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
+impl Operation for UserSetSource {
+    fn audit(&self) -> Option<String> {
+        Some(format!("set the source of the account {:?} to {}", self.name, source_name(self.source)))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<SourceShown> {
+        let node = context.node();
         if self.subject.as_ref().is_some_and(|subject| !(1..=SUBJECT_BYTES_MAX).contains(&subject.len())) {
             return Err(AdminError::invalid(format!("a subject must have 1 to {SUBJECT_BYTES_MAX} bytes")));
         }
         if self.source == SourceKind::Ldap {
-            teams::check_new_ldap_account(node, &self.name, actor)?;
+            teams::check_new_ldap_account(node, &self.name, context.actor)?;
         }
 
         let no_issuer = || AdminError::invalid("a subject belongs to an issuer; set `token_issuer` on this node first");
@@ -91,8 +104,8 @@ impl UserSetSource {
             (SourceKind::Token, None) => Source::Token(String::new()),
             (SourceKind::Token, Some(sub)) => Source::Token(node.outside.token_subject(&sub).ok_or_else(no_issuer)?),
         };
-        node.accounts.set_source(&self.name, source, actor).await?;
-        UserSource { name: self.name }.run(node)
+        node.accounts.set_source(&self.name, source, context.actor).await?;
+        UserSource { name: self.name }.read(context).await
     }
 }
 
@@ -135,16 +148,32 @@ pub struct UserInvite {
     pub full_name: Option<String>,
 }
 
-impl UserInvite {
-    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
+impl Operation for UserInvite {
+    fn audit(&self) -> Option<String> {
+        let invitee = self.name.as_ref().map_or_else(|| "a person".to_owned(), |name| format!("{name:?}"));
+        let groups = if self.groups.is_empty() { String::new() } else { format!(" to the groups {}", listed(&self.groups)) };
+        Some(format!("invite {invitee}{groups}"))
+    }
+
+    fn link(made: &InvitationMade) -> Option<&str> {
+        Some(&made.id)
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<InvitationMade> {
+        let node = context.node();
         check_takes_invitations(node)?;
         let full_name = names::parse(self.full_name.as_deref())?;
         let teams = teams::for_invitation(node, &self.groups).await?;
-        let terms =
-            InvitationTerms { name: self.name, issuer: Issuer::of(actor), teams, full_name, ..InvitationTerms::default() };
+        let terms = InvitationTerms {
+            name: self.name,
+            issuer: Issuer::of(context.actor),
+            teams,
+            full_name,
+            ..InvitationTerms::default()
+        };
         let NewInvitation { id, token, uri, url, until } = node.accounts.invite(terms).await?;
         let qr = url.as_deref().and_then(qr_code);
-        Ok(AdminResponse::Invitation(InvitationMade { id: id.to_string(), uri, token, until, url, qr }))
+        Ok(InvitationMade { id: id.to_string(), uri, token, until, url, qr })
     }
 }
 
@@ -163,17 +192,17 @@ pub(crate) fn calls() -> Vec<Call> {
         "url": "https://chat.example.org/join#TOKEN", "qr": ["11111110", "10000010"],
     });
     vec![
-        Call::new(Verb::Get, "/accounts/{account}/source", ApiRight::Accounts, AdminRequest::UserSource)
+        Call::of::<UserSource>(Verb::Get, "/accounts/{account}/source", ApiRight::Accounts)
+            .gives(shown.clone())
             .named("show_source", "user source", "Show who verifies the logins of an account")
-            .rename("name", "account")
-            .gives::<SourceShown>(shown.clone()),
-        Call::new(Verb::Put, "/accounts/{account}/source", ApiRight::Accounts, AdminRequest::UserSetSource)
+            .rename("name", "account"),
+        Call::of::<UserSetSource>(Verb::Put, "/accounts/{account}/source", ApiRight::Accounts)
+            .gives(shown)
             .named("set_source", "user source", "Set who verifies the logins of an account; ldap and token create it if needed")
-            .rename("name", "account")
-            .gives::<SourceShown>(shown),
-        Call::new(Verb::Post, "/invitations", ApiRight::Accounts, AdminRequest::UserInvite)
+            .rename("name", "account"),
+        Call::of::<UserInvite>(Verb::Post, "/invitations", ApiRight::Accounts)
+            .gives(made)
             .named("invite_user", "user invite", "Create a link with which one person can create an account")
-            .gives::<InvitationMade>(made)
             .restricts("groups", ApiRight::Groups)
             .restricts("full_name", ApiRight::Names)
             .fails(&[404, 409, 422]),

@@ -11,8 +11,9 @@ use serde_json::Value;
 
 use super::in_time;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Reason, RoomChanged};
 use crate::http::api::calls::{Call, Verb};
+use crate::http::api::percent::encoded;
 use crate::http::api::schema::{Address, JsonPayload, MessageId, MessageText, Nick, ReasonText, RoomName, RoomSubject};
 use crate::http::api::validate::check_json;
 
@@ -57,14 +58,18 @@ pub struct RoomSay {
     pub from: Option<String>,
 }
 
-impl RoomSay {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+impl Operation for RoomSay {
+    fn audit(&self) -> Option<String> {
+        Some(format!("send a message to the room {}", self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
         let RoomSay { room, body, id, nick, json, subject, from } = self;
-        let from = from.map(|from| rooms.domains().account(&from)).transpose()?;
+        let from = from.map(|from| context.rooms().domains().account(&from)).transpose()?;
         let post = Post { body, json: json.map(|json| json.to_string()), subject, id, nick, from };
 
-        let (room, receipt) = rooms.send(&room, post.into_request()).await?;
-        Ok(AdminResponse::RoomChanged { room: room.to_string(), stanza_id: receipt.as_ref().and_then(stanza_id_of) })
+        let (room, receipt) = context.rooms().send(&room, post.into_request()).await?;
+        Ok(RoomChanged { room: room.to_string(), stanza_id: receipt.as_ref().and_then(stanza_id_of) })
     }
 }
 
@@ -95,8 +100,13 @@ pub struct RoomInvite {
     pub from: Option<String>,
 }
 
-impl RoomInvite {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+impl Operation for RoomInvite {
+    fn audit(&self) -> Option<String> {
+        Some(format!("invite {} into the room {}", self.jid, self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
+        let rooms = context.rooms();
         let (room, jid) = (rooms.domains().room(&self.room)?, rooms.domains().account(&self.jid)?);
         let inviter = self.from.map(|from| rooms.domains().account(&from)).transpose()?;
         if let Some(unknown) = inviter.as_ref().filter(|inviter| !rooms.may_exist(inviter)) {
@@ -115,7 +125,7 @@ async fn invite(
     jid: BareJid,
     inviter: Option<BareJid>,
     reason: Option<String>,
-) -> Result<AdminResult, String> {
+) -> Result<AdminResult<RoomChanged>, String> {
     let request = ServiceRequest::Invite { jid: jid.clone(), reason };
     let mut made = rooms.act(room.clone(), request.clone()).await?;
     let is_new_member = matches!(made, Ok(None));
@@ -130,24 +140,28 @@ async fn invite(
         Err(why) => return Ok(Err(why.refusal(&room))),
     };
     if rooms.invite(room.clone(), jid.clone(), inviter, invitation).await? {
-        return Ok(Ok(AdminResponse::RoomChanged { room: room.to_string(), stanza_id: None }));
+        return Ok(Ok(RoomChanged { room: room.to_string(), stanza_id: None }));
     }
     let member = if is_new_member { format!("; {jid} is now a member of {room} and can join it") } else { String::new() };
     let text = format!("{jid} takes no message from this room now, so the invitation was not delivered{member}");
     Ok(Err(AdminError { reason: Reason::Absent, text }))
 }
 
+fn message_path(posted: RoomChanged) -> Option<String> {
+    Some(format!("/rooms/{}/messages/{}", encoded(&posted.room), encoded(&posted.stanza_id?)))
+}
+
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::new(Verb::Post, "/rooms/{room}/messages", ApiRight::Messages, AdminRequest::RoomSay)
+        Call::of::<RoomSay>(Verb::Post, "/rooms/{room}/messages", ApiRight::Messages)
+            .locates(message_path)
             .named("say", "room say", "Send a message from the room to all occupants")
             .needs_one_of(&["body", "json", "subject"])
             .restricts("from", ApiRight::Rooms)
             .restricts("subject", ApiRight::Moderate)
-            .locates()
             .fails(&[404, 409, 422]),
         // Inviting requires `ApiRight::Rooms`, because an invitation can grant access to a members-only room.
-        Call::new(Verb::Post, "/rooms/{room}/invitations", ApiRight::Rooms, AdminRequest::RoomInvite).named(
+        Call::of::<RoomInvite>(Verb::Post, "/rooms/{room}/invitations", ApiRight::Rooms).gives_nothing().named(
             "invite",
             "room invite",
             "Invite a user to a room; in a members-only room the user becomes a member",

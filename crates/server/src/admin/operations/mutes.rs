@@ -6,8 +6,7 @@ use conclave_muc::service_request::ServiceRequest;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::admin::rooms::Rooms;
-use crate::admin::{AdminRequest, AdminResult};
+use crate::admin::{AdminContext, AdminResult, Operation, RoomChanged};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, ReasonText, RoomName, Seconds};
@@ -31,10 +30,14 @@ pub struct RoomMute {
     pub reason: Option<String>,
 }
 
-impl RoomMute {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        let jid = rooms.domains().account(&self.jid)?;
-        rooms.change(&self.room, ServiceRequest::Mute { jid, seconds: self.seconds, reason: self.reason }).await
+impl Operation for RoomMute {
+    fn audit(&self) -> Option<String> {
+        Some(format!("mute {:?} in the room {}", self.jid, self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
+        let jid = context.rooms().domains().account(&self.jid)?;
+        context.rooms().change(&self.room, ServiceRequest::Mute { jid, seconds: self.seconds, reason: self.reason }).await
     }
 }
 
@@ -49,21 +52,25 @@ pub struct RoomUnmute {
     pub jid: String,
 }
 
-impl RoomUnmute {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        let jid = rooms.domains().account(&self.jid)?;
-        rooms.change(&self.room, ServiceRequest::Unmute(jid)).await
+impl Operation for RoomUnmute {
+    fn audit(&self) -> Option<String> {
+        Some(format!("unmute {:?} in the room {}", self.jid, self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
+        let jid = context.rooms().domains().account(&self.jid)?;
+        context.rooms().change(&self.room, ServiceRequest::Unmute(jid)).await
     }
 }
 
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::new(Verb::Put, "/rooms/{room}/mutes/{jid}", ApiRight::Moderate, AdminRequest::RoomMute).named(
+        Call::of::<RoomMute>(Verb::Put, "/rooms/{room}/mutes/{jid}", ApiRight::Moderate).gives_nothing().named(
             "mute",
             "room mute",
             "Mute an account for a time, even if it has left the room",
         ),
-        Call::new(Verb::Delete, "/rooms/{room}/mutes/{jid}", ApiRight::Moderate, AdminRequest::RoomUnmute).named(
+        Call::of::<RoomUnmute>(Verb::Delete, "/rooms/{room}/mutes/{jid}", ApiRight::Moderate).gives_nothing().named(
             "unmute",
             "room unmute",
             "End the timed mute of an account, if it has one",

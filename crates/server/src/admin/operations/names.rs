@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::teams::WhichGroup;
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX};
+use crate::admin::pages::row;
+use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, After, GroupId, PersonName};
 
@@ -24,6 +25,8 @@ pub struct NameLine {
     /// The nick for its groups' rooms. A namesake's includes the login name. Null if the client chooses
     pub nick: Option<String>,
 }
+
+row!(NameLine.account in "names");
 
 impl NameLine {
     fn of(teams: &Teams, account: &BareJid) -> NameLine {
@@ -43,10 +46,10 @@ pub struct UserName {
     pub name: String,
 }
 
-impl UserName {
-    pub(crate) fn run(self, node: &Node) -> AdminResult {
-        let account = node.accounts.find(&self.name)?;
-        Ok(AdminResponse::Name(NameLine::of(node.cluster.meta().borrow().teams(), &account)))
+impl Query for UserName {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<NameLine> {
+        let account = context.node().accounts.find(&self.name)?;
+        Ok(NameLine::of(context.node().cluster.meta().borrow().teams(), &account))
     }
 }
 
@@ -61,11 +64,15 @@ pub struct UserSetName {
     pub full_name: Option<String>,
 }
 
-impl UserSetName {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        let account = node.accounts.account(&self.name)?;
-        node.accounts.rename(&account, parse(self.full_name.as_deref())?).await?;
-        UserName { name: self.name }.run(node)
+impl Operation for UserSetName {
+    fn audit(&self) -> Option<String> {
+        Some(format!("set the full name of the account {:?}", self.name))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<NameLine> {
+        let account = context.node().accounts.account(&self.name)?;
+        context.node().accounts.rename(&account, parse(self.full_name.as_deref())?).await?;
+        UserName { name: self.name }.read(context).await
     }
 }
 
@@ -82,9 +89,9 @@ pub struct UserNames {
     pub after: Option<String>,
 }
 
-impl UserNames {
-    pub(crate) fn run(self, node: &Node) -> AdminResult {
-        let meta = node.cluster.meta().borrow().clone();
+impl Query for UserNames {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<NameLine>> {
+        let meta = context.node().cluster.meta().borrow().clone();
         let teams = meta.teams();
         let start = self.after.as_deref().map(BareJid::from_stored).map_or(Bound::Unbounded, Bound::Excluded);
 
@@ -95,10 +102,10 @@ impl UserNames {
     }
 }
 
-fn page_of<'a>(teams: &Teams, accounts: impl Iterator<Item = &'a BareJid>) -> AdminResponse {
+fn page_of<'a>(teams: &Teams, accounts: impl Iterator<Item = &'a BareJid>) -> Page<NameLine> {
     let mut named = accounts.filter(|account| teams.full_name(account).is_some()).fuse();
     let names = named.by_ref().take(LIST_MAX).map(|account| NameLine::of(teams, account)).collect();
-    AdminResponse::Names { names, more: named.next().is_some() }
+    Page { rows: names, more: named.next().is_some() }
 }
 
 pub(super) fn parse(text: Option<&str>) -> Result<Option<FullName>, AdminError> {
@@ -114,17 +121,17 @@ pub(super) fn may_read(node: &Node, actor: &Actor) -> bool {
 pub(crate) fn calls() -> Vec<Call> {
     let line = json!({"account": "romeo@example.org", "full_name": "Romeo Montague", "nick": "Romeo Montague"});
     vec![
-        Call::new(Verb::Get, "/names", ApiRight::Names, AdminRequest::UserNames)
+        Call::of::<UserNames>(Verb::Get, "/names", ApiRight::Names)
+            .lists(line.clone())
             .named("list_names", "user names", "List the accounts that have a full name, sorted by JID")
-            .restricts("group", ApiRight::Groups)
-            .lists::<NameLine>("names", line.clone()),
-        Call::new(Verb::Get, "/accounts/{account}/name", ApiRight::Names, AdminRequest::UserName)
+            .restricts("group", ApiRight::Groups),
+        Call::of::<UserName>(Verb::Get, "/accounts/{account}/name", ApiRight::Names)
+            .gives(line.clone())
             .named("show_name", "user name", "Show the full name of an account")
-            .rename("name", "account")
-            .gives::<NameLine>(line.clone()),
-        Call::new(Verb::Put, "/accounts/{account}/name", ApiRight::Names, AdminRequest::UserSetName)
+            .rename("name", "account"),
+        Call::of::<UserSetName>(Verb::Put, "/accounts/{account}/name", ApiRight::Names)
+            .gives(line)
             .named("set_name", "user name", "Set or remove the full name of an account")
-            .rename("name", "account")
-            .gives::<NameLine>(line),
+            .rename("name", "account"),
     ]
 }

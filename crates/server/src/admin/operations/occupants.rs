@@ -12,8 +12,8 @@ use serde_json::json;
 use super::unix_seconds;
 use crate::admin::node_states::parked::{self, RowSessions};
 use crate::admin::pages::{HOME_ROWS_ASKED, page_from_home};
-use crate::admin::rooms::{OccupantLine, Rooms};
-use crate::admin::{AdminRequest, AdminResponse, AdminResult};
+use crate::admin::rooms::OccupantLine;
+use crate::admin::{AdminContext, AdminResult, Operation, Page, Query, RoomChanged};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{After, Nick, ReasonText, Role, RoomName, Seconds};
@@ -35,11 +35,10 @@ pub struct RoomOccupants {
     pub parked: bool,
 }
 
-impl RoomOccupants {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        let rooms: &dyn Rooms = node;
+impl Query for RoomOccupants {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<OccupantLine>> {
         let request = ServiceRequest::ListOccupants { after: self.after.clone(), max: HOME_ROWS_ASKED, seats: self.parked };
-        let (_, answer) = rooms.send(&self.room, request).await?;
+        let (_, answer) = context.rooms().send(&self.room, request).await?;
 
         let listed = answer.as_ref().map(Listed::read).unwrap_or_default();
         let row = |Listed { jid, affiliation, nick, role, until, .. }| OccupantLine {
@@ -50,12 +49,12 @@ impl RoomOccupants {
             until: until.map(unix_seconds),
             parked: None,
         };
-        let (mut occupants, more) = page_from_home(listed.into_iter().map(row), self.after.as_deref());
+        let mut page = page_from_home(listed.into_iter().map(row), self.after.as_deref());
 
         if let Some(answer) = answer.filter(|_| self.parked) {
-            mark_parked(node, &mut occupants, &answer).await;
+            mark_parked(context.node(), &mut page.rows, &answer).await;
         }
-        Ok(AdminResponse::Occupants { occupants, more })
+        Ok(page)
     }
 }
 
@@ -95,10 +94,14 @@ pub struct RoomRole {
     pub seconds: Option<u32>,
 }
 
-impl RoomRole {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+impl Operation for RoomRole {
+    fn audit(&self) -> Option<String> {
+        Some(format!("set the role of {:?} to {} in the room {}", self.nick, self.role, self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
         let RoomRole { room, nick, role, reason, seconds } = self;
-        rooms.change(&room, ServiceRequest::GiveRole { nick, role, reason, seconds }).await
+        context.rooms().change(&room, ServiceRequest::GiveRole { nick, role, reason, seconds }).await
     }
 }
 
@@ -117,26 +120,29 @@ pub struct RoomKick {
     pub reason: Option<String>,
 }
 
-impl RoomKick {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        rooms.change(&self.room, ServiceRequest::Kick { nick: self.nick, reason: self.reason }).await
+impl Operation for RoomKick {
+    fn audit(&self) -> Option<String> {
+        Some(format!("kick {:?} from the room {}", self.nick, self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
+        context.rooms().change(&self.room, ServiceRequest::Kick { nick: self.nick, reason: self.reason }).await
     }
 }
 
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::new(Verb::Get, "/rooms/{room}/occupants", ApiRight::Rooms, AdminRequest::RoomOccupants)
-            .named("list_occupants", "room occupants", "List the occupants of a room, sorted by nick")
-            .lists::<OccupantLine>(
-                "occupants",
+        Call::of::<RoomOccupants>(Verb::Get, "/rooms/{room}/occupants", ApiRight::Rooms)
+            .lists(
                 json!({"nick": "Romeo", "jid": "romeo@example.org", "role": "moderator", "affiliation": "owner", "until": null}),
-            ),
-        Call::new(Verb::Put, "/rooms/{room}/occupants/{nick}", ApiRight::Rooms, AdminRequest::RoomRole).named(
+            )
+            .named("list_occupants", "room occupants", "List the occupants of a room, sorted by nick"),
+        Call::of::<RoomRole>(Verb::Put, "/rooms/{room}/occupants/{nick}", ApiRight::Rooms).gives_nothing().named(
             "set_role",
             "room role",
             "Set the role of an occupant; a `visitor` has no voice",
         ),
-        Call::new(Verb::Delete, "/rooms/{room}/occupants/{nick}", ApiRight::Rooms, AdminRequest::RoomKick).named(
+        Call::of::<RoomKick>(Verb::Delete, "/rooms/{room}/occupants/{nick}", ApiRight::Rooms).gives_nothing().named(
             "kick_occupant",
             "room kick",
             "Kick an occupant, who can rejoin",

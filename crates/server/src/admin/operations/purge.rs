@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use super::archive::example_message;
 use super::in_time;
 use crate::admin::message_json::MessageJson;
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, Reason, room_actions};
+use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Operation, Reason, room_actions};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, PurgeCursor, ReasonText, RoomName, Time};
 use scan::Scan;
@@ -105,14 +105,18 @@ pub struct PurgeFailure {
     pub error: String,
 }
 
-impl SenderMessages {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        let mut scan = Scan::begin(self, LIST_MAX, node).await?;
+impl Operation for SenderMessages {
+    fn audit(&self) -> Option<String> {
+        self.cursor.is_none().then(|| format!("read {self}"))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<SenderPage> {
+        let mut scan = Scan::begin(self, LIST_MAX, context.node()).await?;
         let mut messages = Vec::new();
         while let Some((room, message)) = scan.next().await? {
             messages.push(FoundMessage { room: room.to_string(), message });
         }
-        Ok(AdminResponse::SenderPage(SenderPage { messages, end: scan.end() }))
+        Ok(SenderPage { messages, end: scan.end() })
     }
 }
 
@@ -124,22 +128,26 @@ impl fmt::Display for SenderMessages {
     }
 }
 
-impl Purge {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for Purge {
+    fn audit(&self) -> Option<String> {
+        self.messages.cursor.is_none().then(|| format!("begin to retract {}", self.messages))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<PurgePage> {
         // Otherwise every message would fail with the same error.
         if let Some(reason) = &self.reason {
             REASON.check(reason).map_err(|cause| AdminError::invalid(cause.to_string()))?;
         }
 
-        let mut scan = Scan::begin(self.messages, RETRACTIONS_MAX, node).await?;
+        let mut scan = Scan::begin(self.messages, RETRACTIONS_MAX, context.node()).await?;
         let mut retracted = Vec::new();
-        let outcome = retract_all(&mut scan, self.reason, &mut retracted, node).await;
+        let outcome = retract_all(&mut scan, self.reason, &mut retracted, context.node()).await;
 
         // The caller must learn what is gone. Its next step meets the outage again.
         if retracted.is_empty() {
             outcome?;
         }
-        Ok(AdminResponse::PurgePage(PurgePage { retracted, end: scan.end() }))
+        Ok(PurgePage { retracted, end: scan.end() })
     }
 }
 
@@ -168,19 +176,19 @@ pub(crate) fn calls() -> Vec<Call> {
     let room = "garden@conference.example.org";
     let message = example_message();
     vec![
-        Call::new(Verb::Get, "/accounts/{account}/messages", ApiRight::Archive, AdminRequest::SenderMessages)
+        Call::of::<SenderMessages>(Verb::Get, "/accounts/{account}/messages", ApiRight::Archive)
+            .gives(json!({"messages": [{"room": room, "message": message}], "failures": [], "next": null}))
             .named("list_messages_of_account", "room purge", "List the messages of one sender in all rooms; needs `rooms` too")
             .restricts("account", ApiRight::Rooms)
-            .logs_reads()
-            .gives::<SenderPage>(json!({"messages": [{"room": room, "message": message}], "failures": [], "next": null})),
-        Call::new(Verb::Delete, "/accounts/{account}/messages", ApiRight::Moderate, AdminRequest::Purge)
+            .logs_reads(),
+        Call::of::<Purge>(Verb::Delete, "/accounts/{account}/messages", ApiRight::Moderate)
+            .gives(json!({"retracted": [{"room": room, "id": message["id"]}], "failures": [], "next": null}))
             .named(
                 "purge_messages",
                 "room purge --yes",
                 "Retract up to 20 messages of one sender; needs `rooms` and `archive` too",
             )
             .restricts("account", ApiRight::Rooms)
-            .restricts("account", ApiRight::Archive)
-            .gives::<PurgePage>(json!({"retracted": [{"room": room, "id": message["id"]}], "failures": [], "next": null})),
+            .restricts("account", ApiRight::Archive),
     ]
 }

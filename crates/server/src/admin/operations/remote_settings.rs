@@ -2,16 +2,14 @@
 
 use conclave_cluster::meta::{Actor, ApiRight, MetaRefusal};
 use conclave_config::{SettingDescription, describe_service_settings};
-use conclave_node::Node;
 use conclave_xmpp::Feature;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::cluster::NoFields;
 use super::refusals::refused;
-use super::settings::SetSetting;
-use crate::admin::{AdminError, AdminRequest, AdminResult, Reason, SettingLine};
+use super::settings::{ListSettings, SetSetting, SettingChanged, SettingLine};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{SettingKey, SettingValue};
 
@@ -48,7 +46,7 @@ struct DescribedSetting {
 
 impl SettingList {
     /// Leaves out the settings of newer versions, because this one cannot tell whether they are secret.
-    pub(crate) fn of(lines: &[SettingLine]) -> SettingList {
+    fn of(lines: &[SettingLine]) -> SettingList {
         let describe = |SettingDescription { key, default, help, allowed, is_writable: writable, topic, unit, zero_means }| {
             let value = lines.iter().find(|line| line.key == key)?.value.clone();
             Some(DescribedSetting { key, value, default, help, allowed, writable, topic, unit, zero_means })
@@ -78,16 +76,20 @@ pub struct StoredSetting {
     pub value: String,
 }
 
-impl CompareAndSet {
-    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> AdminResult {
+impl Operation for CompareAndSet {
+    fn audit(&self) -> Option<String> {
+        Some(format!("set {} from {:?} to {:?}", self.key, self.old, self.value))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<SettingChanged> {
         let CompareAndSet { key, value, old } = self;
-        if *actor != Actor::Socket {
+        if *context.actor != Actor::Socket {
             check_writable(&key)?;
         }
 
         // An older leader could not decode the request.
-        node.cluster.meta().borrow().check_level(Feature::CheckedChanges).map_err(refused)?;
-        SetSetting { key, value }.replace(node, Some(old)).await
+        context.node().cluster.meta().borrow().check_level(Feature::CheckedChanges).map_err(refused)?;
+        SetSetting { key, value }.replace(context.node(), Some(old)).await
     }
 }
 
@@ -103,17 +105,18 @@ fn check_writable(key: &str) -> Result<(), AdminError> {
 }
 
 pub(crate) fn calls() -> Vec<Call> {
+    let list = json!({"settings": [{
+        "key": "rooms_max", "value": "10000", "default": "10000", "help": "Maximum number of rooms in the service.",
+        "allowed": "a number of rooms", "writable": true, "topic": "Rooms and archives", "unit": "rooms",
+    }]});
     vec![
-        Call::new(Verb::Get, "/settings", ApiRight::Settings, |NoFields {}| AdminRequest::Settings)
+        Call::of::<ListSettings>(Verb::Get, "/settings", ApiRight::Settings)
+            .gives_as(|lines, _| SettingList::of(&lines.settings), list)
             .named("list_settings", "settings list", "List the settings that all nodes share")
-            .gives::<SettingList>(json!({"settings": [{
-                "key": "rooms_max", "value": "10000", "default": "10000", "help": "Maximum number of rooms in the service.",
-                "allowed": "a number of rooms", "writable": true, "topic": "Rooms and archives", "unit": "rooms",
-            }]}))
             .fails(&[]),
-        Call::new(Verb::Put, "/settings/{key}", ApiRight::Settings, AdminRequest::CompareAndSet)
+        Call::of::<CompareAndSet>(Verb::Put, "/settings/{key}", ApiRight::Settings)
+            .gives_as(|changed, _| StoredSetting { value: changed.to }, json!({"value": "20000"}))
             .named("set_setting", "settings set", "Change a setting on all nodes, if it still has the value `old`")
-            .gives::<StoredSetting>(json!({"value": "20000"}))
             .fails(&[404, 409, 422]),
     ]
 }

@@ -20,7 +20,7 @@ use crate::admin::cluster::units::bytes;
 use crate::admin::cluster::{ClusterStatus, NodeStands};
 use crate::admin::cluster_of_node::cluster_status_now;
 use crate::admin::node_states::witness;
-use crate::admin::{AdminError, AdminResponse, AdminResult};
+use crate::admin::{Accepted, AdminError, AdminResult, Obeyed};
 
 /// What the removal of a node would do, or has yet to do. All strings are for people.
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug, Default)]
@@ -53,7 +53,7 @@ pub struct LastCopies {
 }
 
 impl RemoveNode {
-    pub(crate) async fn run(self, local: &Node, accepts_loss: bool) -> AdminResult {
+    pub(crate) async fn begin(self, local: &Node, accepts_loss: bool) -> AdminResult<Accepted> {
         let plan = self.plan(local).await?;
         if let Some(refusal) = plan.refusal(self.node, accepts_loss) {
             return Err(conflict(refusal));
@@ -61,9 +61,9 @@ impl RemoveNode {
 
         // A repeated request would cut the node's drain short. Only an older leader may need it to go on.
         if plan.has_begun && local.cluster.meta().borrow().all_speak(Feature::GradualRemovals.level()) {
-            return Ok(AdminResponse::Decided);
+            return Ok(Accepted {});
         }
-        ask_meta(local, MetaRequest::Remove { node: self.node }).await.map(|_| AdminResponse::Decided)
+        ask_meta(local, MetaRequest::Remove { node: self.node }).await.map(|_| Accepted {})
     }
 
     pub(crate) async fn plan(&self, local: &Node) -> Result<RemovalPlan, AdminError> {
@@ -95,7 +95,7 @@ impl RemoveNode {
         Ok(plan)
     }
 
-    pub(crate) async fn cancel(self, local: &Node) -> AdminResult {
+    pub(crate) async fn cancel(self, local: &Node) -> AdminResult<Obeyed> {
         let node = self.node;
         let request = MetaRequest::CancelRemoval { node };
 
@@ -103,7 +103,7 @@ impl RemoveNode {
         let meta = confirmed_meta(local).await?;
         let (changes, _) = meta.decide(&request).map_err(refused)?;
         if changes.is_empty() {
-            return Ok(AdminResponse::Obeyed { text: format!("node {node} is not being removed; nothing has changed") });
+            return Ok(Obeyed { text: format!("node {node} is not being removed; nothing has changed") });
         }
 
         ask_meta(local, request).await?;
@@ -112,7 +112,7 @@ impl RemoveNode {
             Some(entry) if entry.draining => format!("end its drain with `conclave cluster undrain {node}`"),
             _ => "it gets its share of the shards back".to_owned(),
         };
-        Ok(AdminResponse::Obeyed { text: format!("node {node} is a member again; {next}") })
+        Ok(Obeyed { text: format!("node {node} is a member again; {next}") })
     }
 }
 

@@ -3,7 +3,6 @@
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::reports::listing::ReportCursor;
 use conclave_cluster::meta::ApiRight;
-use conclave_node::Node;
 use conclave_xmpp::{Element, Feature, stanza_text};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use serde_json::json;
 
 use super::archive::Direction;
 use super::in_time;
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Query, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, DirectionName};
 
@@ -69,8 +68,9 @@ pub struct ReportList {
     pub direction: Option<Direction>,
 }
 
-impl ReportList {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Query for ReportList {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<ReportPage> {
+        let node = context.node();
         let cursor = ExportCursor::Reports(self.cursor()?);
         let meta = node.cluster.meta().borrow().clone();
         let account = meta.reports_to().filter(|account| node.accounts.exists(account)).ok_or_else(|| AdminError {
@@ -86,9 +86,11 @@ impl ReportList {
         let containers = stanza_text::elements(page.xml.as_bytes()).ok();
         let reports = containers.and_then(|all| all.iter().map(ReportLine::read).collect::<Option<Vec<_>>>());
         let next = if let Some(ExportCursor::Reports(next)) = page.next { Some(next.id().to_string()) } else { None };
-        Ok(AdminResponse::Reports(ReportPage { reports: reports.ok_or_else(|| AdminError::unavailable(failed()))?, next }))
+        Ok(ReportPage { reports: reports.ok_or_else(|| AdminError::unavailable(failed()))?, next })
     }
+}
 
+impl ReportList {
     fn cursor(&self) -> Result<ReportCursor, AdminError> {
         let id = |text: Option<&str>| {
             text.map(str::parse::<u64>)
@@ -127,8 +129,8 @@ pub(crate) fn calls() -> Vec<Call> {
         "reason": "spam", "text": null, "messages": [{"by": "garden@conference.example.org", "id": "2a5f1c"}],
     });
     vec![
-        Call::new(Verb::Get, "/reports", ApiRight::Reports, AdminRequest::ReportList)
-            .named("list_reports", "reports", "List users' reports of spam and abuse")
-            .gives::<ReportPage>(json!({"reports": [report], "next": null})),
+        Call::of::<ReportList>(Verb::Get, "/reports", ApiRight::Reports)
+            .gives_as(ReportPage::shortened, json!({"reports": [report], "next": null}))
+            .named("list_reports", "reports", "List users' reports of spam and abuse"),
     ]
 }

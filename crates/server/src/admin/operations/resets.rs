@@ -2,7 +2,7 @@
 
 use clap::Args;
 use conclave_accounts::AccountRefusal;
-use conclave_cluster::meta::{Actor, ApiRight};
+use conclave_cluster::meta::ApiRight;
 use conclave_node::Node;
 use conclave_node::membership::account_invitations::NewInvitation;
 use conclave_node::membership::accounts::AccountError;
@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::admin::{AdminError, AdminRequest, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::AccountName;
 
@@ -37,10 +37,18 @@ pub struct UserReset {
     pub name: String,
 }
 
-impl UserReset {
-    pub(crate) async fn run(self, node: &Node, actor: &Actor) -> Result<ResetMade, AdminError> {
-        check_has_accounts(node)?;
-        node.accounts.offer_reset(&self.name, actor).await.map(ResetMade::from).map_err(refusal)
+impl Operation for UserReset {
+    fn audit(&self) -> Option<String> {
+        Some(format!("create a reset link for the account {:?}", self.name))
+    }
+
+    fn link(made: &ResetMade) -> Option<&str> {
+        Some(&made.id)
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<ResetMade> {
+        check_has_accounts(context.node())?;
+        context.node().accounts.offer_reset(&self.name, context.actor).await.map(ResetMade::from).map_err(refusal)
     }
 }
 
@@ -80,10 +88,10 @@ pub(super) fn example() -> Value {
 
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::new(Verb::Post, "/accounts/{account}/reset", ApiRight::Accounts, AdminRequest::UserReset)
+        Call::of::<UserReset>(Verb::Post, "/accounts/{account}/reset", ApiRight::Accounts)
+            .gives(example())
             .named("reset_password", "user reset", "Create a link with which a person chooses a new password within a day")
             .rename("name", "account")
-            .gives::<ResetMade>(example())
             .fails(&[404, 409, 422]),
     ]
 }

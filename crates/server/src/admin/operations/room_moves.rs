@@ -13,7 +13,7 @@ use tokio::task::spawn_blocking;
 use super::in_time;
 use crate::admin::room_actions::{NotDone, ask_with_retries};
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminError, AdminResponse, AdminResult, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Exported, Operation, Query, Reason, RoomChanged};
 
 /// The most remarks of one kind about one room, and the most characters of each. Together they fit into a response.
 const REMARKS_MAX: usize = 200;
@@ -85,30 +85,41 @@ pub struct ExportRoom {
     pub page: Option<String>,
 }
 
-pub(crate) async fn terms(node: &Node) -> AdminResult {
-    let (service, meta) = (node.hub.service(), node.cluster.meta().borrow().clone());
-    if !service.has(Feature::Imports) {
-        return Err(AdminError::unavailable(
-            "the cluster's feature level is too low for this; upgrade all nodes to this version, then run `conclave cluster upgrade`",
-        ));
+#[derive(Serialize, Deserialize)]
+pub struct GetImportTerms {}
+
+impl Query for GetImportTerms {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<ImportTerms> {
+        let node = context.node();
+        let (service, meta) = (node.hub.service(), node.cluster.meta().borrow().clone());
+        if !service.has(Feature::Imports) {
+            return Err(AdminError::unavailable(
+                "the cluster's feature level is too low for this; upgrade all nodes to this version, then run `conclave cluster upgrade`",
+            ));
+        }
+        let (rooms, _) = in_time(node.list(WhichRooms { after: String::new(), max: u32::MAX })).await?;
+        let limits = ServiceTerms::read(meta.service(), &node.settings.of_the_service()).0.limits;
+        let left_here = limits.archive_bytes_max.saturating_sub(node.archives.disk_bytes());
+        let replicas = meta.shard_replicas();
+        let nodes = meta.nodes().len().max(replicas) as u64;
+        Ok(ImportTerms {
+            domain: node.settings.domain.to_string(),
+            service_domain: node.settings.service_domain.to_string(),
+            rooms_left: limits.rooms_max.saturating_sub(rooms.len()) as u64,
+            archive_bytes_left: (limits.archive_bytes_max > 0).then_some(left_here * nodes / replicas as u64),
+            archive_days: service.archive_days,
+            archives_since: service.archives_since(ticks::wall_clock()).unwrap_or_default().0,
+        })
     }
-    let (rooms, _) = in_time(node.list(WhichRooms { after: String::new(), max: u32::MAX })).await?;
-    let limits = ServiceTerms::read(meta.service(), &node.settings.of_the_service()).0.limits;
-    let left_here = limits.archive_bytes_max.saturating_sub(node.archives.disk_bytes());
-    let replicas = meta.shard_replicas();
-    let nodes = meta.nodes().len().max(replicas) as u64;
-    Ok(AdminResponse::ImportTerms(ImportTerms {
-        domain: node.settings.domain.to_string(),
-        service_domain: node.settings.service_domain.to_string(),
-        rooms_left: limits.rooms_max.saturating_sub(rooms.len()) as u64,
-        archive_bytes_left: (limits.archive_bytes_max > 0).then_some(left_here * nodes / replicas as u64),
-        archive_days: service.archive_days,
-        archives_since: service.archives_since(ticks::wall_clock()).unwrap_or_default().0,
-    }))
 }
 
-impl ImportRoom {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for ImportRoom {
+    fn audit(&self) -> Option<String> {
+        (self.step == ImportStep::Finish).then(|| format!("import the room {}", self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomImport> {
+        let node = context.node();
         let room = node.domains().room(&self.room)?;
         let file = parse(&self.head)?.into_iter().flat_map(Element::into_children);
         let file = RoomHead::of(room.clone(), file).map_err(AdminError::invalid)?;
@@ -132,7 +143,7 @@ impl ImportRoom {
             }
         }
         let (is_new, mark) = (present.is_none(), present.map(|(_, mark)| mark).unwrap_or_default());
-        Ok(AdminResponse::RoomImport(RoomImport {
+        Ok(RoomImport {
             is_new,
             differs: !requests.is_empty(),
             shows_jids: plan.shows_jids(),
@@ -140,24 +151,33 @@ impl ImportRoom {
             last_time: mark.time.0,
             losses: shortened(&plan.losses),
             dangers: shortened(&plan.dangers),
-        }))
+        })
     }
 }
 
-impl ImportMessages {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for ImportMessages {
+    fn audit(&self) -> Option<String> {
+        // The last step of `ImportRoom` makes the row.
+        None
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
         let ImportMessages { room, after, shows_jids, results } = self;
         let request = ServiceRequest::Import { after, shows_jids, results: parse(&results)? };
-        ask(node, &node.domains().room(&room)?, &request).await?;
-        Ok(AdminResponse::RoomChanged { room, stanza_id: None })
+        ask(context.node(), &context.node().domains().room(&room)?, &request).await?;
+        Ok(RoomChanged { room, stanza_id: None })
     }
 }
 
-impl ExportRoom {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for ExportRoom {
+    fn audit(&self) -> Option<String> {
+        self.page.is_none().then(|| format!("export the room {}", self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Exported> {
+        let node = context.node();
         let room = node.domains().room(&self.room)?;
-        let exported =
-            |elements: &[Element], next| AdminResponse::Exported { xml: Fragment::of(elements).as_str().to_owned(), next };
+        let exported = |elements: &[Element], next| Exported { xml: Fragment::of(elements).as_str().to_owned(), next };
         let Some(after) = self.page else { return Ok(exported(&ask(node, &room, &ServiceRequest::ReadHead).await?, None)) };
         let request = ServiceRequest::ReadArchive(Some(after).filter(|after| !after.is_empty()));
         let page = match ask_with_retries(&node.hub, &room, &request).await {

@@ -1,5 +1,7 @@
 //! Operations that list, create, configure and destroy rooms.
 
+mod combined;
+
 use std::collections::BTreeMap;
 
 use clap::Args;
@@ -13,15 +15,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{in_time, unix_seconds};
+use super::{in_time, listed, unix_seconds};
 use crate::admin::pages::page;
 use crate::admin::prefix::Prefix;
-use crate::admin::rooms::{IdleRoomLine, OptionLine, Rooms};
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX};
+use crate::admin::rooms::{IdleRoomLine, OptionLine, RoomRow, RoomShown};
+use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Operation, Page, Query, RoomChanged};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::reply::{Destroyed, ListedRoom, RoomCreated, RoomDetails};
 use crate::http::api::schema::{Address, Affiliations, FormOptions, ReasonText, RoomName};
-use crate::http::api::work::{ListRooms, Work};
+use combined::{DestroyIdle, ListRooms, ShowRoom};
 
 /// The values of a room's configuration form (XEP-0045 §10.2), by field name. A name may omit the prefix `muc#roomconfig_`.
 pub type OptionValues = BTreeMap<String, Vec<String>>;
@@ -35,18 +36,18 @@ pub struct RoomList {
     pub prefix: Option<String>,
 }
 
-impl RoomList {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+impl Query for RoomList {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<RoomRow>> {
         let prefix = Prefix::new(self.prefix.as_deref());
         // One shard alone must be able to fill the largest page of the HTTP API.
         let which = WhichRooms { after: prefix.cursor(self.after.as_deref()).to_owned(), max: LIST_MAX as u32 + 1 };
-        let (mut fetched, homes_have_more) = in_time(rooms.list(which)).await?;
+        let (mut fetched, homes_have_more) = in_time(context.rooms().list(which)).await?;
 
         let all_match = fetched.iter().all(|row| prefix.matches(&row.room));
         fetched.retain(|row| prefix.matches(&row.room));
 
-        let (rooms, is_cut) = page(fetched, self.after.as_deref());
-        Ok(AdminResponse::Rooms { rooms, more: is_cut || (homes_have_more && all_match) })
+        let Page { rows, more: is_cut } = page(fetched, self.after.as_deref());
+        Ok(Page { rows, more: is_cut || (homes_have_more && all_match) })
     }
 }
 
@@ -65,22 +66,23 @@ pub struct RoomIdle {
     pub prefix: Option<String>,
 }
 
-impl RoomIdle {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+impl Query for RoomIdle {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<IdleRoomLine>> {
         if self.days == 0 {
             return Err(AdminError::invalid("the number of days must be at least 1"));
         }
 
         let prefix = Prefix::new(self.prefix.as_deref());
-        let found =
-            in_time(rooms.search(Search::IdleFor(self.days))).await?.into_iter().filter(|found| prefix.matches(&found.jid));
+        let found = in_time(context.rooms().search(Search::IdleFor(self.days)))
+            .await?
+            .into_iter()
+            .filter(|found| prefix.matches(&found.jid));
         let rows = found.map(|found| IdleRoomLine { room: found.jid, used: unix_seconds(found.used.unwrap_or_default()) });
-        let (rooms, more) = page(rows, self.after.as_deref());
-        Ok(AdminResponse::IdleRooms { rooms, more })
+        Ok(page(rows, self.after.as_deref()))
     }
 }
 
-/// The request to show a room and its home, or its options.
+/// Shows a room and its home.
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RoomShow {
@@ -89,17 +91,28 @@ pub struct RoomShow {
     pub room: String,
 }
 
-impl RoomShow {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        let room = rooms.domains().room(&self.room)?;
-        Ok(AdminResponse::Room(in_time(rooms.show(room)).await?))
+impl Query for RoomShow {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<RoomShown> {
+        let room = context.rooms().domains().room(&self.room)?;
+        Ok(in_time(context.rooms().show(room)).await?)
     }
+}
 
-    pub(crate) async fn options(self, rooms: &dyn Rooms) -> AdminResult {
-        let options = rooms.read(&self.room, ServiceRequest::ReadOptions, ShownOption::read).await?;
+#[derive(Serialize, Deserialize)]
+pub struct RoomOptions(pub RoomShow);
+
+impl Query for RoomOptions {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<OptionLines> {
+        let options = context.rooms().read(&self.0.room, ServiceRequest::ReadOptions, ShownOption::read).await?;
         let row = |ShownOption { name, label, values, choices }| OptionLine { name, label, values, choices };
-        Ok(AdminResponse::Options { options: options.into_iter().map(row).collect() })
+        Ok(OptionLines { options: options.into_iter().map(row).collect() })
     }
+}
+
+/// A room's options, in the order of its configuration form.
+#[derive(Serialize, Deserialize, Debug)]
+pub struct OptionLines {
+    pub options: Vec<OptionLine>,
 }
 
 /// Creates an unlocked room with its options and affiliations, atomically.
@@ -121,8 +134,14 @@ pub struct RoomCreate {
     pub affiliations: BTreeMap<String, String>,
 }
 
-impl RoomCreate {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
+impl Operation for RoomCreate {
+    fn audit(&self) -> Option<String> {
+        let options = if self.options.is_empty() { String::new() } else { format!(" with {}", listed(self.options.keys())) };
+        Some(format!("create the room {}{options}", self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
+        let rooms = context.rooms();
         let domains = rooms.domains();
         // The last affiliation for a JID wins. `owner` comes last, so that no entry of `affiliations` overrides it.
         let all = self.affiliations.into_iter().chain(self.owner.map(|owner| (owner, "owner".to_owned())));
@@ -144,9 +163,13 @@ pub struct RoomSet {
     pub options: OptionValues,
 }
 
-impl RoomSet {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        rooms.change(&self.room, ServiceRequest::Configure(self.options)).await
+impl Operation for RoomSet {
+    fn audit(&self) -> Option<String> {
+        Some(format!("set {} of the room {}", listed(self.options.keys()), self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
+        context.rooms().change(&self.room, ServiceRequest::Configure(self.options)).await
     }
 }
 
@@ -170,46 +193,50 @@ pub struct RoomDestroy {
     pub idle_days: Option<u32>,
 }
 
-impl RoomDestroy {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        let alternate = self.alternate.map(|alternate| rooms.domains().any_room(&alternate)).transpose()?;
+impl Operation for RoomDestroy {
+    fn audit(&self) -> Option<String> {
+        Some(format!("destroy the room {}", self.room))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
+        let alternate = self.alternate.map(|alternate| context.rooms().domains().any_room(&alternate)).transpose()?;
         let end = Destruction { alternate, reason: self.reason, ..Destruction::default() };
-        let (room, _) = rooms.send(&self.room, ServiceRequest::Destroy { end, idle_days: self.idle_days }).await?;
-        Ok(AdminResponse::RoomDestroyed { room: room.to_string() })
+        context.rooms().change(&self.room, ServiceRequest::Destroy { end, idle_days: self.idle_days }).await
     }
 }
 
 pub(crate) fn calls() -> Vec<Call> {
     const ROOM: &str = "garden@conference.example.org";
     vec![
-        Call::new(Verb::Get, "/rooms", ApiRight::Rooms, ListRooms::request)
+        Call::of::<ListRooms>(Verb::Get, "/rooms", ApiRight::Rooms)
+            .lists(json!({"room": ROOM, "occupants": 3, "detached": 0, "persistent": true, "traits": []}))
             .named("list_rooms", "room list", "List all rooms or only idle ones, sorted by JID")
-            .lists::<ListedRoom>("rooms", json!({"room": ROOM, "occupants": 3, "detached": 0, "persistent": true, "traits": []}))
             .fails(&[422]),
-        Call::new(Verb::Post, "/rooms", ApiRight::Rooms, AdminRequest::RoomCreate)
+        Call::of::<RoomCreate>(Verb::Post, "/rooms", ApiRight::Rooms)
+            .creates(json!({"room": ROOM}), |created| &created.room)
             .named(
                 "create_room",
                 "room create",
                 "Create a room with its options and affiliations atomically; users can join it immediately",
             )
-            .rename("room", "name")
-            .creates::<RoomCreated>(json!({"room": ROOM})),
-        Call::new(Verb::Delete, "/rooms", ApiRight::Rooms, Work::DestroyIdle)
+            .rename("room", "name"),
+        Call::of::<DestroyIdle>(Verb::Delete, "/rooms", ApiRight::Rooms)
+            .gives(json!({"destroyed": [ROOM], "next": null}))
             .named("destroy_idle_rooms", "room idle", "Destroy idle rooms")
-            .gives::<Destroyed>(json!({"destroyed": [ROOM], "next": null}))
+            .passes_limit()
             .fails(&[422]),
-        Call::new(Verb::Get, "/rooms/{room}", ApiRight::Rooms, Work::ShowRoom)
-            .named("show_room", "room show", "Show a room, its options and its home")
-            .gives::<RoomDetails>(json!({
+        Call::of::<ShowRoom>(Verb::Get, "/rooms/{room}", ApiRight::Rooms)
+            .gives(json!({
                 "room": ROOM, "occupants": 3, "detached": 0, "persistent": true, "traits": ["members-only"],
                 "shard": 3, "home": 1, "epoch": 7, "options": {"roomname": ["The garden"], "persistentroom": ["1"]},
-            })),
-        Call::new(Verb::Patch, "/rooms/{room}", ApiRight::Rooms, AdminRequest::RoomSet).named(
+            }))
+            .named("show_room", "room show", "Show a room, its options and its home"),
+        Call::of::<RoomSet>(Verb::Patch, "/rooms/{room}", ApiRight::Rooms).gives_nothing().named(
             "set_room_options",
             "room set",
             "Change options of a room; other options keep their values",
         ),
-        Call::new(Verb::Delete, "/rooms/{room}", ApiRight::Rooms, AdminRequest::RoomDestroy).named(
+        Call::of::<RoomDestroy>(Verb::Delete, "/rooms/{room}", ApiRight::Rooms).gives_nothing().named(
             "destroy_room",
             "room destroy",
             "Permanently destroy a room and all its data; its occupants are notified",

@@ -14,10 +14,10 @@ use serde_json::json;
 use super::in_time;
 use crate::admin::cluster::ranges;
 use crate::admin::node_states::parked::{self, RowSessions};
+use crate::admin::pages::row;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Operation, Page, Query, Reason};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::reply::SessionsEnded;
 use crate::http::api::schema::{Address, After};
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -30,6 +30,8 @@ pub struct SessionLine {
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "parked::read_field")]
     pub parked: Option<Option<bool>>,
 }
+
+row!(SessionLine.jid in "sessions");
 
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -47,8 +49,9 @@ pub struct SessionList {
     pub parked: bool,
 }
 
-impl SessionList {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Query for SessionList {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<SessionLine>> {
+        let node = context.node();
         let after = self.after.as_deref().map(FullJid::parse_lenient).transpose();
         let after = after.map_err(|cause| AdminError::invalid(format!("invalid session JID: {cause}")))?;
         let of = self.account.map(|account| node.domains().sessions(&account)).transpose()?;
@@ -69,7 +72,7 @@ impl SessionList {
                 line.parked = Some(is_parked);
             }
         }
-        Ok(AdminResponse::Sessions { sessions: lines, more })
+        Ok(Page { rows: lines, more })
     }
 }
 
@@ -86,13 +89,25 @@ pub struct SessionEnd {
     pub jid: String,
 }
 
-impl SessionEnd {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct SessionsEnded {
+    /// The number of sessions closed
+    #[schemars(range(min = 1))]
+    pub sessions: u64,
+}
+
+impl Operation for SessionEnd {
+    fn audit(&self) -> Option<String> {
+        Some(format!("close the sessions of {}", self.jid))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<SessionsEnded> {
+        let node = context.node();
         let jid = node.domains().sessions(&self.jid)?;
         jid.check_at(node.hub.service().feature_level).map_err(|cause| AdminError::invalid(cause.to_string()))?;
         match in_time(node.hub.close_sessions(&jid)).await? {
             0 => Err(AdminError { reason: Reason::Absent, text: format!("{jid} is not online") }),
-            sessions => Ok(AdminResponse::SessionsEnded { sessions }),
+            sessions => Ok(SessionsEnded { sessions }),
         }
     }
 }
@@ -106,13 +121,13 @@ async fn bound(node: &Node, which: WhichSessions) -> Result<Vec<BoundAt>, String
 
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::new(Verb::Get, "/sessions", ApiRight::Accounts, AdminRequest::SessionList)
+        Call::of::<SessionList>(Verb::Get, "/sessions", ApiRight::Accounts)
+            .lists(json!({"jid": "romeo@example.org/phone", "node": 2}))
             .named("list_sessions", "session list", "List the client sessions on all nodes, sorted by JID")
-            .lists::<SessionLine>("sessions", json!({"jid": "romeo@example.org/phone", "node": 2}))
             .fails(&[422]),
-        Call::new(Verb::Delete, "/sessions/{session}", ApiRight::Accounts, AdminRequest::SessionEnd)
+        Call::of::<SessionEnd>(Verb::Delete, "/sessions/{session}", ApiRight::Accounts)
+            .gives(json!({"sessions": 1}))
             .named("end_sessions", "session end", "Close a session, or all sessions of an account")
-            .rename("jid", "session")
-            .gives::<SessionsEnded>(json!({"sessions": 1})),
+            .rename("jid", "session"),
     ]
 }

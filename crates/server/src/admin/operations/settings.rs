@@ -7,10 +7,11 @@ use conclave_config::{check_in_cluster, check_service_setting, service_keys};
 use conclave_muc::BackendSettings;
 use conclave_node::Node;
 use conclave_xmpp::Feature;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::refusals::ask_meta;
-use crate::admin::{AdminError, AdminResponse, AdminResult, SettingLine};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Query};
 use crate::upload_host;
 
 pub(crate) const BACKEND_MISSING: &str = "rooms are guarded, but `backend_url` is not set: this node refuses the guarded \
@@ -19,12 +20,29 @@ pub(crate) const BACKEND_MISSING: &str = "rooms are guarded, but `backend_url` i
 /// How long a change of the backend's settings waits for the shards. That is enough for a failover.
 const SHARDS_WAIT_MAX: Duration = Duration::from_secs(10);
 
+/// A cluster-wide setting.
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct SettingLine {
+    /// The name of the setting, as written in a settings file.
+    pub key: String,
+    /// The setting's value. The items of a list are separated by spaces.
+    pub value: String,
+}
+
+#[derive(Serialize, Deserialize, Debug)]
+pub struct SettingLines {
+    pub settings: Vec<SettingLine>,
+}
+
 /// Lists the settings as last replicated to this node. Settings that this version does not know come last.
-pub(crate) fn list(node: &Node) -> AdminResponse {
-    let mut settings = node.cluster.meta().borrow().service().clone();
-    let known = service_keys().filter_map(|key| settings.remove_entry(key)).collect::<Vec<_>>();
-    AdminResponse::Settings {
-        settings: known.into_iter().chain(settings).map(|(key, value)| SettingLine { key, value }).collect(),
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct ListSettings {}
+
+impl Query for ListSettings {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<SettingLines> {
+        let mut settings = context.node().cluster.meta().borrow().service().clone();
+        let known = service_keys().filter_map(|key| settings.remove_entry(key)).collect::<Vec<_>>();
+        Ok(SettingLines { settings: known.into_iter().chain(settings).map(|(key, value)| SettingLine { key, value }).collect() })
     }
 }
 
@@ -36,13 +54,28 @@ pub struct SetSetting {
     pub value: String,
 }
 
-impl SetSetting {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        self.replace(node, None).await
+/// The change is committed, and takes effect on each node when that node applies the entry.
+#[derive(Serialize, Deserialize, Debug)]
+pub struct SettingChanged {
+    pub from: String,
+    pub to: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+}
+
+impl Operation for SetSetting {
+    fn audit(&self) -> Option<String> {
+        Some(format!("set {} to {:?}", self.key, self.value))
     }
 
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<SettingChanged> {
+        self.replace(context.node(), None).await
+    }
+}
+
+impl SetSetting {
     /// With `old`, meta refuses the change if the setting has another value.
-    pub(super) async fn replace(self, node: &Node, old: Option<String>) -> AdminResult {
+    pub(super) async fn replace(self, node: &Node, old: Option<String>) -> AdminResult<SettingChanged> {
         let SetSetting { key, value } = self;
         let meta = node.cluster.meta().borrow().clone();
         let to = check_service_setting(&key, &value).map_err(AdminError::invalid)?;
@@ -65,7 +98,7 @@ impl SetSetting {
                 if is_shard_state {
                     wait_for_shards(node).await?;
                 }
-                Ok(AdminResponse::Set { from, to, warning })
+                Ok(SettingChanged { from, to, warning })
             }
             _ => Err(AdminError::unavailable("unexpected response from the cluster; check that all nodes run the same version")),
         }

@@ -14,7 +14,8 @@ use serde_json::json;
 use super::accounts::UserList;
 use super::logins::SourceKind;
 use super::names;
-use crate::admin::{AdminRequest, AdminResponse, AdminResult, LIST_MAX};
+use crate::admin::pages::row;
+use crate::admin::{AdminContext, AdminResult, Done, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, SourceName};
 
@@ -35,6 +36,8 @@ pub struct AccountLine {
     pub full_name: Option<String>,
 }
 
+row!(AccountLine.account in "accounts");
+
 impl AccountLine {
     fn of(node: &Node, jid: &BareJid, actor: &Actor) -> Option<AccountLine> {
         let account = node.accounts.get(jid)?;
@@ -54,11 +57,14 @@ impl AccountLine {
     }
 }
 
-impl UserList {
-    pub(crate) fn lines(self, node: &Node, actor: &Actor) -> AdminResponse {
-        let jids = self.jids(node);
-        let accounts = jids.iter().take(LIST_MAX).filter_map(|jid| AccountLine::of(node, jid, actor)).collect();
-        AdminResponse::AccountLines { accounts, more: jids.len() > LIST_MAX }
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct UserLines(pub UserList);
+
+impl Query for UserLines {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<AccountLine>> {
+        let jids = self.0.jids(context.node());
+        let rows = jids.iter().take(LIST_MAX).filter_map(|jid| AccountLine::of(context.node(), jid, context.actor)).collect();
+        Ok(Page { rows, more: jids.len() > LIST_MAX })
     }
 }
 
@@ -70,39 +76,58 @@ pub struct UserSuspension {
     pub name: String,
 }
 
-impl UserSuspension {
-    pub(crate) async fn set(self, node: &Node, is_suspended: bool, actor: &Actor) -> AdminResult {
-        let account = node.accounts.set_suspended(&self.name, is_suspended, actor).await?;
-        if is_suspended {
-            node.hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
-        }
-        Ok(AdminResponse::Done { account: account.to_string() })
+impl Query for UserSuspension {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<AccountLine> {
+        let jid = context.node().accounts.account(&self.name)?;
+        let line =
+            AccountLine::of(context.node(), &jid, context.actor).ok_or(AccountError::Refused(AccountRefusal::Absent(jid)))?;
+        Ok(line)
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct UserSuspend(pub UserSuspension);
+
+impl Operation for UserSuspend {
+    fn audit(&self) -> Option<String> {
+        Some(format!("suspend the account {:?}", self.0.name))
     }
 
-    pub(crate) fn show(self, node: &Node, actor: &Actor) -> AdminResult {
-        let jid = node.accounts.account(&self.name)?;
-        let line = AccountLine::of(node, &jid, actor).ok_or(AccountError::Refused(AccountRefusal::Absent(jid)))?;
-        Ok(AdminResponse::AccountLine(line))
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
+        let account = context.node().accounts.set_suspended(&self.0.name, true, context.actor).await?;
+        context.node().hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
+        Ok(Done { account: account.to_string() })
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct UserUnsuspend(pub UserSuspension);
+
+impl Operation for UserUnsuspend {
+    fn audit(&self) -> Option<String> {
+        Some(format!("unsuspend the account {:?}", self.0.name))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
+        let account = context.node().accounts.set_suspended(&self.0.name, false, context.actor).await?;
+        Ok(Done { account: account.to_string() })
     }
 }
 
 pub(crate) fn calls() -> Vec<Call> {
-    let call = |verb, request: fn(UserSuspension) -> AdminRequest| {
-        Call::new(verb, "/accounts/{account}/suspension", ApiRight::Accounts, request).rename("name", "account")
-    };
+    const PATH: &str = "/accounts/{account}/suspension";
     vec![
-        call(Verb::Get, AdminRequest::UserSuspension)
+        Call::of::<UserSuspension>(Verb::Get, PATH, ApiRight::Accounts)
+            .gives(json!({"account": "romeo@example.org", "source": "password", "suspended": true}))
             .named("show_suspension", "user list", "Show whether an account is suspended")
-            .gives::<AccountLine>(json!({"account": "romeo@example.org", "source": "password", "suspended": true})),
-        call(Verb::Put, AdminRequest::UserSuspend).named(
-            "suspend_account",
-            "user suspend",
-            "Close the sessions of an account and refuse its logins; its data stays",
-        ),
-        call(Verb::Delete, AdminRequest::UserUnsuspend).named(
-            "unsuspend_account",
-            "user unsuspend",
-            "Let a suspended account log in again",
-        ),
+            .rename("name", "account"),
+        Call::of::<UserSuspend>(Verb::Put, PATH, ApiRight::Accounts)
+            .gives_nothing()
+            .named("suspend_account", "user suspend", "Close the sessions of an account and refuse its logins; its data stays")
+            .rename("name", "account"),
+        Call::of::<UserUnsuspend>(Verb::Delete, PATH, ApiRight::Accounts)
+            .gives_nothing()
+            .named("unsuspend_account", "user unsuspend", "Let a suspended account log in again")
+            .rename("name", "account"),
     ]
 }

@@ -17,10 +17,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::admin::pages::page;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminError, AdminResponse, AdminResult, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Page, Query, Reason};
 use crate::http::api::schema::{AccountName, After, GroupId, GroupName, RoomName};
-use change::{absent, changed, edit, local_meta, report};
-use replies::GroupLine;
+use change::{absent, edit, local_meta, report};
+use replies::{GroupLine, GroupShown};
 
 pub(crate) use calls::calls;
 pub use change::WhichGroup;
@@ -38,14 +38,13 @@ pub struct GroupList {
     pub after: Option<String>,
 }
 
-impl GroupList {
-    pub(crate) fn run(self, node: &Node) -> AdminResult {
-        let account = self.account.map(|name| node.accounts.find(&name)).transpose()?;
-        let meta = local_meta(node);
+impl Query for GroupList {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<GroupLine>> {
+        let account = self.account.map(|name| context.node().accounts.find(&name)).transpose()?;
+        let meta = local_meta(context.node());
 
         let listed = meta.teams().iter().filter(|team| account.as_ref().is_none_or(|account| team.members.contains(account)));
-        let (groups, more) = page(listed.map(GroupLine::from), self.after.as_deref());
-        Ok(AdminResponse::Groups { groups, more })
+        Ok(page(listed.map(GroupLine::from), self.after.as_deref()))
     }
 }
 
@@ -76,8 +75,13 @@ pub struct GroupCreate {
     pub rooms: Vec<String>,
 }
 
-impl GroupCreate {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for GroupCreate {
+    fn audit(&self) -> Option<String> {
+        Some(format!("create the group {:?} with {:?} and the rooms {:?}", self.name, self.members, self.rooms))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
+        let node = context.node();
         if !node.hub.service().domains.has_accounts {
             return Err(AdminError::invalid("there can be no groups while `accounts` is \"host\"; use those of the host"));
         }
@@ -104,14 +108,13 @@ impl GroupCreate {
         let meta = node.accounts.change_teams(TeamRequest::Create(team)).await?;
         let created = meta.teams().iter().find(|team| team.nonce == nonce);
         let created = created.ok_or_else(|| absent(format!("another admin has deleted the new group {:?}", self.name)))?;
-        changed(node, &meta, created, TeamQuery::default()).await
+        Ok(report(node, &meta, created, TeamQuery::default()).await)
     }
 }
 
-/// The request to show or delete a group.
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct OneGroup {
+pub struct GroupShow {
     #[arg(help = GROUP_HELP)]
     #[schemars(with = "GroupId")]
     pub group: WhichGroup,
@@ -120,21 +123,31 @@ pub struct OneGroup {
 /// It is no doc comment, because the HTTP API takes only the id.
 const GROUP_HELP: &str = "The name or the id of the group";
 
-impl OneGroup {
-    pub(crate) async fn show(self, node: &Node) -> AdminResult {
-        let meta = local_meta(node);
+impl Query for GroupShow {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
+        let meta = local_meta(context.node());
         let team = self.group.find(&meta)?;
-        Ok(AdminResponse::Group(report(node, &meta, team, TeamQuery::default()).await))
+        Ok(report(context.node(), &meta, team, TeamQuery::default()).await)
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct GroupDelete(pub GroupShow);
+
+impl Operation for GroupDelete {
+    fn audit(&self) -> Option<String> {
+        Some(format!("delete the group {}", self.0.group))
     }
 
-    pub(crate) async fn delete(self, node: &Node) -> AdminResult {
-        let mut team = self.group.confirmed(node).await?;
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
+        let node = context.node();
+        let mut team = self.0.group.confirmed(node).await?;
         let meta = node.accounts.change_teams(TeamRequest::Delete(team.id)).await?;
 
         let query = remaining(team.rooms.keys(), &team.members);
         team.members.clear();
         team.rooms.clear();
-        changed(node, &meta, &team, query).await
+        Ok(report(node, &meta, &team, query).await)
     }
 }
 
@@ -158,11 +171,15 @@ pub struct GroupSet {
     pub ldap: Option<bool>,
 }
 
-impl GroupSet {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        let team = self.group.confirmed(node).await?;
+impl Operation for GroupSet {
+    fn audit(&self) -> Option<String> {
+        Some(format!("set the name or options of the group {}", self.group))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
+        let team = self.group.confirmed(context.node()).await?;
         let options = TeamEdit { name: self.name, has_contacts: self.contacts, takes_ldap: self.ldap, ..TeamEdit::default() };
-        edit(node, team.id, options, TeamQuery::default()).await
+        edit(context.node(), team.id, options, TeamQuery::default()).await
     }
 }
 
@@ -178,8 +195,13 @@ pub struct GroupAdd {
     pub accounts: Vec<String>,
 }
 
-impl GroupAdd {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for GroupAdd {
+    fn audit(&self) -> Option<String> {
+        Some(format!("add {:?} to the group {}", self.accounts, self.group))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
+        let node = context.node();
         let add = parse_accounts(node, &self.accounts)?;
         let team = self.group.confirmed(node).await?;
         edit(node, team.id, TeamEdit { add, ..TeamEdit::default() }, TeamQuery::default()).await
@@ -197,8 +219,13 @@ pub struct GroupRemove {
     pub account: String,
 }
 
-impl GroupRemove {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for GroupRemove {
+    fn audit(&self) -> Option<String> {
+        Some(format!("remove {:?} from the group {}", self.account, self.group))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
+        let node = context.node();
         let account = node.accounts.account(&self.account)?;
         let team = self.group.confirmed(node).await?;
         if !team.members.contains(&account) {
@@ -210,10 +237,9 @@ impl GroupRemove {
     }
 }
 
-/// The request to attach or detach a room.
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct GroupRoom {
+pub struct GroupAttach {
     #[arg(help = GROUP_HELP)]
     #[schemars(with = "GroupId")]
     pub group: WhichGroup,
@@ -222,18 +248,33 @@ pub struct GroupRoom {
     pub room: String,
 }
 
-impl GroupRoom {
-    pub(crate) async fn attach(self, node: &Node) -> AdminResult {
+impl Operation for GroupAttach {
+    fn audit(&self) -> Option<String> {
+        Some(format!("attach the room {:?} to the group {}", self.room, self.group))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
+        let node = context.node();
         let room = node.domains().room(&self.room)?;
         let team = self.group.confirmed(node).await?;
 
         let created = rooms::check(node, &room).await?;
         edit(node, team.id, TeamEdit { attach: [(room, created)].into(), ..TeamEdit::default() }, TeamQuery::default()).await
     }
+}
 
-    pub(crate) async fn detach(self, node: &Node) -> AdminResult {
-        let room = node.domains().room(&self.room)?;
-        let team = self.group.confirmed(node).await?;
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct GroupDetach(pub GroupAttach);
+
+impl Operation for GroupDetach {
+    fn audit(&self) -> Option<String> {
+        Some(format!("detach the room {:?} from the group {}", self.0.room, self.0.group))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
+        let node = context.node();
+        let room = node.domains().room(&self.0.room)?;
+        let team = self.0.group.confirmed(node).await?;
         if !team.rooms.contains_key(&room) {
             return Err(absent(format!("{room} is not a room of group {:?}", team.name)));
         }

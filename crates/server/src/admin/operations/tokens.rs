@@ -4,13 +4,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::Args;
 use conclave_cluster::meta::{ApiToken, MetaRequest};
-use conclave_node::{Node, seed, ticks};
+use conclave_node::{seed, ticks};
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
 use super::{in_time, unix_seconds};
 use crate::admin::cluster_of_node::ask;
-use crate::admin::{AdminError, AdminResponse, AdminResult};
+use crate::admin::{AdminContext, AdminError, AdminResult, NewToken, Operation, Query};
 
 /// Every token begins with this, so that secret scanners recognise it.
 const PREFIX: &str = "conclave_";
@@ -39,20 +39,24 @@ pub struct TokenAdd {
     pub days: u32,
 }
 
-impl TokenAdd {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+impl Operation for TokenAdd {
+    fn audit(&self) -> Option<String> {
+        Some(format!("add the token {:?} for {}", self.name, self.may.join(", ")))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<NewToken> {
         let TokenAdd { name, may, days } = self;
         let secret = new_secret();
         let token =
             ApiToken::check_name(&name).and_then(|()| ApiToken::new(&secret, &may, days, now())).map_err(AdminError::invalid)?;
 
         // An older leader could not decode the request.
-        let checked = node.cluster.meta().borrow().check_level_of_rights(&token);
+        let checked = context.node().cluster.meta().borrow().check_level_of_rights(&token);
         checked.map_err(|refusal| AdminError::invalid(refusal.to_string()))?;
 
-        in_time(ask(node, MetaRequest::AddApiToken { name: name.clone(), token })).await?;
+        in_time(ask(context.node(), MetaRequest::AddApiToken { name: name.clone(), token })).await?;
         info!(token = name, may = may.join(","), days, "API token created");
-        Ok(AdminResponse::TokenMade { token: secret })
+        Ok(NewToken { token: secret })
     }
 }
 
@@ -63,20 +67,40 @@ pub struct TokenDel {
     pub name: String,
 }
 
-impl TokenDel {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        in_time(ask(node, MetaRequest::DeleteApiToken { name: self.name.clone() })).await?;
+#[derive(Serialize, Deserialize, Debug)]
+pub struct TokenDeleted {
+    pub name: String,
+}
+
+impl Operation for TokenDel {
+    fn audit(&self) -> Option<String> {
+        Some(format!("delete the token {:?}", self.name))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<TokenDeleted> {
+        in_time(ask(context.node(), MetaRequest::DeleteApiToken { name: self.name.clone() })).await?;
         info!(token = self.name, "API token deleted");
-        Ok(AdminResponse::TokenDeleted { name: self.name })
+        Ok(TokenDeleted { name: self.name })
     }
 }
 
-pub(crate) fn list(node: &Node) -> AdminResponse {
-    let row = |(name, token): (&String, &ApiToken)| {
-        let may = token.may.iter().map(|right| right.name().to_owned()).collect();
-        TokenLine { name: name.clone(), may, until: token.until }
-    };
-    AdminResponse::Tokens { tokens: node.cluster.meta().borrow().api_tokens().iter().map(row).collect() }
+#[derive(Serialize, Deserialize, Debug)]
+pub struct TokenLines {
+    pub tokens: Vec<TokenLine>,
+}
+
+/// Lists all API tokens, sorted by name.
+#[derive(Serialize, Deserialize)]
+pub struct TokenList {}
+
+impl Query for TokenList {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<TokenLines> {
+        let row = |(name, token): (&String, &ApiToken)| {
+            let may = token.may.iter().map(|right| right.name().to_owned()).collect();
+            TokenLine { name: name.clone(), may, until: token.until }
+        };
+        Ok(TokenLines { tokens: context.node().cluster.meta().borrow().api_tokens().iter().map(row).collect() })
+    }
 }
 
 pub(crate) fn new_secret() -> String {

@@ -4,29 +4,42 @@
 use clap::Args;
 use conclave_cluster::meta::MetaRefusal;
 use conclave_node::Node;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::refusals::{conflict, refused};
 use crate::admin::cluster_of_node::cluster_status_now;
-use crate::admin::{AdminError, AdminResponse, AdminResult, node_states};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation, node_states};
 use crate::restart;
 
-#[derive(Args, Clone, Debug, Serialize, Deserialize)]
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 // Without this, clap would add an argument group `Undrain`, and the command already has a group of that name.
 #[group(skip)]
 pub struct Undrain {
     /// The node number
+    #[schemars(extend("example" = 2))]
     pub node: u32,
     /// Also if some shards have no quorum until the node is back
     #[arg(long)]
     #[serde(default)]
+    #[schemars(skip)]
     pub force: bool,
 }
 
-impl Undrain {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        Ok(AdminResponse::Undrains { ending: undrain(self.node, self.force, node).await? })
+#[derive(Serialize, Deserialize, Debug)]
+pub struct Undrains {
+    /// The incarnation number that the restart will end; `None` if the node was not drained.
+    pub ending: Option<u32>,
+}
+
+impl Operation for Undrain {
+    fn audit(&self) -> Option<String> {
+        Some(format!("undrain node {}", self.node))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Undrains> {
+        Ok(Undrains { ending: undrain(self.node, self.force, context.node()).await? })
     }
 }
 

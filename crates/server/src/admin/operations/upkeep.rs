@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use conclave_config::Settings;
-use conclave_node::Node;
+use conclave_config::{Addresses, Settings};
 use conclave_node::tasks;
 use conclave_node::telemetry::logging;
 use serde::{Deserialize, Serialize};
@@ -13,34 +12,65 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
-use crate::admin::{AdminError, AdminResponse, AdminResult, NodeStatus};
+use crate::admin::{AdminContext, AdminError, AdminResult, Obeyed, Operation, Query};
 use crate::args::{log_directives, within_a_week};
 
 /// The timeout for reloading the certificate, in case the disk hangs.
 const LOOK_MAX: Duration = Duration::from_secs(10);
 
-pub(crate) fn status(node: &Node) -> AdminResponse {
-    AdminResponse::Status(NodeStatus {
-        pid: std::process::id(),
-        domain: node.settings.domain.to_string(),
-        service_domain: node.settings.service_domain.to_string(),
-        addresses: node.addresses.clone(),
-    })
+/// The status of a running node.
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct NodeStatus {
+    pub pid: u32,
+    /// The domain of the accounts.
+    pub domain: String,
+    /// The domain of the rooms.
+    pub service_domain: String,
+    /// Where the node listens.
+    pub addresses: Addresses,
 }
 
-pub(crate) async fn reload(node: &Node) -> AdminResult {
-    let Some(look_again) = &node.look_again else {
-        return Err(AdminError::unavailable("this node has no certificate; set `certificate` and `key`, then restart it"));
-    };
-    let (answer, outcome) = oneshot::channel();
-    let looked = async {
-        look_again.send(answer).await.ok()?;
-        outcome.await.ok()
-    };
-    match timeout(LOOK_MAX, looked).await {
-        Ok(Some(reloaded)) => reloaded.map(|text| AdminResponse::Obeyed { text }).map_err(AdminError::unavailable),
-        Ok(None) => Err(AdminError::unavailable("this node is starting or shutting down; retry")),
-        Err(_) => Err(AdminError::unavailable(format!("timed out after {} s reading the certificate files", LOOK_MAX.as_secs()))),
+#[derive(Serialize, Deserialize)]
+pub struct GetStatus {}
+
+impl Query for GetStatus {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<NodeStatus> {
+        let node = context.node();
+        Ok(NodeStatus {
+            pid: std::process::id(),
+            domain: node.settings.domain.to_string(),
+            service_domain: node.settings.service_domain.to_string(),
+            addresses: node.addresses.clone(),
+        })
+    }
+}
+
+/// Reloads the TLS certificate that the node shows to clients.
+#[derive(Serialize, Deserialize)]
+pub struct Reload {}
+
+impl Operation for Reload {
+    fn audit(&self) -> Option<String> {
+        // It changes only the running process.
+        None
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
+        let Some(look_again) = &context.node().look_again else {
+            return Err(AdminError::unavailable("this node has no certificate; set `certificate` and `key`, then restart it"));
+        };
+        let (answer, outcome) = oneshot::channel();
+        let looked = async {
+            look_again.send(answer).await.ok()?;
+            outcome.await.ok()
+        };
+        match timeout(LOOK_MAX, looked).await {
+            Ok(Some(reloaded)) => reloaded.map(|text| Obeyed { text }).map_err(AdminError::unavailable),
+            Ok(None) => Err(AdminError::unavailable("this node is starting or shutting down; retry")),
+            Err(_) => {
+                Err(AdminError::unavailable(format!("timed out after {} s reading the certificate files", LOOK_MAX.as_secs())))
+            }
+        }
     }
 }
 
@@ -57,8 +87,20 @@ pub struct SetLogLevel {
     pub seconds: Option<u64>,
 }
 
+impl Operation for SetLogLevel {
+    fn audit(&self) -> Option<String> {
+        // It changes only the running process.
+        None
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
+        self.apply(&context.node().settings, &context.node().ended)
+    }
+}
+
 impl SetLogLevel {
-    pub(crate) fn run(self, settings: &Settings, ended: &CancellationToken) -> AdminResult {
+    /// Also works in a node that still waits for its cluster.
+    pub(crate) fn apply(self, settings: &Settings, ended: &CancellationToken) -> AdminResult<Obeyed> {
         let SetLogLevel { level, seconds } = self;
         let change = logging::change(&level).map_err(AdminError::invalid)?;
         let usual = settings.log.clone();
@@ -76,7 +118,7 @@ impl SetLogLevel {
             None => format!("log level set to {level}; it resets to {usual} at the next restart"),
         };
         info!(name: "log_changed", "{text}");
-        Ok(AdminResponse::Obeyed { text })
+        Ok(Obeyed { text })
     }
 }
 

@@ -6,7 +6,7 @@ use conclave_node::storage::scrub::Unscrubbed;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
-use crate::admin::{AdminError, AdminResponse, AdminResult};
+use crate::admin::{AdminContext, AdminError, AdminResult, Operation};
 
 /// Makes all nodes with replicas scrub them, or asks how far they have come.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -30,19 +30,30 @@ pub struct NodeScrub {
     pub reply: Result<ScrubReply, Unscrubbed>,
 }
 
-impl Verify {
-    pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        let meta = node.cluster.meta().borrow().clone();
+#[derive(Serialize, Deserialize, Debug)]
+pub struct Scrubs {
+    pub nodes: Vec<NodeScrub>,
+}
+
+impl Operation for Verify {
+    fn audit(&self) -> Option<String> {
+        self.tickets.is_empty().then(|| "verify all archives and files".to_owned())
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Scrubs> {
+        let meta = context.node().cluster.meta().borrow().clone();
         let has_replica = |number: &u32| (0..meta.shards()).filter_map(|shard| meta.placement(shard)).any(|at| at.has(*number));
         let numbers: Vec<u32> = meta.nodes().keys().copied().filter(has_replica).collect();
         if numbers.is_empty() {
             return Err(AdminError::unavailable("no shard has replicas yet; see `conclave cluster status`"));
         }
 
-        let nodes = join_all(numbers.into_iter().map(|number| self.ask(node, number))).await;
-        Ok(AdminResponse::Scrubs { nodes })
+        let nodes = join_all(numbers.into_iter().map(|number| self.ask(context.node(), number))).await;
+        Ok(Scrubs { nodes })
     }
+}
 
+impl Verify {
     async fn ask(&self, node: &Node, number: u32) -> NodeScrub {
         let ticket = self.tickets.iter().find(|held| held.node == number).map(|held| held.ticket);
         let request = ScrubRequest { ticket, slow: self.slow, ..ScrubRequest::default() };

@@ -9,10 +9,10 @@ use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
 use super::check::{complain_with_advice, summary};
 use super::output::Output;
 use super::{FileOptions, is_standard, refused};
-use crate::admin::backup::{BackupSpace, KEPT, SILENCE_MAX, Uploads};
+use crate::admin::backup::{Backup, BackupSpace, BackupWithFiles, KEPT, SILENCE_MAX, Uploads};
 use crate::admin::call::{CliError, connect};
 use crate::admin::client::AdminClient;
-use crate::admin::{AdminRequest, AdminResponse, Reason};
+use crate::admin::{Reason, Refusal};
 use crate::args::WhichNode;
 use crate::complaint::complain;
 
@@ -62,22 +62,20 @@ fn wanted_uploads(options: &FileOptions, measured: Option<BackupSpace>) -> Uploa
 
 /// Asks for the backup. Returns what the node has agreed to.
 fn request(client: &mut AdminClient, uploads: Uploads) -> Result<Uploads, CliError> {
-    let asked = match uploads {
-        Uploads::Never => AdminRequest::Backup,
-        Uploads::Always => AdminRequest::BackupWithFiles,
-        Uploads::Within(space) => AdminRequest::BackupWithin(space),
+    let response = match uploads {
+        Uploads::Never => client.ask(&Backup {})?,
+        Uploads::Always => client.ask(&BackupWithFiles {})?,
+        Uploads::Within(space) => client.ask(&space)?,
     };
 
-    match client.ask(&asked)? {
-        AdminResponse::BackupFollows => Ok(uploads),
+    match response {
+        Ok(_) => Ok(uploads),
         // A package upgrade does not restart the node, and the daily backup must go on meanwhile.
-        AdminResponse::Refused { reason: Reason::Malformed, .. } if !matches!(uploads, Uploads::Never) => {
+        Err(Refusal::Refused { reason: Reason::Malformed, .. }) if !matches!(uploads, Uploads::Never) => {
             complain(&"the node runs an older version, which cannot check the space for uploaded files; restart it");
             request(client, Uploads::Never)
         }
-        AdminResponse::Refused { text, .. } => Err(CliError::Refused(text)),
-        AdminResponse::Starting(starting) => Err(CliError::Starting(Box::new(starting))),
-        _ => Err(CliError::strange()),
+        Err(refusal) => Err(refusal.into()),
     }
 }
 

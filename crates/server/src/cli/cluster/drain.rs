@@ -12,10 +12,9 @@ use super::say;
 use super::wait::look;
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::{ClusterStatus, NodeLine};
-use crate::admin::operations::cluster::DrainNode;
-use crate::admin::operations::undrain::Undrain;
-use crate::admin::safe_stop::{CanStop, DrainWhenSafe, Linger, StopWaits};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::cluster::{DrainIfSafe, DrainNode, GetClusterStatus};
+use crate::admin::operations::undrain::{Undrain, Undrains};
+use crate::admin::safe_stop::{CanStop, DrainWhenSafe, Drains, Linger, StopVerdict, StopWaits};
 use crate::args::WhichNode;
 
 #[derive(Args, Debug)]
@@ -43,9 +42,7 @@ pub struct ClusterDrain {
 
 pub(super) fn can_stop(number: Option<u32>, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = number.map_or_else(|| status(which).map(|status| status.told_by), Ok)?;
-    let AdminResponse::CanStop { reasons } = obtain(which, &AdminRequest::CanStop(CanStop { node: number }))? else {
-        return Err(CliError::strange());
-    };
+    let StopVerdict { reasons } = obtain(which, &CanStop { node: number })?;
     if reasons.is_empty() {
         return say(out, &format!("node {number} can be stopped"));
     }
@@ -67,14 +64,14 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
         }
     };
     if asked.linger > 0 {
-        obtain(which, &AdminRequest::Linger(Linger { seconds: asked.linger }))?;
+        obtain(which, &Linger { seconds: asked.linger })?;
     }
     if asked.when_safe {
         drain_when_safe(number, Timeout::NONE, which, out)?;
     } else if asked.if_safe {
-        obtain(which, &AdminRequest::DrainIfSafe(DrainNode { node: number }))?;
+        obtain(which, &DrainIfSafe(DrainNode { node: number }))?;
     } else {
-        obtain(which, &AdminRequest::Drain(DrainNode { node: number }))?;
+        obtain(which, &DrainNode { node: number })?;
     }
     if !asked.wait {
         let said = format!("node {number} is draining; it is done when `conclave cluster status` shows `drained`");
@@ -110,10 +107,7 @@ pub(super) fn drain_when_safe(number: u32, timeout: Timeout, which: &WhichNode, 
     let notice = WaitNotice::new(number, which);
     let mut waiting = Waiting::begin(timeout);
     loop {
-        let AdminResponse::Drains { waits, .. } = obtain(which, &AdminRequest::DrainWhenSafe(DrainWhenSafe { node: number }))?
-        else {
-            return Err(CliError::strange());
-        };
+        let Drains { waits, .. } = obtain(which, &DrainWhenSafe { node: number })?;
         if waits.is_empty() {
             return Ok(());
         }
@@ -135,10 +129,9 @@ pub(super) fn await_drained(number: u32, timeout: Timeout, which: &WhichNode) ->
     let notice = WaitNotice::new(number, which);
     let waiting = Waiting::begin(timeout);
     loop {
-        match obtain(which, &AdminRequest::DrainWhenSafe(DrainWhenSafe { node: number }))? {
-            AdminResponse::Drains { is_done: true, .. } => return Ok(()),
-            AdminResponse::Drains { waits, .. } => notice.send(&waits),
-            _ => return Err(CliError::strange()),
+        match obtain(which, &DrainWhenSafe { node: number })? {
+            Drains { is_done: true, .. } => return Ok(()),
+            Drains { waits, .. } => notice.send(&waits),
         }
 
         if waiting.has_timed_out() {
@@ -185,7 +178,7 @@ impl<'a> WaitNotice<'a> {
         let was_shown = self.is_shown.replace(!reasons.is_empty());
         if was_shown || !reasons.is_empty() {
             // An older node refuses the request. That must not end the wait.
-            let _ = obtain(self.which, &AdminRequest::StopWaits(StopWaits { node: self.node, reasons: reasons.to_vec() }));
+            let _ = obtain(self.which, &StopWaits { node: self.node, reasons: reasons.to_vec() });
         }
     }
 }
@@ -202,9 +195,7 @@ fn not_safe(number: u32, reasons: &[String]) -> String {
 
 pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = request.node;
-    let AdminResponse::Undrains { ending } = obtain(which, &AdminRequest::Undrain(request.clone()))? else {
-        return Err(CliError::strange());
-    };
+    let Undrains { ending } = obtain(which, request)?;
     let Some(ending) = ending else { return say(out, &format!("node {number} is not drained")) };
     // A node reports its statistics (`figures`) only when it has fully started.
     let is_back = |line: &NodeLine| line.node == number && line.incarnation > ending && line.figures.is_some();
@@ -216,8 +207,5 @@ pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &
 }
 
 pub(super) fn status(which: &WhichNode) -> Result<ClusterStatus, CliError> {
-    match obtain(which, &AdminRequest::ClusterStatus)? {
-        AdminResponse::Cluster(status) => Ok(status),
-        _ => Err(CliError::strange()),
-    }
+    obtain(which, &GetClusterStatus {})
 }

@@ -4,16 +4,13 @@ use std::io::Write;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::utc;
-use crate::admin::events::NodeEvent;
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::events::{GetEvents, NodeEvent, NodeEvents};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::terminal;
 
 pub(super) fn show(form: &AsJson, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    let AdminResponse::Events { events } = obtain(which, &AdminRequest::Events)? else {
-        return Err(CliError::strange());
-    };
+    let NodeEvents { events } = obtain(which, &GetEvents {})?;
     let text = if form.json { listing::json(&events)? } else { lines(&events) };
     out.write_all(text.as_bytes()).map_err(CliError::Output)
 }

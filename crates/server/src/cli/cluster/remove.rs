@@ -7,14 +7,14 @@ use conclave_cluster::survival::{Fault, NodeFault};
 
 use super::drain::status;
 use super::polling::{Pending, Timeout, poll};
+use super::say;
 use super::wait::settled;
-use super::{decide, say};
-use crate::admin::call::{CliError, connect, obey};
+use crate::admin::call::{CliError, connect, obey, obtain};
 use crate::admin::cluster::ClusterStatus;
 use crate::admin::cluster::units::bytes;
-use crate::admin::operations::cluster::RemoveNode;
+use crate::admin::operations::cluster::{CancelRemoval, PlanRemoval, RemoveAcceptingLoss, RemoveNode};
 use crate::admin::operations::removal::{LastCopies, RemovalPlan};
-use crate::admin::{AdminRequest, AdminResponse, Reason, identity};
+use crate::admin::{Reason, Refusal, identity};
 use crate::args::WhichNode;
 
 #[derive(Args, Debug)]
@@ -45,19 +45,21 @@ pub struct ClusterRemove {
 pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = asked.node;
     if asked.cancel {
-        return obey(which, &AdminRequest::CancelRemoval(RemoveNode { node: number }), out);
+        return obey(which, &CancelRemoval(RemoveNode { node: number }), out);
     }
     if asked.dry_run {
         return dry_run(asked, which, out);
     }
-    let Clearance { plan, request } = await_clearance(asked, which, out)?;
+    let Clearance { plan, accepts_loss } = await_clearance(asked, which, out)?;
     warn(&plan, out)?;
 
     let wait = asked.wait.then(|| Timeout::of(asked.timeout));
     let dir = which.directory()?;
     let has_left = || identity::removed(&dir) == Some(number);
     let said = format!("node {number} is being removed; delete its directory when `conclave cluster status` no longer lists it");
-    match (decide(which, &request, &said, out), wait) {
+    let request = RemoveNode { node: number };
+    let accepted = if accepts_loss { obtain(which, &RemoveAcceptingLoss(request)) } else { obtain(which, &request) };
+    match (accepted.and_then(|_| say(out, &said)), wait) {
         // The removal succeeded, but the node exited before it answered. That can happen if it had no replicas to hand over.
         (Err(_), _) if has_left() => {}
         (Err(error), _) => return Err(error),
@@ -85,20 +87,19 @@ fn dry_run(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Re
     }
 }
 
-/// A removal that may begin, and the request that begins it.
+/// A removal that may begin.
 struct Clearance {
     plan: RemovalPlan,
-    request: AdminRequest,
+    /// False for an older node, which lacks that request.
+    accepts_loss: bool,
 }
 
 /// Waits until the removal may begin. Fails at once if waiting cannot help.
 fn await_clearance(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<Clearance, CliError> {
     let look = || -> Result<Result<Clearance, Pending>, CliError> {
-        let node = RemoveNode { node: asked.node };
         let clearance = match ask_plan(asked.node, which)? {
-            Some(plan) if asked.accept_loss => Clearance { plan, request: AdminRequest::RemoveAcceptingLoss(node) },
-            Some(plan) => Clearance { plan, request: AdminRequest::Remove(node) },
-            None => Clearance { plan: plan_for_older_node(asked.node, &status(which)?), request: AdminRequest::Remove(node) },
+            Some(plan) => Clearance { plan, accepts_loss: asked.accept_loss },
+            None => Clearance { plan: plan_for_older_node(asked.node, &status(which)?), accepts_loss: false },
         };
 
         let delays = delays(asked, &clearance.plan)?;
@@ -131,12 +132,10 @@ fn delays(asked: &ClusterRemove, plan: &RemovalPlan) -> Result<Vec<String>, CliE
 
 /// `None` if the node's version cannot plan a removal.
 fn ask_plan(number: u32, which: &WhichNode) -> Result<Option<RemovalPlan>, CliError> {
-    match connect(which)?.ask(&AdminRequest::PlanRemoval(RemoveNode { node: number }))? {
-        AdminResponse::Removal(plan) => Ok(Some(plan)),
-        AdminResponse::Refused { reason: Reason::Malformed, .. } => Ok(None),
-        AdminResponse::Refused { text, .. } => Err(CliError::Refused(text)),
-        AdminResponse::Starting(starting) => Err(CliError::Starting(Box::new(starting))),
-        _ => Err(CliError::strange()),
+    match connect(which)?.ask(&PlanRemoval(RemoveNode { node: number }))? {
+        Ok(plan) => Ok(Some(plan)),
+        Err(Refusal::Refused { reason: Reason::Malformed, .. }) => Ok(None),
+        Err(refusal) => Err(refusal.into()),
     }
 }
 

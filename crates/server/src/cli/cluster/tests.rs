@@ -7,7 +7,7 @@ use clap::Parser;
 use expect_test::expect;
 
 use super::*;
-use crate::admin::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands};
+use crate::admin::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, Upgraded};
 use crate::admin::events::NodeEvent;
 use crate::admin::{Target, scripted_node};
 use crate::cli::args::ConclaveArgs;
@@ -21,6 +21,10 @@ struct Asked(Mutex<Vec<String>>);
 impl Target for Asked {
     fn node(&self) -> &conclave_node::Node {
         unreachable!("only membership requests are sent")
+    }
+
+    fn has_audit_trail(&self) -> bool {
+        false
     }
 
     fn membership(&self) -> &dyn Membership {

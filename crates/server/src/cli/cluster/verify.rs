@@ -14,8 +14,7 @@ use super::say;
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::NodeProgress;
 use crate::admin::cluster::units::bytes;
-use crate::admin::operations::verify::{NodeScrub, Verify};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::verify::{NodeScrub, Scrubs, Verify};
 use crate::args::WhichNode;
 
 /// The shortest time between two polls. A node that still reads delays its reply for as long.
@@ -38,9 +37,7 @@ pub(super) fn verify(asked: &ClusterVerify, which: &WhichNode, out: &mut impl Wr
 
     loop {
         let asked_at = Instant::now();
-        let AdminResponse::Scrubs { nodes } = obtain(which, &AdminRequest::Verify(request.clone()))? else {
-            return Err(CliError::strange());
-        };
+        let Scrubs { nodes } = obtain(which, &request)?;
         request.continue_after(&nodes);
         nodes.iter().filter_map(progress).for_each(|progress| waiting.note_progress(&progress));
 

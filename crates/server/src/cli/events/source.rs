@@ -12,7 +12,8 @@ use tracing::{info, warn};
 
 use crate::admin::client::AdminClient;
 use crate::admin::operations::feed::{FeedPage, FeedRead, NOW};
-use crate::admin::{AdminRequest, AdminResponse, Reason};
+use crate::admin::operations::settings::{ListSettings, SettingLines};
+use crate::admin::{Reason, Refusal, Response, SocketRequest};
 use crate::args::WhichNode;
 
 /// How long a node may hold a call. It is short, because a node that is cut off from the others says so only then.
@@ -87,7 +88,7 @@ impl Source {
     /// Whether the setting `events` is known to be empty. Only the local node tells.
     pub async fn records_nothing(&self) -> bool {
         let Nodes::Local(directory) = &self.nodes else { return false };
-        let Ok(AdminResponse::Settings { settings }) = ask_local(directory.clone(), AdminRequest::Settings).await else {
+        let Ok(Ok(SettingLines { settings })) = ask_local(directory.clone(), ListSettings {}).await else {
             return false;
         };
         !settings.iter().any(|line| line.key == "events" && !line.value.is_empty())
@@ -183,18 +184,17 @@ fn page_of(response: HttpResponse, endpoint: &Endpoint) -> Result<FeedPage, Read
     }
 }
 
-async fn ask_local(directory: PathBuf, request: AdminRequest) -> Result<AdminResponse, ReadError> {
+async fn ask_local<R: SocketRequest>(directory: PathBuf, request: R) -> Result<Response<R>, ReadError> {
     let ask = move || AdminClient::connect(&directory)?.ask(&request);
     let response = tokio::task::spawn_blocking(ask).await.map_err(|cause| ReadError::Failed(cause.to_string()))?;
     response.map_err(|cause| ReadError::Failed(cause.to_string()))
 }
 
 async fn read_local(directory: PathBuf, request: FeedRead) -> Result<FeedPage, ReadError> {
-    match ask_local(directory, AdminRequest::FeedRead(request)).await? {
-        AdminResponse::Feed(page) => Ok(page),
-        AdminResponse::Refused { reason: Reason::Invalid, text } => Err(ReadError::Cursor(text)),
-        AdminResponse::Refused { reason: Reason::Unavailable, text } => Err(ReadError::Unavailable(text)),
-        AdminResponse::Refused { text, .. } => Err(ReadError::Failed(text)),
-        _ => Err(ReadError::Failed("the node does not serve events yet".to_owned())),
+    match ask_local(directory, request).await? {
+        Ok(page) => Ok(page),
+        Err(Refusal::Refused { reason: Reason::Invalid, text }) => Err(ReadError::Cursor(text)),
+        Err(Refusal::Refused { reason: Reason::Unavailable, text }) => Err(ReadError::Unavailable(text)),
+        Err(refusal) => Err(ReadError::Failed(refusal.to_string())),
     }
 }

@@ -8,7 +8,8 @@ use conclave_config::Addresses;
 use tempfile::tempdir;
 
 use super::{get, reachable, run};
-use crate::admin::{AdminResponse, NodeStatus, scripted_node, socket};
+use crate::admin::operations::upkeep::GetStatus;
+use crate::admin::{NodeStatus, SocketRequest, scripted_node, socket};
 use crate::args::WhichNode;
 
 /// Answers one request for `/healthz`.
@@ -30,7 +31,7 @@ fn serves(dir: &Path, http: Vec<SocketAddr>) -> WhichNode {
     scripted_node::serve(dir, move |_| {
         let addresses = Addresses { http: http.clone(), ..Addresses::default() };
         let (domain, service_domain) = ("localhost".to_owned(), "conference.localhost".to_owned());
-        Box::pin(async { AdminResponse::Status(NodeStatus { pid: 1, domain, service_domain, addresses }) })
+        Box::pin(async { GetStatus::encode_output(NodeStatus { pid: 1, domain, service_domain, addresses }) })
     });
     WhichNode { dir: Some(dir.to_owned()), config: None }
 }

@@ -13,7 +13,6 @@ use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, ask, in_parallel, progress};
 use crate::admin::call::CliError;
 use crate::admin::operations::account_moves::{AccountImport, ImportAccount};
-use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::WhichNode;
 
 /// The accounts that have passed the check.
@@ -120,10 +119,7 @@ impl CheckedAccounts<'_> {
         }
         let replaces = BareJid::parse(&user.name).is_ok_and(|jid| jid.spellings().any(|jid| self.replaced.contains(&jid)));
         let request = ImportAccount { name: user.name.clone(), user: user.xml.clone(), replaces, dry_run };
-        match ask(self.node, &AdminRequest::ImportAccount(request))? {
-            AdminResponse::AccountImport(before) => Ok(before),
-            _ => Err(CliError::strange().into()),
-        }
+        ask(self.node, &request)
     }
 
     /// Runs `work` for each account of the complete files, and reports its refusal.

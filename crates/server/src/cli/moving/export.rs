@@ -11,16 +11,14 @@ use conclave_xmpp::{BareJid, Element, stanza_text};
 use super::folder::{ACCOUNTS, NewFile, ROOMS, files_in};
 use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, ask, in_parallel, progress, room_file, terms};
+use crate::admin::Exported;
 use crate::admin::call::CliError;
 use crate::admin::operations::account_moves::ExportAccount;
 use crate::admin::operations::accounts::{UserExport, UserList};
 use crate::admin::operations::room_moves::ExportRoom;
 use crate::admin::operations::rooms::RoomList;
-use crate::admin::operations::suspensions::AccountLine;
+use crate::admin::operations::suspensions::UserLines;
 use crate::admin::operations::teams::GroupList;
-use crate::admin::operations::teams::replies::GroupLine;
-use crate::admin::rooms::RoomRow;
-use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::WhichNode;
 use crate::cli::{ban, listing};
 
@@ -63,7 +61,7 @@ pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
 }
 
 fn note_groups(node: &WhichNode, report: &Report) -> Result<(), CliError> {
-    let groups: Vec<GroupLine> = match listing::all(node, |after| AdminRequest::GroupList(GroupList { account: None, after })) {
+    let groups = match listing::all(node, |after| GroupList { account: None, after }) {
         // An older node does not know the request, and has no groups.
         Err(CliError::Refused(_)) => return Ok(()),
         listed => listed?,
@@ -89,8 +87,7 @@ fn note_bans(node: &WhichNode, report: &Report) -> Result<(), CliError> {
 }
 
 fn export_accounts(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
-    let accounts: Vec<AccountLine> =
-        listing::all(&asked.node, |after| AdminRequest::UserLines(UserList { after, prefix: None }))?;
+    let accounts = listing::all(&asked.node, |after| UserLines(UserList { after, prefix: None }))?;
     in_parallel(progress::bar("exporting accounts", accounts.len() as u64).wrap_iter(accounts.iter()), |line| {
         if line.suspended {
             report.note(Remark::Warning, &line.account, "the account is suspended, which other servers ignore");
@@ -102,19 +99,21 @@ fn export_accounts(asked: &ExportArgs, report: &Report) -> Result<(), CliError> 
 fn export_account(asked: &ExportArgs, name: &str, report: &Report) -> Result<(), Failure> {
     let mut file = NewFile::create(&asked.folder.join(ACCOUNTS), &BareJid::from_stored(name))?;
     let first = ExportAccount { name: name.to_owned(), for_ejabberd: asked.reader == Some(Server::Ejabberd) };
-    let (mut request, mut skips) = (Some(AdminRequest::ExportAccount(first)), false);
+    let mut page = ask(&asked.node, &first)?;
+    file.write(&page.xml)?;
+
     let end = ExportPage::last(String::new()).xml;
-    while let Some(page) = request {
-        let AdminResponse::Exported { xml, next } = ask(&asked.node, &page)? else { return Err(CliError::strange().into()) };
-        if skips && xml != end {
+    let mut skips = false;
+    while page.next.is_some() {
+        page = ask(&asked.node, &UserExport { name: name.to_owned(), page: page.next })?;
+        if skips && page.xml != end {
             report.note(Remark::Loss, name, "personal archives and offline messages; --personal-archives writes them");
             file.write(&end)?;
             break;
         }
-        file.write(&xml)?;
+        file.write(&page.xml)?;
         // The messages begin with the third page.
-        skips = !asked.personal_archives && matches!(page, AdminRequest::UserExport(_));
-        request = next.map(|next| AdminRequest::UserExport(UserExport { name: name.to_owned(), page: Some(next) }));
+        skips = !asked.personal_archives;
     }
     file.keep()?;
     report.count(Kind::Accounts, Fate::Written, 1);
@@ -122,7 +121,7 @@ fn export_account(asked: &ExportArgs, name: &str, report: &Report) -> Result<(),
 }
 
 fn export_rooms(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
-    let rooms: Vec<RoomRow> = listing::all(&asked.node, |after| AdminRequest::RoomList(RoomList { after, prefix: None }))?;
+    let rooms = listing::all(&asked.node, |after| RoomList { after, prefix: None })?;
     in_parallel(progress::bar("exporting rooms", rooms.len() as u64).wrap_iter(rooms.iter()), |row| {
         if !row.persistent {
             report.note(Remark::Loss, &row.room, "temporary rooms");
@@ -136,8 +135,8 @@ fn export_rooms(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
 
 fn export_room(asked: &ExportArgs, room: &str) -> Result<u64, Failure> {
     let read = |page| -> Result<_, Failure> {
-        let request = AdminRequest::ExportRoom(ExportRoom { room: room.to_owned(), page });
-        let AdminResponse::Exported { xml, next } = ask(&asked.node, &request)? else { return Err(CliError::strange().into()) };
+        let request = ExportRoom { room: room.to_owned(), page };
+        let Exported { xml, next } = ask(&asked.node, &request)?;
         Ok((stanza_text::elements(xml.as_bytes()).map_err(|fault| fault.0)?, next))
     };
     let head = RoomHead::of(BareJid::from_stored(room), read(None)?.0.into_iter().flat_map(Element::into_children))?;

@@ -13,9 +13,9 @@ use indicatif::ProgressBar;
 use super::report::{Fate, Kind, Remark, Report};
 use super::room_file::RoomReader;
 use super::{Failure, ask, in_parallel, progress};
+use crate::admin::IMPORT_BYTES_MAX;
 use crate::admin::call::CliError;
 use crate::admin::operations::room_moves::{ImportMessages, ImportRoom, ImportStep, ImportTerms, RoomImport};
-use crate::admin::{AdminRequest, AdminResponse, IMPORT_BYTES_MAX};
 use crate::args::WhichNode;
 
 /// A batch is sent when it has this size. The nodes parse a batch as a whole, into several times its size.
@@ -204,10 +204,7 @@ fn take_step(node: &WhichNode, head: &RoomHead, step: ImportStep) -> Result<Room
     if request.head.len() >= IMPORT_BYTES_MAX / 2 {
         return Err(format!("the room has more than {} bytes without its archive", IMPORT_BYTES_MAX / 2).into());
     }
-    let AdminResponse::RoomImport(before) = ask(node, &AdminRequest::ImportRoom(request))? else {
-        return Err(CliError::strange().into());
-    };
-    Ok(before)
+    ask(node, &request)
 }
 
 impl CheckedRooms<'_> {
@@ -246,7 +243,7 @@ impl CheckedRooms<'_> {
                 }
                 at += 1;
             }
-            ask(self.node, &AdminRequest::ImportMessages(batch))?;
+            ask(self.node, &batch)?;
             self.report.count(Kind::Messages, Fate::New, count);
             bar.inc(count);
             left -= count;

@@ -12,9 +12,9 @@ use super::account_table::NewAccount;
 use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, account_table, ask, progress};
 use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::accounts::UserPassword;
+use crate::admin::operations::accounts::{UserAdd, UserCheck, UserPassword};
 use crate::admin::operations::names::{UserName, UserSetName};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::upkeep::GetStatus;
 use crate::args::WhichNode;
 use crate::sheet::{self, Row};
 
@@ -28,7 +28,7 @@ pub fn run(UserImport { file }: &UserImport, node: &WhichNode, out: &mut impl Wr
     let rows = sheet::read(file).and_then(|text| account_table::rows(&text));
     let rows = rows.and_then(|rows| if rows.is_empty() { Err("no row follows the header".to_owned()) } else { Ok(rows) });
     let rows = rows.map_err(|why| CliError::Refused(format!("cannot import {}: {why}", file.display())))?;
-    let AdminResponse::Status(status) = obtain(node, &AdminRequest::Status)? else { return Err(CliError::strange()) };
+    let status = obtain(node, &GetStatus {})?;
 
     let report = Report::default();
     // The report sorts the lines as text.
@@ -60,12 +60,8 @@ fn add(node: &WhichNode, domain: &str, name: &str, password: &str) -> Result<Fat
     let jid = BareJid::parse(&name).ok().map(|jid| jid.spelt_like([domain]).to_bare()).filter(|jid| jid.domain() == domain);
     check_password(&jid.ok_or_else(|| format!("the name is no valid address at {domain}"))?, password)?;
     let account = || UserPassword { name: name.clone(), password: password.to_owned() };
-    match ask(node, &AdminRequest::UserAdd(account())) {
-        Err(Failure::Refused(_))
-            if ask(node, &AdminRequest::UserCheck(account()))? == (AdminResponse::Checked { fits: true }) =>
-        {
-            Ok(Fate::Unchanged)
-        }
+    match ask(node, &UserAdd(account())) {
+        Err(Failure::Refused(_)) if ask(node, &UserCheck(account()))?.fits => Ok(Fate::Unchanged),
         added => added.map(|_| Fate::New),
     }
 }
@@ -76,9 +72,9 @@ fn add_full_name(node: &WhichNode, NewAccount { name, full_name, .. }: NewAccoun
     sheet::check_intact("the full name", text)?;
     FullName::parse(text)?;
 
-    let send = |request| obtain(node, &request).map_err(|cause| format!("the full name: {cause}"));
-    match send(AdminRequest::UserName(UserName { name: name.clone() }))? {
-        AdminResponse::Name(shown) if shown.full_name.is_some() => Ok(()),
-        _ => send(AdminRequest::UserSetName(UserSetName { name, full_name })).map(drop),
+    let failed = |cause| format!("the full name: {cause}");
+    if obtain(node, &UserName { name: name.clone() }).map_err(failed)?.full_name.is_none() {
+        obtain(node, &UserSetName { name, full_name }).map_err(failed)?;
     }
+    Ok(())
 }

@@ -7,7 +7,7 @@ use conclave_xmpp::Timestamp;
 use crate::admin::call::{CliError, connect};
 use crate::admin::operations::rooms::{RoomDestroy, RoomIdle};
 use crate::admin::rooms::IdleRoomLine;
-use crate::admin::{AdminRequest, AdminResponse, Reason};
+use crate::admin::{Reason, Refusal, RoomChanged};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::terminal;
@@ -27,18 +27,17 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
     let mut client = connect(node)?;
     let mut destroyed = Vec::new();
     for IdleRoomLine { room, .. } in rooms {
-        let ask = AdminRequest::RoomDestroy(RoomDestroy { room, reason: None, alternate: None, idle_days: Some(days) });
+        let ask = RoomDestroy { room, reason: None, alternate: None, idle_days: Some(days) };
         match client.ask(&ask)? {
-            AdminResponse::RoomDestroyed { room } => {
+            Ok(RoomChanged { room, .. }) => {
                 if !form.json {
                     writeln!(out, "{} destroyed", terminal::escaped(&room)).map_err(CliError::Output)?;
                 }
                 destroyed.push(room);
             }
             // Skip a room that a user has joined or destroyed since it was listed as idle.
-            AdminResponse::Refused { reason: Reason::Exists | Reason::Absent, .. } => {}
-            AdminResponse::Refused { text, .. } => return Err(CliError::Refused(text)),
-            _ => return Err(CliError::strange()),
+            Err(Refusal::Refused { reason: Reason::Exists | Reason::Absent, .. }) => {}
+            Err(refusal) => return Err(refusal.into()),
         }
     }
     if form.json || destroyed.is_empty() {
@@ -48,5 +47,5 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
 }
 
 fn rooms(days: u32, node: &WhichNode) -> Result<Vec<IdleRoomLine>, CliError> {
-    listing::all(node, |after| AdminRequest::RoomIdle(RoomIdle { days, after, prefix: None }))
+    listing::all(node, |after| RoomIdle { days, after, prefix: None })
 }

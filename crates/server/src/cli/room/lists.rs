@@ -6,24 +6,21 @@ use crate::admin::cluster::utc;
 use crate::admin::node_states::parked::remark;
 use crate::admin::operations::affiliations::{RoomAffiliations, RoomModerations};
 use crate::admin::operations::occupants::RoomOccupants;
-use crate::admin::operations::rooms::{RoomList, RoomShow};
-use crate::admin::rooms::{AffiliationLine, ModerationLine, OccupantLine, OptionLine, RoomRow};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::rooms::{OptionLines, RoomList, RoomOptions, RoomShow};
+use crate::admin::rooms::OptionLine;
 use crate::args::{AsJson, ListArgs, WhichNode};
 use crate::cli::listing;
 
 /// Lists the rooms, as in `garden@conference.example.org: 3 occupants, 1 of them detached; persistent, members-only`.
 pub(super) fn rooms(node: &WhichNode, ListArgs { prefix, form }: &ListArgs) -> Result<String, CliError> {
-    let rooms: Vec<RoomRow> = listing::all(node, |after| AdminRequest::RoomList(RoomList { after, prefix: prefix.clone() }))?;
+    let rooms = listing::all(node, |after| RoomList { after, prefix: prefix.clone() })?;
     let none = if prefix.is_some() { "no room begins with this prefix" } else { "there are no rooms" };
     listing::print(&rooms, form, none, |line| format!("{}: {}", line.room, of_room(line)))
 }
 
 /// Lists a room's options with their labels, as in `membersonly=0  Only members may enter`.
 pub(super) fn options(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
-    let AdminResponse::Options { options } = obtain(node, &AdminRequest::RoomOptions(request))? else {
-        return Err(CliError::strange());
-    };
+    let OptionLines { options } = obtain(node, &RoomOptions(request))?;
     listing::print(&options, form, "the room has no options", |OptionLine { name, label, values, choices }| {
         let choices = if choices.is_empty() { String::new() } else { format!(": {}", choices.join(", ")) };
         let set = if values.is_empty() { vec![String::new()] } else { values.clone() };
@@ -34,8 +31,7 @@ pub(super) fn options(request: RoomShow, node: &WhichNode, form: &AsJson) -> Res
 
 /// Lists a room's affiliations, as in `romeo@example.org: owner, with the nick Romeo (founder)`.
 pub(super) fn affiliations(request: &RoomAffiliations, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
-    let all: Vec<AffiliationLine> =
-        listing::all(node, |after| AdminRequest::RoomAffiliations(RoomAffiliations { after, ..request.clone() }))?;
+    let all = listing::all(node, |after| RoomAffiliations { after, ..request.clone() })?;
     listing::print(&all, form, "this room has no affiliations", |line| {
         let nick = line.nick.as_ref().map_or_else(String::new, |nick| format!(", with the nick {nick}"));
         let reason = line.reason.as_ref().map_or_else(String::new, |reason| format!(" ({reason})"));
@@ -45,8 +41,7 @@ pub(super) fn affiliations(request: &RoomAffiliations, node: &WhichNode, form: &
 
 /// Lists each occupant's nick, JID, role and affiliation, as in `Romeo: romeo@example.org, moderator, owner`.
 pub(super) fn occupants(request: &RoomOccupants, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
-    let all: Vec<OccupantLine> =
-        listing::all(node, |after| AdminRequest::RoomOccupants(RoomOccupants { after, ..request.clone() }))?;
+    let all = listing::all(node, |after| RoomOccupants { after, ..request.clone() })?;
     listing::print(&all, form, "this room has no occupants", |line| {
         let rank = if line.affiliation == "none" { String::new() } else { format!(", {}", line.affiliation) };
         format!("{}: {}, {}{}{rank}{}", line.nick, line.jid, line.role, until(line.until), remark(line.parked))
@@ -57,8 +52,7 @@ pub(super) fn occupants(request: &RoomOccupants, node: &WhichNode, form: &AsJson
 ///
 /// `2026-10-29 02:00:00 UTC  romeo@example.org: tybalt@example.org is outcast until 2026-10-29 04:00:00 UTC now (brawling)`
 pub(super) fn moderations(request: &RoomModerations, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
-    let all: Vec<ModerationLine> =
-        listing::all(node, |after| AdminRequest::RoomModerations(RoomModerations { after, ..request.clone() }))?;
+    let all = listing::all(node, |after| RoomModerations { after, ..request.clone() })?;
     listing::print(&all, form, "the moderation log of this room is empty", |line| {
         let given = match (&line.role, &line.affiliation) {
             (Some(role), _) if role == "none" => "was kicked".to_owned(),

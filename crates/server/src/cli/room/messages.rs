@@ -5,7 +5,6 @@ use conclave_xmpp::{ns, stanza_text};
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::message_json::MessageJson;
 use crate::admin::operations::archive::{RoomMessage, RoomMessages};
-use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::complaint::complain;
@@ -19,9 +18,7 @@ pub(super) fn list(request: RoomMessages, node: &WhichNode, form: &AsJson) -> Re
 }
 
 pub(super) fn show(request: RoomMessage, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
-    let AdminResponse::Message(message) = obtain(node, &AdminRequest::RoomMessage(request))? else {
-        return Err(CliError::strange());
-    };
+    let message = obtain(node, &request)?;
     if form.json { listing::json(&message) } else { Ok(terminal::line(&for_people(&message))) }
 }
 
@@ -30,8 +27,7 @@ fn fetch(mut request: RoomMessages, node: &WhichNode) -> Result<Vec<MessageJson>
     let mut client = connect(node)?;
     let mut pages = Vec::new();
     while request.limit > 0 {
-        let response = client.obtain(&AdminRequest::RoomMessages(request.clone()))?;
-        let AdminResponse::Messages(page) = response else { return Err(CliError::strange()) };
+        let page = client.obtain(&request)?;
         request.limit = request.limit.saturating_sub(page.messages.len());
         pages.push(page.messages);
 

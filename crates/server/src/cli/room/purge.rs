@@ -12,7 +12,7 @@ use serde_json::json;
 use super::messages::for_people;
 use crate::admin::call::{CliError, connect};
 use crate::admin::operations::purge::{FoundMessage, Purge, PurgeFailure, SenderMessages, StepEnd};
-use crate::admin::{AdminRequest, AdminResponse, Reason};
+use crate::admin::{Reason, Refusal, SocketRequest};
 use crate::args::{WhichNode, positive_seconds};
 use crate::complaint::complain;
 use crate::terminal;
@@ -92,11 +92,7 @@ impl PurgeArgs {
         };
 
         loop {
-            let request = match self.yes {
-                true => AdminRequest::Purge(Purge { messages: step.clone(), reason: self.reason.clone() }),
-                false => AdminRequest::SenderMessages(step.clone()),
-            };
-            let StepEnd { failures, next } = self.show(ask_with_retries(node, &request)?, totals, out)?;
+            let StepEnd { failures, next } = self.take_step(&step, totals, node, out)?;
 
             for PurgeFailure { id, error, .. } in failures {
                 totals.fail(&match id {
@@ -111,23 +107,26 @@ impl PurgeArgs {
         }
     }
 
-    fn show(&self, response: AdminResponse, totals: &mut Totals, out: &mut impl Write) -> Result<StepEnd, CliError> {
-        match response {
-            AdminResponse::SenderPage(page) => {
-                totals.messages += page.messages.len();
-                page.messages.iter().try_for_each(|found| print(out, &self.line(found)))?;
-                Ok(page.end)
-            }
-            AdminResponse::PurgePage(page) => {
-                totals.messages += page.retracted.len();
-                if let Some(last) = page.retracted.last() {
-                    print(out, &format!("retracted {} so far, now in {}", totals.messages, last.room))?;
-                }
-                Ok(page.end)
-            }
-            AdminResponse::Refused { text, .. } => Err(CliError::Refused(text)),
-            _ => Err(CliError::strange()),
+    fn take_step(
+        &self,
+        step: &SenderMessages,
+        totals: &mut Totals,
+        node: &WhichNode,
+        out: &mut impl Write,
+    ) -> Result<StepEnd, CliError> {
+        if !self.yes {
+            let page = ask_with_retries(node, step)?;
+            totals.messages += page.messages.len();
+            page.messages.iter().try_for_each(|found| print(out, &self.line(found)))?;
+            return Ok(page.end);
         }
+
+        let page = ask_with_retries(node, &Purge { messages: step.clone(), reason: self.reason.clone() })?;
+        totals.messages += page.retracted.len();
+        if let Some(last) = page.retracted.last() {
+            print(out, &format!("retracted {} so far, now in {}", totals.messages, last.room))?;
+        }
+        Ok(page.end)
     }
 
     fn line(&self, found: &FoundMessage) -> String {
@@ -146,12 +145,12 @@ impl Totals {
     }
 }
 
-fn ask_with_retries(node: &WhichNode, request: &AdminRequest) -> Result<AdminResponse, CliError> {
+fn ask_with_retries<R: SocketRequest>(node: &WhichNode, request: &R) -> Result<R::Output, CliError> {
     let began = Instant::now();
     loop {
         match connect(node)?.ask(request)? {
-            AdminResponse::Refused { reason: Reason::Unavailable, .. } if began.elapsed() < RETRIES_MAX => sleep(RETRY_PAUSE),
-            response => return Ok(response),
+            Err(Refusal::Refused { reason: Reason::Unavailable, .. }) if began.elapsed() < RETRIES_MAX => sleep(RETRY_PAUSE),
+            response => return Ok(response?),
         }
     }
 }

@@ -8,10 +8,9 @@ use conclave_muc::service_request::ServiceRequest;
 use conclave_xmpp::{BareJid, Element};
 use expect_test::expect;
 
-use super::*;
 use crate::admin::addresses::Domains;
 use crate::admin::room_actions::NotDone;
-use crate::admin::rooms::Rooms;
+use crate::admin::rooms::{RoomRow, RoomShown, Rooms};
 use crate::admin::{Target, scripted_node};
 use crate::cli::program;
 
@@ -27,6 +26,10 @@ fn room(number: usize) -> RoomRow {
 impl Target for House {
     fn node(&self) -> &conclave_node::Node {
         unreachable!("only room requests are sent")
+    }
+
+    fn has_audit_trail(&self) -> bool {
+        false
     }
 
     fn rooms(&self) -> &dyn Rooms {

@@ -8,7 +8,6 @@ use conclave_config::Limits;
 use toml::Table;
 
 use super::{Outcome, SetupArgs, say, settings};
-use crate::admin::call::CliError;
 use crate::args::WhichNode;
 
 /// The upper limit of `archive_days` and `files_days`.
@@ -144,7 +143,7 @@ pub(super) fn ask(subject: &str, default: Retention, input: &mut impl BufRead, o
 /// States the cluster's values, which overrule the file's.
 pub(super) fn report(node: &WhichNode, out: &mut impl Write) -> Outcome {
     let settings = settings::of_cluster(node)?;
-    let value = |key: &str| settings.get(key).ok_or_else(CliError::strange);
+    let value = |key: &str| settings.get(key).ok_or_else(|| format!("the node lacks the setting `{key}`; check its version"));
 
     let messages = Retention { days: value("archive_days")?.parse()? };
     let files = Retention { days: value("files_days")?.parse()? };

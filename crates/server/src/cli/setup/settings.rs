@@ -13,7 +13,7 @@ use toml::Table;
 use super::machine::Machine;
 use super::{Outcome, SetupArgs, files, port, retention};
 use crate::admin::call::{CliError, obtain};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::settings::{ListSettings, SettingLines};
 use crate::args::WhichNode;
 
 pub(super) const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
@@ -128,9 +128,7 @@ pub(super) fn read(path: &Path) -> Result<Option<Table>, String> {
 
 /// The cluster's values, which overrule the file's.
 pub(super) fn of_cluster(node: &WhichNode) -> Result<ServiceSettings, CliError> {
-    let AdminResponse::Settings { settings } = obtain(node, &AdminRequest::Settings)? else {
-        return Err(CliError::strange());
-    };
+    let SettingLines { settings } = obtain(node, &ListSettings {})?;
     Ok(settings.into_iter().map(|line| (line.key, line.value)).collect())
 }
 

@@ -11,9 +11,9 @@ use toml::Table;
 
 use super::files::{self, NamedFiles};
 use super::{Outcome, SetupArgs, amend, relay, settings};
-use crate::admin::call::{CliError, obtain};
+use crate::admin::call::obtain;
 use crate::admin::cluster::NodeLine;
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::cluster::GetClusterStatus;
 use crate::args::WhichNode;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -58,9 +58,7 @@ pub(super) fn run(site: &SetupArgs, out: &mut impl Write) -> Outcome {
     }
 
     let node = WhichNode { dir: Some(loaded.dir), config: None };
-    let AdminResponse::Cluster(status) = obtain(&node, &AdminRequest::ClusterStatus)? else {
-        return Err(CliError::strange().into());
-    };
+    let status = obtain(&node, &GetClusterStatus {})?;
 
     // The cluster tells the new node of this machine's relay. A copy of its address would become outdated.
     let relay_urls = if Feature::SiteRelays.exists_at(status.feature_level) { relay::former_urls(site) } else { Vec::new() };

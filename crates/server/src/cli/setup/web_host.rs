@@ -6,7 +6,6 @@ use conclave_cluster::meta::ServiceSettings;
 
 use super::machine::Machine;
 use super::{Outcome, SetupArgs, say, settings};
-use crate::admin::AdminRequest;
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::settings::SetSetting;
 use crate::args::WhichNode;
@@ -60,7 +59,7 @@ fn restore(node: &WhichNode, former: &ServiceSettings) -> Result<(), CliError> {
 }
 
 fn set(node: &WhichNode, key: &str, value: &str) -> Result<(), CliError> {
-    obtain(node, &AdminRequest::Set(SetSetting { key: key.to_owned(), value: value.to_owned() })).map(drop)
+    obtain(node, &SetSetting { key: key.to_owned(), value: value.to_owned() }).map(drop)
 }
 
 /// The cluster's values count, but the node would warn of others in its file.

@@ -4,8 +4,7 @@ use clap::Args;
 
 use super::{Typed, WithPassword, change};
 use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::admins::{GrantAdmin, RevokeAdmin};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::admins::{Grant, GrantAdmin, RevokeAdmin};
 use crate::args::WhichNode;
 use crate::terminal;
 
@@ -24,23 +23,25 @@ pub struct UserAdmin {
 pub(super) fn run(asked: &UserAdmin, node: &WhichNode) -> Result<String, CliError> {
     let name = &asked.account.name;
     if asked.revoke {
-        return change(&AdminRequest::RevokeAdmin(RevokeAdmin { name: name.clone() }), "is no console admin", node);
+        return change(&RevokeAdmin { name: name.clone() }, "is no console admin", node);
     }
 
     let read = || asked.account.read(Typed::Twice).map(|read| Some(read.password));
     let grant = |password| {
         let request = GrantAdmin { name: name.clone(), password, keeps_password: asked.keep_password };
-        obtain(node, &AdminRequest::GrantAdmin(request))
+        obtain(node, &request)
     };
 
     let mut response = grant(if asked.account.password_file.is_some() { read()? } else { None })?;
-    if response == AdminResponse::PasswordNeeded {
+    if let Grant::PasswordNeeded = response {
         response = grant(read()?)?;
     }
 
-    let AdminResponse::AdminGranted(granted) = response else { return Err(CliError::strange()) };
-    let done = format!("{} is a console admin", granted.account);
-    Ok(match granted.url {
+    let Grant::AdminGranted { account, url, .. } = response else {
+        return Err(CliError::Refused("the node has not taken the password, and nothing was changed".to_owned()));
+    };
+    let done = format!("{account} is a console admin");
+    Ok(match url {
         Some(url) => terminal::line(&format!("{done}; choose the password within a day at")) + &terminal::line(&url),
         None => terminal::line(&done),
     })

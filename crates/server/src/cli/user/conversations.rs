@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::conversations::{Conversation, UserConversations};
-use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::{WhichNode, WithJson};
 use crate::cli::listing;
 
@@ -14,9 +13,7 @@ pub(super) fn list(WithJson { request, form }: &WithJson<UserConversations>, nod
     let mut seen = BTreeSet::new();
 
     loop {
-        let AdminResponse::Conversations(page) = obtain(node, &AdminRequest::UserConversations(request.clone()))? else {
-            return Err(CliError::strange());
-        };
+        let page = obtain(node, &request)?;
         // A later page can repeat a direct chat, with its older messages.
         all.extend(page.conversations.into_iter().filter(|row| seen.insert(row.jid.clone())));
 

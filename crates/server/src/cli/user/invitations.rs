@@ -5,8 +5,7 @@ use conclave_cluster::meta::{ApiToken, InvitationId};
 use conclave_xmpp::Timestamp;
 
 use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::invitations::{InvitationLine, LinkKind, UserInvitations, UserUninvite};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::invitations::{InvitationLine, InvitationWithdrawn, LinkKind, UserInvitations, UserUninvite};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::terminal;
@@ -19,7 +18,7 @@ pub struct Uninvite {
 
 /// Lists the invitations in the order of their expiry.
 pub(super) fn list(form: &AsJson, node: &WhichNode) -> Result<String, CliError> {
-    let mut lines: Vec<InvitationLine> = listing::all(node, |after| AdminRequest::UserInvitations(UserInvitations { after }))?;
+    let mut lines: Vec<InvitationLine> = listing::all(node, |after| UserInvitations { after })?;
     lines.sort_by_key(|line| line.until);
 
     listing::print(&lines, form, "there are no unused invitations", |line| {
@@ -44,7 +43,7 @@ pub(super) fn withdraw(asked: &Uninvite, node: &WhichNode) -> Result<String, Cli
         None => given.to_owned(),
     };
 
-    let request = AdminRequest::UserUninvite(UserUninvite { invitation });
-    let AdminResponse::InvitationWithdrawn { id } = obtain(node, &request)? else { return Err(CliError::strange()) };
+    let request = UserUninvite { invitation };
+    let InvitationWithdrawn { id } = obtain(node, &request)?;
     Ok(terminal::line(&format!("invitation {id} withdrawn")))
 }

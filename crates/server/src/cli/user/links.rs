@@ -10,7 +10,6 @@ use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::lockouts::UserLockout;
 use crate::admin::operations::logins::UserInvite;
 use crate::admin::operations::resets::UserReset;
-use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::{WhichNode, WithJson};
 use crate::cli::listing;
 use crate::terminal;
@@ -37,9 +36,7 @@ pub struct InviteArgs {
 }
 
 pub(super) fn invite(WithJson { request, form }: &WithJson<InviteArgs>, node: &WhichNode) -> Result<String, CliError> {
-    let AdminResponse::Invitation(made) = obtain(node, &AdminRequest::UserInvite(request.invitation.clone()))? else {
-        return Err(CliError::strange());
-    };
+    let made = obtain(node, &request.invitation)?;
     if form.json {
         return listing::json(&made);
     }
@@ -50,16 +47,12 @@ pub(super) fn invite(WithJson { request, form }: &WithJson<InviteArgs>, node: &W
 }
 
 pub(super) fn reset(WithJson { request, form }: &WithJson<UserReset>, node: &WhichNode) -> Result<String, CliError> {
-    let AdminResponse::Reset(made) = obtain(node, &AdminRequest::UserReset(request.clone()))? else {
-        return Err(CliError::strange());
-    };
+    let made = obtain(node, request)?;
     if form.json { listing::json(&made) } else { Ok(show(&made.url.unwrap_or(made.uri))) }
 }
 
 pub(super) fn lock_out(WithJson { request, form }: &WithJson<UserLockout>, node: &WhichNode) -> Result<String, CliError> {
-    let AdminResponse::LockedOut(locked) = obtain(node, &AdminRequest::UserLockout(request.clone()))? else {
-        return Err(CliError::strange());
-    };
+    let locked = obtain(node, request)?;
     if form.json {
         return listing::json(&locked);
     }

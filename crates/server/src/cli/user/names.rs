@@ -4,7 +4,6 @@ use clap::Args;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::names::{NameLine, UserName, UserNames, UserSetName};
-use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::{WhichNode, WithJson};
 use crate::cli::listing;
 use crate::terminal;
@@ -22,18 +21,17 @@ pub struct NameArgs {
 
 pub(super) fn show_or_set(WithJson { request, form }: &WithJson<NameArgs>, node: &WhichNode) -> Result<String, CliError> {
     let NameArgs { name, full_name, remove } = request.clone();
-    let request = if remove || full_name.is_some() {
-        AdminRequest::UserSetName(UserSetName { name, full_name })
+    let line = if remove || full_name.is_some() {
+        obtain(node, &UserSetName { name, full_name })?
     } else {
-        AdminRequest::UserName(UserName { name })
+        obtain(node, &UserName { name })?
     };
 
-    let AdminResponse::Name(line) = obtain(node, &request)? else { return Err(CliError::strange()) };
     if form.json { listing::json(&line) } else { Ok(terminal::line(&describe(&line))) }
 }
 
 pub(super) fn list(WithJson { request, form }: &WithJson<UserNames>, node: &WhichNode) -> Result<String, CliError> {
-    let lines: Vec<NameLine> = listing::all(node, |after| AdminRequest::UserNames(UserNames { after, ..request.clone() }))?;
+    let lines = listing::all(node, |after| UserNames { after, ..request.clone() })?;
     listing::print(&lines, form, "there are no full names", describe)
 }
 

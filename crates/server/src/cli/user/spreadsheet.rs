@@ -10,7 +10,7 @@ use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::invitation_preview::{InvitationPreview, PreviewInvitations, PreviewRow, RowState};
 use crate::admin::operations::logins::UserInvite;
 use crate::admin::operations::teams::WhichGroup;
-use crate::admin::{AdminRequest, AdminResponse, LINE_BYTES_MAX};
+use crate::admin::{LINE_BYTES_MAX, SocketRequest};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};
@@ -95,12 +95,11 @@ impl SheetArgs {
         for row in progress::bar("inviting", invitees.len() as u64).wrap_iter(invitees.iter()) {
             let groups = row.groups.iter().copied().map(WhichGroup::Id).collect();
             let request = UserInvite { name: row.account.clone(), full_name: row.full_name.clone(), groups };
-            let response = report.settle(Kind::Invitations, subject(row), ask(node, &AdminRequest::UserInvite(request)));
+            let response = report.settle(Kind::Invitations, subject(row), ask(node, &request));
 
             let stopped =
                 |cause| CliError::Refused(format!("stopped at line {}; repeat the command to go on: {cause}", row.line));
-            let Some(response) = response.map_err(stopped)? else { continue };
-            let AdminResponse::Invitation(made) = response else { return Err(CliError::strange()) };
+            let Some(made) = response.map_err(stopped)? else { continue };
 
             file.append(row, &made).map_err(|cause| self.unwritable(&cause))?;
             report.count(Kind::Invitations, Fate::New, 1);
@@ -115,16 +114,14 @@ impl SheetArgs {
 
 fn preview(from: &Path, node: &WhichNode) -> Result<InvitationPreview, CliError> {
     let unusable = |why: String| CliError::Refused(format!("cannot invite from {}: {why}", from.display()));
-    let request = AdminRequest::PreviewInvitations(PreviewInvitations { csv: sheet::read(from).map_err(unusable)? });
-    if serde_json::to_vec(&request).is_ok_and(|line| line.len() > LINE_BYTES_MAX) {
+    let request = PreviewInvitations { csv: sheet::read(from).map_err(unusable)? };
+    if request.encode().is_ok_and(|line| line.len() > LINE_BYTES_MAX) {
         return Err(unusable(format!("it does not fit into a request of {LINE_BYTES_MAX} bytes; split it, or remove columns")));
     }
 
     match obtain(node, &request) {
-        Ok(AdminResponse::InvitationPreview(preview)) => Ok(preview),
-        Ok(_) => Err(CliError::strange()),
         Err(CliError::Refused(why)) => Err(unusable(why)),
-        Err(error) => Err(error),
+        other => other,
     }
 }
 

@@ -9,16 +9,10 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::login;
-use super::reply::Cursor;
 use super::schema::{CallField, fields_of, schema_of};
 use super::validate::CallArgs;
 use super::work::Work;
-use crate::admin::operations::{
-    accounts, affiliations, announcements, archive, audit, bans, cluster, conversations, feed, files, invitation_preview,
-    invitations, lockouts, logins, messages, mutes, names, occupants, purge, remote_settings, reports, resets, rooms, sessions,
-    suspensions, teams,
-};
+use crate::admin::operations;
 
 /// The maximum number of items in a page. The admin socket has the same limit.
 const LIMIT_MAX: usize = crate::admin::LIST_MAX;
@@ -44,6 +38,7 @@ pub struct Call {
     /// Whether the node logs the call, because it changes something or reads users' messages.
     pub is_logged: bool,
     fields: Vec<CallField>,
+    passes_limit: bool,
     pub gives: Gives,
     /// Whether the same body can come with status 202, because some shards have yet to follow the change.
     pub may_be_pending: bool,
@@ -97,42 +92,11 @@ pub enum Gives {
 
 /// All endpoints. An `Allow` header lists its methods in this order.
 pub fn all() -> impl Iterator<Item = &'static Call> {
-    static ALL: LazyLock<Vec<Call>> = LazyLock::new(|| {
-        let lists = [
-            rooms::calls,
-            affiliations::calls,
-            occupants::calls,
-            mutes::calls,
-            archive::calls,
-            purge::calls,
-            files::calls,
-            messages::calls,
-            login::calls,
-            accounts::calls,
-            conversations::calls,
-            invitations::calls,
-            invitation_preview::calls,
-            resets::calls,
-            lockouts::calls,
-            logins::calls,
-            names::calls,
-            suspensions::calls,
-            teams::calls,
-            sessions::calls,
-            cluster::calls,
-            remote_settings::calls,
-            announcements::calls,
-            audit::calls,
-            bans::calls,
-            reports::calls,
-            feed::calls,
-        ];
-        lists.into_iter().flat_map(|calls| calls()).collect()
-    });
+    static ALL: LazyLock<Vec<Call>> = LazyLock::new(operations::calls);
     ALL.iter()
 }
 
-/// Describes the `limit` parameter. It is not a field of any admin request, because the HTTP API shortens the pages itself.
+/// Describes the `limit` parameter. Most operations do not see it, because the HTTP API shortens their pages.
 fn limit_field() -> CallField {
     let description = format!("The maximum number of items in the page; default {LIMIT_DEFAULT}");
     let schema = json!({"type": "integer", "minimum": 1, "maximum": LIMIT_MAX, "description": description});
@@ -159,16 +123,17 @@ impl Verb {
 impl Call {
     /// Creates an endpoint whose arguments are the fields of `T`. It responds with 204, 404 or 422, unless the builder methods
     /// below set other responses.
-    pub fn new<T, W>(verb: Verb, path: &'static str, access: impl Into<Access>, work: fn(T) -> W) -> Call
-    where
-        T: JsonSchema + DeserializeOwned + 'static,
-        W: Into<Work> + 'static,
-    {
+    pub fn new<T: JsonSchema + DeserializeOwned>(
+        verb: Verb,
+        path: &'static str,
+        access: impl Into<Access>,
+        work: impl Fn(T) -> Work + Send + Sync + 'static,
+    ) -> Call {
         let mut fields = fields_of::<T>();
         if let Some(after) = fields.iter().position(|field| field.name == "after") {
             fields.insert(after + 1, limit_field());
         }
-        let work = Box::new(move |fields| Ok(work(serde_json::from_value(fields)?).into()));
+        let work = Box::new(move |fields| serde_json::from_value(fields).map(&work));
         Call {
             verb,
             path,
@@ -178,6 +143,7 @@ impl Call {
             is_logged: verb != Verb::Get,
             work,
             fields,
+            passes_limit: false,
             gives: Gives::Nothing,
             may_be_pending: false,
             fails: &[404, 422],
@@ -223,26 +189,14 @@ impl Call {
         Call { is_logged: false, ..self }
     }
 
-    pub fn locates(self) -> Call {
-        Call { gives: Gives::Location, ..self }
+    /// Gives the page size to an operation that cuts its pages itself.
+    pub fn passes_limit(self) -> Call {
+        Call { passes_limit: true, ..self }
     }
 
-    pub fn gives<T: JsonSchema>(self, example: Value) -> Call {
+    /// Describes the response of an endpoint that `service` runs itself.
+    pub fn documents<T: JsonSchema>(self, example: Value) -> Call {
         Call { gives: Gives::Object { schema: schema_of::<T>(), example }, ..self }
-    }
-
-    pub fn creates<T: JsonSchema>(self, example: Value) -> Call {
-        Call { gives: Gives::Made { schema: schema_of::<T>(), example }, fails: &[409, 422], ..self }
-    }
-
-    /// Declares that the endpoint returns a page: rows of `T` in the JSON field `name`, and a cursor. `example` is one row.
-    pub fn lists<T: JsonSchema>(self, name: &str, example: Value) -> Call {
-        let mut rows = schema_of::<Vec<T>>();
-        rows["description"] = format!("One page of {name}").into();
-        let mut schema = schema_of::<Cursor>();
-        schema["properties"][name] = rows;
-        schema["required"] = json!([name]);
-        Call { gives: Gives::Object { schema, example: json!({name: [example], "next": null}) }, ..self }
     }
 
     pub fn may_be_pending(self) -> Call {
@@ -269,7 +223,9 @@ impl Call {
     /// rejects.
     pub fn work(&self, arguments: &CallArgs) -> serde_json::Result<Work> {
         let fields = self.fields.iter().filter(|field| field.name != "limit");
-        (self.work)(fields.filter_map(|field| Some((field.key.as_str(), arguments.get(&field.name)?.clone()))).collect())
+        let given = fields.filter_map(|field| Some((field.key.as_str(), arguments.get(&field.name)?.clone())));
+        let page_size = self.passes_limit.then(|| ("limit", limit(arguments).into()));
+        (self.work)(given.chain(page_size).collect())
     }
 
     /// Formats those arguments that may appear in the log and the audit trail, for example `room="garden"`.

@@ -91,7 +91,7 @@ impl LoginCall {
             (LoginCall::ChangePassword(request), Some(bearer)) => {
                 audited(&api.node, &bearer.actor, "change_own_password", "", request.run(api, client, &bearer)).await
             }
-            (_, None) => Err(Problem::strange()),
+            (_, None) => Err(Problem::internal()),
         }
     }
 }
@@ -101,7 +101,7 @@ impl LogIn {
         let verified = api.passwords.check(&api.node, client, &self.name, &self.password).await;
         let verified = verified.map_err(|denial| if denial == Denial::TryLater { directory_down() } else { refused() })?;
 
-        // A failed login gets no row, because any stranger could then flood the trail.
+        // A failed login gets no row, because any internalr could then flood the trail.
         let actor = Actor::Admin(verified.jid.clone());
         let arguments = client.address().map(|address| format!("address={address}")).unwrap_or_default();
         audited(&api.node, &actor, "log_in", &arguments, log_in(&api.node, client, verified)).await
@@ -191,7 +191,7 @@ fn failure(error: AccountError) -> Problem {
     }
 }
 
-pub(super) fn calls() -> Vec<Call> {
+pub(crate) fn calls() -> Vec<Call> {
     let shown = json!({
         "name": "billing",
         "may": ["rooms"],
@@ -202,11 +202,11 @@ pub(super) fn calls() -> Vec<Call> {
     vec![
         Call::new(Verb::Get, "/login", Access::AnyToken, |_: NoFields| Work::Login(LoginCall::Show))
             .named("show_login", "token list", "Show the name, the permissions and the expiry of the caller's token")
-            .gives::<LoginShown>(shown)
+            .documents::<LoginShown>(shown)
             .fails(&[]),
         Call::new(Verb::Post, "/login", Access::Public, |request: LogIn| Work::Login(LoginCall::LogIn(request)))
             .named("log_in", "token add", "Exchange the password of a console admin for a token")
-            .gives::<LoggedIn>(json!({"token": "conclave_TOKEN", "account": "romeo@example.org", "expires": 1_800_000_000}))
+            .documents::<LoggedIn>(json!({"token": "conclave_TOKEN", "account": "romeo@example.org", "expires": 1_800_000_000}))
             .fails(&[]),
         Call::new(Verb::Delete, "/login", Access::AnyToken, |_: NoFields| Work::Login(LoginCall::LogOut))
             .named("log_out", "token del", "End the login of the calling console admin")

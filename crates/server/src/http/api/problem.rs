@@ -74,8 +74,8 @@ impl Problem {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, text).with("retry-after", RETRY_SECONDS.to_string())
     }
 
-    /// An internal error: the operation's response is missing or of the wrong type.
-    pub fn strange() -> Problem {
+    /// A bug of the node, such as a panic of the call's task.
+    pub fn internal() -> Problem {
         Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "internal error; see the node's log")
     }
 

@@ -181,18 +181,21 @@ pub fn fields_of<T: JsonSchema>() -> Vec<CallField> {
     let mut fields: Vec<CallField> = object["properties"].as_object().into_iter().flatten().map(field).collect();
     // `properties` is sorted by name, so restore the struct's field order. Take that order from the `required` list of the
     // serialization schema, which includes even optional fields.
-    let written = SchemaSettings::draft2020_12().for_serialize().into_generator().into_root_schema_for::<T>().to_value();
+    let written = inlining().for_serialize().into_generator().into_root_schema_for::<T>().to_value();
     fields.sort_by_key(|field| position(&written, &field.key).unwrap_or(usize::MAX));
     fields
 }
 
 /// The JSON Schema of `T`, with all subschemas inlined instead of referenced by `$ref`.
 pub fn schema_of<T: JsonSchema>() -> Value {
-    let settings = SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
-    let mut schema = settings.into_generator().subschema_for::<T>().to_value();
+    let mut schema = inlining().into_generator().subschema_for::<T>().to_value();
     remove(&mut schema, "description");
     adapt(&mut schema);
     schema
+}
+
+fn inlining() -> SchemaSettings {
+    SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true)
 }
 
 /// Adapts a derived schema to the API: an optional field may be null, and an integer field has a maximum instead of a format.

@@ -15,6 +15,7 @@ use conclave_streams::slots::ConnectionSlots;
 use hyper::StatusCode;
 use hyper::header::EXPECT;
 use hyper::http::request::Parts;
+use serde_json::json;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 use tracing::{debug, error, info};
@@ -30,9 +31,8 @@ use super::reply::Reply;
 use super::slot::ApiSlot;
 use super::status::SharedStatus;
 use super::validate::{self, CallArgs};
-use super::work::Work;
-use super::{audit, bearer, body, percent, work};
-use crate::admin::AdminRequest;
+use super::work::{Invocation, Task, Work};
+use super::{audit, bearer, body, percent};
 use crate::admin::operations::tokens::now;
 
 /// The delay before a request without a valid token is rejected, which slows down token guessing. During the delay the connection
@@ -107,43 +107,41 @@ async fn handle(
 
     let work = call.work(&arguments).map_err(|cause| {
         error!("the fields of the HTTP API call {} do not match its request ({:?} error)", call.id, cause.classify());
-        Problem::strange()
+        Problem::internal()
     })?;
 
-    if let Work::Login(request) = work {
-        return serve_login(request, bearer, head, api.clone(), slot.clone()).await;
-    }
-    let actor = bearer.ok_or_else(Problem::strange)?.actor;
+    let task = match work {
+        Work::Operation(task) => task,
+        Work::Login(request) => return serve_login(request, bearer, head, api.clone(), slot.clone()).await,
+        // This takes no permit: the status must be visible while an outage holds up all other calls.
+        Work::Status => return api.status.reply().await,
+        // The feed bounds its own work. With permits, readers that wait for events or a slow shard would block all other calls.
+        Work::ListEvents(request) => {
+            if !request.wait().is_zero() {
+                slot.move_to(&api.readers)?;
+            }
+            let page = request.run(&api.node, limit(&arguments)).await;
 
-    // This takes no permit: the status must be visible while an outage holds up all other calls.
-    if matches!(work, Work::Request(AdminRequest::ClusterStatus)) {
-        return api.status.reply().await;
-    }
-
-    // The feed bounds its own work. With permits, readers that wait for events or for a slow shard would block all other calls.
-    if let Work::ListEvents(request) = &work {
-        if !request.wait().is_zero() {
-            slot.move_to(&api.readers)?;
+            // The token may have been revoked during the wait.
+            bearer::check(&head.headers, call.access, &api.node.cluster.meta().borrow(), now())?;
+            return Ok(Reply::json(json!(page?)));
         }
-        let reply = carry_out(call, work, &arguments, &actor, &api.node).await;
+    };
+    let actor = bearer.ok_or_else(Problem::internal)?.actor;
 
-        // The token may have been revoked during the wait.
-        bearer::check(&head.headers, call.access, &api.node.cluster.meta().borrow(), now())?;
-        return reply;
-    }
-
-    let Ok(permit) = api.work.clone().acquire_owned().await else { return Err(Problem::strange()) };
+    let Ok(permit) = api.work.clone().acquire_owned().await else { return Err(Problem::internal()) };
     if api.delays.locked().is_late(received, Instant::now()) {
         check_caller(call, head)?;
     }
 
+    // The task goes on if the client disconnects, because a change must not be left half done.
     let node = api.node.clone();
     let done = tasks::spawn(async move {
-        let done = carry_out(call, work, &arguments, &actor, &node).await;
+        let done = carry_out(call, task, &arguments, &actor, &node).await;
         drop(permit);
         done
     });
-    done.await.unwrap_or_else(|_| Err(Problem::strange()))
+    done.await.unwrap_or_else(|_| Err(Problem::internal()))
 }
 
 /// Takes no permit, because delayed guesses would block all other calls. A guesser who hangs up frees no slot, and is still counted.
@@ -154,13 +152,13 @@ async fn serve_login(
     api: Arc<Api>,
     slot: Arc<ApiSlot>,
 ) -> Result<Reply, Problem> {
-    let client = *head.extensions.get::<RemoteEnd>().ok_or_else(Problem::strange)?;
+    let client = *head.extensions.get::<RemoteEnd>().ok_or_else(Problem::internal)?;
     let done = tasks::spawn(async move {
         let done = request.run(&api, client, bearer).await;
         drop(slot);
         done
     });
-    done.await.unwrap_or_else(|_| Err(Problem::strange()))
+    done.await.unwrap_or_else(|_| Err(Problem::internal()))
 }
 
 /// Refuses a change whose caller has hung up. It is only for late calls, because some clients always close their sending side early.
@@ -173,11 +171,12 @@ fn check_caller(call: &Call, head: &Parts) -> Result<(), Problem> {
     Ok(())
 }
 
-async fn carry_out(call: &'static Call, work: Work, arguments: &CallArgs, actor: &Actor, node: &Node) -> Result<Reply, Problem> {
+async fn carry_out(call: &Call, task: Task, arguments: &CallArgs, actor: &Actor, node: &Arc<Node>) -> Result<Reply, Problem> {
     let loggable = call.loggable(arguments);
     let audited = if audit::is_audited(call, actor) { Some(node.cluster.audit(actor, call.id, &loggable).await) } else { None };
 
-    let done = work::carry_out(work, &call.gives, limit(arguments), actor, node).await;
+    let done =
+        task(Invocation { node: node.clone(), actor: actor.clone(), limit: limit(arguments) }).await.map_err(Problem::from);
 
     if let Some(audited) = audited {
         audited.finish(audit::outcome(&done));

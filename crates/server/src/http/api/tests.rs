@@ -7,12 +7,11 @@ use serde_json::{Value, json};
 
 use super::calls::{Call, CallPart, Gives, all};
 use super::openapi;
-use super::reply::reply;
+use super::reply::Reply;
 use super::schema::{CallField, type_of};
 use super::validate::{CallArgs, arguments, check};
-use super::work::Work;
+use crate::admin::operations::rooms::RoomSet;
 use crate::admin::operations::teams::replies::GroupShown;
-use crate::admin::{AdminRequest, AdminResponse};
 
 /// The arguments of a call. Fields without an example get a value too, so that each is tried against the call's request.
 fn example(call: &'static Call) -> CallArgs {
@@ -113,20 +112,15 @@ fn options_are_texts_for_the_form() {
     let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
     let expected = [("a", &["1"][..]), ("b", &["0"]), ("c", &["50"]), ("d", &["x"]), ("e", &["x", "y"]), ("f", &[])];
     let expected = expected.map(|(name, values)| (name.to_owned(), texts(values)));
-    let Ok(Work::Request(AdminRequest::RoomSet(request))) = set.work(&given) else { panic!() };
+    let request: RoomSet = serde_json::from_value(given.into()).unwrap();
     assert_eq!(request.options, expected.into());
 }
 
 #[test]
 fn only_a_change_of_a_group_that_shards_have_yet_to_follow_gets_202() {
-    let group = |pending: &[u16]| {
-        Box::new(GroupShown::new(&Team::default(), TeamReport { pending: pending.to_vec(), ..TeamReport::default() }))
-    };
-    for (answer, status) in [
-        (AdminResponse::GroupChanged(group(&[])), 200),
-        (AdminResponse::GroupChanged(group(&[3])), 202),
-        (AdminResponse::Group(group(&[3])), 200),
-    ] {
-        assert_eq!(reply(answer, &call("set_group").gives, 1).unwrap().status.as_u16(), status);
+    for (pending, status) in [(vec![], 200), (vec![3], 202)] {
+        let group = GroupShown::new(&Team::default(), TeamReport { pending, ..TeamReport::default() });
+        assert_eq!(Reply::change(json!(group), group.is_pending()).status.as_u16(), status);
     }
+    assert!(call("set_group").may_be_pending && !call("show_group").may_be_pending);
 }

@@ -1,127 +1,124 @@
-//! Executes an API call. Execution continues if the client disconnects, because a change must not be left half done.
+//! Connects an endpoint to its operation. The response and its schema both come from the operation's output.
 
-use conclave_cluster::meta::Actor;
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use conclave_cluster::meta::{Actor, InvitationId};
 use conclave_node::Node;
+use futures_util::future::BoxFuture;
+use hyper::StatusCode;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde_json::json;
-use tracing::info;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 
-use super::calls::Gives;
+use super::calls::{Access, Call, Gives, Verb};
 use super::login::LoginCall;
-use super::problem::Problem;
-use super::reply::{Cursor, Destroyed, Reply, reply, room, shorten};
-use super::schema::{After, IdleDays, JidPrefix, ReasonText};
-use crate::admin::operations::archive::RoomMessages;
+use super::percent::encoded;
+use super::reply::{Cursor, Reply};
+use super::schema::schema_of;
 use crate::admin::operations::feed::ListEvents;
-use crate::admin::operations::files::FileDelete;
-use crate::admin::operations::rooms::{RoomDestroy, RoomIdle, RoomList, RoomShow};
-use crate::admin::{AdminError, AdminRequest, AdminResponse, Reason};
+use crate::admin::pages::Row;
+use crate::admin::{AdminContext, AdminResult, Operation, Page};
 
-/// What the node has to do for an API call.
+/// What the node has to do for an API call. `service` runs all but operations itself, because they take no permit.
 pub enum Work {
-    /// Run one admin request.
-    Request(AdminRequest),
-    /// Needs the connection and the token, so `service` runs it.
+    Operation(Task),
     Login(LoginCall),
-    /// List messages. The home cuts the page, because its cursor need not be the last row.
-    ListMessages(RoomMessages),
-    /// Show a room together with its configuration options.
-    ShowRoom(RoomShow),
-    DestroyIdle(DestroyIdle),
+    Status,
     ListEvents(ListEvents),
-    /// The admin socket answers with a text, for the commands of older versions.
-    DeleteFile(FileDelete),
 }
 
-impl From<AdminRequest> for Work {
-    fn from(request: AdminRequest) -> Work {
-        Work::Request(request)
+/// Runs an operation, and builds its reply.
+pub type Task = Box<dyn FnOnce(Invocation) -> BoxFuture<'static, AdminResult<Reply>> + Send>;
+
+pub struct Invocation {
+    pub node: Arc<Node>,
+    pub actor: Actor,
+    /// The page size.
+    pub limit: usize,
+}
+
+/// An endpoint of the operation `O`, which has yet to say how it responds.
+pub(crate) struct Route<O> {
+    verb: Verb,
+    path: &'static str,
+    access: Access,
+    operation: PhantomData<O>,
+}
+
+impl Call {
+    pub(crate) fn of<O>(verb: Verb, path: &'static str, access: impl Into<Access>) -> Route<O> {
+        Route { verb, path, access: access.into(), operation: PhantomData }
     }
 }
 
-/// Lists all rooms or the idle ones. The admin socket has a request for each.
-#[derive(Deserialize, JsonSchema)]
-pub struct ListRooms {
-    #[schemars(with = "Option<After>")]
-    after: Option<String>,
-    /// Return only empty rooms that have had no activity for this number of days
-    #[schemars(with = "Option<IdleDays>")]
-    idle_days: Option<u32>,
-    #[schemars(with = "Option<JidPrefix>")]
-    prefix: Option<String>,
-}
+impl<O: Operation + JsonSchema + DeserializeOwned> Route<O> {
+    pub fn gives_nothing(self) -> Call {
+        self.replies(Gives::Nothing, |_, _| Reply::nothing())
+    }
 
-impl ListRooms {
-    pub fn request(self) -> AdminRequest {
-        match self.idle_days {
-            Some(days) => AdminRequest::RoomIdle(RoomIdle { days, after: self.after, prefix: self.prefix }),
-            None => AdminRequest::RoomList(RoomList { after: self.after, prefix: self.prefix }),
-        }
+    /// Responds with what `convert` makes of the output and the page size.
+    pub fn gives_as<T: Serialize + JsonSchema + 'static>(self, convert: fn(O::Output, usize) -> T, example: Value) -> Call {
+        let gives = Gives::Object { schema: schema_of::<T>(), example };
+        self.replies(gives, move |output, limit| Reply::json(json!(convert(output, limit))))
+    }
+
+    /// Responds only with the path of the new resource.
+    pub fn locates(self, path: fn(O::Output) -> Option<String>) -> Call {
+        self.replies(Gives::Location, move |output, _| Reply::nothing().at(path(output)))
+    }
+
+    fn replies(self, gives: Gives, reply: impl Fn(O::Output, usize) -> Reply + Copy + Send + Sync + 'static) -> Call {
+        let run = move |operation: O, Invocation { node, actor, limit }| async move {
+            let output = operation.run(&AdminContext { target: &*node, actor: &actor }).await?;
+            let link = O::link(&output).and_then(InvitationId::parse);
+            Ok(Reply { link, ..reply(output, limit) })
+        };
+        let work = move |operation: O| Work::Operation(Box::new(move |invocation| Box::pin(run(operation, invocation))));
+
+        let mut call = Call::new(self.verb, self.path, self.access, work);
+        call.gives = gives;
+        call
     }
 }
 
-/// Destroys one page of idle rooms.
-#[derive(Deserialize, JsonSchema)]
-pub struct DestroyIdle {
-    /// Destroy empty rooms that have had no activity for this number of days
-    #[schemars(with = "IdleDays", extend("example" = 365))]
-    idle_days: u32,
-    #[schemars(with = "Option<After>")]
-    after: Option<String>,
-    #[schemars(with = "Option<ReasonText>")]
-    reason: Option<String>,
-}
+impl<O: Operation<Output: Serialize + JsonSchema> + JsonSchema + DeserializeOwned> Route<O> {
+    pub fn gives(self, example: Value) -> Call {
+        self.gives_as(|output, _| output, example)
+    }
 
-/// Executes `work`. `limit` is the page size.
-pub async fn carry_out(work: Work, gives: &Gives, limit: usize, actor: &Actor, node: &Node) -> Result<Reply, Problem> {
-    match work {
-        Work::Request(request) => {
-            let answer = request.run(node, actor).await?;
-            let link = answer.link();
-            Ok(Reply { link, ..reply(answer, gives, limit)? })
-        }
-        Work::Login(_) => Err(Problem::strange()),
-        Work::ListMessages(request) => reply(RoomMessages { limit, ..request }.run(node).await?, gives, limit),
-        Work::ShowRoom(request) => show_room(request, node).await,
-        Work::ListEvents(request) => Ok(Reply::json(json!(request.run(node, limit).await?))),
-        Work::DeleteFile(request) => Ok(Reply::json(json!(request.run(node).await?))),
-        Work::DestroyIdle(request) => destroy_idle(request, limit, actor, node).await,
+    /// Like `gives`, but with status 202 while some shards have yet to follow the change.
+    pub fn gives_or_accepts(self, example: Value, is_pending: fn(&O::Output) -> bool) -> Call {
+        let gives = Gives::Object { schema: schema_of::<O::Output>(), example };
+        self.replies(gives, move |output, _| Reply::change(json!(output), is_pending(&output))).may_be_pending()
+    }
+
+    /// Responds with 201. The new resource is at `name`, below the endpoint's path.
+    pub fn creates(self, example: Value, name: fn(&O::Output) -> &str) -> Call {
+        let collection = self.path;
+        let reply = move |output: O::Output, _| {
+            let path = format!("{collection}/{}", encoded(name(&output)));
+            Reply { status: StatusCode::CREATED, ..Reply::json(json!(output)) }.at(Some(path))
+        };
+        self.replies(Gives::Made { schema: schema_of::<O::Output>(), example }, reply).fails(&[409, 422])
     }
 }
 
-async fn show_room(request: RoomShow, node: &Node) -> Result<Reply, Problem> {
-    let AdminResponse::Room(shown) = request.clone().run(node).await? else { return Err(Problem::strange()) };
-    if shown.exists.is_none() {
-        return room(shown, Vec::new());
-    }
-    let AdminResponse::Options { options } = request.options(node).await? else { return Err(Problem::strange()) };
-    room(shown, options)
-}
+impl<T: Row + JsonSchema, O: Operation<Output = Page<T>> + JsonSchema + DeserializeOwned> Route<O> {
+    /// Responds with the rows of the page, and a cursor. `example` is one row.
+    pub fn lists(self, example: Value) -> Call {
+        let name = T::FIELD;
+        let mut rows = schema_of::<Vec<T>>();
+        rows["description"] = format!("One page of {name}").into();
+        let mut schema = schema_of::<Cursor>();
+        schema["properties"][name] = rows;
+        schema["required"] = json!([name]);
 
-/// Lists idle rooms and destroys them. The home rechecks that each room is idle, as a user may have joined in between.
-async fn destroy_idle(request: DestroyIdle, limit: usize, actor: &Actor, node: &Node) -> Result<Reply, Problem> {
-    let DestroyIdle { idle_days: days, after, reason } = request;
-    let idle = RoomIdle { days, after, prefix: None }.run(node).await?;
-    let AdminResponse::IdleRooms { mut rooms, more } = idle else { return Err(Problem::strange()) };
-    let mut next = shorten(&mut rooms, more, limit);
-    let mut destroyed = Vec::new();
-    for row in rooms {
-        let destroy = RoomDestroy { room: row.room.clone(), reason: reason.clone(), alternate: None, idle_days: Some(days) };
-        match destroy.run(node).await {
-            Ok(_) => {
-                info!(token = actor.to_string(), room = row.room, "HTTP API: idle room destroyed");
-                destroyed.push(row.room);
-            }
-            // Skip a room that was used or destroyed after it was listed as idle.
-            Err(AdminError { reason: Reason::Absent | Reason::Invalid | Reason::Exists, .. }) => {}
-            Err(refusal) if destroyed.is_empty() => return Err(refusal.into()),
-            // Return the partial result, with a cursor that lets the client continue after the last destroyed room.
-            Err(_) => {
-                next = destroyed.last().cloned();
-                break;
-            }
-        }
+        let example = json!({name: [example], "next": null});
+        self.replies(Gives::Object { schema, example }, move |mut page, limit| {
+            let next = page.shorten(limit);
+            Reply::json(json!({name: page.rows, "next": next}))
+        })
     }
-    Ok(Reply::json(json!(Destroyed { destroyed, cursor: Cursor { next } })))
 }

@@ -3,7 +3,6 @@
 use std::io::{BufReader, Write};
 use std::net::TcpStream;
 
-use conclave_server::admin::AdminRequest;
 use conclave_server::admin::client::AdminClient;
 use conclave_server::admin::operations::account_moves::ImportAccount;
 use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
@@ -96,7 +95,7 @@ fn no_import_replaces_an_admin_and_the_api_exports_no_keys() {
     let login = api.console_admin("ann");
 
     let user = "<user xmlns='urn:xmpp:pie:0' name='ann' password='of another'/>".to_owned();
-    let import = AdminRequest::ImportAccount(ImportAccount { name: "ann".to_owned(), user, replaces: true, dry_run: false });
+    let import = ImportAccount { name: "ann".to_owned(), user, replaces: true, dry_run: false };
     let refusal = AdminClient::connect(&api.node.dir).unwrap().obtain(&import).unwrap_err();
     assert!(refusal.to_string().contains("which no file replaces"), "{refusal}");
 

@@ -5,57 +5,48 @@ use conclave_node::sessions::hub::teams::TeamReport;
 use conclave_xmpp::BareJid;
 use serde_json::json;
 
-use super::replies::{GroupLine, GroupShown};
-use crate::admin::AdminRequest;
+use super::replies::GroupShown;
+use super::{GroupAdd, GroupAttach, GroupCreate, GroupDelete, GroupDetach, GroupList, GroupRemove, GroupSet, GroupShow};
 use crate::http::api::calls::{Call, Verb};
 
 pub(crate) fn calls() -> Vec<Call> {
     let example = example();
-    let mut calls = vec![
-        Call::new(Verb::Get, "/groups", ApiRight::Groups, AdminRequest::GroupList)
-            .named("list_groups", "group list", "List all groups or those of an account, sorted by name")
-            .lists::<GroupLine>("groups", json!(example.line)),
-        Call::new(Verb::Get, "/groups/{group}", ApiRight::Groups, AdminRequest::GroupShow)
-            .named("show_group", "group show", "Show a group, the shards that lag, and what did not fit")
-            .gives::<GroupShown>(json!(example))
-            .fails(&[404]),
-    ];
-    calls.extend(changes().into_iter().map(|call| call.gives::<GroupShown>(json!(example)).may_be_pending()));
-    calls
-}
-
-fn changes() -> Vec<Call> {
+    let is_pending = GroupShown::is_pending;
     vec![
-        Call::new(Verb::Post, "/groups", ApiRight::Groups, AdminRequest::GroupCreate)
+        Call::of::<GroupList>(Verb::Get, "/groups", ApiRight::Groups).lists(json!(example.line)).named(
+            "list_groups",
+            "group list",
+            "List all groups or those of an account, sorted by name",
+        ),
+        Call::of::<GroupShow>(Verb::Get, "/groups/{group}", ApiRight::Groups)
+            .gives(json!(example))
+            .named("show_group", "group show", "Show a group, the shards that lag, and what did not fit")
+            .fails(&[404]),
+        Call::of::<GroupCreate>(Verb::Post, "/groups", ApiRight::Groups)
+            .gives_or_accepts(json!(example), is_pending)
             .named("create_group", "group create", "Create a group, with its first members and rooms")
             .restricts("rooms", ApiRight::Rooms)
             .fails(&[404, 409, 422]),
-        Call::new(Verb::Patch, "/groups/{group}", ApiRight::Groups, AdminRequest::GroupSet)
+        Call::of::<GroupSet>(Verb::Patch, "/groups/{group}", ApiRight::Groups)
+            .gives_or_accepts(json!(example), is_pending)
             .named("set_group", "group set", "Change the name or options of a group; the others keep their values")
             .fails(&[404, 409, 422]),
-        Call::new(Verb::Delete, "/groups/{group}", ApiRight::Groups, AdminRequest::GroupDelete).named(
-            "delete_group",
-            "group del",
-            "Delete a group; its accounts and rooms stay",
-        ),
-        Call::new(Verb::Post, "/groups/{group}/members", ApiRight::Groups, AdminRequest::GroupAdd).named(
-            "add_group_members",
-            "group add",
-            "Add accounts to a group: all of them, or none",
-        ),
-        Call::new(Verb::Delete, "/groups/{group}/members/{account}", ApiRight::Groups, AdminRequest::GroupRemove).named(
-            "remove_group_member",
-            "group remove",
-            "Remove a member, who loses what the group gave",
-        ),
-        Call::new(Verb::Put, "/groups/{group}/rooms/{room}", ApiRight::Groups, AdminRequest::GroupAttach)
+        Call::of::<GroupDelete>(Verb::Delete, "/groups/{group}", ApiRight::Groups)
+            .gives_or_accepts(json!(example), is_pending)
+            .named("delete_group", "group del", "Delete a group; its accounts and rooms stay"),
+        Call::of::<GroupAdd>(Verb::Post, "/groups/{group}/members", ApiRight::Groups)
+            .gives_or_accepts(json!(example), is_pending)
+            .named("add_group_members", "group add", "Add accounts to a group: all of them, or none"),
+        Call::of::<GroupRemove>(Verb::Delete, "/groups/{group}/members/{account}", ApiRight::Groups)
+            .gives_or_accepts(json!(example), is_pending)
+            .named("remove_group_member", "group remove", "Remove a member, who loses what the group gave"),
+        Call::of::<GroupAttach>(Verb::Put, "/groups/{group}/rooms/{room}", ApiRight::Groups)
+            .gives_or_accepts(json!(example), is_pending)
             .named("attach_group_room", "group attach", "Give the members a room; requires the permission `rooms` too")
             .restricts("room", ApiRight::Rooms),
-        Call::new(Verb::Delete, "/groups/{group}/rooms/{room}", ApiRight::Groups, AdminRequest::GroupDetach).named(
-            "detach_group_room",
-            "group detach",
-            "Take a room from the members; the room stays",
-        ),
+        Call::of::<GroupDetach>(Verb::Delete, "/groups/{group}/rooms/{room}", ApiRight::Groups)
+            .gives_or_accepts(json!(example), is_pending)
+            .named("detach_group_room", "group detach", "Take a room from the members; the room stays"),
     ]
 }
 

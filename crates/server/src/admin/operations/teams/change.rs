@@ -12,7 +12,7 @@ use conclave_node::sessions::hub::team_logins::HOMES_WAIT_MAX;
 use serde::{Deserialize, Serialize};
 
 use super::replies::GroupShown;
-use crate::admin::{AdminError, AdminResponse, AdminResult, Reason};
+use crate::admin::{AdminError, AdminResult, Reason};
 
 /// A group, as a caller names it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -79,21 +79,17 @@ pub(crate) async fn confirmed_meta(node: &Node) -> Result<Arc<Meta>, AdminError>
     Ok(meta)
 }
 
-pub(super) async fn edit(node: &Node, id: TeamId, edit: TeamEdit, query: TeamQuery) -> AdminResult {
+pub(super) async fn edit(node: &Node, id: TeamId, edit: TeamEdit, query: TeamQuery) -> AdminResult<GroupShown> {
     let meta = node.accounts.change_teams(TeamRequest::Edit(id, edit)).await?;
     let team = meta.teams().get(id).ok_or(TeamRefusal::Absent(id))?;
-    changed(node, &meta, team, query).await
-}
-
-pub(super) async fn changed(node: &Node, meta: &Meta, team: &Team, query: TeamQuery) -> AdminResult {
-    Ok(AdminResponse::GroupChanged(report(node, meta, team, query).await))
+    Ok(report(node, &meta, team, query).await)
 }
 
 /// Describes a group once all homes have followed `meta`, or the time is up.
-pub(super) async fn report(node: &Node, meta: &Meta, team: &Team, query: TeamQuery) -> Box<GroupShown> {
+pub(super) async fn report(node: &Node, meta: &Meta, team: &Team, query: TeamQuery) -> GroupShown {
     let query = TeamQuery { team: Some(team.id), ..query };
     let report = node.hub.wait_for_teams(meta.teams().revision(), &query, HOMES_WAIT_MAX).await;
-    Box::new(GroupShown::new(team, report))
+    GroupShown::new(team, report)
 }
 
 pub(super) fn absent(text: String) -> AdminError {

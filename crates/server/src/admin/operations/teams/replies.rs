@@ -7,6 +7,7 @@ use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::admin::pages::row;
 use crate::http::api::schema::Affiliation;
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
@@ -24,6 +25,8 @@ pub struct GroupLine {
     /// The addresses of its rooms
     pub rooms: Vec<String>,
 }
+
+row!(GroupLine.name in "groups");
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 #[schemars(title = "AccountGroup")]
@@ -75,6 +78,10 @@ impl From<&Team> for GroupLine {
 }
 
 impl GroupShown {
+    pub(crate) fn is_pending(&self) -> bool {
+        !self.pending.is_empty()
+    }
+
     pub(crate) fn new(team: &Team, TeamReport { pending, unfit, remaining }: TeamReport) -> GroupShown {
         GroupShown {
             line: team.into(),

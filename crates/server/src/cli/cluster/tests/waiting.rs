@@ -8,6 +8,9 @@ use conclave_node::shards::inventory::Gaps;
 use conclave_node::telemetry::alarms::Alarm;
 
 use super::*;
+use crate::admin::operations::cluster::{DrainNode, GetClusterStatus};
+use crate::admin::safe_stop::{CanStop, DrainWhenSafe, Drains, StopVerdict};
+use crate::admin::{Accepted, AdminRequest, Refusal, SocketRequest};
 
 const GAP: Option<Gaps> = Some(Gaps { archive_missing: true, archive_lost: false, files_missing: 0, bytes: 80_000_000 });
 
@@ -17,18 +20,23 @@ fn scripted_cluster(script: impl Fn(bool, usize) -> ClusterStatus + Send + 'stat
     let (drained, looks) = (AtomicBool::new(false), Mutex::new(0..));
     scripted_node::serve(dir.path(), move |ask| {
         let answer = match ask {
-            AdminRequest::ClusterStatus if drained.load(Ordering::Relaxed) => {
-                AdminResponse::Cluster(script(true, looks.lock().unwrap().next().unwrap()))
+            AdminRequest::GetClusterStatus(_) if drained.load(Ordering::Relaxed) => {
+                GetClusterStatus::encode_output(script(true, looks.lock().unwrap().next().unwrap()))
             }
-            AdminRequest::ClusterStatus => AdminResponse::Cluster(script(false, 0)),
-            AdminRequest::CanStop(asked) => AdminResponse::CanStop { reasons: script(true, 0).against_stopping(asked.node) },
+            AdminRequest::GetClusterStatus(_) => GetClusterStatus::encode_output(script(false, 0)),
+            AdminRequest::CanStop(asked) => {
+                CanStop::encode_output(StopVerdict { reasons: script(true, 0).against_stopping(asked.node) })
+            }
             // The command must protect last copies also where the node is too old to plan.
             AdminRequest::PlanRemoval(_) => {
-                AdminResponse::Refused { reason: crate::admin::Reason::Malformed, text: String::new() }
+                Refusal::Refused { reason: crate::admin::Reason::Malformed, text: String::new() }.encode()
             }
-            _ => {
+            other => {
                 drained.store(true, Ordering::Relaxed);
-                AdminResponse::Drains { waits: Vec::new(), is_done: true }
+                match other {
+                    AdminRequest::DrainWhenSafe(_) => DrainWhenSafe::encode_output(Drains { waits: Vec::new(), is_done: true }),
+                    _ => DrainNode::encode_output(Accepted {}),
+                }
             }
         };
         Box::pin(async { answer })

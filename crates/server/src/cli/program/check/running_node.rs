@@ -10,7 +10,8 @@ use conclave_node::membership::raft_dir;
 
 use super::Findings;
 use crate::admin::client::AdminClient;
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::operations::cluster::GetClusterStatus;
+use crate::admin::operations::settings::{ListSettings, SettingLines};
 
 pub(super) struct RunningNode {
     /// The cluster-wide settings, plus the number of shards under the key `shards`. Empty if the node does not report them, for
@@ -35,9 +36,9 @@ impl RunningNode {
 }
 
 fn settings_of_the_cluster(client: &mut AdminClient) -> Option<ServiceSettings> {
-    let AdminResponse::Settings { settings } = client.ask(&AdminRequest::Settings).ok()? else { return None };
+    let SettingLines { settings } = client.obtain(&ListSettings {}).ok()?;
     let mut settings: ServiceSettings = settings.into_iter().map(|line| (line.key, line.value)).collect();
-    if let Ok(AdminResponse::Cluster(status)) = client.ask(&AdminRequest::ClusterStatus) {
+    if let Ok(status) = client.obtain(&GetClusterStatus {}) {
         let shards = status.groups.iter().filter(|group| group.shard.is_some()).count();
         settings.extend((shards > 0).then(|| ("shards".to_owned(), shards.to_string())));
     }

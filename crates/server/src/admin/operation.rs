@@ -1,0 +1,85 @@
+//! What an operation must say about itself, and what it works on. The admin socket and the HTTP API run the same operations.
+
+use conclave_cluster::meta::Actor;
+use conclave_node::Node;
+
+use super::AdminResult;
+use super::cluster::Membership;
+use super::rooms::Rooms;
+
+/// Pairs a request with its output. The table in `operations.rs` implements this for the requests of the admin socket.
+pub trait Request: Send + Sync + Sized + 'static {
+    type Output: Send + 'static;
+}
+
+/// A request that changes something, or reads people's messages.
+pub(crate) trait Operation: Request {
+    /// Describes the request without passwords and message texts. It has no default, so that no change escapes the audit trail.
+    fn audit(&self) -> Option<String>;
+
+    /// The id of the invitation or reset link that was created or withdrawn.
+    fn link(_: &Self::Output) -> Option<&str> {
+        None
+    }
+
+    /// Whether nothing has changed, and the command sends a completed request next. Only that one gets a row.
+    fn will_be_repeated(_: &Self::Output) -> bool {
+        false
+    }
+
+    fn run(self, context: &AdminContext<'_>) -> impl Future<Output = AdminResult<Self::Output>> + Send;
+}
+
+/// A request that changes nothing and reads no archive. The audit trail omits it.
+pub(crate) trait Query: Request {
+    fn read(self, context: &AdminContext<'_>) -> impl Future<Output = AdminResult<Self::Output>> + Send;
+}
+
+impl<Q: Query> Operation for Q {
+    fn audit(&self) -> Option<String> {
+        None
+    }
+
+    fn run(self, context: &AdminContext<'_>) -> impl Future<Output = AdminResult<Q::Output>> + Send {
+        self.read(context)
+    }
+}
+
+pub(crate) struct AdminContext<'a> {
+    pub target: &'a dyn Target,
+    pub actor: &'a Actor,
+}
+
+impl AdminContext<'_> {
+    pub fn node(&self) -> &Node {
+        self.target.node()
+    }
+
+    pub fn rooms(&self) -> &dyn Rooms {
+        self.target.rooms()
+    }
+}
+
+/// What admin requests operate on: a real node, or a test double with fake rooms or a fake cluster.
+pub(crate) trait Target: Sync {
+    fn node(&self) -> &Node;
+
+    /// Only a test double has none.
+    fn has_audit_trail(&self) -> bool {
+        true
+    }
+
+    fn rooms(&self) -> &dyn Rooms {
+        self.node()
+    }
+
+    fn membership(&self) -> &dyn Membership {
+        self.node()
+    }
+}
+
+impl Target for Node {
+    fn node(&self) -> &Node {
+        self
+    }
+}
