@@ -109,6 +109,8 @@ mod tests {
     use std::collections::BTreeSet;
     use std::path::{Path, PathBuf};
 
+    use conclave_muc::config::{FIELDS, short_name};
+
     use super::*;
 
     fn files_below(path: PathBuf) -> BTreeSet<PathBuf> {
@@ -123,6 +125,13 @@ mod tests {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/http/console");
         let embedded: BTreeSet<PathBuf> = FILES.iter().map(|file| folder.join(file.name)).collect();
         assert_eq!(embedded, files_below(folder));
+    }
+
+    #[test]
+    fn the_console_has_the_fields_of_the_room_configuration_form() {
+        let script = FILES.iter().find(|file| file.name.ends_with("room_options.js")).unwrap().text;
+        let listed: BTreeSet<&str> = script.split(" name: \"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
+        assert_eq!(listed, BTreeSet::from_iter(FIELDS.iter().map(|field| short_name(field.var))));
     }
 
     /// Not every browser enforces Trusted Types.
