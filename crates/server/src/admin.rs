@@ -5,7 +5,7 @@
 pub mod addresses;
 pub mod backup;
 pub mod call;
-mod changes;
+pub(crate) mod changes;
 pub mod client;
 pub mod cluster;
 mod cluster_of_node;
@@ -35,6 +35,7 @@ mod tests;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+pub(crate) use changes::Audit;
 pub use error::{AdminError, AdminResult, Reason};
 pub use feed::event_json::EventJson;
 pub use operation::Request;

@@ -1,19 +1,117 @@
-//! Records the requests of the admin socket in the audit trail.
+//! Writes the audit trail's rows for the admin socket, the HTTP API and the console.
 
-use conclave_cluster::meta::{Actor, AuditOutcome, InvitationId};
+use conclave_cluster::meta::{Actor, ActorKind, AuditOutcome, AuditRow, InvitationId};
 use conclave_node::Node;
 
-use super::{AdminResult, Operation, Reason};
+use super::{AdminContext, AdminResult, Operation, Reason};
 
-pub(super) fn outcome<O: Operation>(result: &AdminResult<O::Output>) -> AuditOutcome {
-    match result {
-        Ok(output) => AuditOutcome::Done { link: O::link(output).and_then(InvitationId::parse) },
-        Err(error) if error.reason == Reason::Unavailable => AuditOutcome::Unknown,
-        Err(_) => AuditOutcome::Refused,
+/// A call's row stores the operation id and the description in its action, with this between them. No id contains it.
+const SEPARATOR: &str = ": ";
+
+/// The feature level from which a call's row has a description. An older node would list it as a part of the operation id.
+const DESCRIPTIONS_LEVEL: u32 = 21;
+
+/// Where a call's description is cut, in bytes. That leaves half of a row to the arguments.
+const DESCRIPTION_BYTES_MAX: usize = 220;
+
+/// Who gets a row for an operation, and the sentence that describes it. The sentence has no passwords and no message texts.
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) enum Audit {
+    Always(String),
+    /// A token gets no row: an application does this all day, which would evict its other rows. A destruction is never routine.
+    Routine(String),
+    /// A command gets no row for a dry run or a further page. Other actors do, because they could begin at any page.
+    Step(String),
+    Never,
+}
+
+impl Audit {
+    /// For work of several requests, of which a command records only the main one.
+    pub fn once(is_main_step: bool, text: String) -> Audit {
+        if is_main_step { Audit::Always(text) } else { Audit::Step(text) }
+    }
+
+    pub fn for_actor(self, actor: &Actor) -> Option<String> {
+        match (self, actor) {
+            (Audit::Never, _) | (Audit::Routine(_), Actor::Token(_)) | (Audit::Step(_), Actor::Socket) => None,
+            (Audit::Always(text) | Audit::Routine(text) | Audit::Step(text), _) => Some(text),
+        }
     }
 }
 
-/// Adds what a command has done to the audit trail.
-pub(super) async fn record(node: &Node, change: &str) {
-    node.cluster.audit(&Actor::Socket, change, "").await.finish(AuditOutcome::Done { link: None });
+/// The call of the HTTP API that causes a row.
+pub struct ApiCall {
+    pub id: &'static str,
+    /// The arguments that are not secret.
+    pub arguments: String,
+}
+
+/// Runs an operation, and records it.
+pub(crate) async fn run<O: Operation>(operation: O, context: &AdminContext<'_>) -> AdminResult<O::Output> {
+    let description = operation.audit().for_actor(context.actor).filter(|_| context.target.has_audit_trail());
+    let Some(mut description) = description else { return operation.run(context).await };
+
+    if let Some(subject) = operation.subject(context.node()).await {
+        description = format!("{description} {subject}");
+    }
+    recorded(context, &description, Box::pin(operation.run(context)), outcome::<O>).await
+}
+
+/// Records what a command has done outside of [`run`].
+pub(super) async fn record(node: &Node, description: &str) {
+    recorded(&AdminContext::of_socket(node), description, async {}, |()| Some(AuditOutcome::Done { link: None })).await;
+}
+
+/// Does `work` under a row. Without an outcome, a command leaves no row.
+pub(crate) async fn recorded<T>(
+    context: &AdminContext<'_>,
+    description: &str,
+    work: impl Future<Output = T>,
+    outcome: fn(&T) -> Option<AuditOutcome>,
+) -> T {
+    let node = context.node();
+    let action = join_action(context.call, description, node.hub.service().feature_level);
+    let arguments = context.call.map_or("", |call| &call.arguments);
+
+    let row = node.cluster.audit(context.actor, &action, arguments).await;
+    let result = work.await;
+    if let Some(outcome) = outcome(&result) {
+        row.finish(outcome);
+    }
+    result
+}
+
+fn outcome<O: Operation>(result: &AdminResult<O::Output>) -> Option<AuditOutcome> {
+    match result {
+        Ok(output) if O::will_be_repeated(output) => None,
+        Ok(output) => Some(AuditOutcome::Done { link: O::link(output).and_then(InvitationId::parse) }),
+        Err(error) if error.reason == Reason::Unavailable => Some(AuditOutcome::Unknown),
+        Err(_) => Some(AuditOutcome::Refused),
+    }
+}
+
+fn join_action(call: Option<&ApiCall>, description: &str, feature_level: u32) -> String {
+    let Some(ApiCall { id, .. }) = call else { return description.to_owned() };
+    if feature_level < DESCRIPTIONS_LEVEL {
+        return (*id).to_owned();
+    }
+
+    match description.char_indices().find(|(at, _)| *at >= DESCRIPTION_BYTES_MAX) {
+        Some((end, _)) => format!("{id}{SEPARATOR}{}…", &description[..end]),
+        None => format!("{id}{SEPARATOR}{description}"),
+    }
+}
+
+/// The action of a row, and the description if it is a call's.
+pub(super) fn split_action(row: &AuditRow) -> (&str, Option<&str>) {
+    match row.action.split_once(SEPARATOR) {
+        Some((id, description)) if row.kind != ActorKind::Command => (id, Some(description)),
+        _ => (&row.action, None),
+    }
+}
+
+#[test]
+fn a_call_gets_its_description_only_when_all_nodes_can_list_it() {
+    let call = ApiCall { id: "log_out", arguments: String::new() };
+    assert_eq!([20, 21].map(|level| join_action(Some(&call), "log out", level)), ["log_out", "log_out: log out"]);
 }

@@ -20,8 +20,8 @@ use tracing::{debug, info, warn};
 use super::backup::Uploads;
 use super::operations::certificate;
 use super::{
-    AdminContext, AdminError, AdminRequest, AdminResult, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Line, Operation, Reason, Refusal,
-    SocketRequest, Target, backup, changes,
+    AdminContext, AdminError, AdminRequest, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Line, Operation, Reason, Refusal, SocketRequest,
+    Target, backup, changes,
 };
 use crate::terminal;
 
@@ -133,25 +133,18 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
 }
 
 pub(super) async fn answer<O: Operation + SocketRequest>(operation: O, target: &dyn Target) -> Line {
-    let result = carry_out(operation, &AdminContext { target, actor: &Actor::Socket }).await;
+    let change = operation.audit().for_actor(&Actor::Socket);
+    let result = changes::run(operation, &AdminContext::of_socket(target)).await;
+
+    if let Some(change) = change.filter(|_| !result.as_ref().is_ok_and(O::will_be_repeated)) {
+        log_change(&change, result.as_ref().err());
+    }
     result.map_or_else(AdminError::encode, O::encode_output)
 }
 
-async fn carry_out<O: Operation>(operation: O, context: &AdminContext<'_>) -> AdminResult<O::Output> {
-    let Some(change) = operation.audit().filter(|_| context.target.has_audit_trail()) else {
-        return operation.run(context).await;
-    };
-
-    let audited = context.node().cluster.audit(context.actor, &change, "").await;
-    let result = operation.run(context).await;
-    if result.as_ref().is_ok_and(O::will_be_repeated) {
-        return result;
-    }
-    audited.finish(changes::outcome::<O>(&result));
-
-    let outcome = result.as_ref().err().map_or("done", |error| &error.text);
-    info!("admin request: {}: {}", terminal::escaped(&change), terminal::escaped(outcome));
-    result
+fn log_change(change: &str, error: Option<&AdminError>) {
+    let outcome = error.map_or("done", |error| &error.text);
+    info!("admin request: {}: {}", terminal::escaped(change), terminal::escaped(outcome));
 }
 
 /// Reads the next line, without its line feed. `None`: the peer has closed the connection.

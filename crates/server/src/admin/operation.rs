@@ -3,9 +3,10 @@
 use conclave_cluster::meta::Actor;
 use conclave_node::Node;
 
-use super::AdminResult;
+use super::changes::ApiCall;
 use super::cluster::Membership;
 use super::rooms::Rooms;
+use super::{AdminResult, Audit};
 
 /// Pairs a request with its output. The table in `operations.rs` implements this for the requests of the admin socket.
 pub trait Request: Send + Sync + Sized + 'static {
@@ -14,8 +15,13 @@ pub trait Request: Send + Sync + Sized + 'static {
 
 /// A request that changes something, or reads people's messages.
 pub(crate) trait Operation: Request {
-    /// Describes the request without passwords and message texts. It has no default, so that no change escapes the audit trail.
-    fn audit(&self) -> Option<String>;
+    /// It has no default, so that no change escapes the audit trail.
+    fn audit(&self) -> Audit;
+
+    /// Words that end the sentence of `audit`, if the request names its subject only by an id. They are read before the change.
+    fn subject(&self, _: &Node) -> impl Future<Output = Option<String>> + Send {
+        std::future::ready(None)
+    }
 
     /// The id of the invitation or reset link that was created or withdrawn.
     fn link(_: &Self::Output) -> Option<&str> {
@@ -36,8 +42,8 @@ pub(crate) trait Query: Request {
 }
 
 impl<Q: Query> Operation for Q {
-    fn audit(&self) -> Option<String> {
-        None
+    fn audit(&self) -> Audit {
+        Audit::Never
     }
 
     fn run(self, context: &AdminContext<'_>) -> impl Future<Output = AdminResult<Q::Output>> + Send {
@@ -48,9 +54,15 @@ impl<Q: Query> Operation for Q {
 pub(crate) struct AdminContext<'a> {
     pub target: &'a dyn Target,
     pub actor: &'a Actor,
+    /// `None` for a command.
+    pub call: Option<&'a ApiCall>,
 }
 
 impl AdminContext<'_> {
+    pub fn of_socket(target: &dyn Target) -> AdminContext<'_> {
+        AdminContext { target, actor: &Actor::Socket, call: None }
+    }
+
     pub fn node(&self) -> &Node {
         self.target.node()
     }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::cluster::{ClusterStatus, NodeStands};
 use super::cluster_of_node::cluster_status_now;
 use super::node_states::witness;
-use super::{Accepted, AdminContext, AdminError, AdminResult, Obeyed, Operation, Query, changes};
+use super::{Accepted, AdminContext, AdminError, AdminResult, Audit, Obeyed, Operation, Query, changes};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -70,9 +70,9 @@ pub struct Linger {
 }
 
 impl Operation for Linger {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         // It changes only the running process.
-        None
+        Audit::Never
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
@@ -91,9 +91,9 @@ pub struct StopWaits {
 }
 
 impl Operation for StopWaits {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         // It changes only the running process.
-        None
+        Audit::Never
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Accepted> {
@@ -120,9 +120,9 @@ pub struct Drains {
 }
 
 impl Operation for DrainWhenSafe {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         // The command repeats its request, so the handler records the drain when it begins.
-        None
+        Audit::Never
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Drains> {

@@ -1,3 +1,4 @@
+use conclave_cluster::meta::Actor;
 use conclave_node::membership::accounts::ACCOUNT_BYTES_MAX;
 use conclave_xmpp::BareJid;
 use expect_test::expect;
@@ -144,10 +145,10 @@ async fn settings_of_the_service_are_listed_and_set() {
 #[test]
 fn a_change_is_recorded_without_its_secrets() {
     let say = RoomSay { room: "garden".to_owned(), body: Some("the key is under the mat".to_owned()), ..RoomSay::default() };
-    assert_eq!(say.audit().as_deref(), Some("send a message to the room garden"));
+    assert_eq!(say.audit().for_actor(&Actor::Socket).as_deref(), Some("send a message to the room garden"));
     let set = RoomSet { room: "garden".to_owned(), options: [("roomsecret".to_owned(), vec!["mat".to_owned()])].into() };
-    assert_eq!(set.audit().as_deref(), Some("set roomsecret of the room garden"));
-    assert_eq!(GetClusterStatus {}.audit(), None);
+    assert_eq!(set.audit().for_actor(&Actor::Socket).as_deref(), Some("set roomsecret of the room garden"));
+    assert_eq!(GetClusterStatus {}.audit().for_actor(&Actor::Socket), None);
 }
 
 /// Lines that commands and nodes have exchanged: each request, and then its response. Add new ones, and change none.

@@ -2,7 +2,6 @@
 //!
 //! Loopback addresses are served without TLS.
 
-mod audit;
 mod bearer;
 mod body;
 mod caller;

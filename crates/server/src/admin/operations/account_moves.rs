@@ -17,7 +17,7 @@ use super::accounts::UserExport;
 use super::in_time;
 use super::room_moves::shortened;
 use crate::admin::room_actions::RETRY_PAUSE;
-use crate::admin::{AdminContext, AdminError, AdminResult, Exported, Operation, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Operation, Reason};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -56,8 +56,8 @@ struct Planned {
 }
 
 impl Operation for ImportAccount {
-    fn audit(&self) -> Option<String> {
-        (!self.dry_run).then(|| format!("import the account {:?}", self.name))
+    fn audit(&self) -> Audit {
+        Audit::once(!self.dry_run, format!("import the account {:?}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<AccountImport> {
@@ -137,8 +137,8 @@ impl ImportAccount {
 }
 
 impl Operation for ExportAccount {
-    fn audit(&self) -> Option<String> {
-        Some(format!("export the keys of the account {:?}", self.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("export the keys of the account {:?}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Exported> {

@@ -19,7 +19,7 @@ use super::suspensions::{AccountLine, UserLines};
 use crate::admin::pages::{page, row};
 use crate::admin::prefix::Prefix;
 use crate::admin::rooms::{Rooms, UserRoomLine};
-use crate::admin::{AdminContext, AdminError, AdminResult, Done, Exported, LIST_MAX, Operation, Page, Query, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Exported, LIST_MAX, Operation, Page, Query, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::reply::Cursor;
 use crate::http::api::schema::{AccountName, After, JidPrefix, Password};
@@ -46,8 +46,8 @@ pub struct UserPassword {
 pub struct UserAdd(pub UserPassword);
 
 impl Operation for UserAdd {
-    fn audit(&self) -> Option<String> {
-        Some(format!("add the account {:?}", self.0.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("add the account {:?}", self.0.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
@@ -59,8 +59,8 @@ impl Operation for UserAdd {
 pub struct UserPasswd(pub UserPassword);
 
 impl Operation for UserPasswd {
-    fn audit(&self) -> Option<String> {
-        Some(format!("set the password of the account {:?}", self.0.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("set the password of the account {:?}", self.0.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
@@ -96,8 +96,8 @@ pub struct UserDel {
 }
 
 impl Operation for UserDel {
-    fn audit(&self) -> Option<String> {
-        Some(format!("delete the account {:?}", self.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("delete the account {:?}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
@@ -173,8 +173,8 @@ pub struct UserExport {
 }
 
 impl Operation for UserExport {
-    fn audit(&self) -> Option<String> {
-        self.page.is_none().then(|| format!("export the account {:?}", self.name))
+    fn audit(&self) -> Audit {
+        Audit::once(self.page.is_none(), format!("export the account {:?}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Exported> {
@@ -267,13 +267,11 @@ pub(crate) fn calls() -> Vec<Call> {
         Call::of::<UserCheck>(Verb::Post, "/accounts/{account}/check", ApiRight::Accounts)
             .gives(json!({"fits": true}))
             .named("check_password", "user check", "Check the password of an account")
-            .changes_nothing()
             .rename("name", "account"),
         Call::of::<UserExport>(Verb::Get, "/accounts/{account}/export", ApiRight::Accounts)
             .gives(json!({"xml": "</archive></user></host></server-data>", "next": null}))
             .named("export_account", "user export", "Export the data of an account as XEP-0227, page by page")
-            .rename("name", "account")
-            .logs_reads(),
+            .rename("name", "account"),
         Call::of::<UserRooms>(Verb::Get, "/accounts/{account}/rooms", ApiRight::Accounts)
             .lists(json!({"room": "garden@conference.example.org", "affiliation": "owner", "nicks": ["Romeo"]}))
             .named("list_rooms_of_account", "user rooms", "List the rooms that an account has joined or is affiliated with")

@@ -10,7 +10,7 @@ use conclave_node::membership::links::web_url;
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
-use crate::admin::{AdminContext, AdminError, AdminResult, Done, Operation};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Operation};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -36,8 +36,8 @@ pub enum Grant {
 }
 
 impl Operation for GrantAdmin {
-    fn audit(&self) -> Option<String> {
-        Some(format!("make the account {:?} a console admin", self.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("make the account {:?} a console admin", self.name))
     }
 
     fn link(grant: &Grant) -> Option<&str> {
@@ -108,8 +108,8 @@ pub struct RevokeAdmin {
 }
 
 impl Operation for RevokeAdmin {
-    fn audit(&self) -> Option<String> {
-        Some(format!("revoke the console admin {:?}", self.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("revoke the console admin {:?}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {

@@ -11,7 +11,7 @@ use serde_json::json;
 use super::unix_seconds;
 use crate::admin::pages::{HOME_ROWS_ASKED, page, page_from_home};
 use crate::admin::rooms::{AffiliationLine, ModerationLine};
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Page, Query, RoomChanged};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query, RoomChanged};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, Affiliation, After, ReasonText, ReservedNick, RoomName, Seconds};
@@ -77,8 +77,8 @@ pub struct RoomAffiliate {
 }
 
 impl Operation for RoomAffiliate {
-    fn audit(&self) -> Option<String> {
-        Some(format!("set the affiliation of {} to {} in the room {}", self.jid, self.affiliation, self.room))
+    fn audit(&self) -> Audit {
+        Audit::Routine(format!("set the affiliation of {} to {} in the room {}", self.jid, self.affiliation, self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {

@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, MessageText};
 
@@ -41,8 +41,8 @@ pub struct AnnouncementReport {
 }
 
 impl Operation for SendAnnouncement {
-    fn audit(&self) -> Option<String> {
-        Some("send an announcement".to_owned())
+    fn audit(&self) -> Audit {
+        Audit::Always("send an announcement".to_owned())
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<AnnouncementReport> {

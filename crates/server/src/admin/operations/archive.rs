@@ -15,7 +15,7 @@ use super::in_time;
 use crate::admin::message_json::MessageJson;
 use crate::admin::room_actions::NotDone;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Operation, RoomChanged, room_actions};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, RoomChanged, room_actions};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, ContentKindName, DirectionName, ReasonText, RoomName, SearchText, StanzaId, Time};
 
@@ -83,8 +83,8 @@ pub struct MessagePage {
 }
 
 impl Operation for RoomMessages {
-    fn audit(&self) -> Option<String> {
-        Some(format!("read the archive of the room {}", self.room))
+    fn audit(&self) -> Audit {
+        Audit::Routine(format!("read the archive of the room {}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<MessagePage> {
@@ -129,8 +129,8 @@ pub struct RoomMessage {
 }
 
 impl Operation for RoomMessage {
-    fn audit(&self) -> Option<String> {
-        Some(format!("read the message {:?} in the room {}", self.id, self.room))
+    fn audit(&self) -> Audit {
+        Audit::Routine(format!("read the message {:?} in the room {}", self.id, self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<MessageJson> {
@@ -155,8 +155,8 @@ pub struct RoomRetract {
 }
 
 impl Operation for RoomRetract {
-    fn audit(&self) -> Option<String> {
-        Some(format!("retract the message {:?} in the room {}", self.id, self.room))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("retract the message {:?} in the room {}", self.id, self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
@@ -208,12 +208,12 @@ pub(crate) fn calls() -> Vec<Call> {
         Call::of::<RoomMessages>(Verb::Get, "/rooms/{room}/messages", ApiRight::Archive)
             .gives(json!({"messages": [message], "next": null}))
             .named("list_messages", "room messages", "List or search the archived messages of a room")
-            .passes_limit()
-            .logs_reads(),
-        Call::of::<RoomMessage>(Verb::Get, "/rooms/{room}/messages/{id}", ApiRight::Archive)
-            .gives(message)
-            .named("show_message", "room message", "Show one archived message")
-            .logs_reads(),
+            .passes_limit(),
+        Call::of::<RoomMessage>(Verb::Get, "/rooms/{room}/messages/{id}", ApiRight::Archive).gives(message).named(
+            "show_message",
+            "room message",
+            "Show one archived message",
+        ),
         Call::of::<RoomRetract>(Verb::Delete, "/rooms/{room}/messages/{id}", ApiRight::Moderate).gives_nothing().named(
             "retract_message",
             "room retract",

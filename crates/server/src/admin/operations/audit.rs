@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::unix_seconds;
 use crate::admin::pages::row;
-use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Page, Query};
+use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Page, Query, changes};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{ActorKindName, After, OutcomeName, SearchText};
 
@@ -30,6 +30,9 @@ pub struct AuditLine {
     pub action: String,
     /// The arguments of the call that are not secret. A text that was cut ends in an ellipsis
     pub arguments: String,
+    /// What the call does, as a sentence. Absent for commands, for actions from a client, and for rows from before feature level 21
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
     /// `unknown` if the action still runs, its node has crashed, or the cluster has not confirmed it
     #[schemars(with = "OutcomeName")]
     pub outcome: String,
@@ -52,14 +55,16 @@ impl AuditLine {
             AuditOutcome::Refused => ("refused", None),
         };
 
+        let (action, description) = changes::split_action(row);
         AuditLine {
             id: number.to_string(),
             time: unix_seconds(row.time),
             node: row.node,
             kind: kind.to_owned(),
             actor: row.actor.clone(),
-            action: row.action.clone(),
+            action: action.to_owned(),
             arguments: row.arguments.clone(),
+            description: description.map(str::to_owned),
             outcome: outcome.to_owned(),
             link: link.map(|id| id.to_string()),
         }
@@ -70,7 +75,10 @@ impl AuditLine {
         let request = format!("{} {}", self.action, self.arguments);
         let outcome = if self.outcome == "unknown" { "outcome unknown" } else { &self.outcome };
         let link = self.link.as_ref().map(|id| format!(", link {id}")).unwrap_or_default();
-        format!("{}: {outcome}{link}", request.trim_end())
+        match &self.description {
+            Some(description) => format!("{description} ({}): {outcome}{link}", request.trim_end()),
+            None => format!("{}: {outcome}{link}", request.trim_end()),
+        }
     }
 }
 

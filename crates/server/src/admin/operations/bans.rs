@@ -11,7 +11,7 @@ use serde_json::json;
 use super::refusals::ask_meta;
 use super::unix_seconds;
 use crate::admin::pages::{page, row};
-use crate::admin::{AdminContext, AdminError, AdminResult, Done, LIST_MAX, Operation, Page, Query};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{After, BanReason, RemoteAddress};
 
@@ -60,8 +60,8 @@ pub struct BanAdd {
 }
 
 impl Operation for BanAdd {
-    fn audit(&self) -> Option<String> {
-        Some(format!("ban {:?}", self.jid))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("ban {:?}", self.jid))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
@@ -100,8 +100,8 @@ impl Query for BanShow {
 pub struct BanDel(pub BanShow);
 
 impl Operation for BanDel {
-    fn audit(&self) -> Option<String> {
-        Some(format!("lift the ban of {:?}", self.0.jid))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("lift the ban of {:?}", self.0.jid))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {

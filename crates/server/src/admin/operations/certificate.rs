@@ -11,7 +11,7 @@ use super::in_time;
 use crate::acme::{self, Record};
 use crate::admin::identity::IdentitySummary;
 use crate::admin::startup::Starting;
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Query};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Query};
 
 /// Times are in seconds since 1970. An older node omits some fields.
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug, Default)]
@@ -136,9 +136,9 @@ pub struct CertificateRenew {
 }
 
 impl Operation for CertificateRenew {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         let keys = if self.new_keys { " with new keys" } else { "" };
-        Some(format!("renew the certificate{keys}"))
+        Audit::Always(format!("renew the certificate{keys}"))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<CertificateStatus> {

@@ -12,7 +12,7 @@ use super::removal::RemovalPlan;
 use super::undrain::Undrain;
 use crate::admin::cluster::{ClusterStatus, Upgraded};
 use crate::admin::cluster_of_node::cluster_status_now;
-use crate::admin::{Accepted, AdminContext, AdminResult, NewToken, Obeyed, Operation, Query};
+use crate::admin::{Accepted, AdminContext, AdminResult, Audit, NewToken, Obeyed, Operation, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::work::Work;
 
@@ -35,8 +35,8 @@ pub struct Invite {
 }
 
 impl Operation for Invite {
-    fn audit(&self) -> Option<String> {
-        Some(format!("invite a node at {}", self.peer))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("invite a node at {}", self.peer))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<NewToken> {
@@ -54,8 +54,8 @@ pub struct DrainNode {
 }
 
 impl Operation for DrainNode {
-    fn audit(&self) -> Option<String> {
-        Some(format!("drain node {}", self.node))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("drain node {}", self.node))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Accepted> {
@@ -68,8 +68,8 @@ impl Operation for DrainNode {
 pub struct DrainIfSafe(pub DrainNode);
 
 impl Operation for DrainIfSafe {
-    fn audit(&self) -> Option<String> {
-        Some(format!("drain node {} if that is safe", self.0.node))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("drain node {} if that is safe", self.0.node))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Accepted> {
@@ -99,8 +99,8 @@ pub struct RemoveNode {
 }
 
 impl Operation for RemoveNode {
-    fn audit(&self) -> Option<String> {
-        Some(format!("remove node {}", self.node))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("remove node {}", self.node))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Accepted> {
@@ -113,8 +113,8 @@ impl Operation for RemoveNode {
 pub struct RemoveAcceptingLoss(pub RemoveNode);
 
 impl Operation for RemoveAcceptingLoss {
-    fn audit(&self) -> Option<String> {
-        Some(format!("remove node {}, accepting a loss", self.0.node))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("remove node {}, accepting a loss", self.0.node))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Accepted> {
@@ -135,8 +135,8 @@ impl Query for PlanRemoval {
 pub struct CancelRemoval(pub RemoveNode);
 
 impl Operation for CancelRemoval {
-    fn audit(&self) -> Option<String> {
-        Some(format!("cancel the removal of node {}", self.0.node))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("cancel the removal of node {}", self.0.node))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
@@ -149,8 +149,8 @@ impl Operation for CancelRemoval {
 pub struct Upgrade {}
 
 impl Operation for Upgrade {
-    fn audit(&self) -> Option<String> {
-        Some("raise the feature level".to_owned())
+    fn audit(&self) -> Audit {
+        Audit::Always("raise the feature level".to_owned())
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Upgraded> {
@@ -169,9 +169,9 @@ pub struct RepairTime {
 }
 
 impl Operation for RepairTime {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         let text = if self.accept_clocks { "accept the system clocks" } else { "repair the time of the shards" };
-        Some(text.to_owned())
+        Audit::Always(text.to_owned())
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, After, RoomNames};
 
@@ -72,8 +72,8 @@ pub struct LastMessage {
 }
 
 impl Operation for UserConversations {
-    fn audit(&self) -> Option<String> {
-        Some(format!("read the conversations of the account {:?}", self.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("read the conversations of the account {:?}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<ConversationPage> {
@@ -140,7 +140,6 @@ pub(crate) fn calls() -> Vec<Call> {
             .gives(json!({"conversations": [room], "next": null}))
             .named("list_conversations", "user conversations", "List the unread counts of an account; needs `archive` too")
             .rename("name", "account")
-            .restricts("account", ApiRight::Archive)
-            .logs_reads(),
+            .restricts("account", ApiRight::Archive),
     ]
 }

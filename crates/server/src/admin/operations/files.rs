@@ -1,15 +1,22 @@
 //! Operations on uploaded files.
 
+use std::time::Duration;
+
 use clap::Args;
 use conclave_cluster::meta::ApiRight;
+use conclave_node::Node;
 use conclave_node::sessions::transfers::TransferError;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use tokio::time::timeout;
 
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::FileUrl;
+
+/// How long the audit trail waits for the file's uploader. This outlasts a failover.
+const LOOKUP_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -47,17 +54,18 @@ struct FileDeletion {
 }
 
 impl Operation for FileDelete {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         // The URL is a secret, and can carry the key of an encrypted file.
-        (!self.dry_run).then(|| "delete a file".to_owned())
+        if self.dry_run { Audit::Step("look up a file".to_owned()) } else { Audit::Always("delete a file".to_owned()) }
+    }
+
+    async fn subject(&self, node: &Node) -> Option<String> {
+        let described = timeout(LOOKUP_MAX, node.transfers.describe(self.path()?)).await.ok()?;
+        described.ok().map(|record| format!("of {} with {} bytes", record.owner, record.size))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<FileDeleted> {
-        // A path behind these would name another file than the one that the link opens.
-        let url = self.url.split(['#', '?']).next().unwrap_or_default();
-        // Scheme and host do not matter: `files_url` may have changed, and encrypted files have `aesgcm://`.
-        let (_, path) =
-            url.rsplit_once("/files/").ok_or_else(|| AdminError::invalid("the URL of a file ends in /files/ID/NAME"))?;
+        let path = self.path().ok_or_else(|| AdminError::invalid("the URL of a file ends in /files/ID/NAME"))?;
 
         let record = if self.dry_run {
             context.node().transfers.describe(path).await
@@ -77,6 +85,15 @@ impl Operation for FileDelete {
         };
         let verb = if file.deleted { "deleted" } else { "would delete" };
         Ok(FileDeleted { text: format!("{verb} {:?} ({} bytes) of {}", file.name, file.size, file.uploader), file })
+    }
+}
+
+impl FileDelete {
+    fn path(&self) -> Option<&str> {
+        // A path behind these would name another file than the one that the link opens.
+        let url = self.url.split(['#', '?']).next()?;
+        // Scheme and host do not matter: `files_url` may have changed, and encrypted files have `aesgcm://`.
+        url.rsplit_once("/files/").map(|(_, path)| path)
     }
 }
 

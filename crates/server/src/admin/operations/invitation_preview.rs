@@ -256,7 +256,6 @@ pub(crate) fn calls() -> Vec<Call> {
             .named("preview_invitations", "user invite --from FILE --dry-run", "Check a spreadsheet of people to invite")
             .restricts("csv", ApiRight::Groups)
             .restricts("csv", ApiRight::Names)
-            .changes_nothing()
             .fails(&[422]),
     ]
 }

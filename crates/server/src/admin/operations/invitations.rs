@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::names;
 use crate::admin::pages::{page, row};
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Page, Query, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{After, Invitation};
 
@@ -99,9 +99,9 @@ pub struct InvitationWithdrawn {
 }
 
 impl Operation for UserUninvite {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         // The caller may have passed the token in place of the id.
-        Some("withdraw an invitation".to_owned())
+        Audit::Always("withdraw an invitation".to_owned())
     }
 
     fn link(withdrawn: &InvitationWithdrawn) -> Option<&str> {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::resets::{self, ResetMade};
-use crate::admin::{AdminContext, AdminResult, Operation};
+use crate::admin::{AdminContext, AdminResult, Audit, Operation};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::AccountName;
 
@@ -36,9 +36,9 @@ pub struct UserLockout {
 }
 
 impl Operation for UserLockout {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         let reinstate = if self.reinstate { ", and reinstate it" } else { "" };
-        Some(format!("lock out the devices of the account {:?}{reinstate}", self.name))
+        Audit::Always(format!("lock out the devices of the account {:?}{reinstate}", self.name))
     }
 
     fn link(locked: &LockedOut) -> Option<&str> {

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::teams::{self, WhichGroup};
 use super::{listed, names};
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Query};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, GroupId, PersonName, SourceName, Subject};
 
@@ -83,8 +83,8 @@ pub struct UserSetSource {
 }
 
 impl Operation for UserSetSource {
-    fn audit(&self) -> Option<String> {
-        Some(format!("set the source of the account {:?} to {}", self.name, source_name(self.source)))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("set the source of the account {:?} to {}", self.name, source_name(self.source)))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<SourceShown> {
@@ -149,10 +149,14 @@ pub struct UserInvite {
 }
 
 impl Operation for UserInvite {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         let invitee = self.name.as_ref().map_or_else(|| "a person".to_owned(), |name| format!("{name:?}"));
         let groups = if self.groups.is_empty() { String::new() } else { format!(" to the groups {}", listed(&self.groups)) };
-        Some(format!("invite {invitee}{groups}"))
+        Audit::Always(format!("invite {invitee}{groups}"))
+    }
+
+    async fn subject(&self, node: &Node) -> Option<String> {
+        teams::named(&self.groups, node)
     }
 
     fn link(made: &InvitationMade) -> Option<&str> {

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::in_time;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Reason, RoomChanged};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Reason, RoomChanged};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::percent::encoded;
 use crate::http::api::schema::{Address, JsonPayload, MessageId, MessageText, Nick, ReasonText, RoomName, RoomSubject};
@@ -59,8 +59,8 @@ pub struct RoomSay {
 }
 
 impl Operation for RoomSay {
-    fn audit(&self) -> Option<String> {
-        Some(format!("send a message to the room {}", self.room))
+    fn audit(&self) -> Audit {
+        Audit::Routine(format!("send a message to the room {}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
@@ -101,8 +101,8 @@ pub struct RoomInvite {
 }
 
 impl Operation for RoomInvite {
-    fn audit(&self) -> Option<String> {
-        Some(format!("invite {} into the room {}", self.jid, self.room))
+    fn audit(&self) -> Audit {
+        Audit::Routine(format!("invite {} into the room {}", self.jid, self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {

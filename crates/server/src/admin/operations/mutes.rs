@@ -6,7 +6,7 @@ use conclave_muc::service_request::ServiceRequest;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::admin::{AdminContext, AdminResult, Operation, RoomChanged};
+use crate::admin::{AdminContext, AdminResult, Audit, Operation, RoomChanged};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, ReasonText, RoomName, Seconds};
@@ -31,8 +31,8 @@ pub struct RoomMute {
 }
 
 impl Operation for RoomMute {
-    fn audit(&self) -> Option<String> {
-        Some(format!("mute {:?} in the room {}", self.jid, self.room))
+    fn audit(&self) -> Audit {
+        Audit::Routine(format!("mute {:?} in the room {}", self.jid, self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
@@ -53,8 +53,8 @@ pub struct RoomUnmute {
 }
 
 impl Operation for RoomUnmute {
-    fn audit(&self) -> Option<String> {
-        Some(format!("unmute {:?} in the room {}", self.jid, self.room))
+    fn audit(&self) -> Audit {
+        Audit::Routine(format!("unmute {:?} in the room {}", self.jid, self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {

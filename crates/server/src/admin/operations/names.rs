@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::teams::WhichGroup;
 use crate::admin::pages::row;
-use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Operation, Page, Query};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, After, GroupId, PersonName};
 
@@ -65,8 +65,8 @@ pub struct UserSetName {
 }
 
 impl Operation for UserSetName {
-    fn audit(&self) -> Option<String> {
-        Some(format!("set the full name of the account {:?}", self.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("set the full name of the account {:?}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<NameLine> {

@@ -13,7 +13,7 @@ use super::unix_seconds;
 use crate::admin::node_states::parked::{self, RowSessions};
 use crate::admin::pages::{HOME_ROWS_ASKED, page_from_home};
 use crate::admin::rooms::OccupantLine;
-use crate::admin::{AdminContext, AdminResult, Operation, Page, Query, RoomChanged};
+use crate::admin::{AdminContext, AdminResult, Audit, Operation, Page, Query, RoomChanged};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{After, Nick, ReasonText, Role, RoomName, Seconds};
@@ -95,8 +95,8 @@ pub struct RoomRole {
 }
 
 impl Operation for RoomRole {
-    fn audit(&self) -> Option<String> {
-        Some(format!("set the role of {:?} to {} in the room {}", self.nick, self.role, self.room))
+    fn audit(&self) -> Audit {
+        Audit::Routine(format!("set the role of {:?} to {} in the room {}", self.nick, self.role, self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
@@ -121,8 +121,8 @@ pub struct RoomKick {
 }
 
 impl Operation for RoomKick {
-    fn audit(&self) -> Option<String> {
-        Some(format!("kick {:?} from the room {}", self.nick, self.room))
+    fn audit(&self) -> Audit {
+        Audit::Routine(format!("kick {:?} from the room {}", self.nick, self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {

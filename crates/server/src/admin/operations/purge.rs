@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use super::archive::example_message;
 use super::in_time;
 use crate::admin::message_json::MessageJson;
-use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Operation, Reason, room_actions};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Reason, room_actions};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, PurgeCursor, ReasonText, RoomName, Time};
 use scan::Scan;
@@ -106,8 +106,8 @@ pub struct PurgeFailure {
 }
 
 impl Operation for SenderMessages {
-    fn audit(&self) -> Option<String> {
-        self.cursor.is_none().then(|| format!("read {self}"))
+    fn audit(&self) -> Audit {
+        Audit::once(self.cursor.is_none(), format!("read {self}"))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<SenderPage> {
@@ -129,8 +129,11 @@ impl fmt::Display for SenderMessages {
 }
 
 impl Operation for Purge {
-    fn audit(&self) -> Option<String> {
-        self.messages.cursor.is_none().then(|| format!("begin to retract {}", self.messages))
+    fn audit(&self) -> Audit {
+        match self.messages.cursor {
+            None => Audit::Always(format!("begin to retract {}", self.messages)),
+            Some(_) => Audit::Step(format!("continue to retract {}", self.messages)),
+        }
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<PurgePage> {
@@ -179,8 +182,7 @@ pub(crate) fn calls() -> Vec<Call> {
         Call::of::<SenderMessages>(Verb::Get, "/accounts/{account}/messages", ApiRight::Archive)
             .gives(json!({"messages": [{"room": room, "message": message}], "failures": [], "next": null}))
             .named("list_messages_of_account", "room purge", "List the messages of one sender in all rooms; needs `rooms` too")
-            .restricts("account", ApiRight::Rooms)
-            .logs_reads(),
+            .restricts("account", ApiRight::Rooms),
         Call::of::<Purge>(Verb::Delete, "/accounts/{account}/messages", ApiRight::Moderate)
             .gives(json!({"retracted": [{"room": room, "id": message["id"]}], "failures": [], "next": null}))
             .named(

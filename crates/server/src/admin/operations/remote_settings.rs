@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::refusals::refused;
 use super::settings::{ListSettings, SetSetting, SettingChanged, SettingLine};
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{SettingKey, SettingValue};
 
@@ -77,8 +77,8 @@ pub struct StoredSetting {
 }
 
 impl Operation for CompareAndSet {
-    fn audit(&self) -> Option<String> {
-        Some(format!("set {} from {:?} to {:?}", self.key, self.old, self.value))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("set {} from {:?} to {:?}", self.key, self.old, self.value))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<SettingChanged> {

@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::AccountName;
 
@@ -38,8 +38,8 @@ pub struct UserReset {
 }
 
 impl Operation for UserReset {
-    fn audit(&self) -> Option<String> {
-        Some(format!("create a reset link for the account {:?}", self.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("create a reset link for the account {:?}", self.name))
     }
 
     fn link(made: &ResetMade) -> Option<&str> {

@@ -13,7 +13,7 @@ use tokio::task::spawn_blocking;
 use super::in_time;
 use crate::admin::room_actions::{NotDone, ask_with_retries};
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminContext, AdminError, AdminResult, Exported, Operation, Query, Reason, RoomChanged};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Operation, Query, Reason, RoomChanged};
 
 /// The most remarks of one kind about one room, and the most characters of each. Together they fit into a response.
 const REMARKS_MAX: usize = 200;
@@ -114,8 +114,8 @@ impl Query for GetImportTerms {
 }
 
 impl Operation for ImportRoom {
-    fn audit(&self) -> Option<String> {
-        (self.step == ImportStep::Finish).then(|| format!("import the room {}", self.room))
+    fn audit(&self) -> Audit {
+        Audit::once(self.step == ImportStep::Finish, format!("import the room {}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomImport> {
@@ -156,9 +156,9 @@ impl Operation for ImportRoom {
 }
 
 impl Operation for ImportMessages {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         // The last step of `ImportRoom` makes the row.
-        None
+        Audit::Never
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
@@ -170,8 +170,8 @@ impl Operation for ImportMessages {
 }
 
 impl Operation for ExportRoom {
-    fn audit(&self) -> Option<String> {
-        self.page.is_none().then(|| format!("export the room {}", self.room))
+    fn audit(&self) -> Audit {
+        Audit::once(self.page.is_none(), format!("export the room {}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Exported> {

@@ -9,6 +9,7 @@ use conclave_cluster::delivery::request::Search;
 use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::meta::ApiRight;
 use conclave_muc::change::Destruction;
+use conclave_muc::config::short_name;
 use conclave_muc::service_request::{ServiceRequest, ShownOption};
 use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
@@ -19,10 +20,13 @@ use super::{in_time, listed, unix_seconds};
 use crate::admin::pages::page;
 use crate::admin::prefix::Prefix;
 use crate::admin::rooms::{IdleRoomLine, OptionLine, RoomRow, RoomShown};
-use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Operation, Page, Query, RoomChanged};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Page, Query, RoomChanged};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, Affiliations, FormOptions, ReasonText, RoomName};
 use combined::{DestroyIdle, ListRooms, ShowRoom};
+
+/// The options whose change can destroy a room or its messages.
+const RETENTION_OPTIONS: [&str; 3] = ["persistentroom", "archivedays", "archivemessages"];
 
 /// The values of a room's configuration form (XEP-0045 §10.2), by field name. A name may omit the prefix `muc#roomconfig_`.
 pub type OptionValues = BTreeMap<String, Vec<String>>;
@@ -135,9 +139,9 @@ pub struct RoomCreate {
 }
 
 impl Operation for RoomCreate {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         let options = if self.options.is_empty() { String::new() } else { format!(" with {}", listed(self.options.keys())) };
-        Some(format!("create the room {}{options}", self.room))
+        Audit::Routine(format!("create the room {}{options}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
@@ -164,8 +168,10 @@ pub struct RoomSet {
 }
 
 impl Operation for RoomSet {
-    fn audit(&self) -> Option<String> {
-        Some(format!("set {} of the room {}", listed(self.options.keys()), self.room))
+    fn audit(&self) -> Audit {
+        let text = format!("set {} of the room {}", listed(self.options.keys()), self.room);
+        let can_destroy = self.options.keys().any(|name| RETENTION_OPTIONS.contains(&short_name(name)));
+        if can_destroy { Audit::Always(text) } else { Audit::Routine(text) }
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
@@ -194,8 +200,8 @@ pub struct RoomDestroy {
 }
 
 impl Operation for RoomDestroy {
-    fn audit(&self) -> Option<String> {
-        Some(format!("destroy the room {}", self.room))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("destroy the room {}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {

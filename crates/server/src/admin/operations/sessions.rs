@@ -16,7 +16,7 @@ use crate::admin::cluster::ranges;
 use crate::admin::node_states::parked::{self, RowSessions};
 use crate::admin::pages::row;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Operation, Page, Query, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Page, Query, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, After};
 
@@ -97,8 +97,8 @@ pub struct SessionsEnded {
 }
 
 impl Operation for SessionEnd {
-    fn audit(&self) -> Option<String> {
-        Some(format!("close the sessions of {}", self.jid))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("close the sessions of {}", self.jid))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<SessionsEnded> {

@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::refusals::ask_meta;
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Query};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Query};
 use crate::upload_host;
 
 pub(crate) const BACKEND_MISSING: &str = "rooms are guarded, but `backend_url` is not set: this node refuses the guarded \
@@ -64,8 +64,8 @@ pub struct SettingChanged {
 }
 
 impl Operation for SetSetting {
-    fn audit(&self) -> Option<String> {
-        Some(format!("set {} to {:?}", self.key, self.value))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("set {} to {:?}", self.key, self.value))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<SettingChanged> {

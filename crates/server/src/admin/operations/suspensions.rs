@@ -15,7 +15,7 @@ use super::accounts::UserList;
 use super::logins::SourceKind;
 use super::names;
 use crate::admin::pages::row;
-use crate::admin::{AdminContext, AdminResult, Done, LIST_MAX, Operation, Page, Query};
+use crate::admin::{AdminContext, AdminResult, Audit, Done, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, SourceName};
 
@@ -89,8 +89,8 @@ impl Query for UserSuspension {
 pub struct UserSuspend(pub UserSuspension);
 
 impl Operation for UserSuspend {
-    fn audit(&self) -> Option<String> {
-        Some(format!("suspend the account {:?}", self.0.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("suspend the account {:?}", self.0.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
@@ -104,8 +104,8 @@ impl Operation for UserSuspend {
 pub struct UserUnsuspend(pub UserSuspension);
 
 impl Operation for UserUnsuspend {
-    fn audit(&self) -> Option<String> {
-        Some(format!("unsuspend the account {:?}", self.0.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("unsuspend the account {:?}", self.0.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {

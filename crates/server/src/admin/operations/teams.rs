@@ -15,9 +15,10 @@ use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::listed;
 use crate::admin::pages::page;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Page, Query, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query, Reason};
 use crate::http::api::schema::{AccountName, After, GroupId, GroupName, RoomName};
 use change::{absent, edit, local_meta, report};
 use replies::{GroupLine, GroupShown};
@@ -76,8 +77,8 @@ pub struct GroupCreate {
 }
 
 impl Operation for GroupCreate {
-    fn audit(&self) -> Option<String> {
-        Some(format!("create the group {:?} with {:?} and the rooms {:?}", self.name, self.members, self.rooms))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("create the group {:?} with {:?} and the rooms {:?}", self.name, self.members, self.rooms))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -135,8 +136,12 @@ impl Query for GroupShow {
 pub struct GroupDelete(pub GroupShow);
 
 impl Operation for GroupDelete {
-    fn audit(&self) -> Option<String> {
-        Some(format!("delete the group {}", self.0.group))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("delete the group {}", self.0.group))
+    }
+
+    async fn subject(&self, node: &Node) -> Option<String> {
+        named([&self.0.group], node)
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -172,8 +177,12 @@ pub struct GroupSet {
 }
 
 impl Operation for GroupSet {
-    fn audit(&self) -> Option<String> {
-        Some(format!("set the name or options of the group {}", self.group))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("set the name or options of the group {}", self.group))
+    }
+
+    async fn subject(&self, node: &Node) -> Option<String> {
+        named([&self.group], node)
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -196,8 +205,12 @@ pub struct GroupAdd {
 }
 
 impl Operation for GroupAdd {
-    fn audit(&self) -> Option<String> {
-        Some(format!("add {:?} to the group {}", self.accounts, self.group))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("add {:?} to the group {}", self.accounts, self.group))
+    }
+
+    async fn subject(&self, node: &Node) -> Option<String> {
+        named([&self.group], node)
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -220,8 +233,12 @@ pub struct GroupRemove {
 }
 
 impl Operation for GroupRemove {
-    fn audit(&self) -> Option<String> {
-        Some(format!("remove {:?} from the group {}", self.account, self.group))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("remove {:?} from the group {}", self.account, self.group))
+    }
+
+    async fn subject(&self, node: &Node) -> Option<String> {
+        named([&self.group], node)
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -249,8 +266,12 @@ pub struct GroupAttach {
 }
 
 impl Operation for GroupAttach {
-    fn audit(&self) -> Option<String> {
-        Some(format!("attach the room {:?} to the group {}", self.room, self.group))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("attach the room {:?} to the group {}", self.room, self.group))
+    }
+
+    async fn subject(&self, node: &Node) -> Option<String> {
+        named([&self.group], node)
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -267,8 +288,12 @@ impl Operation for GroupAttach {
 pub struct GroupDetach(pub GroupAttach);
 
 impl Operation for GroupDetach {
-    fn audit(&self) -> Option<String> {
-        Some(format!("detach the room {:?} from the group {}", self.0.room, self.0.group))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("detach the room {:?} from the group {}", self.0.room, self.0.group))
+    }
+
+    async fn subject(&self, node: &Node) -> Option<String> {
+        named([&self.0.group], node)
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -282,6 +307,18 @@ impl Operation for GroupDetach {
         let query = remaining([&room], &team.members);
         edit(node, team.id, TeamEdit { detach: [room].into(), ..TeamEdit::default() }, query).await
     }
+}
+
+/// Gives the audit trail the names of the groups that a caller has not named. An id says nothing once its group is deleted.
+pub(super) fn named<'a>(groups: impl IntoIterator<Item = &'a WhichGroup>, node: &Node) -> Option<String> {
+    let meta = local_meta(node);
+    let missing_name = |group: &WhichGroup| {
+        let name = format!("{:?}", group.find(&meta).ok()?.name);
+        (name != group.to_string()).then_some(name)
+    };
+
+    let names = listed(groups.into_iter().filter_map(missing_name));
+    (!names.is_empty()).then(|| format!("named {names}"))
 }
 
 /// The ids of the groups that an invitation names, each once.

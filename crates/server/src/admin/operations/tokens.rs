@@ -10,7 +10,7 @@ use tracing::info;
 
 use super::{in_time, unix_seconds};
 use crate::admin::cluster_of_node::ask;
-use crate::admin::{AdminContext, AdminError, AdminResult, NewToken, Operation, Query};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, NewToken, Operation, Query};
 
 /// Every token begins with this, so that secret scanners recognise it.
 const PREFIX: &str = "conclave_";
@@ -40,8 +40,8 @@ pub struct TokenAdd {
 }
 
 impl Operation for TokenAdd {
-    fn audit(&self) -> Option<String> {
-        Some(format!("add the token {:?} for {}", self.name, self.may.join(", ")))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("add the token {:?} for {}", self.name, self.may.join(", ")))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<NewToken> {
@@ -73,8 +73,8 @@ pub struct TokenDeleted {
 }
 
 impl Operation for TokenDel {
-    fn audit(&self) -> Option<String> {
-        Some(format!("delete the token {:?}", self.name))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("delete the token {:?}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<TokenDeleted> {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::refusals::{conflict, refused};
 use crate::admin::cluster_of_node::cluster_status_now;
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, node_states};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, node_states};
 use crate::restart;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -34,8 +34,8 @@ pub struct Undrains {
 }
 
 impl Operation for Undrain {
-    fn audit(&self) -> Option<String> {
-        Some(format!("undrain node {}", self.node))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("undrain node {}", self.node))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Undrains> {

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
-use crate::admin::{AdminContext, AdminError, AdminResult, Obeyed, Operation, Query};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Obeyed, Operation, Query};
 use crate::args::{log_directives, within_a_week};
 
 /// The timeout for reloading the certificate, in case the disk hangs.
@@ -50,9 +50,9 @@ impl Query for GetStatus {
 pub struct Reload {}
 
 impl Operation for Reload {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         // It changes only the running process.
-        None
+        Audit::Never
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
@@ -88,9 +88,9 @@ pub struct SetLogLevel {
 }
 
 impl Operation for SetLogLevel {
-    fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Audit {
         // It changes only the running process.
-        None
+        Audit::Never
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {

@@ -6,7 +6,7 @@ use conclave_node::storage::scrub::Unscrubbed;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation};
 
 /// Makes all nodes with replicas scrub them, or asks how far they have come.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -36,8 +36,8 @@ pub struct Scrubs {
 }
 
 impl Operation for Verify {
-    fn audit(&self) -> Option<String> {
-        self.tickets.is_empty().then(|| "verify all archives and files".to_owned())
+    fn audit(&self) -> Audit {
+        Audit::once(self.tickets.is_empty(), "verify all archives and files".to_owned())
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Scrubs> {

@@ -35,8 +35,6 @@ pub struct Call {
     restricted: Vec<(&'static str, ApiRight)>,
     /// Optional fields of the body, of which a request needs at least one.
     pub alternatives: &'static [&'static str],
-    /// Whether the node logs the call, because it changes something or reads users' messages.
-    pub is_logged: bool,
     fields: Vec<CallField>,
     passes_limit: bool,
     pub gives: Gives,
@@ -140,7 +138,6 @@ impl Call {
             access: access.into(),
             restricted: Vec::new(),
             alternatives: &[],
-            is_logged: verb != Verb::Get,
             work,
             fields,
             passes_limit: false,
@@ -179,14 +176,6 @@ impl Call {
 
     pub fn needs_one_of(self, alternatives: &'static [&'static str]) -> Call {
         Call { alternatives, ..self }
-    }
-
-    pub fn logs_reads(self) -> Call {
-        Call { is_logged: true, ..self }
-    }
-
-    pub fn changes_nothing(self) -> Call {
-        Call { is_logged: false, ..self }
     }
 
     /// Gives the page size to an operation that cuts its pages itself.

@@ -2,7 +2,7 @@
 
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::push::PushRequest;
-use conclave_cluster::meta::{Actor, ApiToken, CheckedLogin, ConsoleRequest, LoginDigest};
+use conclave_cluster::meta::{Actor, ApiToken, AuditOutcome, CheckedLogin, ConsoleRequest, LoginDigest};
 use conclave_node::Node;
 use conclave_node::membership::accounts::AccountError;
 use conclave_node::membership::outside_logins::Verified;
@@ -14,7 +14,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tracing::{field, info};
 
-use super::audit;
 use super::bearer::{self, Bearer};
 use super::calls::{Access, Call, Verb};
 use super::problem::Problem;
@@ -22,9 +21,10 @@ use super::reply::Reply;
 use super::schema::{AccountName, Password};
 use super::service::Api;
 use super::work::Work;
-use crate::admin::AdminError;
+use crate::admin::changes::{self, ApiCall};
 use crate::admin::operations::cluster::NoFields;
 use crate::admin::operations::tokens::{new_secret, now};
+use crate::admin::{AdminContext, AdminError};
 
 pub enum LoginCall {
     LogIn(LogIn),
@@ -86,10 +86,10 @@ impl LoginCall {
             (LoginCall::LogIn(request), _) => request.run(api, client).await,
             (LoginCall::Show, Some(bearer)) => Ok(show(&api.node, &bearer)),
             (LoginCall::LogOut, Some(bearer)) => {
-                audited(&api.node, &bearer.actor, "log_out", "", log_out(&api.node, &bearer)).await
+                audited(&api.node, &bearer.actor, "log_out", String::new(), log_out(&api.node, &bearer)).await
             }
             (LoginCall::ChangePassword(request), Some(bearer)) => {
-                audited(&api.node, &bearer.actor, "change_own_password", "", request.run(api, client, &bearer)).await
+                audited(&api.node, &bearer.actor, "change_own_password", String::new(), request.run(api, client, &bearer)).await
             }
             (_, None) => Err(Problem::internal()),
         }
@@ -104,7 +104,7 @@ impl LogIn {
         // A failed login gets no row, because any internalr could then flood the trail.
         let actor = Actor::Admin(verified.jid.clone());
         let arguments = client.address().map(|address| format!("address={address}")).unwrap_or_default();
-        audited(&api.node, &actor, "log_in", &arguments, log_in(&api.node, client, verified)).await
+        audited(&api.node, &actor, "log_in", arguments, log_in(&api.node, client, verified)).await
     }
 }
 
@@ -130,14 +130,20 @@ impl ChangePassword {
 async fn audited(
     node: &Node,
     actor: &Actor,
-    action: &str,
-    arguments: &str,
+    id: &'static str,
+    arguments: String,
     work: impl Future<Output = Result<Reply, Problem>>,
 ) -> Result<Reply, Problem> {
-    let audited = node.cluster.audit(actor, action, arguments).await;
-    let result = work.await;
-    audited.finish(audit::outcome(&result));
-    result
+    let outcome = |result: &Result<Reply, Problem>| match result {
+        Ok(_) => Some(AuditOutcome::Done { link: None }),
+        Err(problem) if problem.status.is_server_error() => Some(AuditOutcome::Unknown),
+        Err(_) => Some(AuditOutcome::Refused),
+    };
+
+    // The ids of these calls read as sentences.
+    let description = id.replace('_', " ");
+    let context = AdminContext { target: node, actor, call: Some(&ApiCall { id, arguments }) };
+    changes::recorded(&context, &description, work, outcome).await
 }
 
 async fn log_in(node: &Node, client: RemoteEnd, verified: Verified) -> Result<Reply, Problem> {

@@ -103,6 +103,6 @@ impl From<Problem> for Reply {
         if !errors.is_empty() {
             body["errors"] = json!(errors);
         }
-        Reply { status, kind: "application/problem+json", body: Some(body), headers, link: None }
+        Reply { status, kind: "application/problem+json", body: Some(body), headers }
     }
 }

@@ -1,7 +1,6 @@
 //! The responses of the HTTP API.
 
 use axum::body::Body;
-use conclave_cluster::meta::InvitationId;
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{Response, StatusCode};
 use schemars::JsonSchema;
@@ -23,13 +22,11 @@ pub struct Reply {
     pub kind: &'static str,
     pub body: Option<Value>,
     pub headers: Vec<(&'static str, String)>,
-    /// The link that the call has created or withdrawn, for the audit trail.
-    pub link: Option<InvitationId>,
 }
 
 impl Reply {
     pub fn json(body: Value) -> Reply {
-        Reply { status: StatusCode::OK, kind: "application/json", body: Some(body), headers: Vec::new(), link: None }
+        Reply { status: StatusCode::OK, kind: "application/json", body: Some(body), headers: Vec::new() }
     }
 
     pub fn change(body: Value, is_pending: bool) -> Reply {

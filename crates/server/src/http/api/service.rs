@@ -32,7 +32,8 @@ use super::slot::ApiSlot;
 use super::status::SharedStatus;
 use super::validate::{self, CallArgs};
 use super::work::{Invocation, Task, Work};
-use super::{audit, bearer, body, percent};
+use super::{bearer, body, percent};
+use crate::admin::changes::ApiCall;
 use crate::admin::operations::tokens::now;
 
 /// The delay before a request without a valid token is rejected, which slows down token guessing. During the delay the connection
@@ -173,15 +174,11 @@ fn check_caller(call: &Call, head: &Parts) -> Result<(), Problem> {
 
 async fn carry_out(call: &Call, task: Task, arguments: &CallArgs, actor: &Actor, node: &Arc<Node>) -> Result<Reply, Problem> {
     let loggable = call.loggable(arguments);
-    let audited = if audit::is_audited(call, actor) { Some(node.cluster.audit(actor, call.id, &loggable).await) } else { None };
+    let audited = ApiCall { id: call.id, arguments: loggable.clone() };
+    let invocation = Invocation { node: node.clone(), actor: actor.clone(), call: audited, limit: limit(arguments) };
+    let done = (task.run)(invocation).await.map_err(Problem::from);
 
-    let done =
-        task(Invocation { node: node.clone(), actor: actor.clone(), limit: limit(arguments) }).await.map_err(Problem::from);
-
-    if let Some(audited) = audited {
-        audited.finish(audit::outcome(&done));
-    }
-    if call.is_logged {
+    if task.is_logged {
         let status = match &done {
             Ok(reply) => reply.status,
             Err(problem) => problem.status,

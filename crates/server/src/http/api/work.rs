@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use conclave_cluster::meta::{Actor, InvitationId};
+use conclave_cluster::meta::Actor;
 use conclave_node::Node;
 use futures_util::future::BoxFuture;
 use hyper::StatusCode;
@@ -17,9 +17,10 @@ use super::login::LoginCall;
 use super::percent::encoded;
 use super::reply::{Cursor, Reply};
 use super::schema::schema_of;
+use crate::admin::changes::{self, ApiCall};
 use crate::admin::operations::feed::ListEvents;
 use crate::admin::pages::Row;
-use crate::admin::{AdminContext, AdminResult, Operation, Page};
+use crate::admin::{AdminContext, AdminResult, Audit, Operation, Page};
 
 /// What the node has to do for an API call. `service` runs all but operations itself, because they take no permit.
 pub enum Work {
@@ -29,12 +30,17 @@ pub enum Work {
     ListEvents(ListEvents),
 }
 
-/// Runs an operation, and builds its reply.
-pub type Task = Box<dyn FnOnce(Invocation) -> BoxFuture<'static, AdminResult<Reply>> + Send>;
+pub struct Task {
+    /// Whether the node logs the call, because it changes something or reads users' messages.
+    pub is_logged: bool,
+    /// Runs the operation, and builds its reply.
+    pub run: Box<dyn FnOnce(Invocation) -> BoxFuture<'static, AdminResult<Reply>> + Send>,
+}
 
 pub struct Invocation {
     pub node: Arc<Node>,
     pub actor: Actor,
+    pub call: ApiCall,
     /// The page size.
     pub limit: usize,
 }
@@ -70,12 +76,14 @@ impl<O: Operation + JsonSchema + DeserializeOwned> Route<O> {
     }
 
     fn replies(self, gives: Gives, reply: impl Fn(O::Output, usize) -> Reply + Copy + Send + Sync + 'static) -> Call {
-        let run = move |operation: O, Invocation { node, actor, limit }| async move {
-            let output = operation.run(&AdminContext { target: &*node, actor: &actor }).await?;
-            let link = O::link(&output).and_then(InvitationId::parse);
-            Ok(Reply { link, ..reply(output, limit) })
+        let run = move |operation: O, Invocation { node, actor, call, limit }| async move {
+            let context = AdminContext { target: &*node, actor: &actor, call: Some(&call) };
+            changes::run(operation, &context).await.map(|output| reply(output, limit))
         };
-        let work = move |operation: O| Work::Operation(Box::new(move |invocation| Box::pin(run(operation, invocation))));
+        let work = move |operation: O| {
+            let is_logged = operation.audit() != Audit::Never;
+            Work::Operation(Task { is_logged, run: Box::new(move |invocation| Box::pin(run(operation, invocation))) })
+        };
 
         let mut call = Call::new(self.verb, self.path, self.access, work);
         call.gives = gives;

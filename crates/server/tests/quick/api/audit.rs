@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::{Api, JSON};
 use crate::common::CONCLAVE;
+use crate::common::files::{uploader, web};
 
 /// The calls that change nothing, although their method is not GET.
 const QUESTIONS: [&str; 2] = ["/accounts/{account}/check", "/invitations/preview"];
@@ -92,6 +93,8 @@ fn every_changing_call_of_an_admin_leaves_one_row_without_secrets() {
     let rows = rows(&api, &reader, "actor=ROOT@");
     assert_eq!(Vec::from_iter(rows.iter().rev().map(|row| json!([row["action"], row["outcome"]]))), expected);
 
+    assert!(rows.iter().all(|row| row["description"].is_string()), "{rows:?}");
+
     let text = json!(rows).to_string();
     assert!(text.contains("roomname") && text.contains("address=127.0.0.1"), "{text}");
     for secret in ["secret", "correct horse", "The garden", "spring cleaning", "22:00", "contains=", "full_name=", "conclave_"] {
@@ -116,7 +119,7 @@ fn commands_leave_rows_without_secrets() {
 }
 
 #[test]
-fn the_rows_of_a_token_name_its_links_and_omit_its_calls_to_rooms() {
+fn the_rows_of_a_token_name_its_links_and_omit_its_routine_calls() {
     let api = Api::start();
     let token = api.token("bot", "accounts,rooms,audit");
     let invitation = api.ask("POST /v1/invitations", &[&token, JSON], b"{}").json();
@@ -142,4 +145,34 @@ fn the_rows_of_a_token_name_its_links_and_omit_its_calls_to_rooms() {
     let newest = rows(&api, &token, "limit=1").remove(0);
     let arguments = newest["arguments"].as_str().unwrap();
     assert!(arguments.starts_with(r#"account="\u{202e}x"#) && arguments.ends_with("x…"), "{arguments}");
+}
+
+#[test]
+fn a_row_says_what_a_token_has_destroyed() {
+    let api = Api::with_settings("websocket = ['127.0.0.1:0']\nfiles_url = 'http://localhost/files'\n");
+    let token = api.token("bot", "rooms,archive,moderate,groups,files,audit");
+    let file = json!({"url": uploader(&api.node).upload(web(&api.node), b"plan").url}).to_string();
+    CONCLAVE.run(&api.node.dir, &["group", "create", "Sales", "--room", "inn"]).success();
+
+    let purge = r#"begin to retract the messages of "user" from 2020-05-04T00:00:00Z until now in all rooms"#;
+    let calls = [
+        ("POST /v1/files/deletions", file.as_str(), Some("delete a file of user@localhost with 4 bytes")),
+        ("DELETE /v1/groups/1", "", Some(r#"delete the group 1 named "Sales""#)),
+        ("DELETE /v1/accounts/user/messages?since=2020-05-04T00:00:00Z", "", Some(purge)),
+        ("PATCH /v1/rooms/inn", r#"{"options": {"roomname": "Inn"}}"#, None),
+        ("PATCH /v1/rooms/inn", r#"{"options": {"archivedays": 1}}"#, Some("set archivedays of the room inn")),
+        ("DELETE /v1/rooms/inn/messages/7", "", Some(r#"retract the message "7" in the room inn"#)),
+        ("DELETE /v1/rooms?idle_days=9", "", Some("destroy the rooms that have been idle for 9 days")),
+        ("DELETE /v1/rooms/inn", "", Some("destroy the room inn")),
+    ];
+    for (request, body, _) in calls {
+        api.ask(request, &[&token, JSON], body.as_bytes());
+    }
+
+    let rows = rows(&api, &token, "actor=bot");
+    let descriptions = Vec::from_iter(rows.iter().rev().map(|row| row["description"].as_str().unwrap()));
+    assert_eq!(descriptions, Vec::from_iter(calls.into_iter().filter_map(|(_, _, description)| description)));
+
+    let trail = CONCLAVE.run(&api.node.dir, &["audit"]).success();
+    assert!(trail.ends_with("bot at node 1: destroy the room inn (destroy_room room=\"inn\"): done\n"), "{trail}");
 }

@@ -43,14 +43,14 @@ fn rows_outlive_a_crash_an_outage_a_stop_and_a_restore() {
     // The crash can lose the outcome, but not the row.
     assert_eq!(call(cluster.node(1), admin, "POST /v1/rooms", r#"{"name": "inn"}"#).status, 201);
     cluster.crash([1]);
-    await_one_row(cluster.node(2), r#"root@localhost at node 1: create_room name="inn""#);
+    await_one_row(cluster.node(2), r#"root@localhost at node 1: create the room inn (create_room name="inn")"#);
 
     // Without a majority, a node still handles an admin's call, and shows the rows that it has.
     cluster.crash([3]);
     assert_eq!(call(cluster.node(2), admin, "DELETE /v1/nodes/9/drain", "").status, 404);
     await_one_row(cluster.node(2), "create_room");
     cluster.start([1, 3]);
-    await_one_row(cluster.node(3), "at node 2: undrain_node node=9: refused");
+    await_one_row(cluster.node(3), "at node 2: undrain node 9 (undrain_node node=9): refused");
 
     // The second row waits for the pause after the first.
     run(cluster.node(3), "user add ann");

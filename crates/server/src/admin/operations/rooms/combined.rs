@@ -9,7 +9,7 @@ use tracing::info;
 use super::{RoomDestroy, RoomIdle, RoomList, RoomOptions, RoomShow};
 use crate::admin::pages::Row;
 use crate::admin::rooms::{IdleRoomLine, RoomRow, RoomShown};
-use crate::admin::{AdminContext, AdminError, AdminResult, Operation, Page, Query, Reason, Request};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query, Reason, Request, changes};
 use crate::http::api::reply::Cursor;
 use crate::http::api::schema::{After, IdleDays, JidPrefix, ReasonText};
 
@@ -133,8 +133,8 @@ impl Request for DestroyIdle {
 }
 
 impl Operation for DestroyIdle {
-    fn audit(&self) -> Option<String> {
-        Some(format!("destroy the rooms that have been idle for {} days", self.idle_days))
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("destroy the rooms that have been idle for {} days", self.idle_days))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Destroyed> {
@@ -145,7 +145,7 @@ impl Operation for DestroyIdle {
         let mut destroyed = Vec::new();
         for row in idle.rows {
             let destroy = RoomDestroy { room: row.room.clone(), reason: reason.clone(), alternate: None, idle_days: Some(days) };
-            match destroy.run(context).await {
+            match changes::run(destroy, context).await {
                 Ok(_) => {
                     info!(token = context.actor.to_string(), room = row.room, "HTTP API: idle room destroyed");
                     destroyed.push(row.room);
