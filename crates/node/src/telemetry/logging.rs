@@ -142,6 +142,7 @@ const MOVED: &[(&str, &str)] = &[
     ("conclave_server::api", "conclave_server::http::listener"),
     ("conclave_server::api::serving", "conclave_server::http::api::service"),
     ("conclave_server::drain", "conclave_server::run::drain"),
+    ("conclave_server::http::api::work", "conclave_server::admin::operations::rooms::combined"),
     ("conclave_server::notify", "conclave_server::run::notify"),
     ("conclave_server::open_files", "conclave_server::run::open_files"),
     ("conclave_streams::parking", "conclave_node::sessions::resumption::parking"),
