@@ -15,6 +15,7 @@ import { badge, card, empty, heading, small } from "../ui/widgets.js";
  * @property {string} actor
  * @property {string} action
  * @property {string} arguments
+ * @property {string} [description]
  * @property {"done" | "refused" | "unknown"} outcome
  * @property {string | null} link
  */
@@ -39,10 +40,11 @@ export function auditPage() {
 
 /** @param {AuditRow} row */
 function cells(row) {
+  const call = row.description ? `${row.action} ${row.arguments}` : row.arguments;
   return [
     el("span", { class: "unbroken" }, dateTime(row.time)),
     [el("bdi", {}, row.actor), small(`${KINDS[row.kind]} at node ${row.node}`)],
-    [row.action, row.arguments && el("small", { class: "message" }, row.arguments), row.link && small(`Link ${row.link}`)],
+    [row.description ?? row.action, call && el("small", { class: "message" }, call), row.link && small(`Link ${row.link}`)],
     outcomeBadge(row.outcome),
   ];
 }
