@@ -4,49 +4,26 @@
 //! identically on every node. [`Liveness`], [`AbsenceTimers`] and [`OpenInvitations`] are the leader's local state. They are not
 //! logged, so each new leader starts them afresh.
 
-mod absence;
-mod account_invitations;
-mod account_requests;
+mod access;
+mod accounts;
 mod acme;
-mod actor;
-mod api_tokens;
 mod audit;
-mod balance;
 mod ban_lists;
 mod bans;
-mod console_admins;
-mod console_logins;
 pub mod decide;
-mod deleted_accounts;
-mod drain;
-mod feature_level;
-mod first_logins;
 mod formation;
-mod introductions;
-mod invitations;
-mod issuers;
 mod liveness;
 pub mod lives;
-mod lockouts;
 pub mod membership;
-mod moves;
-mod placement;
-mod register;
-mod relays;
-mod removal;
 mod reports_to;
 mod request;
-mod resets;
 mod restore;
 mod service_settings;
 mod stored;
-mod succession;
-mod targets;
 mod teams;
 #[cfg(test)]
 mod tests;
-mod token_deletions;
-mod zones;
+mod topology;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -56,46 +33,34 @@ use conclave_accounts::{AccountChange, Accounts};
 use conclave_xmpp::BareJid;
 
 use crate::incarnation::Incarnation;
+use crate::meta::accounts::TokenDeletions;
 use crate::meta::lives::Lives;
-use crate::meta::token_deletions::TokenDeletions;
 
-pub use absence::{Absence, AbsenceTimers, DueAbsences};
-pub use account_invitations::{
-    AccountInvitation, InvitationDigest, InvitationId, InvitationKind, InvitationUse, PendingInvitation,
+pub use access::{
+    AccountInvitation, Actor, ApiRight, ApiToken, CheckedLogin, ConsoleLogin, ConsoleRequest, InvitationDigest, InvitationId,
+    InvitationKind, InvitationUse, Issuer, Lockout, LoginDigest, PendingInvitation, TOKENS_MAX,
 };
+pub use accounts::{Deletion, FirstLogin, OpenDeletions, OwnChange};
 pub use acme::{
     ACME_NAMES_MAX, Acme, AcmeAccount, AcmeCause, AcmeCertificate, AcmeFailedOrder, AcmeFailure, AcmeKey, AcmeNames, AcmeOrder,
     AcmeRateLimit, AcmeTarget,
 };
-pub use actor::Actor;
-pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use audit::{ActorKind, AuditOutcome, AuditRow, AuditTrail};
 pub use ban_lists::{BanListCopy, BanListEdit, BanListSource};
 pub use bans::{Ban, Bans};
 pub use conclave_accounts::FullName;
-pub use console_admins::ConsoleRequest;
-pub use console_logins::{CheckedLogin, ConsoleLogin, LoginDigest};
-pub use deleted_accounts::{Deletion, OpenDeletions};
-pub use drain::StopWishes;
-pub use feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST};
-pub use first_logins::FirstLogin;
 pub use formation::{FormationStep, Forming, Newcomer, SeedReply};
-pub use introductions::Acquaintance;
-pub use invitations::OpenInvitations;
-pub use issuers::Issuer;
 pub use liveness::{DeathCause, Liveness, LivenessLimits};
-pub use lockouts::Lockout;
-pub use moves::{DiskBytes, Move, MovePlan, MoveReason, MoveRetries, MoveStage, NodeCapacity, Obstacle, PlannedMove};
-pub use placement::{REPLICAS, REPLICAS_MAX, SHARD_REPLICAS};
-pub use register::{NodeEntry, NodeState};
-pub use relays::{NodeRelays, OfferedRelays};
 pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};
-pub use resets::OwnChange;
 pub use restore::{NewCluster, archived_in, for_backup, generation_in, is_account, is_room, last_change, node_in, with_archive};
 pub use service_settings::ServiceSettings;
 pub use stored::StoredMeta;
 pub use teams::{NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams};
-pub use zones::{Location, ZONES_MIN, Zones};
+pub use topology::{
+    Absence, AbsenceTimers, Acquaintance, DiskBytes, DueAbsences, FEATURE_LEVEL, FEATURE_LEVEL_FIRST, Location, Move, MovePlan,
+    MoveReason, MoveRetries, MoveStage, NodeCapacity, NodeEntry, NodeRelays, NodeState, Obstacle, OfferedRelays, OpenInvitations,
+    PlannedMove, REPLICAS, REPLICAS_MAX, SHARD_REPLICAS, StopWishes, ZONES_MIN, Zones,
+};
 
 /// The state of the meta group.
 #[derive(Clone, Debug, Default)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use conclave_xmpp::Feature;
 
-use super::{Meta, MetaChange, MetaRefusal, NodeEntry, NodeState};
+use crate::meta::{Meta, MetaChange, MetaRefusal, NodeEntry, NodeState};
 
 /// A node that wants to stop asks the meta leader for permission every second. The leader forgets a request that is not repeated
 /// within this time.
@@ -16,7 +16,12 @@ impl Meta {
     /// cluster is shutting down, so all may drain.
     ///
     /// `is_safe` says whether every Raft group keeps a majority without `node`. `leaving` lists the nodes that want to stop.
-    pub(super) fn drain_when_safe(&self, node: u32, is_safe: bool, leaving: &[u32]) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(in crate::meta) fn drain_when_safe(
+        &self,
+        node: u32,
+        is_safe: bool,
+        leaving: &[u32],
+    ) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.draining {
             return Ok(Vec::new());
@@ -32,7 +37,7 @@ impl Meta {
     }
 
     /// Like `drain_when_safe`, without the exception for a cluster that shuts down.
-    pub(super) fn drain_if_others_serve(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(in crate::meta) fn drain_if_others_serve(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
         self.check_level(Feature::CheckedChanges)?;
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.draining {
@@ -76,9 +81,9 @@ impl StopWishes {
 
 #[cfg(test)]
 mod tests {
-    use super::super::MetaRequest;
-    use super::super::tests::{self, cluster_of, end};
     use super::*;
+    use crate::meta::MetaRequest;
+    use crate::meta::tests::{self, cluster_of, end};
 
     fn ask(meta: &mut Meta, node: u32, is_safe: bool, leaving: &[u32]) -> Result<(), MetaRefusal> {
         tests::ask(meta, MetaRequest::DrainWhenSafe { node, is_safe, leaving: leaving.to_vec() }).map(drop)

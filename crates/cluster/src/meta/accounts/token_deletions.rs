@@ -5,8 +5,8 @@ use conclave_accounts::{AccountRequest, Source};
 use conclave_xmpp::{BareJid, Feature};
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
-use super::decide::Decided;
-use super::{FirstLogin, Meta, MetaChange};
+use crate::meta::decide::Decided;
+use crate::meta::{FirstLogin, Meta, MetaChange};
 
 /// How long a deletion holds against older tokens: a week. Access tokens expire much sooner.
 const KEPT_SECONDS: u64 = 7 * 24 * 60 * 60;
@@ -22,7 +22,7 @@ pub(crate) struct TokenDeletions {
 }
 
 impl TokenDeletions {
-    pub(super) fn set(&mut self, account: &BareJid, time: Option<u64>) {
+    pub(in crate::meta) fn set(&mut self, account: &BareJid, time: Option<u64>) {
         if let Some(former) = self.get(account) {
             self.by_account.remove_mut(account);
             self.by_time.remove_mut(&(former, account.clone()));
@@ -35,11 +35,11 @@ impl TokenDeletions {
         debug_assert_eq!(self.by_account.size(), self.by_time.size());
     }
 
-    pub(super) fn get(&self, account: &BareJid) -> Option<u64> {
+    pub(in crate::meta) fn get(&self, account: &BareJid) -> Option<u64> {
         self.by_account.get(account).copied()
     }
 
-    pub(super) fn accounts(&self) -> impl Iterator<Item = &BareJid> {
+    pub(in crate::meta) fn accounts(&self) -> impl Iterator<Item = &BareJid> {
         self.by_account.keys()
     }
 
@@ -62,7 +62,7 @@ impl Meta {
         creates && !has_expired(deleted, now) && login.issued.is_none_or(|issued| issued < deleted)
     }
 
-    pub(super) fn delete_account(&self, account: &BareJid, now: u64) -> Decided {
+    pub(in crate::meta) fn delete_account(&self, account: &BareJid, now: u64) -> Decided {
         self.check_level(Feature::TokenDeletionTimes)?;
         let (mut changes, done) = self.decide_account(&AccountRequest::Delete(account.clone()))?;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_xmpp::Feature;
 
-use super::{Meta, MetaChange, MetaRefusal, NodeEntry};
+use crate::meta::{Meta, MetaChange, MetaRefusal, NodeEntry};
 
 /// With fewer zones, one of them has at least half of the voters of every group.
 pub const ZONES_MIN: usize = 3;
@@ -33,7 +33,7 @@ impl Zones {
     }
 
     /// Whether both nodes are in one zone.
-    pub(super) fn are_together(&self, one: u32, other: u32) -> bool {
+    pub(in crate::meta) fn are_together(&self, one: u32, other: u32) -> bool {
         self.of.get(&one).is_some_and(|zone| self.of.get(&other) == Some(zone))
     }
 
@@ -76,11 +76,11 @@ impl Meta {
     }
 
     /// What meta records of a node's `location` at the cluster's feature level.
-    pub(super) fn recorded_location(&self, location: &Location) -> Location {
+    pub(in crate::meta) fn recorded_location(&self, location: &Location) -> Location {
         if self.has(Feature::Zones) { location.clone() } else { Location::default() }
     }
 
-    pub(super) fn locate(&self, node: u32, location: &Location) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(in crate::meta) fn locate(&self, node: u32, location: &Location) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         let location = self.recorded_location(location);
         if entry.location == location {

@@ -6,7 +6,7 @@
 
 use conclave_xmpp::Feature;
 
-use super::{Meta, MetaChange, MetaRefusal, NodeEntry};
+use crate::meta::{Meta, MetaChange, MetaRefusal, NodeEntry};
 
 /// The lowest feature level. A cluster has it until its level is first raised.
 pub const FEATURE_LEVEL_FIRST: u32 = 1;
@@ -43,7 +43,7 @@ impl Meta {
         self.came().all(|(_, entry)| entry.speaks() >= level)
     }
 
-    pub(super) fn raise_feature_level(&self, to: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(in crate::meta) fn raise_feature_level(&self, to: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
         let is = self.feature_level();
         if to < is {
             return Err(MetaRefusal::Level { is });
@@ -57,7 +57,7 @@ impl Meta {
     }
 
     /// Refuses a node whose highest feature level, `speaks`, is below the cluster's. That node could not read all records.
-    pub(super) fn check_feature_level(&self, node: u32, speaks: u32) -> Result<(), MetaRefusal> {
+    pub(in crate::meta) fn check_feature_level(&self, node: u32, speaks: u32) -> Result<(), MetaRefusal> {
         let level = self.feature_level();
         if speaks >= level { Ok(()) } else { Err(MetaRefusal::Behind { nodes: vec![node], level }) }
     }

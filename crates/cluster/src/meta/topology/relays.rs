@@ -5,7 +5,7 @@
 use conclave_xmpp::Feature;
 use conclave_xmpp::external_services::IceServer;
 
-use super::{Meta, MetaChange, MetaRefusal, NodeEntry};
+use crate::meta::{Meta, MetaChange, MetaRefusal, NodeEntry};
 
 /// The most nodes whose relays a client is told. A call allocates at each relay, and three survive two failures.
 const LISTED_NODES_MAX: usize = 3;
@@ -60,7 +60,7 @@ impl Meta {
         OfferedRelays { listed, known }
     }
 
-    pub(super) fn report_relays(&self, node: u32, relays: &Option<NodeRelays>) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(in crate::meta) fn report_relays(&self, node: u32, relays: &Option<NodeRelays>) -> Result<Vec<MetaChange>, MetaRefusal> {
         self.check_level(Feature::SiteRelays)?;
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.relays == *relays {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use conclave_xmpp::BareJid;
 
-use super::Meta;
+use crate::meta::Meta;
 
 /// The authenticated origin of a request.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::{Account, AccountRefusal, Source};
 use conclave_xmpp::{BareJid, Credentials};
 
-use super::{Meta, MetaChange};
+use crate::meta::{Meta, MetaChange};
 
 /// The lifetime of a login: a working day.
 const VALID_SECONDS: u64 = 8 * 3600;
@@ -92,7 +92,7 @@ impl Meta {
         unchanged.ok_or(AccountRefusal::StaleLogin)
     }
 
-    pub(super) fn set_console_login(&mut self, digest: &LoginDigest, login: Option<&ConsoleLogin>) {
+    pub(in crate::meta) fn set_console_login(&mut self, digest: &LoginDigest, login: Option<&ConsoleLogin>) {
         let logins = Arc::make_mut(&mut self.console_logins);
         match login {
             Some(login) => logins.insert(*digest, login.clone()),

@@ -3,9 +3,9 @@
 use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest, Source};
 use conclave_xmpp::{BareJid, Feature, is_dot_segment};
 
-use super::decide::Decided;
 use super::deleted_accounts::ADMINS;
-use super::{Meta, MetaChange, MetaDone, MetaRefusal};
+use crate::meta::decide::Decided;
+use crate::meta::{Meta, MetaChange, MetaDone, MetaRefusal};
 
 impl Meta {
     /// Fails unless the cluster's feature level has outside sources and invitations.
@@ -31,7 +31,7 @@ impl Meta {
         Ok(())
     }
 
-    pub(super) fn decide_account(&self, request: &AccountRequest) -> Decided {
+    pub(in crate::meta) fn decide_account(&self, request: &AccountRequest) -> Decided {
         self.check_level_of_account(request)?;
         let change = self.accounts.decide(request, self.next_generation())?;
         let (AccountChange::Put(jid, _) | AccountChange::Delete(jid)) = &change else {

@@ -4,7 +4,7 @@
 use conclave_xmpp::{BareJid, Feature};
 use rpds::RedBlackTreeMapSync;
 
-use super::{Meta, MetaChange};
+use crate::meta::{Meta, MetaChange};
 
 /// The setting that names the administrators' accounts.
 pub(super) const ADMINS: &str = "admins";
@@ -58,12 +58,12 @@ impl OpenDeletions {
         self.by_number.range(number + 1..)
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&BareJid, &Deletion)> {
+    pub(in crate::meta) fn iter(&self) -> impl Iterator<Item = (&BareJid, &Deletion)> {
         self.by_account.iter()
     }
 
     /// Whether one is an unchanged clone of the other.
-    pub(super) fn is_clone_of(&self, other: &OpenDeletions) -> bool {
+    pub(in crate::meta) fn is_clone_of(&self, other: &OpenDeletions) -> bool {
         self.by_account.ptr_eq(&other.by_account)
     }
 }
@@ -83,7 +83,7 @@ impl Meta {
     ///
     /// The same counter numbers each deletion. After deletion N, shards refuse generations below N for the deleted name. A new
     /// account gets at least N, so shards accept it.
-    pub(super) fn next_generation(&self) -> u64 {
+    pub(in crate::meta) fn next_generation(&self) -> u64 {
         if self.has(Feature::Generations) { self.deletions } else { 0 }
     }
 
@@ -107,7 +107,7 @@ impl Meta {
     }
 
     /// Records that the shards in `cleared` have removed a deleted account from all their rooms.
-    pub(super) fn cleared(&self, account: &BareJid, cleared: &Deletion) -> Vec<MetaChange> {
+    pub(in crate::meta) fn cleared(&self, account: &BareJid, cleared: &Deletion) -> Vec<MetaChange> {
         let Some(deletion) = self.deleted_accounts.get(account).filter(|deletion| deletion.number == cleared.number) else {
             return Vec::new();
         };

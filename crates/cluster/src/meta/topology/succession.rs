@@ -2,7 +2,7 @@
 
 use conclave_xmpp::Feature;
 
-use super::{Meta, NodeEntry, NodeState};
+use crate::meta::{Meta, NodeEntry, NodeState};
 
 impl Meta {
     /// Finds a node that a new node has replaced, so that meta can remove it. The old node must be down, and the new node must
@@ -29,9 +29,9 @@ impl Meta {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{ask, cluster_of, end};
-    use super::super::{MetaChange, MetaRequest};
     use super::NodeEntry;
+    use crate::meta::tests::{ask, cluster_of, end};
+    use crate::meta::{MetaChange, MetaRequest};
 
     #[test]
     fn a_node_succeeds_the_absent_one_whose_address_it_was_invited_to() {

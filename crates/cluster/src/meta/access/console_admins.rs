@@ -4,8 +4,8 @@
 use conclave_accounts::{Account, AccountChange, AccountRefusal, AccountRequest, Source};
 use conclave_xmpp::{BareJid, Credentials, Feature};
 
-use super::decide::Decided;
-use super::{CheckedLogin, LoginDigest, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest};
+use crate::meta::decide::Decided;
+use crate::meta::{CheckedLogin, LoginDigest, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest};
 
 /// A request about console admins. Only the admin socket may cause the first three.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -43,7 +43,7 @@ impl Meta {
         self.check_level(Feature::ConsoleAdmins)
     }
 
-    pub(super) fn decide_console(&self, request: &ConsoleRequest) -> Decided {
+    pub(in crate::meta) fn decide_console(&self, request: &ConsoleRequest) -> Decided {
         self.check_level_of_console()?;
         let changes = match request {
             ConsoleRequest::Grant { account, credentials, replaces } => self.grant_admin(account, credentials, *replaces)?,
@@ -59,7 +59,11 @@ impl Meta {
     /// Refuses `changes` unless `request` may make them to admins' accounts. Returns the ends of logins that must follow.
     ///
     /// It judges the changes of every request, so a new kind of request cannot bypass it.
-    pub(super) fn protect_admins(&self, request: &MetaRequest, changes: &[MetaChange]) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(in crate::meta) fn protect_admins(
+        &self,
+        request: &MetaRequest,
+        changes: &[MetaChange],
+    ) -> Result<Vec<MetaChange>, MetaRefusal> {
         let mut ended = Vec::new();
         for change in changes {
             let (jid, after) = match change {

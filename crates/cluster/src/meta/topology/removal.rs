@@ -4,7 +4,7 @@
 
 use conclave_xmpp::Feature;
 
-use super::{Meta, MetaChange, MetaRefusal, MetaRequest, NodeEntry, NodeState};
+use crate::meta::{Meta, MetaChange, MetaRefusal, MetaRequest, NodeEntry, NodeState};
 
 impl Meta {
     /// Whether `node` is being removed.
@@ -32,7 +32,7 @@ impl Meta {
         self.nodes.keys().copied().filter(|node| self.is_leaving(*node) && !self.has_shards(*node))
     }
 
-    pub(super) fn has_shards(&self, node: u32) -> bool {
+    pub(in crate::meta) fn has_shards(&self, node: u32) -> bool {
         self.placements.values().any(|at| at.has(node))
     }
 
@@ -44,7 +44,7 @@ impl Meta {
         Ok(after)
     }
 
-    pub(super) fn remove(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(in crate::meta) fn remove(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.incarnation == 0 {
             return Ok(vec![MetaChange::Forget(node)]);
@@ -66,7 +66,7 @@ impl Meta {
     }
 
     /// The moves that have begun go on, and the planner then gives the node its share back.
-    pub(super) fn cancel_removal(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(in crate::meta) fn cancel_removal(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.state != NodeState::Leaving {
             return Ok(Vec::new());
@@ -80,7 +80,7 @@ impl Meta {
     }
 
     /// Drains and forgets the nodes whose last shard has gone. The leader delays the latter: see [`Meta::forgets_early`].
-    pub(super) fn end_removals(&self) -> Vec<MetaChange> {
+    pub(in crate::meta) fn end_removals(&self) -> Vec<MetaChange> {
         let mut changes = Vec::new();
         for node in self.leaving_without_shards() {
             let undrained = self.nodes.get(&node).filter(|entry| !entry.draining);

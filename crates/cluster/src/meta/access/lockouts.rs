@@ -3,8 +3,8 @@
 use conclave_accounts::{Account, AccountChange, AccountRefusal};
 use conclave_xmpp::{BareJid, Credentials, Feature};
 
-use super::decide::Decided;
-use super::{AccountInvitation, InvitationDigest, Issuer, Meta, MetaChange, MetaDone};
+use crate::meta::decide::Decided;
+use crate::meta::{AccountInvitation, InvitationDigest, Issuer, Meta, MetaChange, MetaDone};
 
 /// The request to lock out all devices of an account.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,7 +26,7 @@ pub struct Lockout {
 }
 
 impl Meta {
-    pub(super) fn lock_out(&self, lockout: &Lockout) -> Decided {
+    pub(in crate::meta) fn lock_out(&self, lockout: &Lockout) -> Decided {
         self.check_level(Feature::Lockouts)?;
         let jid = &lockout.account;
         let found = self.accounts.get(jid).filter(|found| found.generation == lockout.generation);

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use conclave_xmpp::Feature;
 
-use super::{Meta, MetaChange, MetaRequest, NodeEntry};
 use crate::incarnation::Incarnation;
+use crate::meta::{Meta, MetaChange, MetaRequest, NodeEntry};
 
 const REPAIR_AFTER_SECONDS: &str = "repair_after_seconds";
 
@@ -33,7 +33,7 @@ impl Meta {
         self.nodes.get(&node)?.absence
     }
 
-    pub(super) fn is_absent(&self, node: u32) -> bool {
+    pub(in crate::meta) fn is_absent(&self, node: u32) -> bool {
         self.absence(node) == Some(Absence::Absent)
     }
 
@@ -43,7 +43,7 @@ impl Meta {
     }
 
     /// Does nothing if the node has started or stopped since the leader's timer ran out.
-    pub(super) fn mark_absent(&self, incarnation: Incarnation, is_absent: bool) -> Vec<MetaChange> {
+    pub(in crate::meta) fn mark_absent(&self, incarnation: Incarnation, is_absent: bool) -> Vec<MetaChange> {
         let Some(entry) = self.nodes.get(&incarnation.node) else { return Vec::new() };
         let absence = is_absent.then_some(Absence::Absent);
 

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::placement::weight;
-use super::{Meta, Move, Zones};
+use crate::meta::{Meta, Move, Zones};
 
 pub(super) struct Targets {
     pub zones: Zones,

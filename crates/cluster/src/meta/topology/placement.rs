@@ -6,7 +6,7 @@ use conclave_xmpp::Feature;
 use sha2::{Digest, Sha256};
 
 use super::targets::{EveningSearch, Targets};
-use super::{Meta, MetaChange, NodeEntry, Placement};
+use crate::meta::{Meta, MetaChange, NodeEntry, Placement};
 
 /// The usual number of voters of a Raft group, if the cluster has enough nodes. The group survives the loss of one.
 pub const REPLICAS: usize = 3;
@@ -19,7 +19,7 @@ pub const SHARD_REPLICAS: &str = "shard_replicas";
 
 impl Meta {
     /// The nodes that may get replicas.
-    pub(super) fn members(&self) -> impl Iterator<Item = (u32, &NodeEntry)> {
+    pub(in crate::meta) fn members(&self) -> impl Iterator<Item = (u32, &NodeEntry)> {
         self.nodes.iter().filter(|(_, entry)| entry.holds_replicas()).map(|(node, entry)| (*node, entry))
     }
 
@@ -46,7 +46,7 @@ impl Meta {
     }
 
     /// The changes that spread the shards without a placement evenly over the nodes.
-    pub(super) fn place_new_shards(&self) -> Vec<MetaChange> {
+    pub(in crate::meta) fn place_new_shards(&self) -> Vec<MetaChange> {
         let new: BTreeSet<u16> = (0..self.shards).filter(|shard| !self.placements.contains_key(shard)).collect();
         let awaited = if self.placements.is_empty() { self.wait_for.max(1) } else { 1 };
         if new.is_empty() || (self.members().count() as u64) < u64::from(awaited) {
@@ -88,7 +88,7 @@ impl Meta {
     }
 
     /// The change that updates the meta voters; `None` if they are already right.
-    pub(super) fn choose_meta_voters(&self) -> Option<MetaChange> {
+    pub(in crate::meta) fn choose_meta_voters(&self) -> Option<MetaChange> {
         let chosen = self.next_meta_voters();
         (chosen != self.meta_voters).then_some(MetaChange::MetaVoters(chosen))
     }

@@ -6,8 +6,8 @@ use std::fmt;
 use conclave_accounts::{Account, AccountRefusal, AccountRequest, FullName};
 use conclave_xmpp::{BareJid, Credentials, Feature};
 
-use super::decide::Decided;
-use super::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal, TeamId};
+use crate::meta::decide::Decided;
+use crate::meta::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal, TeamId};
 use crate::planted::{self, Bug};
 
 /// The lifetime of an invitation: a week, so that a forgotten link does not stay open.
@@ -174,14 +174,14 @@ impl Meta {
         if is_plain { self.check_level_of_logins() } else { self.check_level(Feature::WebLinks) }
     }
 
-    pub(super) fn withdraw_invitation(&self, id: InvitationId) -> Decided {
+    pub(in crate::meta) fn withdraw_invitation(&self, id: InvitationId) -> Decided {
         self.check_level_of_withdrawal()?;
         let digest =
             self.invitations.keys().find(|digest| InvitationId::of(digest) == id).ok_or(AccountRefusal::BadInvitation)?;
         Ok((vec![MetaChange::Invitation(*digest, None)], MetaDone::Done))
     }
 
-    pub(super) fn add_invitation(&self, digest: &InvitationDigest, new: &AccountInvitation) -> Decided {
+    pub(in crate::meta) fn add_invitation(&self, digest: &InvitationDigest, new: &AccountInvitation) -> Decided {
         self.check_level_of_invitation(new)?;
         // The token is random, so this is the retry of a request whose answer was lost.
         if self.invitations.contains_key(digest) {
@@ -198,7 +198,7 @@ impl Meta {
         Ok((removed.chain([MetaChange::Invitation(*digest, Some(new.clone()))]).collect(), MetaDone::Done))
     }
 
-    pub(super) fn use_invitation(&self, InvitationUse { digest, now, account, full_name }: &InvitationUse) -> Decided {
+    pub(in crate::meta) fn use_invitation(&self, InvitationUse { digest, now, account, full_name }: &InvitationUse) -> Decided {
         let Some((jid, credentials)) = account else {
             self.open_invitation(digest, *now)?;
             return Ok((Vec::new(), MetaDone::Done));
@@ -224,7 +224,7 @@ impl Meta {
     }
 
     /// Removes the invitations for this name. Otherwise their holder could create the account again after its deletion.
-    pub(super) fn end_invitations_for(&self, account: &BareJid) -> impl Iterator<Item = MetaChange> {
+    pub(in crate::meta) fn end_invitations_for(&self, account: &BareJid) -> impl Iterator<Item = MetaChange> {
         let named = self.invitations.iter().filter(move |(_, invitation)| invitation.account.as_ref() == Some(account));
         named.map(|(digest, _)| MetaChange::Invitation(*digest, None))
     }

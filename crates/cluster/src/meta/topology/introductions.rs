@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::Meta;
 use super::invitations::INVITED_MAX;
+use crate::meta::Meta;
 
 /// The nodes of the cluster according to a peer's copy of meta.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -41,9 +41,9 @@ impl Meta {
 
 #[cfg(test)]
 mod tests {
-    use super::super::MetaChange;
-    use super::super::tests::cluster_of;
     use super::*;
+    use crate::meta::MetaChange;
+    use crate::meta::tests::cluster_of;
 
     fn at(nodes: &[u32]) -> BTreeMap<u32, String> {
         nodes.iter().map(|node| (*node, format!("h{node}:1"))).collect()

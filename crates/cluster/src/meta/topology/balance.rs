@@ -7,8 +7,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::Meta;
 use super::placement::weight;
+use crate::meta::Meta;
 
 impl Meta {
     /// The node that should be the home of a shard; `None` while none of its replicas can lead. This computes the homes of all
@@ -160,8 +160,8 @@ fn moves_to(end: u32, reached: &BTreeMap<u32, (u16, u32)>) -> Vec<(u16, u32)> {
 mod tests {
     use proptest::prelude::*;
 
-    use super::super::NodeEntry;
     use super::*;
+    use crate::meta::NodeEntry;
     use crate::meta::{NodeState, Placement};
 
     /// The algorithm of the first release, as a reference. It is slower, and must give the same results.

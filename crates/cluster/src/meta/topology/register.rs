@@ -1,6 +1,6 @@
 //! What meta records about each node.
 
-use super::{Absence, Location, NodeRelays};
+use crate::meta::{Absence, Location, NodeRelays};
 
 /// Meta's record of one node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

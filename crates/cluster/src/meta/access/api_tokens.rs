@@ -6,8 +6,8 @@ use sha2::{Digest, Sha256};
 
 use conclave_xmpp::Feature;
 
-use super::decide::Decided;
-use super::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal};
+use crate::meta::decide::Decided;
+use crate::meta::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal};
 
 /// The maximum number of tokens. Every node keeps all of them in memory, and each API call scans them.
 pub const TOKENS_MAX: usize = 1_000;
@@ -168,7 +168,7 @@ impl Meta {
         token.may.iter().try_for_each(|right| self.check_level(right.feature()))
     }
 
-    pub(super) fn add_api_token(&self, name: &str, token: &ApiToken) -> Decided {
+    pub(in crate::meta) fn add_api_token(&self, name: &str, token: &ApiToken) -> Decided {
         self.check_level(Feature::ApiTokens)?;
         self.check_level_of_rights(token)?;
 
@@ -182,7 +182,7 @@ impl Meta {
         Ok((vec![MetaChange::ApiToken(name.to_owned(), Some(token.clone()))], MetaDone::Done))
     }
 
-    pub(super) fn delete_api_token(&self, name: &str) -> Decided {
+    pub(in crate::meta) fn delete_api_token(&self, name: &str) -> Decided {
         if !self.api_tokens.contains_key(name) {
             return Err(MetaRefusal::NoSuchApiToken(name.to_owned()));
         }

@@ -3,8 +3,8 @@
 use conclave_accounts::{AccountRequest, Source};
 use conclave_xmpp::{BareJid, Credentials, Feature};
 
-use super::decide::Decided;
-use super::{Meta, MetaDone};
+use crate::meta::decide::Decided;
+use crate::meta::{Meta, MetaDone};
 
 /// A login that an outside source has verified, and whose account is missing or has no subject yet.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,7 +27,7 @@ impl FirstLogin {
 }
 
 impl Meta {
-    pub(super) fn admit_all(&self, logins: &[FirstLogin], now: u64) -> Decided {
+    pub(in crate::meta) fn admit_all(&self, logins: &[FirstLogin], now: u64) -> Decided {
         self.check_level(Feature::BatchedLogins)?;
         let mut changes = self.token_deletions.expire(now);
 

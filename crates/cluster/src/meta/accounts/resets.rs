@@ -3,8 +3,8 @@
 use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest};
 use conclave_xmpp::{BareJid, Credentials};
 
-use super::decide::Decided;
-use super::{AccountInvitation, Meta, MetaChange};
+use crate::meta::decide::Decided;
+use crate::meta::{AccountInvitation, Meta, MetaChange};
 
 /// A session's change of its own account (XEP-0077).
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -18,7 +18,7 @@ pub struct OwnChange {
 }
 
 impl Meta {
-    pub(super) fn check_resettable(&self, jid: &BareJid, reset: &AccountInvitation) -> Result<(), AccountRefusal> {
+    pub(in crate::meta) fn check_resettable(&self, jid: &BareJid, reset: &AccountInvitation) -> Result<(), AccountRefusal> {
         let account = self.accounts.get(jid).ok_or_else(|| AccountRefusal::Absent(jid.clone()))?;
         if account.is_admin && reset.issuer.is_some() {
             Err(AccountRefusal::ConsoleAdmin(jid.clone()))
@@ -32,7 +32,7 @@ impl Meta {
     }
 
     /// Like every change of the account, this removes its reset.
-    pub(super) fn use_reset(&self, jid: &BareJid, credentials: &Credentials) -> Decided {
+    pub(in crate::meta) fn use_reset(&self, jid: &BareJid, credentials: &Credentials) -> Decided {
         let (mut changes, done) = self.decide_account(&AccountRequest::SetPassword(jid.clone(), credentials.clone()))?;
         for change in &mut changes {
             if let MetaChange::Account(AccountChange::Put(_, account)) = change {
@@ -43,7 +43,7 @@ impl Meta {
     }
 
     /// XEP-0077 asks for no old password, so a thief's session at a lagging node could otherwise undo a reset.
-    pub(super) fn change_own_account(&self, OwnChange { account, resets, credentials }: &OwnChange) -> Decided {
+    pub(in crate::meta) fn change_own_account(&self, OwnChange { account, resets, credentials }: &OwnChange) -> Decided {
         let found = self.accounts.get(account).ok_or_else(|| AccountRefusal::Absent(account.clone()))?;
         if *resets < found.resets {
             return Err(AccountRefusal::ResetSinceLogin.into());

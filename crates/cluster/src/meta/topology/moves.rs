@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::targets::{EveningSearch, Targets};
-use super::{Meta, MetaChange, NodeEntry, Placement};
+use crate::meta::{Meta, MetaChange, NodeEntry, Placement};
 pub use plan::{Move, MovePlan, MoveReason, MoveStage, Obstacle, PlannedMove};
 pub use retries::MoveRetries;
 use space::Disks;
@@ -48,7 +48,7 @@ impl Meta {
     }
 
     /// Does nothing if another decision has overtaken the plan.
-    pub(super) fn begin_move(&self, planned: &Move) -> Vec<MetaChange> {
+    pub(in crate::meta) fn begin_move(&self, planned: &Move) -> Vec<MetaChange> {
         let Move { shard, from, to } = planned;
         match self.placement(*shard) {
             Some(at) if at.target == *from && from != to && at.maker.is_none() && self.is_valid_target(at, to) => {
