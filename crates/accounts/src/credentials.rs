@@ -9,7 +9,7 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use sha2::{Digest, Sha256};
 
 /// The committed state of all accounts. Clones are cheap, because they share unchanged data.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct Accounts {
     secret: Option<Secret>,
     accounts: RedBlackTreeMapSync<BareJid, Account>,

@@ -7,6 +7,7 @@
 //! ```text
 //! telemetry    the log, metrics and alarms
 //! membership   the node's identity, its Raft groups and meta
+//! accounts     the accounts in meta: logins, invitations and groups
 //! storage      archives, backups and disk space
 //! shards       the tasks of replicas, and the streams between them and the edges
 //! sessions     the edges, the clients' sessions and their resumption
@@ -16,6 +17,7 @@
 //! Invariants of `docs/guarantees.md` that this crate keeps: a stopping node hands over first (I20), a session can resume at any
 //! node (I17), and every queue has a bound (I23).
 
+pub mod accounts;
 pub mod listeners;
 pub mod locks;
 pub mod loopback;

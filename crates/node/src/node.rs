@@ -9,9 +9,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::warn;
 
+use crate::accounts::AccountStore;
+use crate::accounts::outside_logins::OutsideLogins;
 use crate::membership::Cluster;
-use crate::membership::accounts::AccountStore;
-use crate::membership::outside_logins::OutsideLogins;
 use crate::sessions::hub::Hub;
 use crate::sessions::resumption::migration;
 use crate::sessions::resumption::parking::Parking;
@@ -102,7 +102,7 @@ impl Node {
         }
         self.shutdown.cancel();
         migration::migrate(&self.hub).await;
-        let others_stay = self.cluster.meta().borrow().nodes().len() > 1;
+        let others_stay = self.cluster.meta().borrow().topology().nodes().len() > 1;
         let ended: Vec<u16> = match (self.sessions.is_empty(), others_stay) {
             (true, _) => Vec::new(),
             (false, true) => self.hub.detach_all(DETACH_MAX).await,

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use conclave_cluster::clocks;
+use conclave_cluster::meta::UnixSeconds;
 use conclave_xmpp::Timestamp;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
@@ -54,6 +55,11 @@ pub(crate) async fn reaches(deadline: Option<Duration>) {
         Some(deadline) => sleep_until(instant(deadline)).await,
         None => std::future::pending().await,
     }
+}
+
+/// [`wall_clock`], for the times in meta.
+pub fn unix_seconds() -> UnixSeconds {
+    wall_clock().into()
 }
 
 /// The current time for timestamps. Normally this is the system clock. If that disagrees with the time chosen from the peers'

@@ -14,7 +14,6 @@ use std::net::IpAddr;
 
 use conclave_cluster::meta::{AcmeNames, AcmeTarget, Meta};
 use conclave_config::Settings;
-use conclave_node::ticks;
 
 use crate::upload_host::https_host;
 
@@ -41,9 +40,4 @@ pub(crate) fn names(settings: &Settings, meta: &Meta) -> AcmeNames {
 /// The CA's refusal of an invalid name says more than we could.
 fn ascii(host: String) -> String {
     idna::domain_to_ascii(host.trim_end_matches('.')).unwrap_or(host)
-}
-
-/// The cluster's time, in seconds since 1970.
-pub(crate) fn now() -> u64 {
-    ticks::wall_clock().0 / 1000
 }

@@ -23,8 +23,8 @@ use std::time::Duration;
 
 use conclave_config::{Addresses, Settings};
 use conclave_logins::Sources;
+use conclave_node::accounts::outside_logins::OutsideLogins;
 use conclave_node::listeners::Families;
-use conclave_node::membership::outside_logins::OutsideLogins;
 use conclave_node::membership::says_removed;
 use conclave_node::node::HAND_OVER_MAX;
 use conclave_node::sessions::shared_feed::SharedFeed;
@@ -213,7 +213,7 @@ impl Running {
             parts;
         let certificate = tls.clone();
         let certificate_end = Box::new(move || certificate.as_ref()?.borrow().expiry());
-        let feed = SharedFeed::of_hub(hub.clone(), cluster.meta().borrow().shards());
+        let feed = SharedFeed::of_hub(hub.clone(), cluster.meta().borrow().topology().shards());
         tasks::spawn(ended.clone().run_until_cancelled_owned(feed.clone().run()));
         let node = Node {
             settings,
@@ -315,7 +315,7 @@ impl Running {
     async fn await_own_homes_loaded(&self) {
         let node = &self.node;
         let me = node.cluster.me().borrow().node;
-        let shards = node.cluster.meta().borrow().shards();
+        let shards = node.cluster.meta().borrow().topology().shards();
 
         loop {
             let inventory = node.inventories.of(node.cluster.raft(), me, None).await.unwrap_or_default();

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use conclave_config::Limits;
+use conclave_node::accounts::ACCOUNT_BYTES_MAX;
 use conclave_node::locks::Locked;
-use conclave_node::membership::accounts::ACCOUNT_BYTES_MAX;
 use conclave_node::telemetry::logging::Seldom;
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_xmpp::BareJid;

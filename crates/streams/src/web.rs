@@ -6,7 +6,7 @@
 mod join;
 
 use conclave_config::WebSocket;
-use conclave_node::membership::links::JOIN_PATH;
+use conclave_node::accounts::links::JOIN_PATH;
 use conclave_xmpp::sasl::ChannelBinding;
 use conclave_xmpp::web_socket;
 use hyper::http::request::Parts;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use conclave_accounts::RemoteStanza;
 use conclave_cluster::gateway::bans::enforce;
-use conclave_cluster::meta::{Ban, Meta, MetaChange};
+use conclave_cluster::meta::{Ban, Meta, MetaChange, UnixSeconds};
 use conclave_xmpp::{BareJid, Jid, Stanza};
 
 use super::with_light_faults;
@@ -63,7 +63,7 @@ pub fn at_rest_exactly_the_addresses_without_a_ban_have_a_seat(seed: u64) {
     let failover_round = world.up_to(7);
     for round in 0..8 {
         let jid = address(USERS[world.up_to(3) as usize]);
-        let ban = meta.bans().of(&jid).is_none().then(|| Ban { reason: None, actor: String::new(), time: round });
+        let ban = meta.bans().of(&jid).is_none().then(|| Ban { reason: None, actor: String::new(), time: UnixSeconds(round) });
         meta.apply(&MetaChange::Ban(jid, ban));
 
         gateway.pass_joins(&mut world);

@@ -66,12 +66,15 @@ mod tests {
     use conclave_xmpp::BareJid;
 
     use super::*;
-    use crate::meta::{Ban, Meta, MetaChange};
+    use crate::meta::{Ban, Meta, MetaChange, UnixSeconds};
 
     /// The stanza as it passes, if `eve@spam` is banned.
     fn passed(from: &str, name: &str, kind: &str, content: &str) -> Option<String> {
         let mut meta = Meta::default();
-        meta.apply(&MetaChange::Ban(BareJid::from_stored("eve@spam"), Some(Ban { reason: None, actor: String::new(), time: 0 })));
+        meta.apply(&MetaChange::Ban(
+            BareJid::from_stored("eve@spam"),
+            Some(Ban { reason: None, actor: String::new(), time: UnixSeconds(0) }),
+        ));
 
         let text = format!("<{name} xmlns='jabber:client' from='{from}' to='ann@here/a' id='1' type='{kind}'>{content}</{name}>");
         let mut remote = RemoteStanza::from_text(text.as_bytes()).unwrap();

@@ -34,7 +34,7 @@ impl Directory {
         let being_deleted = meta.deleted_accounts().clone();
         Directory {
             shard,
-            map: ShardMap::new(meta.shards()),
+            map: ShardMap::new(meta.topology().shards()),
             accounts: meta.accounts().clone(),
             being_deleted,
             domains,

@@ -6,7 +6,93 @@ mod first_logins;
 mod resets;
 mod token_deletions;
 
+use conclave_accounts::{AccountChange, Accounts};
+use conclave_xmpp::BareJid;
+
+use super::part::{MetaHead, Part, Records, Table};
+use super::{Meta, NewCluster, UnixSeconds};
+use crate::wire;
+use token_deletions::TokenDeletions;
+
 pub use deleted_accounts::{Deletion, OpenDeletions};
 pub use first_logins::FirstLogin;
 pub use resets::OwnChange;
-pub(crate) use token_deletions::TokenDeletions;
+
+const SECRET: Table = Table { prefix: b"secret", decode: wire::meta::decode_account_record };
+const ACCOUNTS: Table = Table { prefix: b"account/", decode: wire::meta::decode_account_record };
+const DELETIONS: Table = Table { prefix: b"departed/", decode: wire::meta::decode_deletion_record };
+const TOKEN_DELETIONS: Table = Table { prefix: b"token-deletion/", decode: wire::meta::decode_token_deletion_record };
+
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(super) struct AccountTables {
+    accounts: Accounts,
+    /// The number of accounts deleted since the cluster reached feature level 2.
+    deletions: u64,
+    deleted_accounts: OpenDeletions,
+    token_deletions: TokenDeletions,
+}
+
+impl Meta {
+    /// The accounts of the service.
+    pub fn accounts(&self) -> &Accounts {
+        &self.account_tables.accounts
+    }
+}
+
+impl AccountTables {
+    pub fn change_account(&mut self, change: &AccountChange) {
+        self.accounts.apply(change);
+    }
+
+    pub fn set_deletion(&mut self, account: &BareJid, deletion: &Deletion) {
+        self.deletions = self.deletions.max(deletion.number);
+        self.deleted_accounts.set(account.clone(), deletion.clone());
+    }
+
+    pub fn set_token_deletion(&mut self, account: &BareJid, time: Option<UnixSeconds>) {
+        self.token_deletions.set(account, time);
+    }
+}
+
+impl Part for AccountTables {
+    fn tables(&self) -> &'static [Table] {
+        &[SECRET, ACCOUNTS, DELETIONS, TOKEN_DELETIONS]
+    }
+
+    fn store(&self, out: &mut Records<'_>) {
+        let AccountTables { accounts, deletions, deleted_accounts, token_deletions } = self;
+        out.head.deletions = *deletions;
+
+        if let Some(secret) = accounts.beginning() {
+            out.put(&SECRET, "", wire::accounts::encode_change(&secret));
+        }
+        for jid in out.keys(accounts.after(None), |changed| &changed.addresses) {
+            let Some(account) = accounts.get(jid) else { continue };
+            out.put(&ACCOUNTS, jid.as_str(), wire::accounts::encode_change(&AccountChange::Put(jid.clone(), account.clone())));
+        }
+
+        for (jid, deletion) in deleted_accounts.iter() {
+            out.put(&DELETIONS, jid.as_str(), wire::meta::encode_deletion_record(jid, deletion));
+        }
+        for jid in out.keys(token_deletions.accounts(), |changed| &changed.addresses) {
+            let Some(time) = token_deletions.get(jid) else { continue };
+            out.put(&TOKEN_DELETIONS, jid.as_str(), wire::meta::encode_token_deletion_record(jid, time));
+        }
+    }
+
+    fn load(&mut self, head: &MetaHead) {
+        self.deletions = head.deletions;
+    }
+
+    /// The accounts stay, and unfinished deletions go on.
+    fn restore(&mut self, new: &NewCluster) {
+        let AccountTables { accounts, deletions, deleted_accounts: _, token_deletions: _ } = self;
+
+        // An account may have been deleted during the backup. It then still exists in meta, but the shards refuse its generation.
+        // To make it usable again, raise all accounts to the highest generation in the shards.
+        if new.last_generation > *deletions {
+            *deletions = new.last_generation;
+            accounts.raise_generations(new.last_generation);
+        }
+    }
+}

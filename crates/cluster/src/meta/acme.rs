@@ -13,7 +13,8 @@ use std::sync::Arc;
 use conclave_xmpp::{Feature, Timestamp};
 
 use super::decide::Decided;
-use super::{Meta, MetaChange, MetaDone, MetaRefusal};
+use super::part::{MetaHead, Part, Records};
+use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster, UnixSeconds};
 
 pub use failure::{AcmeCause, AcmeFailedOrder, AcmeFailure, AcmeRateLimit};
 pub use names::{ACME_NAMES_MAX, AcmeNames};
@@ -46,7 +47,7 @@ pub struct Acme {
     /// How often a leader has begun or resumed the attempt in progress; 0 between attempts.
     pub starts: u32,
     /// The earliest time of another attempt for the same target.
-    pub next_attempt: u64,
+    pub next_attempt: UnixSeconds,
     /// Why the latest attempt failed.
     pub failure: Option<AcmeFailure>,
     /// Whether an operator has asked for a renewal.
@@ -89,9 +90,9 @@ pub struct AcmeCertificate {
     /// The certificate's key.
     pub key: AcmeKey,
     /// From `notBefore` to `notAfter`.
-    pub validity: Range<u64>,
+    pub validity: Range<UnixSeconds>,
     /// The time chosen from the CA's renewal window (RFC 9773).
-    pub suggested_renewal: Option<u64>,
+    pub suggested_renewal: Option<UnixSeconds>,
 }
 
 /// An order that the CA has accepted.
@@ -129,32 +130,32 @@ impl Meta {
 
 impl Acme {
     /// Whether the certificate must be replaced even if the names stay the same.
-    pub fn needs_renewal(&self, now: u64) -> bool {
+    pub fn needs_renewal(&self, now: UnixSeconds) -> bool {
         self.is_renewal_requested || self.certificate.as_ref().is_none_or(|certificate| now >= certificate.renewal())
     }
 
     /// Whether the cluster needs another certificate to serve `wanted`.
-    pub fn needs_order(&self, wanted: &AcmeTarget, now: u64) -> bool {
+    pub fn needs_order(&self, wanted: &AcmeTarget, now: UnixSeconds) -> bool {
         self.needs_renewal(now) || self.certificate.as_ref().is_some_and(|certificate| !certificate.target.covers(wanted))
     }
 
     /// The certificate, unless it has expired.
-    pub fn valid_certificate(&self, now: u64) -> Option<&AcmeCertificate> {
+    pub fn valid_certificate(&self, now: UnixSeconds) -> Option<&AcmeCertificate> {
         self.certificate.as_ref().filter(|certificate| now < certificate.validity.end)
     }
 
     /// Those of `names` for which the cluster has no valid certificate.
-    pub fn missing(&self, names: &BTreeSet<String>, now: u64) -> BTreeSet<String> {
+    pub fn missing(&self, names: &BTreeSet<String>, now: UnixSeconds) -> BTreeSet<String> {
         self.valid_certificate(now).map_or_else(|| names.clone(), |certificate| names - &certificate.target.names)
     }
 
     /// Whether an attempt is in progress, or should begin now.
-    pub fn is_attempt_due(&self, names: &AcmeNames, now: u64) -> bool {
+    pub fn is_attempt_due(&self, names: &AcmeNames, now: UnixSeconds) -> bool {
         self.starts > 0 || self.needs_order(&names.wanted, now) && self.earliest_attempt(names, now) == now
     }
 
     /// The first time from `now` on at which an attempt for `names` may begin.
-    pub fn earliest_attempt(&self, names: &AcmeNames, now: u64) -> u64 {
+    pub fn earliest_attempt(&self, names: &AcmeNames, now: UnixSeconds) -> UnixSeconds {
         let mut earliest = now;
         if self.attempted == names.wanted {
             let pause_max = if self.is_urgent(names, now) { HOUR } else { OPTIONAL_RETRY_SECONDS_MAX };
@@ -167,16 +168,16 @@ impl Acme {
     }
 
     /// Ends our own pause if a name lacks a valid certificate. That does not order the present names again.
-    pub fn request_missing(&mut self, wanted: &AcmeTarget, now: u64) {
+    pub fn request_missing(&mut self, wanted: &AcmeTarget, now: UnixSeconds) {
         if self.starts == 0 && !self.missing(&wanted.names, now).is_empty() {
-            self.next_attempt = 0;
+            self.next_attempt = UnixSeconds(0);
         }
     }
 
     /// Ends our own pause between attempts. The CA's `Retry-After` still applies.
     pub fn request_renewal(&mut self, needs_new_keys: bool) {
         self.is_renewal_requested = true;
-        self.next_attempt = 0;
+        self.next_attempt = UnixSeconds(0);
 
         if needs_new_keys {
             self.is_new_account_requested = true;
@@ -185,7 +186,7 @@ impl Acme {
     }
 
     /// Begins or resumes an attempt. Returns what to order first; `None` ends the attempt.
-    pub fn start(&mut self, names: &AcmeNames, now: u64) -> Option<AcmeTarget> {
+    pub fn start(&mut self, names: &AcmeNames, now: UnixSeconds) -> Option<AcmeTarget> {
         let wanted = &names.wanted;
         debug_assert!(names.required.contains(&names.domain) && names.required.is_subset(&wanted.names));
 
@@ -200,7 +201,7 @@ impl Acme {
     }
 
     /// Ends the attempt with a certificate. After a fallback, the failure of the missing names remains.
-    pub fn install(&mut self, certificate: AcmeCertificate, now: u64) {
+    pub fn install(&mut self, certificate: AcmeCertificate, now: UnixSeconds) {
         let pause = if certificate.target.covers(&self.attempted) {
             self.failure = None;
             // A pause remains, because a CA could ask for the renewal of every new certificate.
@@ -221,9 +222,9 @@ impl Acme {
     }
 
     /// The text of the alarm that every node raises.
-    pub fn alarm(&self, now: u64) -> Option<String> {
+    pub fn alarm(&self, now: UnixSeconds) -> Option<String> {
         let ending = self.certificate.as_ref().filter(|certificate| now >= certificate.optional_deadline());
-        let time = |seconds: u64| Timestamp(seconds.saturating_mul(1000));
+        let time = |seconds: UnixSeconds| Timestamp(seconds.0.saturating_mul(1000));
         let missing = Vec::from_iter(self.missing(&self.attempted.names, now)).join(", ");
         let lacks_names = self.certificate.is_some() && self.failure.is_some() && !missing.is_empty();
 
@@ -242,11 +243,11 @@ impl Acme {
     }
 
     /// Whether more is at stake than optional names.
-    fn is_urgent(&self, names: &AcmeNames, now: u64) -> bool {
+    fn is_urgent(&self, names: &AcmeNames, now: UnixSeconds) -> bool {
         self.needs_order(&names.wanted.with(names.required.clone()), now)
     }
 
-    fn retry_seconds(&self, names: &AcmeNames, now: u64) -> u64 {
+    fn retry_seconds(&self, names: &AcmeNames, now: UnixSeconds) -> u64 {
         if !self.is_urgent(names, now) {
             // Each pause is as long as all before it.
             return self.failing_seconds(now).clamp(RETRY_SECONDS, OPTIONAL_RETRY_SECONDS_MAX);
@@ -255,26 +256,26 @@ impl Acme {
     }
 
     /// No pause lasts beyond a deadline.
-    fn pause(&mut self, seconds: u64, now: u64) {
-        self.next_attempt = self.deadlines().filter(|time| *time > now).fold(now + seconds, u64::min);
+    fn pause(&mut self, seconds: u64, now: UnixSeconds) {
+        self.next_attempt = self.deadlines().filter(|time| *time > now).fold(now + seconds, UnixSeconds::min);
     }
 
     /// The times from which an attempt settles for fewer names than before.
-    fn deadlines(&self) -> impl Iterator<Item = u64> {
+    fn deadlines(&self) -> impl Iterator<Item = UnixSeconds> {
         self.certificate.iter().flat_map(|present| [present.renewal(), present.optional_deadline(), present.required_deadline()])
     }
 
-    fn failing_seconds(&self, now: u64) -> u64 {
-        self.failure.as_ref().map_or(0, |failure| now.saturating_sub(failure.since))
+    fn failing_seconds(&self, now: UnixSeconds) -> u64 {
+        self.failure.as_ref().map_or(0, |failure| now.since(failure.since))
     }
 
-    fn lasting_failure(&self, now: u64) -> Option<&AcmeFailure> {
+    fn lasting_failure(&self, now: UnixSeconds) -> Option<&AcmeFailure> {
         self.failure.as_ref().filter(|failure| now >= failure.since + FAILING_SECONDS_MAX)
     }
 }
 
 /// A time far beyond its limit was written by a wrong clock, and must not let the certificate expire.
-fn end_of_pause(time: u64, seconds_max: u64, now: u64) -> u64 {
+fn end_of_pause(time: UnixSeconds, seconds_max: u64, now: UnixSeconds) -> UnixSeconds {
     if time > now + 2 * seconds_max { now } else { time.max(now) }
 }
 
@@ -290,33 +291,33 @@ impl AcmeTarget {
 
 impl AcmeCertificate {
     /// When to renew: as the CA suggests, but before the alarm; otherwise with a third of the lifetime left.
-    pub fn renewal(&self) -> u64 {
+    pub fn renewal(&self) -> UnixSeconds {
         self.suggested_renewal.map_or(self.time_with_left(3), |suggested| suggested.min(self.time_with_left(5)))
     }
 
     /// Chooses a time in the CA's renewal window (RFC 9773 §4.2). An earlier choice stays while it fits.
-    pub fn follow_window(&mut self, window: Range<u64>, random: u64) {
+    pub fn follow_window(&mut self, window: Range<UnixSeconds>, random: u64) {
         if !window.is_empty() && !self.suggested_renewal.is_some_and(|time| window.contains(&time)) {
-            self.suggested_renewal = Some(window.start + random % (window.end - window.start));
+            self.suggested_renewal = Some(window.start + random % window.end.since(window.start));
         }
     }
 
     /// From then on, the nodes raise the alarm, and a renewal may drop optional names. That leaves 15 of 90 days.
-    fn optional_deadline(&self) -> u64 {
+    fn optional_deadline(&self) -> UnixSeconds {
         self.time_with_left(6)
     }
 
     /// From then on, a renewal may drop all names but the domain. That leaves 3 of 90 days.
-    fn required_deadline(&self) -> u64 {
+    fn required_deadline(&self) -> UnixSeconds {
         self.time_with_left(30)
     }
 
     fn lifetime(&self) -> u64 {
-        self.validity.end.saturating_sub(self.validity.start)
+        self.validity.end.since(self.validity.start)
     }
 
     /// The time at which 1/`divisor` of the lifetime is left.
-    fn time_with_left(&self, divisor: u64) -> u64 {
+    fn time_with_left(&self, divisor: u64) -> UnixSeconds {
         self.validity.end - self.lifetime() / divisor
     }
 }
@@ -325,6 +326,19 @@ impl fmt::Debug for AcmeKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("AcmeKey")
     }
+}
+
+impl Part for Arc<Acme> {
+    fn store(&self, out: &mut Records<'_>) {
+        out.head.acme = self.clone();
+    }
+
+    fn load(&mut self, head: &MetaHead) {
+        *self = head.acme.clone();
+    }
+
+    /// There is nothing to drop: [`for_backup`](super::for_backup) has omitted the record.
+    fn restore(&mut self, _new: &NewCluster) {}
 }
 
 #[cfg(test)]

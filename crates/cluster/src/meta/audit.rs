@@ -2,11 +2,13 @@
 
 use std::ops::Bound;
 
-use conclave_xmpp::{Feature, Timestamp};
+use conclave_xmpp::Timestamp;
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use super::decide::Decided;
-use super::{Actor, InvitationId, Meta, MetaChange, MetaDone};
+use super::part::{Part, Records, Table};
+use super::{Actor, InvitationId, MetaChange, MetaDone, NewCluster};
+use crate::wire;
 
 /// The number of rows kept for each kind of actor. Every node has them in memory. A setting would let an admin erase them.
 pub(super) const ROWS_MAX: usize = 5_000;
@@ -93,7 +95,7 @@ fn truncate(text: &str, bytes_max: usize) -> String {
 
 /// Rows are numbered in the order of the log, so a wrong clock evicts none. Clones share their memory, because each entry clones
 /// meta.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct AuditTrail {
     rows: RedBlackTreeMapSync<u64, AuditRow>,
     numbers_by_nonce: RedBlackTreeMapSync<u64, u64>,
@@ -107,7 +109,23 @@ impl AuditTrail {
         self.rows.range((Bound::Unbounded, end)).rev().map(|(number, row)| (*number, row))
     }
 
-    pub(super) fn get(&self, number: u64) -> Option<&AuditRow> {
+    pub(super) fn decide(&self, rows: &[AuditRow]) -> Decided {
+        let mut trail = self.clone();
+        let mut changes = Vec::new();
+        for row in rows {
+            let Some(number) = trail.number_for(row) else { continue };
+            trail.put(number, row);
+            changes.push(MetaChange::AuditRow(number, Some(row.clone())));
+
+            if let Some(oldest) = trail.excess(row.kind) {
+                trail.remove(oldest);
+                changes.push(MetaChange::AuditRow(oldest, None));
+            }
+        }
+        Ok((changes, MetaDone::Done))
+    }
+
+    fn get(&self, number: u64) -> Option<&AuditRow> {
         self.rows.get(&number)
     }
 
@@ -142,27 +160,23 @@ impl AuditTrail {
     }
 }
 
-impl Meta {
-    /// What admins, commands and API tokens have done.
-    pub fn audit_trail(&self) -> &AuditTrail {
-        &self.audit_trail
+const ROWS: Table = Table { prefix: b"audit/", decode: wire::meta::decode_audit_record };
+
+impl Part for AuditTrail {
+    fn tables(&self) -> &'static [Table] {
+        &[ROWS]
     }
 
-    pub(super) fn add_audit_rows(&self, rows: &[AuditRow]) -> Decided {
-        self.check_level(Feature::AuditTrail)?;
-
-        let mut trail = self.audit_trail.clone();
-        let mut changes = Vec::new();
-        for row in rows {
-            let Some(number) = trail.number_for(row) else { continue };
-            trail.put(number, row);
-            changes.push(MetaChange::AuditRow(number, Some(row.clone())));
-
-            if let Some(oldest) = trail.excess(row.kind) {
-                trail.remove(oldest);
-                changes.push(MetaChange::AuditRow(oldest, None));
-            }
+    fn store(&self, out: &mut Records<'_>) {
+        let AuditTrail { rows, numbers_by_nonce: _, numbers_by_kind: _ } = self;
+        for number in out.keys(rows.keys(), |changed| &changed.audit_rows) {
+            let Some(row) = rows.get(number) else { continue };
+            out.put(&ROWS, number.to_be_bytes(), wire::meta::encode_audit_record(*number, row));
         }
-        Ok((changes, MetaDone::Done))
+    }
+
+    /// The rows stay.
+    fn restore(&mut self, _new: &NewCluster) {
+        let AuditTrail { rows: _, numbers_by_nonce: _, numbers_by_kind: _ } = self;
     }
 }

@@ -1,5 +1,6 @@
 //! The cluster's copies of shared ban lists. They outlive the gateway that fetched them, and an outage of their source.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -8,7 +9,9 @@ use conclave_xmpp::{BareJid, Feature};
 use rpds::RedBlackTreeSetSync;
 
 use super::decide::Decided;
-use super::{Meta, MetaChange, MetaDone, MetaRefusal};
+use super::part::{Part, Records, Table};
+use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster};
+use crate::wire;
 
 const SETTING: &str = "ban_lists";
 
@@ -60,7 +63,7 @@ impl fmt::Display for BanListSource {
 }
 
 /// Meta's copy of one list. Clones share the hashes.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct BanListCopy {
     /// How many edits it has had.
     pub revision: u64,
@@ -83,7 +86,7 @@ impl BanListCopy {
     }
 
     /// Edits that rebuild this copy, in any order.
-    pub(super) fn parts(&self, list: &str) -> Vec<BanListEdit> {
+    fn parts(&self, list: &str) -> Vec<BanListEdit> {
         let part = |added: &[BanHash]| BanListEdit {
             list: list.to_owned(),
             revision: self.revision,
@@ -117,7 +120,7 @@ impl BanListEdit {
 impl Meta {
     /// The lists in force.
     pub fn ban_lists(&self) -> BanLists {
-        self.ban_lists.iter().map(|(name, copy)| (name.clone(), copy.hashes.clone())).collect()
+        self.ban_lists.by_name.iter().map(|(name, copy)| (name.clone(), copy.hashes.clone())).collect()
     }
 
     /// The lists that the gateway must follow.
@@ -128,7 +131,7 @@ impl Meta {
 
     /// The copy of the list with this name; empty before its first edit.
     pub fn ban_list(&self, name: &str) -> BanListCopy {
-        self.ban_lists.get(name).cloned().unwrap_or_default()
+        self.ban_lists.by_name.get(name).cloned().unwrap_or_default()
     }
 
     pub(super) fn edit_ban_list(&self, edit: &BanListEdit) -> Decided {
@@ -144,6 +147,44 @@ impl Meta {
     /// Deletes the lists that a new value of a setting no longer names.
     pub(super) fn drop_ban_lists(&self, key: &str, value: &str) -> Vec<MetaChange> {
         let is_dropped = |list: &&Arc<str>| key == SETTING && value.split_whitespace().all(|name| name != &***list);
-        self.ban_lists.keys().filter(is_dropped).map(|list| MetaChange::BanListGone(list.to_string())).collect()
+        self.ban_lists.by_name.keys().filter(is_dropped).map(|list| MetaChange::BanListGone(list.to_string())).collect()
+    }
+}
+
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(super) struct BanListCopies {
+    by_name: BTreeMap<Arc<str>, BanListCopy>,
+}
+
+impl BanListCopies {
+    pub fn edit(&mut self, edit: &BanListEdit) {
+        self.by_name.entry(edit.list.as_str().into()).or_default().apply(edit);
+    }
+
+    pub fn remove(&mut self, list: &str) {
+        self.by_name.remove(list);
+    }
+}
+
+const LISTS: Table = Table { prefix: b"ban-list/", decode: wire::meta::decode_ban_list_record };
+
+impl Part for BanListCopies {
+    fn tables(&self) -> &'static [Table] {
+        &[LISTS]
+    }
+
+    fn store(&self, out: &mut Records<'_>) {
+        let BanListCopies { by_name } = self;
+        for list in out.keys(by_name.keys(), |changed| &changed.ban_lists) {
+            let Some(copy) = by_name.get(list) else { continue };
+            for (number, part) in copy.parts(list).iter().enumerate() {
+                out.put(&LISTS, format!("{list} {number}"), wire::meta::encode_ban_list_record(part));
+            }
+        }
+    }
+
+    /// The copies stay in force until the gateway has fetched the lists again.
+    fn restore(&mut self, _new: &NewCluster) {
+        let BanListCopies { by_name: _ } = self;
     }
 }

@@ -3,11 +3,13 @@
 use std::ops::Bound;
 
 use conclave_xmpp::jid::a_labels;
-use conclave_xmpp::{BareJid, Feature, Jid};
+use conclave_xmpp::{BareJid, Jid};
 use rpds::RedBlackTreeMapSync;
 
 use super::decide::Decided;
-use super::{Meta, MetaChange, MetaDone, MetaRefusal};
+use super::part::{Part, Records, Table};
+use super::{MetaChange, MetaDone, MetaRefusal, NewCluster, UnixSeconds};
+use crate::wire;
 
 /// The maximum number of bans. Every node keeps all of them in memory.
 const BANS_MAX: u32 = 10_000;
@@ -19,8 +21,8 @@ pub struct Ban {
     pub reason: Option<String>,
     /// As the audit trail names it.
     pub actor: String,
-    /// In seconds since 1970.
-    pub time: u64,
+    /// When the ban began.
+    pub time: UnixSeconds,
 }
 
 impl Ban {
@@ -29,7 +31,7 @@ impl Ban {
 }
 
 /// The bans by bare JID, with A-labels. Clones share their memory, because each entry clones meta.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct Bans(RedBlackTreeMapSync<BareJid, Ban>);
 
 impl Bans {
@@ -43,33 +45,9 @@ impl Bans {
         self.0.range((jid.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
     }
 
-    pub(super) fn set(&mut self, jid: &BareJid, ban: Option<&Ban>) {
-        match ban {
-            Some(ban) => self.0.insert_mut(jid.clone(), ban.clone()),
-            None => _ = self.0.remove_mut(jid),
-        }
-    }
-
-    /// The ban under exactly this key.
-    pub(super) fn stored(&self, jid: &BareJid) -> Option<&Ban> {
-        self.0.get(jid)
-    }
-}
-
-fn key(jid: &Jid) -> BareJid {
-    jid.spelt_like([&*a_labels(jid.domain())]).to_bare()
-}
-
-impl Meta {
-    /// The bans of remote addresses.
-    pub fn bans(&self) -> &Bans {
-        &self.bans
-    }
-
-    pub(super) fn decide_ban(&self, jid: &BareJid, ban: Option<&Ban>) -> Decided {
-        self.check_level(Feature::Bans)?;
-        let is_change = match (self.bans.of(jid), ban) {
-            (None, Some(_)) if self.bans.0.size() >= BANS_MAX as usize => return Err(MetaRefusal::TooManyBans { max: BANS_MAX }),
+    pub(super) fn decide(&self, jid: &BareJid, ban: Option<&Ban>) -> Decided {
+        let is_change = match (self.of(jid), ban) {
+            (None, Some(_)) if self.0.size() >= BANS_MAX as usize => return Err(MetaRefusal::TooManyBans { max: BANS_MAX }),
             // A repeated ban keeps its actor and its time, unless it gives a new reason.
             (Some(old), Some(new)) => new.reason.is_some() && new.reason != old.reason,
             (old, new) => old != new,
@@ -78,16 +56,48 @@ impl Meta {
         let change = is_change.then(|| MetaChange::Ban(key(jid), ban.cloned()));
         Ok((Vec::from_iter(change), MetaDone::Done))
     }
+
+    pub(super) fn set(&mut self, jid: &BareJid, ban: Option<&Ban>) {
+        match ban {
+            Some(ban) => self.0.insert_mut(jid.clone(), ban.clone()),
+            None => _ = self.0.remove_mut(jid),
+        }
+    }
+}
+
+fn key(jid: &Jid) -> BareJid {
+    jid.spelt_like([&*a_labels(jid.domain())]).to_bare()
+}
+
+const BANS: Table = Table { prefix: b"ban/", decode: wire::meta::decode_ban_record };
+
+impl Part for Bans {
+    fn tables(&self) -> &'static [Table] {
+        &[BANS]
+    }
+
+    fn store(&self, out: &mut Records<'_>) {
+        let Bans(bans) = self;
+        for jid in out.keys(bans.keys(), |changed| &changed.addresses) {
+            let Some(ban) = bans.get(jid) else { continue };
+            out.put(&BANS, jid.as_str(), wire::meta::encode_ban_record(jid, ban));
+        }
+    }
+
+    /// The bans stay.
+    fn restore(&mut self, _new: &NewCluster) {
+        let Bans(_) = self;
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::meta::tests::{ask, cluster_of};
-    use crate::meta::{MetaRequest, StoredMeta};
+    use crate::meta::{Meta, MetaRequest, StoredMeta};
 
     fn ban(time: u64) -> Option<Ban> {
-        Some(Ban { reason: Some("spam".to_owned()), actor: "bot".to_owned(), time })
+        Some(Ban { reason: Some("spam".to_owned()), actor: "bot".to_owned(), time: UnixSeconds(time) })
     }
 
     fn request(jid: &str, ban: Option<Ban>) -> MetaRequest {

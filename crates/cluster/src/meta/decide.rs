@@ -5,10 +5,7 @@ use std::collections::BTreeSet;
 use conclave_accounts::AccountChange;
 use conclave_xmpp::Feature;
 
-use super::{
-    Absence, EndReason, FEATURE_LEVEL, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest, NewNode, NodeEntry, NodeState,
-    Placement,
-};
+use super::{Absence, FEATURE_LEVEL, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest, NewNode, NodeEntry, NodeState};
 use crate::incarnation::Incarnation;
 
 pub(super) type Decided = Result<(Vec<MetaChange>, MetaDone), MetaRefusal>;
@@ -23,42 +20,41 @@ impl Meta {
     }
 
     fn dispatch(&self, request: &MetaRequest) -> Decided {
-        if !self.has_begun() && !matches!(request, MetaRequest::Begin { .. }) {
+        if !self.topology.has_begun() && !matches!(request, MetaRequest::Begin { .. }) {
             return Err(MetaRefusal::NotBegun);
         }
         let mut changes = match request {
             MetaRequest::Begin { .. } => self.begin(request)?,
-            MetaRequest::Invite { peer } => return self.invite(peer),
-            MetaRequest::Withdraw { node } => self.withdraw(*node),
+            MetaRequest::Invite { peer } => return self.topology.invite(peer),
+            MetaRequest::Withdraw { node } => self.topology.withdraw(*node),
             MetaRequest::Register { .. } => return self.register(request),
-            MetaRequest::Locate { node, location } => self.locate(*node, location)?,
-            MetaRequest::ReportRelays { node, relays } => self.report_relays(*node, relays)?,
-            MetaRequest::MarkAbsent { incarnation, is_absent } => self.mark_absent(*incarnation, *is_absent),
-            MetaRequest::Move(planned) => self.begin_move(planned),
-            MetaRequest::End { incarnation, why } => self.end(*incarnation, *why),
-            MetaRequest::Drain { node } => self.drain(*node)?,
-            MetaRequest::DrainWhenSafe { node, is_safe, leaving } => self.drain_when_safe(*node, *is_safe, leaving)?,
-            MetaRequest::DrainIfOthersServe { node } => self.drain_if_others_serve(*node)?,
-            MetaRequest::Remove { node } => self.remove(*node)?,
-            MetaRequest::CancelRemoval { node } => self.cancel_removal(*node)?,
-            MetaRequest::Made { shard, voters } => self.made(*shard, voters),
-            MetaRequest::RaiseFeatureLevel { to } => self.raise_feature_level(*to)?,
+            MetaRequest::Locate { node, location } => self.topology.locate(*node, location)?,
+            MetaRequest::ReportRelays { node, relays } => self.topology.report_relays(*node, relays)?,
+            MetaRequest::MarkAbsent { incarnation, is_absent } => self.topology.mark_absent(*incarnation, *is_absent),
+            MetaRequest::Move(planned) => self.topology.begin_move(planned),
+            MetaRequest::End { incarnation, why } => self.topology.end(*incarnation, *why),
+            MetaRequest::Drain { node } => self.topology.drain(*node)?,
+            MetaRequest::DrainWhenSafe { node, is_safe, leaving } => self.topology.drain_when_safe(*node, *is_safe, leaving)?,
+            MetaRequest::DrainIfOthersServe { node } => self.topology.drain_if_others_serve(*node)?,
+            MetaRequest::Remove { node } => self.topology.remove(*node)?,
+            MetaRequest::CancelRemoval { node } => self.topology.cancel_removal(*node)?,
+            MetaRequest::Made { shard, voters } => self.topology.made(*shard, voters),
+            MetaRequest::RaiseFeatureLevel { to } => self.topology.raise_feature_level(*to)?,
             MetaRequest::Set { key, value } => return self.set(key, value),
             MetaRequest::CompareAndSet { key, old, value } => return self.compare_and_set(key, old, value),
             MetaRequest::Cleared { account, cleared } => return Ok((self.cleared(account, cleared), MetaDone::Done)),
             MetaRequest::AddApiToken { name, token } => return self.add_api_token(name, token),
             MetaRequest::DeleteApiToken { name } => return self.delete_api_token(name),
-            MetaRequest::AddAuditRows(rows) => return self.add_audit_rows(rows),
+            MetaRequest::AddAuditRows(rows) => {
+                return self.check_level(Feature::AuditTrail).and_then(|()| self.audit_trail.decide(rows));
+            }
             MetaRequest::Console(request) => return self.decide_console(request),
             MetaRequest::EditBanList(edit) => return self.edit_ban_list(edit),
             MetaRequest::Acme(next) => return self.decide_acme(next),
-            MetaRequest::Ban(jid, ban) => return self.decide_ban(jid, ban.as_ref()),
-            MetaRequest::BackedUp { seconds } => {
-                // Record the backup's time only from this feature level on, because older nodes cannot decode
-                // `MetaChange::BackedUp`.
-                let knows = self.has(Feature::BackupTimes) && *seconds != self.last_backup;
-                return Ok((knows.then_some(MetaChange::BackedUp(*seconds)).into_iter().collect(), MetaDone::Done));
+            MetaRequest::Ban(jid, ban) => {
+                return self.check_level(Feature::Bans).and_then(|()| self.bans.decide(jid, ban.as_ref()));
             }
+            MetaRequest::BackedUp { seconds } => return Ok((self.topology.backed_up(*seconds), MetaDone::Done)),
             MetaRequest::Account(request) => return self.decide_account(request),
             MetaRequest::Team(request) => return self.decide_team(request),
             MetaRequest::AdmitAll { logins, now } => return self.admit_all(logins, *now),
@@ -69,7 +65,7 @@ impl Meta {
             MetaRequest::ChangeOwnAccount(change) => return self.change_own_account(change),
             MetaRequest::LockOut(lockout) => return self.lock_out(lockout),
         };
-        self.follow_up(&mut changes);
+        self.topology.follow_up(&mut changes);
         Ok((changes, MetaDone::Done))
     }
 
@@ -77,9 +73,9 @@ impl Meta {
         let MetaRequest::Begin { cluster, shards, wait_for, secret, authority, nodes, service } = request else {
             return Ok(Vec::new());
         };
-        if self.has_begun() {
+        if self.topology.has_begun() {
             // The cluster already exists. A request with the same cluster name is a retry by the node that created it.
-            return if self.cluster == *cluster { Ok(Vec::new()) } else { Err(MetaRefusal::HasBegun) };
+            return if self.topology.cluster() == cluster { Ok(Vec::new()) } else { Err(MetaRefusal::HasBegun) };
         }
         check_beginning(cluster, nodes)?;
         let (cluster, shards, wait_for) = (cluster.clone(), (*shards).max(1), (*wait_for).max(1));
@@ -99,8 +95,8 @@ impl Meta {
         let MetaRequest::Register { node, peer, version, clients, http, feature_level, service, location } = request else {
             return Ok((Vec::new(), MetaDone::Done));
         };
-        let former = self.nodes.get(node).ok_or(MetaRefusal::NoSuchNode(*node))?;
-        self.check_feature_level(*node, *feature_level)?;
+        let former = self.topology.nodes().get(node).ok_or(MetaRefusal::NoSuchNode(*node))?;
+        self.topology.check_feature_level(*node, *feature_level)?;
         self.check_service(*node, service)?;
         let entry = NodeEntry {
             peer: peer.clone(),
@@ -115,67 +111,15 @@ impl Meta {
             runs_out: former.runs_out,
             feature_level: *feature_level,
             succeeds: former.succeeds,
-            location: self.recorded_location(location),
+            location: self.topology.recorded_location(location),
             absence: former.absence.and(Some(Absence::Returned)),
             relays: former.relays.clone(),
         };
         let registered = MetaDone::Registered(Incarnation { node: *node, number: entry.incarnation });
         let mut changes = vec![MetaChange::Node(*node, entry)];
         changes.extend(self.learn_service(service));
-        self.follow_up(&mut changes);
+        self.topology.follow_up(&mut changes);
         Ok((changes, registered))
-    }
-
-    fn end(&self, incarnation: Incarnation, why: EndReason) -> Vec<MetaChange> {
-        let drained = why == EndReason::Drained;
-        match self.nodes.get(&incarnation.node) {
-            // Meta may have wrongly declared the node dead. Such a node still runs and can report a finished drain. So update
-            // `drained` even if `lives` is already false.
-            Some(entry) if entry.incarnation == incarnation.number && (entry.lives || entry.drained != drained) => {
-                vec![MetaChange::Node(incarnation.node, NodeEntry { lives: false, drained, ..entry.clone() })]
-            }
-            _ => Vec::new(),
-        }
-    }
-
-    fn drain(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
-        let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
-        if entry.draining {
-            return Ok(Vec::new());
-        }
-        self.check_not_last(node)?;
-        Ok(vec![MetaChange::Node(node, NodeEntry { draining: true, ..entry.clone() })])
-    }
-
-    /// Records that a shard's Raft group exists with these `voters`. Clears `maker`, which names the node that had to create the
-    /// group. Ignores an empty `voters`, because the shard would be left without any node.
-    fn made(&self, shard: u16, voters: &[u32]) -> Vec<MetaChange> {
-        let voters: Vec<u32> = voters.iter().copied().collect::<BTreeSet<u32>>().into_iter().collect();
-        let Some(placement) = self.placements.get(&shard).filter(|placement| !voters.is_empty() && placement.voters != voters)
-        else {
-            return Vec::new();
-        };
-        vec![MetaChange::Place(shard, Placement { voters, maker: None, ..placement.clone() })]
-    }
-
-    pub(super) fn check_not_last(&self, node: u32) -> Result<(), MetaRefusal> {
-        let another = self.nodes.keys().any(|other| *other != node && self.may_lead(*other));
-        if another { Ok(()) } else { Err(MetaRefusal::LastNode(node)) }
-    }
-
-    pub(super) fn runs(&self, node: u32) -> bool {
-        self.nodes.get(&node).is_some_and(NodeEntry::runs)
-    }
-
-    /// Appends the consequences of `changes`. It places new shards, chooses meta's voters, and ends removals.
-    fn follow_up(&self, changes: &mut Vec<MetaChange>) {
-        let mut after = self.clone();
-        changes.iter().for_each(|change| after.apply(change));
-        let follows = after.place_new_shards().into_iter().chain(after.choose_meta_voters());
-        let follows: Vec<MetaChange> = follows.collect();
-        follows.iter().for_each(|change| after.apply(change));
-        changes.extend(follows);
-        changes.extend(after.end_removals());
     }
 }
 

@@ -9,7 +9,7 @@ use conclave_xmpp::BareJid;
 use super::{
     AccountInvitation, Acme, ApiToken, AuditRow, Authority, Ban, BanListEdit, ConsoleRequest, Deletion, FirstLogin,
     InvitationDigest, InvitationId, InvitationUse, Location, Lockout, Move, NodeRelays, OwnChange, ServiceSettings, TeamRefusal,
-    TeamRequest,
+    TeamRequest, UnixSeconds,
 };
 use crate::incarnation::Incarnation;
 
@@ -139,15 +139,15 @@ pub enum MetaRequest {
     AdmitAll {
         /// The logins, in the order of their arrival.
         logins: Vec<FirstLogin>,
-        /// The asking node's time, in seconds since 1970.
-        now: u64,
+        /// The asking node's time.
+        now: UnixSeconds,
     },
     /// Deletes an account. If its source is tokens, meta keeps the time.
     DeleteAccount {
         /// The account to delete.
         account: BareJid,
-        /// The asking node's time, in seconds since 1970.
-        now: u64,
+        /// The asking node's time.
+        now: UnixSeconds,
     },
     /// Adds an invitation to create an account.
     AddInvitation(InvitationDigest, AccountInvitation),
@@ -207,8 +207,8 @@ pub enum MetaRequest {
     Ban(BareJid, Option<Ban>),
     /// A backup of the cluster was made.
     BackedUp {
-        /// When the backup was made, in seconds since 1970.
-        seconds: u64,
+        /// When the backup was made.
+        seconds: UnixSeconds,
     },
     /// Raises the feature level, if all nodes support the new one.
     RaiseFeatureLevel {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{Attachment, Feature, Timestamp};
+use conclave_xmpp::{Attachment, Timestamp};
 
-use super::{Authority, Meta, MetaRefusal, NodeEntry, Placement};
+use super::{Authority, Meta, MetaRefusal, UnixSeconds};
 use crate::incarnation::Incarnation;
 use crate::shard::stored_sessions::GENERATION_PREFIX;
 use crate::shard::{Shard, stored_accounts};
@@ -30,13 +30,12 @@ pub struct NewCluster {
     /// The highest account generation in any restored record. It can be higher than meta's, because an account may have been
     /// deleted between the backup of meta and that of a shard.
     pub last_generation: u64,
-    /// When the backup was made, in seconds since 1970.
-    pub backed_up: u64,
+    /// When the backup was made.
+    pub backed_up: UnixSeconds,
 }
 
 impl Meta {
-    /// Turns this state into that of a new cluster with one node. It keeps the accounts, settings, API tokens, feature level and
-    /// pending account deletions. Returns the state and the node's id.
+    /// Turns this state into that of a new cluster with one node. Each part decides what it keeps. Returns the state and the node's id.
     ///
     /// That id is higher than all ids of the old cluster, and meta treats an unknown lower id as a removed node. So the homes
     /// detach the seats of all old nodes.
@@ -44,34 +43,11 @@ impl Meta {
     /// # Errors
     ///
     /// The node ids are exhausted.
-    pub fn restored(self, new: NewCluster) -> Result<(Meta, u32), MetaRefusal> {
-        let node = self.last_node.max(new.last_node).checked_add(1).ok_or(MetaRefusal::NoNumberLeft)?;
-        let here = Placement { target: vec![node], voters: vec![node], maker: None };
-        // Store the backup's time only if the feature level has that field. It came with the same level as API tokens.
-        let backed_up = if self.has(Feature::BackupTimes) { new.backed_up } else { 0 };
-        let mut meta = Meta {
-            cluster: new.name,
-            // Meta waits for only one node to register before it places the shards that the backup lacks.
-            wait_for: 1,
-            authority: Some(new.authority),
-            // These may have been ended, used or withdrawn since the backup.
-            console_logins: Default::default(),
-            invitations: Default::default(),
-            last_node: node,
-            nodes: [(node, NodeEntry::invited(new.peer))].into(),
-            meta_voters: vec![node],
-            placements: new.shards.into_iter().map(|shard| (shard, here.clone())).collect(),
-            last_backup: backed_up,
-            ..self
-        };
+    pub fn restored(mut self, mut new: NewCluster) -> Result<(Meta, u32), MetaRefusal> {
+        new.last_node = self.topology.last_node().max(new.last_node).checked_add(1).ok_or(MetaRefusal::NoNumberLeft)?;
 
-        // An account may have been deleted during the backup. It then still exists in meta, but the shards refuse its generation.
-        // To make it usable again, raise all accounts to the highest generation in the shards.
-        if new.last_generation > meta.deletions {
-            meta.deletions = new.last_generation;
-            meta.accounts.raise_generations(new.last_generation);
-        }
-        Ok((meta, node))
+        self.parts_mut().into_iter().for_each(|part| part.restore(&new));
+        Ok((self, new.last_node))
     }
 }
 
@@ -81,10 +57,10 @@ pub fn for_backup(key: &[u8], value: &[u8]) -> Result<Vec<u8>, Undecodable> {
     if key != HEAD {
         return Ok(value.to_vec());
     }
-    let mut meta = Meta::read(&[(key, value)])?;
-    meta.authority = meta.authority.map(|_| Authority { certificate: String::new(), key: String::new() });
-    meta.acme = Default::default();
-    Ok(wire::meta::encode_head(&meta))
+    let mut head = wire::meta::decode_head(value)?;
+    head.authority = head.authority.map(|_| Authority { certificate: String::new(), key: String::new() });
+    head.acme = Default::default();
+    Ok(wire::meta::encode_head(head))
 }
 
 /// Adapts one state store record of a shard to the restored archive, and returns the new value.
@@ -166,7 +142,7 @@ pub(super) mod tests {
     use conclave_xmpp::{FullJid, Session};
 
     use super::super::tests::{cluster_of, register};
-    use super::super::{MetaDone, MetaRequest, NodeState};
+    use super::super::{MetaDone, MetaRequest, NodeState, Placement};
     use super::*;
     use crate::shard::entry::{ShardChange, ShardEntry};
 
@@ -178,7 +154,7 @@ pub(super) mod tests {
             shards: shards.iter().copied().collect(),
             last_node,
             last_generation: 0,
-            backed_up: 77,
+            backed_up: UnixSeconds(77),
         }
     }
 
@@ -186,22 +162,28 @@ pub(super) mod tests {
     fn the_new_cluster_has_one_node_and_all_that_is_of_the_service() {
         let old = cluster_of(3);
         let lives: Vec<Incarnation> = (1..=3).map(|node| Incarnation { node, number: 1 }).collect();
-        assert!(lives.iter().all(|life| old.is_current(*life)));
-        let shards: Vec<u16> = (0..old.shards() - 1).collect();
+        assert!(lives.iter().all(|life| old.topology().is_current(*life)));
+        let shards: Vec<u16> = (0..old.topology().shards() - 1).collect();
         let (mut meta, node) = old.clone().restored(new_cluster(&shards, 5)).unwrap();
-        assert_eq!((node, meta.last_node(), meta.cluster(), meta.last_backup()), (6, 6, "new", Some(77)));
-        assert_eq!((meta.service(), meta.feature_level()), (old.service(), old.feature_level()));
+        assert_eq!(
+            (node, meta.topology().last_node(), meta.topology().cluster(), meta.topology().last_backup()),
+            (6, 6, "new", Some(UnixSeconds(77)))
+        );
+        assert_eq!((meta.service(), meta.topology().feature_level()), (old.service(), old.topology().feature_level()));
         assert!(meta.accounts().changes().eq(old.accounts().changes()));
         let (changes, done) = meta.decide(&register(node)).unwrap();
         changes.iter().for_each(|change| meta.apply(change));
         assert_eq!(done, MetaDone::Registered(Incarnation { node, number: 1 }));
-        assert!(lives.iter().all(|life| meta.incarnations().has_ended(*life)), "seats of old nodes have to end");
-        assert_eq!(meta.nodes()[&node].state, NodeState::Member);
+        assert!(lives.iter().all(|life| meta.topology().incarnations().has_ended(*life)), "seats of old nodes have to end");
+        assert_eq!(meta.topology().nodes()[&node].state, NodeState::Member);
         let here = Placement { target: vec![node], voters: vec![node], maker: None };
-        assert!(shards.iter().all(|shard| meta.placement(*shard) == Some(&here)), "what was restored is not made again");
+        assert!(
+            shards.iter().all(|shard| meta.topology().placement(*shard) == Some(&here)),
+            "what was restored is not made again"
+        );
         let lost = Placement { voters: vec![], maker: Some(node), ..here };
-        assert_eq!(meta.placement(old.shards() - 1), Some(&lost), "what is lost begins empty");
-        assert_eq!(Meta::read(&meta.records()).unwrap().nodes(), meta.nodes());
+        assert_eq!(meta.topology().placement(old.topology().shards() - 1), Some(&lost), "what is lost begins empty");
+        assert_eq!(Meta::read(&meta.records()).unwrap().topology().nodes(), meta.topology().nodes());
     }
 
     #[test]
@@ -214,7 +196,7 @@ pub(super) mod tests {
         shard.sessions.apply(&conclave_accounts::SessionChange::Deleted { account: ann.clone(), generation: 2 });
         let last_generation = shard.freeze().map(|(key, value)| generation_in(&key, &value).unwrap()).max().unwrap();
         let (meta, _) = old.restored(NewCluster { last_generation, ..new_cluster(&[], 0) }).unwrap();
-        assert_eq!((meta.accounts().get(&ann).unwrap().generation, meta.deletions), (2, 2));
+        assert_eq!((meta.accounts().get(&ann).unwrap().generation, meta.next_generation()), (2, 2));
     }
 
     #[test]
@@ -222,12 +204,15 @@ pub(super) mod tests {
         let meta = cluster_of(3);
         let records = meta.records();
         let kept: Vec<_> = records.iter().map(|(key, value)| (key, for_backup(key, value).unwrap())).collect();
-        let key = meta.authority().unwrap().key.as_bytes();
+        let key = meta.topology().authority().unwrap().key.as_bytes();
         let has_key = |value: &[u8]| value.windows(key.len()).any(|piece| piece == key);
         assert!(records.iter().any(|(_, value)| has_key(value)) && !kept.iter().any(|(_, value)| has_key(value)));
         let read = Meta::read(&kept).unwrap();
-        assert_eq!((read.cluster(), read.shards(), read.service()), (meta.cluster(), meta.shards(), meta.service()));
-        assert_eq!(read.nodes(), meta.nodes());
+        assert_eq!(
+            (read.topology().cluster(), read.topology().shards(), read.service()),
+            (meta.topology().cluster(), meta.topology().shards(), meta.service())
+        );
+        assert_eq!(read.topology().nodes(), meta.topology().nodes());
         assert!(read.accounts().changes().eq(meta.accounts().changes()));
     }
 

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use conclave_xmpp::Feature;
 
 use super::decide::Decided;
-use super::{Meta, MetaChange, MetaDone, MetaRefusal};
+use super::part::{MetaHead, Part, Records};
+use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster};
 
 /// The settings as strings, by key. Meta does not validate the values: the caller does, and so does each node that uses them.
 pub type ServiceSettings = BTreeMap<String, String>;
@@ -62,4 +63,17 @@ impl Meta {
         changes.extend(self.drop_ban_lists(key, value));
         Ok((changes, MetaDone::Set(is.clone())))
     }
+}
+
+impl Part for ServiceSettings {
+    fn store(&self, out: &mut Records<'_>) {
+        out.head.service.clone_from(self);
+    }
+
+    fn load(&mut self, head: &MetaHead) {
+        self.clone_from(&head.service);
+    }
+
+    /// All settings stay.
+    fn restore(&mut self, _new: &NewCluster) {}
 }

@@ -12,7 +12,9 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Timestamp};
 use rpds::RedBlackTreeMapSync;
 
-use super::Meta;
+use super::NewCluster;
+use super::part::{MetaHead, Part, Records, Table};
+use crate::wire;
 use names::Names;
 
 pub use names::{NameRecord, Renames};
@@ -75,7 +77,7 @@ pub enum TeamChange {
 }
 
 /// All teams and full names. Clones share their memory, because every shard gets one at each change.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct Teams {
     revision: u64,
     by_id: RedBlackTreeMapSync<TeamId, Arc<Team>>,
@@ -85,15 +87,8 @@ pub struct Teams {
 }
 
 /// The teams of each account or room that has any.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 struct Index(RedBlackTreeMapSync<BareJid, BTreeSet<TeamId>>);
-
-impl Meta {
-    /// The groups of accounts.
-    pub fn teams(&self) -> &Teams {
-        &self.teams
-    }
-}
 
 impl Teams {
     /// Rises with each change of any team, or of a member's name; 0 if there never was a team.
@@ -214,5 +209,37 @@ impl Index {
                 self.0.remove_mut(jid);
             }
         }
+    }
+}
+
+const TEAMS: Table = Table { prefix: b"team/", decode: wire::meta::decode_team_record };
+const NAMES: Table = Table { prefix: b"name/", decode: wire::meta::decode_name_record };
+
+impl Part for Teams {
+    fn tables(&self) -> &'static [Table] {
+        &[TEAMS, NAMES]
+    }
+
+    fn store(&self, out: &mut Records<'_>) {
+        let Teams { revision, by_id, by_account: _, by_room: _, names } = self;
+        out.head.team_revision = *revision;
+
+        for id in out.keys(by_id.keys(), |changed| &changed.teams) {
+            let Some(team) = by_id.get(id) else { continue };
+            out.put(&TEAMS, id.to_be_bytes(), wire::meta::encode_team_record(team));
+        }
+        for account in out.keys(names.by_account.keys(), |changed| &changed.addresses) {
+            let Some(record) = names.by_account.get(account) else { continue };
+            out.put(&NAMES, account.as_str(), wire::meta::encode_name_record(account, record));
+        }
+    }
+
+    fn load(&mut self, head: &MetaHead) {
+        self.revision = head.team_revision;
+    }
+
+    /// Teams and names stay. A home whose shard has logged a later revision raises this one.
+    fn restore(&mut self, _new: &NewCluster) {
+        let Teams { revision: _, by_id: _, by_account: _, by_room: _, names: _ } = self;
     }
 }

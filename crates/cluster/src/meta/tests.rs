@@ -10,11 +10,14 @@ mod relays;
 mod removals;
 mod sized_site;
 
+use std::collections::BTreeMap;
+
 use conclave_accounts::{AccountRequest, Secret};
 use conclave_xmpp::{BareJid, Credentials};
 use proptest::prelude::*;
 
 use super::*;
+use crate::incarnation::Incarnation;
 use crate::wire;
 
 pub(super) fn begin(wait_for: u32, nodes: u32) -> MetaRequest {
@@ -69,7 +72,7 @@ pub(super) fn ask(meta: &mut Meta, request: MetaRequest) -> Result<MetaDone, Met
         done
     });
     assert_eq!(wire::meta::decode_outcome(&wire::meta::encode_outcome(&outcome)).unwrap(), outcome);
-    let mut records: std::collections::BTreeMap<_, _> = before.records().into_iter().collect();
+    let mut records: BTreeMap<_, _> = before.records().into_iter().collect();
     for (key, value) in stored.changes() {
         match value {
             Some(value) => drop(records.insert(key, value)),
@@ -80,9 +83,7 @@ pub(super) fn ask(meta: &mut Meta, request: MetaRequest) -> Result<MetaDone, Met
     let mut expected = meta.records();
     expected.sort();
     assert_eq!(whole, expected);
-    let mut read = Meta::read(&whole).unwrap().records();
-    read.sort();
-    assert_eq!(read, expected);
+    assert_eq!(Meta::read(&whole).unwrap(), *meta);
     outcome
 }
 
@@ -96,15 +97,15 @@ pub(super) fn cluster_of(nodes: u32) -> Meta {
 
 /// Gives every group the voters that it should have.
 fn follow_all(meta: &mut Meta) {
-    for shard in 0..meta.shards() {
-        let voters = meta.placement(shard).unwrap().target.clone();
+    for shard in 0..meta.topology().shards() {
+        let voters = meta.topology().placement(shard).unwrap().target.clone();
         ask(meta, MetaRequest::Made { shard, voters }).unwrap();
     }
 }
 
 /// Begins the moves that are due if all disks are unlimited.
 fn begin_due(meta: &mut Meta) {
-    for planned in meta.plan_moves_unchecked().due() {
+    for planned in meta.topology().plan_moves_unchecked().due() {
         ask(meta, MetaRequest::Move(planned.request())).unwrap();
     }
 }
@@ -116,14 +117,14 @@ fn shards_are_placed_when_enough_nodes_are_there() {
     ask(&mut meta, begin(3, 3)).unwrap();
     assert_eq!(ask(&mut meta, begin(3, 3)), Ok(MetaDone::Done), "asked again");
     for node in 1..=3 {
-        assert_eq!(meta.placement(0), None);
+        assert_eq!(meta.topology().placement(0), None);
         let number = Incarnation { node, number: 1 };
         assert_eq!(ask(&mut meta, register(node)), Ok(MetaDone::Registered(number)));
     }
-    let placement = meta.placement(5).unwrap();
+    let placement = meta.topology().placement(5).unwrap();
     assert_eq!((placement.target.as_slice(), placement.voters.as_slice()), ([1, 2, 3].as_slice(), [].as_slice()));
     assert!(placement.maker.is_some());
-    assert_eq!(meta.meta_voters(), [1, 2, 3]);
+    assert_eq!(meta.topology().meta_voters(), [1, 2, 3]);
 }
 
 #[test]
@@ -131,29 +132,29 @@ fn a_shard_that_is_being_made_is_not_placed_anew() {
     let mut meta = Meta::default();
     ask(&mut meta, begin(1, 2)).unwrap();
     ask(&mut meta, register(1)).unwrap();
-    let before = meta.placement(0).unwrap().clone();
+    let before = meta.topology().placement(0).unwrap().clone();
     assert_eq!(before.maker, Some(1));
     ask(&mut meta, register(2)).unwrap();
     begin_due(&mut meta);
-    assert_eq!(meta.placement(0), Some(&before), "there would be a second maker");
+    assert_eq!(meta.topology().placement(0), Some(&before), "there would be a second maker");
     ask(&mut meta, MetaRequest::Made { shard: 0, voters: vec![1] }).unwrap();
     begin_due(&mut meta);
-    assert_eq!(meta.placement(0).unwrap().target, [1, 2]);
+    assert_eq!(meta.topology().placement(0).unwrap().target, [1, 2]);
 }
 
 #[test]
 fn a_new_incarnation_ends_the_former() {
     let mut meta = cluster_of(3);
     let (first, second) = (Incarnation { node: 2, number: 1 }, Incarnation { node: 2, number: 2 });
-    assert!(meta.is_current(first));
+    assert!(meta.topology().is_current(first));
     ask(&mut meta, register(2)).unwrap();
-    assert!(!meta.is_current(first) && meta.is_current(second));
+    assert!(!meta.topology().is_current(first) && meta.topology().is_current(second));
     ask(&mut meta, MetaRequest::End { incarnation: first, why: EndReason::Silent }).unwrap();
-    assert!(meta.is_current(second), "an end of the former is void");
+    assert!(meta.topology().is_current(second), "an end of the former is void");
     ask(&mut meta, MetaRequest::End { incarnation: second, why: EndReason::Silent }).unwrap();
-    assert!(!meta.is_current(second));
-    assert!((0..8).all(|shard| meta.preferred_home(shard) != Some(2)));
-    assert_eq!(meta.placement(0).unwrap().target, [1, 2, 3], "it may come back");
+    assert!(!meta.topology().is_current(second));
+    assert!((0..8).all(|shard| meta.topology().preferred_home(shard) != Some(2)));
+    assert_eq!(meta.topology().placement(0).unwrap().target, [1, 2, 3], "it may come back");
 }
 
 #[test]
@@ -162,11 +163,11 @@ fn a_node_that_was_taken_for_dead_while_it_was_drained_runs() {
     let cut_off = Incarnation { node: 2, number: 1 };
     ask(&mut meta, MetaRequest::Drain { node: 2 }).unwrap();
     ask(&mut meta, MetaRequest::End { incarnation: cut_off, why: EndReason::Silent }).unwrap();
-    assert!(!meta.nodes()[&2].runs());
+    assert!(!meta.topology().nodes()[&2].runs());
     ask(&mut meta, MetaRequest::End { incarnation: cut_off, why: EndReason::Drained }).unwrap();
-    assert!(meta.nodes()[&2].runs() && !meta.is_current(cut_off));
+    assert!(meta.topology().nodes()[&2].runs() && !meta.topology().is_current(cut_off));
     ask(&mut meta, MetaRequest::End { incarnation: cut_off, why: EndReason::Stopped }).unwrap();
-    assert!(!meta.nodes()[&2].runs());
+    assert!(!meta.topology().nodes()[&2].runs());
 }
 
 #[test]
@@ -175,14 +176,17 @@ fn a_drained_node_can_be_taken_out_of_two_until_it_is_silent() {
     let drained = Incarnation { node: 2, number: 1 };
     ask(&mut meta, MetaRequest::Drain { node: 2 }).unwrap();
     ask(&mut meta, MetaRequest::End { incarnation: drained, why: EndReason::Drained }).unwrap();
-    assert!(!meta.is_current(drained) && meta.nodes()[&2].runs(), "its clients are gone, its replicas are not");
+    assert!(
+        !meta.topology().is_current(drained) && meta.topology().nodes()[&2].runs(),
+        "its clients are gone, its replicas are not"
+    );
     let mut silent = meta.clone();
-    assert!(meta.with_removal(2).unwrap().plan_moves_unchecked().blocked().is_empty());
+    assert!(meta.topology().with_removal(2).unwrap().plan_moves_unchecked().blocked().is_empty());
     ask(&mut silent, MetaRequest::End { incarnation: drained, why: EndReason::Silent }).unwrap();
-    assert!(!silent.nodes()[&2].runs());
-    assert!(silent.with_removal(2).unwrap().plan_moves_unchecked().blocked().contains_key(&Obstacle::NoMajority));
+    assert!(!silent.topology().nodes()[&2].runs());
+    assert!(silent.topology().with_removal(2).unwrap().plan_moves_unchecked().blocked().contains_key(&Obstacle::NoMajority));
     ask(&mut silent, register(2)).unwrap();
-    assert!(silent.is_current(Incarnation { node: 2, number: 2 }) && !silent.nodes()[&2].drained);
+    assert!(silent.topology().is_current(Incarnation { node: 2, number: 2 }) && !silent.topology().nodes()[&2].drained);
 }
 
 #[test]
@@ -195,12 +199,12 @@ fn invitations_have_a_bound_and_run_out() {
     assert_eq!(ask(&mut meta, invite()), Err(MetaRefusal::TooManyInvited { max: 64 }));
     ask(&mut meta, MetaRequest::Remove { node: 2 }).unwrap();
     assert_eq!(ask(&mut meta, invite()), Ok(MetaDone::Invited(66)));
-    assert_eq!(meta.open_invitations(), (3..=66).collect());
+    assert_eq!(meta.topology().open_invitations(), (3..=66).collect());
     ask(&mut meta, register(66)).unwrap();
     for node in 1..=66 {
         ask(&mut meta, MetaRequest::Withdraw { node }).unwrap();
     }
-    assert_eq!(meta.nodes().keys().copied().collect::<Vec<_>>(), [1, 66], "who has come stays");
+    assert_eq!(meta.topology().nodes().keys().copied().collect::<Vec<_>>(), [1, 66], "who has come stays");
     assert_eq!(ask(&mut meta, register(3)), Err(MetaRefusal::NoSuchNode(3)));
     assert_eq!(ask(&mut meta, invite()), Ok(MetaDone::Invited(67)));
 }
@@ -210,22 +214,22 @@ fn nodes_come_and_go() {
     let mut meta = cluster_of(3);
     let fourth = ask(&mut meta, MetaRequest::Invite { peer: "h4:1".to_owned() }).unwrap();
     assert_eq!(fourth, MetaDone::Invited(4));
-    assert!((0..8).all(|shard| meta.placement(shard).unwrap().target == [1, 2, 3]));
-    assert_eq!(meta.meta_voters(), [1, 2, 3]);
+    assert!((0..8).all(|shard| meta.topology().placement(shard).unwrap().target == [1, 2, 3]));
+    assert_eq!(meta.topology().meta_voters(), [1, 2, 3]);
     ask(&mut meta, register(4)).unwrap();
     begin_due(&mut meta);
-    let with_fourth: Vec<u16> = (0..8).filter(|shard| meta.placement(*shard).unwrap().target.contains(&4)).collect();
+    let with_fourth: Vec<u16> = (0..8).filter(|shard| meta.topology().placement(*shard).unwrap().target.contains(&4)).collect();
     assert!((5..=6).contains(&with_fourth.len()), "{with_fourth:?}");
 
     ask(&mut meta, MetaRequest::Remove { node: 1 }).unwrap();
     begin_due(&mut meta);
-    assert!((0..8).all(|shard| meta.placement(shard).unwrap().target == [2, 3, 4]));
+    assert!((0..8).all(|shard| meta.topology().placement(shard).unwrap().target == [2, 3, 4]));
     for shard in 0..8 {
-        assert!(meta.nodes().contains_key(&1));
+        assert!(meta.topology().nodes().contains_key(&1));
         ask(&mut meta, MetaRequest::Made { shard, voters: vec![2, 3, 4] }).unwrap();
     }
-    assert!(!meta.nodes().contains_key(&1));
-    assert_eq!(meta.meta_voters(), [2, 3, 4]);
+    assert!(!meta.topology().nodes().contains_key(&1));
+    assert_eq!(meta.topology().meta_voters(), [2, 3, 4]);
     assert_eq!(ask(&mut meta, register(1)), Err(MetaRefusal::NoSuchNode(1)));
     assert_eq!(
         ask(&mut meta, MetaRequest::Invite { peer: String::new() }),
@@ -265,7 +269,7 @@ proptest! {
         let mut meta = cluster_of(nodes);
         let count = |meta: &Meta| {
             let mut led = BTreeMap::new();
-            (0..8).filter_map(|shard| meta.preferred_home(shard)).for_each(|home| *led.entry(home).or_insert(0) += 1);
+            (0..8).filter_map(|shard| meta.topology().preferred_home(shard)).for_each(|home| *led.entry(home).or_insert(0) += 1);
             led
         };
         let led = count(&meta);

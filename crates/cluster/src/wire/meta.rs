@@ -14,8 +14,8 @@ use conclave_xmpp::BareJid;
 use prost::Message;
 
 use crate::meta::{
-    Absence, ApiRight, ApiToken, Authority, Deletion, Location, Meta, MetaChange, NodeEntry, NodeState, Placement,
-    ServiceSettings, TeamChange,
+    Absence, ApiRight, ApiToken, Authority, Deletion, Location, MetaChange, MetaHead, NodeEntry, NodeState, Placement,
+    ServiceSettings, TeamChange, UnixSeconds,
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
@@ -71,7 +71,7 @@ fn encode_change(change: &MetaChange) -> proto::change::Change {
         MetaChange::BanListGone(list) => To::BanListGone(list.clone()),
         MetaChange::Acme(record) => To::Acme(acme::encode(record)),
         MetaChange::Ban(jid, ban) => To::Ban(bans::encode(jid, ban.as_ref())),
-        MetaChange::BackedUp(seconds) => To::BackedUp(*seconds),
+        MetaChange::BackedUp(seconds) => To::BackedUp(seconds.0),
         MetaChange::TokenDeletion(account, time) => To::TokenDeletion(logins::encode_token_deletion(account, *time)),
         MetaChange::Invitation(digest, Some(invitation)) => To::AccountInvitation(logins::encode_invitation(digest, invitation)),
         MetaChange::Invitation(digest, None) => To::AccountInvitationGone(digest.to_vec()),
@@ -118,7 +118,7 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         From::BanListGone(list) => MetaChange::BanListGone(list),
         From::Acme(record) => MetaChange::Acme(acme::decode(record)),
         From::Ban(ban) => bans::decode(ban, MetaChange::Ban),
-        From::BackedUp(seconds) => MetaChange::BackedUp(seconds),
+        From::BackedUp(seconds) => MetaChange::BackedUp(UnixSeconds(seconds)),
         From::TokenDeletion(deletion) => logins::decode_token_deletion(deletion),
         From::AccountInvitation(invitation) => {
             let (digest, invitation) = logins::decode_invitation(invitation)?;
@@ -218,17 +218,16 @@ pub(crate) fn encode_node_record(node: u32, entry: &NodeEntry) -> Vec<u8> {
     encode_node(node, entry).encode_to_vec()
 }
 
-pub(crate) fn decode_node_record(bytes: &[u8]) -> Decoded<(u32, NodeEntry)> {
-    let node = proto::Node::decode(bytes).map_err(Undecodable::garbled)?;
-    Ok((node.node, decode_node(node)?))
+pub(crate) fn decode_node_record(bytes: &[u8]) -> Decoded<MetaChange> {
+    decode_record(bytes, proto::change::Change::Node)
 }
 
 pub(crate) fn encode_place_record(shard: u16, placement: &Placement) -> Vec<u8> {
     encode_place(shard, placement).encode_to_vec()
 }
 
-pub(crate) fn decode_place_record(bytes: &[u8]) -> Decoded<(u16, Placement)> {
-    decode_place(proto::Place::decode(bytes).map_err(Undecodable::garbled)?)
+pub(crate) fn decode_place_record(bytes: &[u8]) -> Decoded<MetaChange> {
+    decode_record(bytes, proto::change::Change::Place)
 }
 
 fn encode_deletion(account: &BareJid, deletion: &Deletion) -> proto::Departed {
@@ -245,19 +244,19 @@ pub(crate) fn encode_deletion_record(account: &BareJid, deletion: &Deletion) -> 
     encode_deletion(account, deletion).encode_to_vec()
 }
 
-pub(crate) fn decode_deletion_record(bytes: &[u8]) -> Decoded<(BareJid, Deletion)> {
-    decode_deletion(proto::Departed::decode(bytes).map_err(Undecodable::garbled)?)
+pub(crate) fn decode_deletion_record(bytes: &[u8]) -> Decoded<MetaChange> {
+    decode_record(bytes, proto::change::Change::Departed)
 }
 
 fn encode_api_token(name: &str, token: &ApiToken) -> proto::ApiToken {
     let may = token.may.iter().map(|right| encode_right(*right).into()).collect();
-    proto::ApiToken { name: name.to_owned(), digest: token.digest.to_vec(), may, until: token.until }
+    proto::ApiToken { name: name.to_owned(), digest: token.digest.to_vec(), may, until: token.until.0 }
 }
 
 fn decode_api_token(token: proto::ApiToken) -> Decoded<(String, ApiToken)> {
     let digest = decode_digest(token.digest)?;
     let may = token.may.into_iter().map(decode_right).collect::<Decoded<_>>()?;
-    Ok((token.name, ApiToken { digest, may, until: token.until }))
+    Ok((token.name, ApiToken { digest, may, until: UnixSeconds(token.until) }))
 }
 
 fn decode_digest(bytes: Vec<u8>) -> Decoded<[u8; 32]> {
@@ -311,32 +310,53 @@ pub(crate) fn encode_api_token_record(name: &str, token: &ApiToken) -> Vec<u8> {
     encode_api_token(name, token).encode_to_vec()
 }
 
-pub(crate) fn decode_api_token_record(bytes: &[u8]) -> Decoded<(String, ApiToken)> {
-    decode_api_token(proto::ApiToken::decode(bytes).map_err(Undecodable::garbled)?)
+pub(crate) fn decode_api_token_record(bytes: &[u8]) -> Decoded<MetaChange> {
+    decode_record(bytes, proto::change::Change::ApiToken)
 }
 
-/// Encodes meta's header record, which has all fields that are not stored in records of their own.
-pub(crate) fn encode_head(meta: &Meta) -> Vec<u8> {
-    let begin = meta.authority().map(|authority| encode_begin(meta.cluster(), meta.shards(), meta.wait_for, authority));
-    let meta_voters = meta.meta_voters.clone();
-    let service = encode_service(&meta.service);
-    let Meta { feature_level, last_node, deletions, last_backup, .. } = *meta;
-    let team_revision = meta.teams.revision();
-    let acme = (meta.acme.revision != 0).then(|| acme::encode(&meta.acme));
-    proto::Head { begin, feature_level, last_node, meta_voters, service, deletions, last_backup, team_revision, acme }
-        .encode_to_vec()
+pub(crate) fn decode_account_record(bytes: &[u8]) -> Decoded<MetaChange> {
+    accounts::decode_change(bytes).map(MetaChange::Account).map_err(Undecodable::garbled)
 }
 
-pub(crate) fn decode_head(bytes: &[u8], meta: &mut Meta) -> Decoded<()> {
+/// A record has the message of the change that creates it.
+fn decode_record<M: Message + Default>(bytes: &[u8], change: fn(M) -> proto::change::Change) -> Decoded<MetaChange> {
+    decode_change(change(M::decode(bytes).map_err(Undecodable::garbled)?))
+}
+
+pub(crate) fn encode_head(head: MetaHead) -> Vec<u8> {
+    let head = proto::Head {
+        begin: head.authority.map(|authority| encode_begin(&head.cluster, head.shards, head.wait_for, &authority)),
+        feature_level: head.feature_level,
+        last_node: head.last_node,
+        meta_voters: head.meta_voters,
+        last_backup: head.last_backup.0,
+        service: encode_service(&head.service),
+        deletions: head.deletions,
+        team_revision: head.team_revision,
+        acme: (head.acme.revision != 0).then(|| acme::encode(&head.acme)),
+    };
+    head.encode_to_vec()
+}
+
+pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<MetaHead> {
     let head = proto::Head::decode(bytes).map_err(Undecodable::garbled)?;
-    if let Some(begin) = head.begin {
-        let (cluster, shards, wait_for, authority) = decode_begin(begin)?;
-        (meta.cluster, meta.shards, meta.wait_for, meta.authority) = (cluster, shards, wait_for, Some(authority));
-    }
-    (meta.feature_level, meta.last_node, meta.meta_voters) = (head.feature_level, head.last_node, head.meta_voters);
-    (meta.deletions, meta.last_backup) = (head.deletions, head.last_backup);
-    meta.service = decode_service(head.service);
-    meta.acme = head.acme.map(acme::decode).unwrap_or_default();
-    meta.teams.apply(&TeamChange::Revision(head.team_revision));
-    Ok(())
+    let (cluster, shards, wait_for, authority) = match head.begin.map(decode_begin).transpose()? {
+        Some((cluster, shards, wait_for, authority)) => (cluster, shards, wait_for, Some(authority)),
+        None => Default::default(),
+    };
+
+    Ok(MetaHead {
+        cluster,
+        shards,
+        wait_for,
+        authority,
+        feature_level: head.feature_level,
+        last_node: head.last_node,
+        meta_voters: head.meta_voters,
+        last_backup: UnixSeconds(head.last_backup),
+        service: decode_service(head.service),
+        deletions: head.deletions,
+        team_revision: head.team_revision,
+        acme: head.acme.map(acme::decode).unwrap_or_default(),
+    })
 }

@@ -2,7 +2,7 @@
 //! such programs would drop other fields, and then differ from the others.
 
 use conclave_accounts::{Account, AccountRequest, Secret};
-use conclave_cluster::meta::{ApiToken, Authority, Meta, MetaChange, MetaRequest, NewNode, Team, TeamRequest};
+use conclave_cluster::meta::{ApiToken, Authority, Meta, MetaChange, MetaRequest, NewNode, Team, TeamRequest, UnixSeconds};
 use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::wire::log::encode;
 use conclave_cluster::wire::meta::encode_entry;
@@ -69,7 +69,7 @@ fn requests() -> Vec<MetaRequest> {
     };
     let ann = || bare("ann@example.org");
     let credentials = Credentials::derive("secret", &[1; 16], 4096).unwrap();
-    let token = ApiToken::new("secret", &["rooms".to_owned()], 1, 5).unwrap();
+    let token = ApiToken::new("secret", &["rooms".to_owned()], 1, UnixSeconds(5)).unwrap();
     vec![
         register(1),
         register(2),

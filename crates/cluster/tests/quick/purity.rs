@@ -142,6 +142,7 @@ const NODE_LAYERS: &[&[&str]] = &[
     &["listeners", "locks", "loopback", "planted", "seed", "tasks", "ticks", "vital"],
     &["telemetry"],
     &["membership"],
+    &["accounts"],
     &["storage"],
     &["shards"],
     &["sessions"],

@@ -28,14 +28,14 @@ type Reckoned = (Arc<Meta>, BTreeMap<u16, u32>);
 impl PreferredHomes {
     /// The node that meta prefers as the home of `shard`. The result is cached until the nodes or the shard placement change.
     fn of(&self, meta: &Arc<Meta>, shard: u16) -> Option<u32> {
-        self.get_or_compute(meta, shard, Meta::preferred_homes)
+        self.get_or_compute(meta, shard, |meta| meta.topology().preferred_homes())
     }
 
     fn get_or_compute(&self, meta: &Arc<Meta>, shard: u16, compute: impl FnOnce(&Meta) -> BTreeMap<u16, u32>) -> Option<u32> {
         let mut last = self.0.locked();
         match &mut *last {
             Some((known, _)) if Arc::ptr_eq(known, meta) => {}
-            Some((known, _)) if known.has_homes_of(meta) => *known = meta.clone(),
+            Some((known, _)) if known.topology().has_homes_of(meta.topology()) => *known = meta.clone(),
             _ => *last = Some((meta.clone(), compute(meta))),
         }
         last.as_ref()?.1.get(&shard).copied()
@@ -101,7 +101,7 @@ pub(super) async fn hand_over(inner: &Arc<Inner>) {
 
 /// The groups that have a replica here, each with its shard; meta has none.
 pub(super) fn local_groups(inner: &Inner) -> impl Iterator<Item = (Group, Option<u16>)> {
-    let groups = (0..inner.meta().shards()).map(|shard| (group_of(shard), Some(shard))).chain([(META, None)]);
+    let groups = (0..inner.meta().topology().shards()).map(|shard| (group_of(shard), Some(shard))).chain([(META, None)]);
     groups.filter_map(|(group, shard)| Some((inner.raft.group(group)?, shard)))
 }
 
@@ -145,7 +145,9 @@ pub(super) fn able_by(inner: &Inner, meta: &Meta, status: &ReplicaStatus) -> BTr
     let (reached, caught_up, awake) = (reached(inner), caught_up(inner, status), awake(status));
     let voters = status.voters.iter().filter_map(|node| super::number_of(*node)).filter(|node| *node != inner.node);
     voters
-        .filter(|node| reached.contains(node) && caught_up.contains(node) && awake.contains(node) && meta.may_lead(*node))
+        .filter(|node| {
+            reached.contains(node) && caught_up.contains(node) && awake.contains(node) && meta.topology().may_lead(*node)
+        })
         .filter(|node| !status.applying.contains(&raft_id(*node)))
         .collect()
 }
@@ -157,13 +159,14 @@ fn awake(status: &ReplicaStatus) -> BTreeSet<u32> {
 }
 
 fn is_draining(meta: &Meta, node: u32) -> bool {
-    meta.nodes().get(&node).is_some_and(|entry| entry.draining) || (meta.is_leaving(node) && !meta.may_lead(node))
+    meta.topology().nodes().get(&node).is_some_and(|entry| entry.draining)
+        || (meta.topology().is_leaving(node) && !meta.topology().may_lead(node))
 }
 
 /// The nodes that hand over all their groups. A leadership transfer must never fall back to one of them. That node would
 /// soon transfer the leadership again, and each transfer pauses the group.
 fn draining(meta: &Meta) -> Vec<NodeId> {
-    meta.nodes().keys().copied().filter(|node| is_draining(meta, *node)).map(raft_id).collect()
+    meta.topology().nodes().keys().copied().filter(|node| is_draining(meta, *node)).map(raft_id).collect()
 }
 
 #[cfg(test)]
@@ -202,7 +205,7 @@ mod tests {
         let computations = Cell::new(0);
         let compute = |meta: &Meta| {
             computations.set(computations.get() + 1);
-            meta.preferred_homes()
+            meta.topology().preferred_homes()
         };
         for copy in [Arc::new(meta.clone()), Arc::new(meta.clone())] {
             for shard in 0..SHARDS {

@@ -99,8 +99,8 @@ impl wire::meta_server::Meta for Service {
         }
 
         let meta = self.inner()?.meta();
-        let nodes = meta.nodes().iter().map(|(node, entry)| wire::NodeAt { node: *node, peer: entry.peer.clone() });
-        Ok(Response::new(wire::NodesReply { nodes: nodes.collect(), last_node: meta.last_node() }))
+        let nodes = meta.topology().nodes().iter().map(|(node, entry)| wire::NodeAt { node: *node, peer: entry.peer.clone() });
+        Ok(Response::new(wire::NodesReply { nodes: nodes.collect(), last_node: meta.topology().last_node() }))
     }
 }
 

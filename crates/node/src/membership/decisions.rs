@@ -71,13 +71,13 @@ fn with_wishes<'a>(inner: &Inner, request: &'a MetaRequest) -> Cow<'a, MetaReque
 async fn propose(inner: &Inner, leadership: Leadership, request: &MetaRequest) -> Outcome {
     let meta = inner.meta();
     // Requests may arrive before the first node has initialized the cluster.
-    if !meta.has_begun() && !matches!(request, MetaRequest::Begin { .. }) {
+    if !meta.topology().has_begun() && !matches!(request, MetaRequest::Begin { .. }) {
         return Outcome::Unknown("the first node has not initialized the cluster yet".to_owned());
     }
     let mut decided = meta.decide(&with_wishes(inner, request));
     if let Ok((changes, _)) = &mut decided {
         let voters = || inner.meta_group.status().voters.into_iter().filter_map(number_of).collect();
-        changes.retain(|change| !meta.forgets_early(request, change, voters));
+        changes.retain(|change| !meta.topology().forgets_early(request, change, voters));
     }
     if let (MetaRequest::DrainWhenSafe { node, .. }, Ok(_)) = (request, &decided) {
         inner.stop_wishes.locked().granted(*node);

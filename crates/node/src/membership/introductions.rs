@@ -37,7 +37,7 @@ pub(super) async fn ask(inner: Arc<Inner>) {
             return;
         }
         let unknown = [*strangers.borrow_and_update(), *named.borrow_and_update()];
-        let last = inner.meta().last_node();
+        let last = inner.meta().topology().last_node();
         if unknown.into_iter().flatten().filter_map(number_of).any(|node| node > last) {
             ask_all(&inner).await;
             sleep(PAUSE).await;
@@ -48,8 +48,9 @@ pub(super) async fn ask(inner: Arc<Inner>) {
 async fn ask_all(inner: &Inner) {
     let (mut answers, meta) = (Vec::new(), inner.meta());
     // A removed node stays connected until it has learnt of its removal, but is no longer trusted.
-    let is_asked =
-        |peer: &PeerStatus| peer.state == PeerState::Connected && number_of(peer.node).is_some_and(|node| !meta.is_gone(node));
+    let is_asked = |peer: &PeerStatus| {
+        peer.state == PeerState::Connected && number_of(peer.node).is_some_and(|node| !meta.topology().is_gone(node))
+    };
     for peer in inner.raft.peers().into_iter().filter(is_asked) {
         let Some(mut client) = calls::client(&inner.raft, peer.node) else { continue };
         // Skip a peer that does not answer. Other peers may list the same nodes, and the next call asks this peer again.
@@ -59,7 +60,7 @@ async fn ask_all(inner: &Inner) {
     }
     let meta = inner.meta();
     inner.told.send_if_modified(|told| {
-        let now = meta.introduced(told, &answers);
+        let now = meta.topology().introduced(told, &answers);
         for (node, peer) in now.iter().filter(|(node, _)| !told.contains_key(node)) {
             info!(node, peer, "learned of a new node from a peer; it is not in this node's replica of meta yet");
         }

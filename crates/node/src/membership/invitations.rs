@@ -22,11 +22,11 @@ pub(super) async fn withdraw(inner: Arc<Inner>) {
     loop {
         ticks.tick().await;
         let Leader::Us(leadership) = inner.meta_group.leader().now() else { continue };
-        let (open, max) = (inner.meta().open_invitations(), inner.settings.timing.invitation_max);
+        let (open, max) = (inner.meta().topology().open_invitations(), inner.settings.timing.invitation_max);
         for node in seen.look(leadership.term(), inner.now(), &open, max) {
             match decide(&inner, &MetaRequest::Withdraw { node }).await {
                 // Nothing was withdrawn: the invited node may have registered while the `Withdraw` request was queued.
-                Outcome::Judged { .. } if inner.meta().nodes().contains_key(&node) => {}
+                Outcome::Judged { .. } if inner.meta().topology().nodes().contains_key(&node) => {}
                 Outcome::Judged { .. } => {
                     info!(node, "an invitation expired before the node joined; invite the node again")
                 }

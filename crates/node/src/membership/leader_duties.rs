@@ -205,7 +205,7 @@ async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: Members
 /// The actual and the wanted members of a group; `None` if meta has not placed the shard yet.
 fn view(inner: &Inner, meta: &Meta, shard: Option<u16>, status: &ReplicaStatus) -> Option<GroupView> {
     let (wanted_voters, wanted_learners) = match shard {
-        Some(shard) => (meta.placement(shard)?.target.iter().copied().collect(), BTreeSet::new()),
+        Some(shard) => (meta.topology().placement(shard)?.target.iter().copied().collect(), BTreeSet::new()),
         None => wanted_of_meta(meta),
     };
     let numbers = |nodes: &[conclave_raft::NodeId]| nodes.iter().filter_map(|node| number_of(*node)).collect();
@@ -218,14 +218,14 @@ fn view(inner: &Inner, meta: &Meta, shard: Option<u16>, status: &ReplicaStatus) 
         reached: reached(inner),
         caught_up: caught_up(inner, status),
         stalled: numbers(&status.stalled),
-        zones: meta.zones(),
+        zones: meta.topology().zones(),
     })
 }
 
 /// The wanted voters and learners of meta. Every registered node has a replica, so that it can read meta locally.
 fn wanted_of_meta(meta: &Meta) -> (BTreeSet<u32>, BTreeSet<u32>) {
-    let voters: BTreeSet<u32> = meta.meta_voters().into_iter().collect();
-    let here = meta.nodes().iter().filter(|(_, entry)| entry.incarnation != 0).map(|(node, _)| *node);
+    let voters: BTreeSet<u32> = meta.topology().meta_voters().into_iter().collect();
+    let here = meta.topology().nodes().iter().filter(|(_, entry)| entry.incarnation != 0).map(|(node, _)| *node);
     let learners = here.filter(|node| !voters.contains(node)).collect();
     (voters, learners)
 }
@@ -246,7 +246,7 @@ pub(super) fn caught_up(inner: &Inner, status: &ReplicaStatus) -> BTreeSet<u32> 
 
 /// Records the shard's voters in meta. Returns `true` if meta was already up to date.
 async fn report(inner: &Inner, meta: &Meta, shard: u16, voters: &BTreeSet<u32>) -> bool {
-    let is_known = meta.placement(shard).is_none_or(|placement| placement.voters.iter().eq(voters));
+    let is_known = meta.topology().placement(shard).is_none_or(|placement| placement.voters.iter().eq(voters));
     if !is_known {
         tell_meta(inner, MetaRequest::Made { shard, voters: voters.iter().copied().collect() }).await;
     }
@@ -257,18 +257,18 @@ async fn report(inner: &Inner, meta: &Meta, shard: u16, voters: &BTreeSet<u32>) 
 /// removal of that node, which would exit with a vote that the shard needs.
 async fn announce_voter(inner: &Inner, shard: u16, voters: &BTreeSet<u32>, new: u32) -> bool {
     tell_meta(inner, MetaRequest::Made { shard, voters: voters.iter().copied().chain([new]).collect() }).await
-        && inner.meta().placement(shard).is_some_and(|placement| placement.target.contains(&new))
+        && inner.meta().topology().placement(shard).is_some_and(|placement| placement.target.contains(&new))
 }
 
 /// Forgets the removed nodes that have no shards, are not among meta's `voters`, and have drained. Returns `true` if there were
 /// none to forget or to wait for.
 async fn finish_removals(inner: &Inner, meta: &Meta, voters: &BTreeSet<u32>, drains: &mut BTreeMap<u32, Duration>) -> bool {
-    let nodes: Vec<u32> = meta.leaving_without_shards().filter(|node| !voters.contains(node)).collect();
+    let nodes: Vec<u32> = meta.topology().leaving_without_shards().filter(|node| !voters.contains(node)).collect();
     drains.retain(|node, _| nodes.contains(node));
 
     for &node in &nodes {
         let since = *drains.entry(node).or_insert(inner.now());
-        let has_clients = meta.nodes().get(&node).is_some_and(|entry| entry.lives);
+        let has_clients = meta.topology().nodes().get(&node).is_some_and(|entry| entry.lives);
         let has_drained = !has_clients || inner.now() - since >= DRAIN_MAX;
         if has_drained && !has_leftovers(inner, meta, node).await {
             tell_meta(inner, MetaRequest::Remove { node }).await;
@@ -279,7 +279,7 @@ async fn finish_removals(inner: &Inner, meta: &Meta, voters: &BTreeSet<u32>, dra
 
 /// A node that restarts during its removal loses replicas without a handover, and so may return with the last copy.
 async fn has_leftovers(inner: &Inner, meta: &Meta, node: u32) -> bool {
-    let runs = meta.nodes().get(&node).is_some_and(|entry| entry.runs());
+    let runs = meta.topology().nodes().get(&node).is_some_and(|entry| entry.runs());
     let Some(guard) = inner.replica_guard.get().filter(|_| runs) else { return false };
     guard.has_leftovers(&inner.raft, node).await
 }

@@ -127,6 +127,6 @@ fn dead(inner: &Inner) -> Vec<u32> {
 }
 
 fn others_that_run(meta: &Meta, me: u32) -> Vec<Incarnation> {
-    let all = meta.nodes().iter().filter(|(node, entry)| **node != me && entry.runs());
+    let all = meta.topology().nodes().iter().filter(|(node, entry)| **node != me && entry.runs());
     all.map(|(node, entry)| Incarnation { node: *node, number: entry.incarnation }).collect()
 }

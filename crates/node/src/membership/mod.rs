@@ -1,5 +1,5 @@
 //! A node as a member of its cluster: its identity, its Raft groups, its copy of meta, and its heartbeats. This module knows
-//! nothing of rooms.
+//! nothing of rooms or accounts.
 //!
 //! ```text
 //! identity, creation, token         DIR/identity: init, invite, join
@@ -12,35 +12,24 @@
 //! replicas, leader_duties, balance  which groups run here; what the leader of a group does
 //! moves                             plans the moves of replicas, and begins them at the leader of meta
 //! scoreboard, step_down             how a node with a bad link or disk gives up its groups
-//! accounts, account_invitations     the accounts in meta, and the tokens that create them
 //! audit                             takes this node's rows of the audit trail to meta
-//! outside_logins                    logins that a directory or an issuer of tokens verifies
 //! ```
 
-pub mod account_invitations;
-pub mod accounts;
 pub mod audit;
 pub(crate) mod authority;
 mod balance;
 mod calls;
-pub mod console_admins;
 pub(crate) mod creation;
 mod decisions;
-mod directory_names;
 pub(crate) mod error;
-mod first_logins;
 pub(crate) mod identity;
 mod introductions;
 mod invitations;
 mod join;
 mod leader_duties;
-pub mod links;
 mod liveness;
-mod lockouts;
 mod meta_task;
 pub mod moves;
-pub mod outside_logins;
-mod own_accounts;
 mod peers;
 mod propagation;
 mod registration;
@@ -51,7 +40,6 @@ mod settings;
 mod startup;
 mod step_down;
 mod succession;
-mod teams;
 #[cfg(test)]
 pub(crate) mod tests;
 mod token;
@@ -241,7 +229,7 @@ impl Cluster {
 
     /// Whether this node has a replica of the shard, or is to get one. Meta alone may be stale after a restart.
     pub(crate) fn keeps(&self, shard: u16) -> bool {
-        self.0.meta().placement(shard).is_none_or(|placement| placement.has(self.0.node))
+        self.0.meta().topology().placement(shard).is_none_or(|placement| placement.has(self.0.node))
             || self.0.raft.stored_groups().contains(&group_of(shard))
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::meta::{
-    AbsenceTimers, Meta, MetaRequest, MovePlan, MoveReason, MoveRetries, NodeCapacity, Obstacle, PlannedMove,
+    AbsenceTimers, MetaRequest, MovePlan, MoveReason, MoveRetries, NodeCapacity, Obstacle, PlannedMove, Topology,
 };
 use conclave_raft::Leader;
 use futures_util::future::join_all;
@@ -41,25 +41,25 @@ pub trait Capacities: Send + Sync {
 /// The moves that are left. Asks no node if there are none.
 pub async fn plan(cluster: &Cluster, capacities: &impl Capacities) -> MovePlan {
     let meta = cluster.meta().borrow().clone();
-    plan_for(&meta, cluster, capacities).await
+    plan_for(meta.topology(), cluster, capacities).await
 }
 
-/// Like [`plan`], for a state of meta that need not be the present one.
-pub async fn plan_for(meta: &Meta, cluster: &Cluster, capacities: &impl Capacities) -> MovePlan {
-    plan_without(&BTreeSet::new(), meta, cluster, capacities).await
+/// Like [`plan`], for a topology that need not be the present one.
+pub async fn plan_for(topology: &Topology, cluster: &Cluster, capacities: &impl Capacities) -> MovePlan {
+    plan_without(&BTreeSet::new(), topology, cluster, capacities).await
 }
 
-async fn plan_without(paused: &BTreeSet<u32>, meta: &Meta, cluster: &Cluster, capacities: &impl Capacities) -> MovePlan {
-    if meta.plan_moves_unchecked().moves.is_empty() {
+async fn plan_without(paused: &BTreeSet<u32>, topology: &Topology, cluster: &Cluster, capacities: &impl Capacities) -> MovePlan {
+    if topology.plan_moves_unchecked().moves.is_empty() {
         return MovePlan::default();
     }
 
     let gray = &cluster.gray_nodes() | paused;
-    let sound = meta.nodes().iter().filter(|(node, entry)| entry.runs() && !gray.contains(node));
+    let sound = topology.nodes().iter().filter(|(node, entry)| entry.runs() && !gray.contains(node));
     let sound: Vec<u32> = sound.map(|(node, _)| *node).collect();
 
     let ask = |node| async move { Some((node, capacities.capacity_of(cluster, node).await?)) };
-    meta.plan_moves(&join_all(sound.into_iter().map(ask)).await.into_iter().flatten().collect())
+    topology.plan_moves(&join_all(sound.into_iter().map(ask)).await.into_iter().flatten().collect())
 }
 
 /// Runs for as long as the node does.
@@ -78,11 +78,11 @@ pub async fn supervise(cluster: Cluster, capacities: impl Capacities, metrics: A
         let mut obstacles = Vec::new();
         let mut pause = LOOK;
         if let Some(Leader::Us(leadership)) = cluster.meta_group().map(|group| group.leader().now()) {
-            let due = timers.tick(&cluster.meta().borrow(), leadership.term(), began.elapsed());
+            let due = timers.tick(cluster.meta().borrow().topology(), leadership.term(), began.elapsed());
             mark_absences(&cluster, due.requests).await;
 
             let meta = cluster.meta().borrow().clone();
-            let plan = plan_without(&retries.paused(began.elapsed()), &meta, &cluster, &capacities).await;
+            let plan = plan_without(&retries.paused(began.elapsed()), meta.topology(), &cluster, &capacities).await;
             if retries.pause_repeated(&plan, began.elapsed()) {
                 continue;
             }

@@ -32,7 +32,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
         let told_now = told.borrow_and_update().clone();
         let mut nodes = addresses(&register);
         if nodes.contains_key(&inner.node) {
-            nodes.extend(register.introduced(&told_now, &[]));
+            nodes.extend(register.topology().introduced(&told_now, &[]));
             let until = Instant::now() + FAREWELL;
             let left = known.iter().filter(|(node, _)| !nodes.contains_key(node));
             left.for_each(|(node, address)| drop(gone.insert(*node, (address.clone(), until))));
@@ -48,7 +48,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
         gone.retain(|node, (_, until)| !known.contains_key(node) && *until > Instant::now());
         let leaving = gone.iter().map(|(node, (address, _))| (*node, address.clone()));
         let peers = known.clone().into_iter().chain(leaving).map(|(node, address)| (raft_id(node), address)).collect();
-        inner.raft.set_peers(peers, Some(raft_id(register.last_node())));
+        inner.raft.set_peers(peers, Some(raft_id(register.topology().last_node())));
         let next = gone.values().map(|(_, until)| *until).min();
         tokio::select! {
             changed = meta.changed() => if changed.is_err() { return },
@@ -59,7 +59,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
 }
 
 fn addresses(meta: &conclave_cluster::meta::Meta) -> BTreeMap<u32, String> {
-    meta.nodes().iter().map(|(node, entry)| (*node, entry.peer.clone())).collect()
+    meta.topology().nodes().iter().map(|(node, entry)| (*node, entry.peer.clone())).collect()
 }
 
 /// Saves the peers' addresses in `node.json` if they have changed. This node needs them after a restart.

@@ -30,7 +30,7 @@ pub(super) async fn wait_until_applied(inner: &Arc<Inner>, applied: u64) {
     let meta = inner.meta();
     let mut peers = reached(inner);
     peers.remove(&inner.node);
-    peers.retain(|node| meta.nodes().get(node).is_some_and(|entry| entry.runs()));
+    peers.retain(|node| meta.topology().nodes().get(node).is_some_and(|entry| entry.runs()));
     peers.retain(|node| !inner.lagging.locked().contains(node));
 
     join_all(peers.into_iter().map(|node| wait_for_peer(inner, node, applied))).await;

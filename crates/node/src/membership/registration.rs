@@ -89,7 +89,7 @@ pub(super) async fn report_location(inner: Arc<Inner>) {
         return;
     }
 
-    while inner.meta().nodes().get(&inner.node).is_some_and(|entry| entry.location != *location) {
+    while inner.meta().topology().nodes().get(&inner.node).is_some_and(|entry| entry.location != *location) {
         if let Err(error) = ask(&inner, &MetaRequest::Locate { node: inner.node, location: location.clone() }, ASK_MAX).await {
             info!(%error, "could not record this node's zone and machine in meta; retrying");
         }
@@ -98,8 +98,8 @@ pub(super) async fn report_location(inner: Arc<Inner>) {
 }
 
 fn current(meta: &Meta, node: u32) -> Option<Incarnation> {
-    let incarnation = Incarnation { node, number: meta.nodes().get(&node)?.incarnation };
-    meta.is_current(incarnation).then_some(incarnation)
+    let incarnation = Incarnation { node, number: meta.topology().nodes().get(&node)?.incarnation };
+    meta.topology().is_current(incarnation).then_some(incarnation)
 }
 
 /// Registers this node again whenever the cluster wrongly declares it dead. Reports a fatal failure if this node has been removed
@@ -108,7 +108,7 @@ pub(super) async fn stay_registered(inner: Arc<Inner>) {
     let mut meta = inner.meta.clone();
     loop {
         let now = meta.borrow_and_update().clone();
-        let Some(entry) = now.nodes().get(&inner.node) else {
+        let Some(entry) = now.topology().nodes().get(&inner.node) else {
             return inner.fail(REMOVED.to_owned());
         };
         match current(&now, inner.node) {
@@ -141,11 +141,11 @@ pub(super) async fn invite(cluster: &Cluster, address: String) -> Result<JoinTok
         return Err(InviteError::Address(address));
     }
     let done = ask(inner, &MetaRequest::Invite { peer: address.clone() }, ASK_MAX).await?;
-    let MetaDone::Invited(node) = done else { return Err(strange()) };
+    let MetaDone::Invited(node) = done else { return Err(unexpected_answer()) };
     certify(inner, node, address)
 }
 
-fn strange() -> InviteError {
+fn unexpected_answer() -> InviteError {
     InviteError::Meta(MetaError::Late { limit: ASK_MAX, why: "unexpected response".to_owned() })
 }
 
@@ -153,13 +153,18 @@ fn strange() -> InviteError {
 /// cluster accepts only the first data directory that uses one.
 pub(super) fn certify(inner: &Inner, node: u32, address: String) -> Result<JoinToken, InviteError> {
     let meta = inner.meta();
-    let authority = meta.authority().ok_or_else(strange)?;
+    let authority = meta.topology().authority().ok_or_else(unexpected_answer)?;
     let name = &inner.identity.record.cluster;
     let authority = Authority::of(name, &authority.certificate, &authority.key);
     let certified = authority.and_then(|authority| authority.certify(name, node));
     let certified = certified.map_err(IdentityError::Certificate)?;
-    let peers: BTreeMap<u32, String> =
-        meta.nodes().iter().filter(|(other, _)| **other != node).map(|(other, entry)| (*other, entry.peer.clone())).collect();
+    let peers: BTreeMap<u32, String> = meta
+        .topology()
+        .nodes()
+        .iter()
+        .filter(|(other, _)| **other != node)
+        .map(|(other, entry)| (*other, entry.peer.clone()))
+        .collect();
     let record = NodeRecord::new(name.clone(), node, None, peers);
     let ca = inner.identity.ca.clone();
     let identity = StoredIdentity { record, ca, certificate: certified.certificate, key: certified.key };

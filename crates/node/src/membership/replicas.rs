@@ -42,8 +42,8 @@ pub(super) async fn follow(inner: Arc<Inner>) {
 
 fn wanted(inner: &Inner) -> BTreeSet<u16> {
     let meta = inner.meta();
-    let here = |shard: &u16| meta.placement(*shard).is_some_and(|placement| placement.has(inner.node));
-    (0..meta.shards()).filter(here).collect()
+    let here = |shard: &u16| meta.topology().placement(*shard).is_some_and(|placement| placement.has(inner.node));
+    (0..meta.topology().shards()).filter(here).collect()
 }
 
 fn unwanted(inner: &Inner, wanted: &BTreeSet<u16>) -> Vec<GroupId> {
@@ -58,7 +58,8 @@ async fn start(inner: &Arc<Inner>, shard: u16) -> Result<(), GroupStartError> {
     }
     // Meta chooses one node, the `maker`, to create the shard's Raft group. The other nodes only start their replicas.
     let meta = inner.meta();
-    let new = meta.placement(shard).filter(|placement| placement.maker == Some(inner.node) && placement.voters.is_empty());
+    let new =
+        meta.topology().placement(shard).filter(|placement| placement.maker == Some(inner.node) && placement.voters.is_empty());
     let (group, applied) = start_group(&inner.raft, group_of(shard), new.map(|new| &new.target[..])).await?;
     info!(name: "replica_placed", shard, "started a replica of this shard");
     inner.spawn(leader_duties::govern(inner.clone(), group.clone(), Some(shard)));
@@ -104,7 +105,7 @@ async fn let_go(inner: &Inner, group: GroupId) -> bool {
     });
     let shard = group.0.checked_sub(1).and_then(|shard| u16::try_from(shard).ok());
     let meta = inner.meta();
-    let placement = shard.and_then(|shard| meta.placement(shard));
+    let placement = shard.and_then(|shard| meta.topology().placement(shard));
     let voters = placement.iter().flat_map(|placement| &placement.voters).map(|node| raft_id(*node));
     for node in named.into_iter().chain(voters).filter(|node| *node != inner.raft.id()) {
         let Some(mut client) = calls::client(&inner.raft, node) else { continue };

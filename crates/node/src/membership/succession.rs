@@ -23,7 +23,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
         if !matches!(inner.meta_group.leader().now(), Leader::Us(_)) {
             continue;
         }
-        let Some(node) = inner.meta().succeeded() else { continue };
+        let Some(node) = inner.meta().topology().succeeded() else { continue };
         match decide(&inner, &MetaRequest::Remove { node }).await {
             Outcome::Judged { outcome: Ok(_), .. } => {
                 info!(node, "removed a stopped node, because a new node has taken over its address");

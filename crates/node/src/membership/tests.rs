@@ -12,9 +12,9 @@ use conclave_raft::Leader;
 
 use super::leader_duties::reached;
 use super::{Cluster, MetaError, balance, identity, join, number_of, raft_id, requests};
-use loopback_cluster::{LoopbackCluster, SHARDS};
+use loopback_cluster::SHARDS;
 
-pub(crate) use loopback_cluster::{settings_of, start_bare, take};
+pub(crate) use loopback_cluster::{LoopbackCluster, settings_of, start_bare, take};
 
 /// The request by which a node of this number would register.
 pub(crate) fn registration(node: u32) -> MetaRequest {
@@ -52,14 +52,14 @@ async fn three_nodes_share_the_work_and_outlive_the_leader_of_meta() {
     for node in [1, 2, 3] {
         let address = format!("127.0.0.1:{}", 60_000 + node);
         let token = cluster.node(node).invite(address.clone()).await.unwrap();
-        cluster.everywhere(|meta| meta.nodes().get(&token.node()).is_some_and(|entry| entry.peer == address)).await;
+        cluster.everywhere(|meta| meta.topology().nodes().get(&token.node()).is_some_and(|entry| entry.peer == address)).await;
     }
 
     let dead = cluster.leader_of_meta().await;
     let number = cluster.node(dead).me().borrow().number;
     cluster.kill(dead).await;
     let incarnation = conclave_cluster::Incarnation { node: dead, number };
-    cluster.everywhere(|meta| !meta.is_current(incarnation)).await;
+    cluster.everywhere(|meta| !meta.topology().is_current(incarnation)).await;
     cluster.start(dead).await;
     assert!(cluster.node(dead).me().borrow().number > number);
     cluster.settled(&[1, 2, 3]).await;
@@ -116,7 +116,7 @@ async fn a_node_whose_invitation_ran_out_before_it_registered_may_enter_again() 
     cluster.start_alone().await;
     let token = cluster.node(1).invite(cluster.free_address().to_string()).await.unwrap();
     cluster.node(1).ask(MetaRequest::Remove { node: 2 }).await.unwrap();
-    cluster.everywhere(|meta| !meta.nodes().contains_key(&2)).await;
+    cluster.everywhere(|meta| !meta.topology().nodes().contains_key(&2)).await;
     for entered_by_itself in [false, true] {
         let dir = cluster.dir(2);
         if entered_by_itself {
@@ -137,7 +137,7 @@ async fn a_node_that_does_not_come_in_time_may_not_come_any_more() {
     cluster.invitation_max = Duration::from_millis(10);
     cluster.start_alone().await;
     let node = cluster.node(1).invite("127.0.0.1:1".to_owned()).await.unwrap().node();
-    cluster.everywhere(|meta| !meta.nodes().contains_key(&node)).await;
+    cluster.everywhere(|meta| !meta.topology().nodes().contains_key(&node)).await;
     let refused = cluster.node(1).ask(registration(node)).await.unwrap_err();
     assert!(refused.to_string().contains("its invitation has expired"), "{refused}");
     cluster.end_all().await;
@@ -152,7 +152,7 @@ async fn a_node_that_was_away_lets_in_one_that_came_meanwhile_also_where_nobody_
     }
     cluster.kill(4).await;
     cluster.join(5).await;
-    cluster.everywhere(|meta| meta.nodes().contains_key(&5)).await;
+    cluster.everywhere(|meta| meta.topology().nodes().contains_key(&5)).await;
     cluster.until("the first three vote in meta", || cluster.vote_in_meta(3) == BTreeSet::from([1, 2, 3])).await;
     cluster.kill(1).await;
     cluster.kill(2).await;
@@ -169,7 +169,7 @@ async fn a_node_that_was_away_and_moved_finds_the_leader_that_came_meanwhile() {
     let mut cluster = LoopbackCluster::running(3).await;
     cluster.kill(3).await;
     // Otherwise a shard could move off node 3, and only that node could then take it from node 1.
-    cluster.everywhere(|meta| !meta.nodes()[&3].runs()).await;
+    cluster.everywhere(|meta| !meta.topology().nodes()[&3].runs()).await;
     cluster.join(4).await;
     cluster.node(2).ask(MetaRequest::Remove { node: 1 }).await.unwrap();
     cluster.until("the new node votes in meta", || cluster.vote_in_meta(2) == BTreeSet::from([2, 3, 4])).await;
@@ -206,11 +206,11 @@ async fn a_minority_decides_nothing_and_says_so_and_goes_on_with_the_others() {
     let drain = MetaRequest::Drain { node: 2 };
     let late = requests::ask(&cluster.node(1).0, &drain, Duration::from_millis(500)).await.unwrap_err();
     assert!(matches!(late, MetaError::Late { .. }), "{late}");
-    assert!(!cluster.node(1).meta().borrow().nodes()[&2].draining);
+    assert!(!cluster.node(1).meta().borrow().topology().nodes()[&2].draining);
 
     cluster.start(2).await;
     cluster.node(1).ask(drain).await.unwrap();
-    cluster.everywhere(|meta| meta.nodes()[&2].draining).await;
+    cluster.everywhere(|meta| meta.topology().nodes()[&2].draining).await;
     cluster.end_all().await;
 }
 
@@ -239,7 +239,7 @@ async fn a_node_with_the_whole_log_is_no_successor_until_it_has_applied_it() {
     let on_replica = Box::new(move |shard, group, applied| drop(sender.send((shard, group, applied))));
     let starting = tokio::spawn(Cluster::start_telling(cluster.settings(3), Default::default(), on_replica, &|_| {}));
     cluster.started(3, starting).await;
-    cluster.everywhere(|meta| meta.nodes()[&3].lives).await;
+    cluster.everywhere(|meta| meta.topology().nodes()[&3].lives).await;
 
     let is_passed_over = |leader: &Cluster| {
         let group = leader.group(0).unwrap();

@@ -20,7 +20,7 @@ pub fn lives(meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<Arc<Meta>> {
 
 /// A watch of meta that fires only when a node or a placement changes.
 pub(crate) fn places(meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<Arc<Meta>> {
-    narrowed(meta, Meta::has_places_of, Some(PLACES_PAUSE))
+    narrowed(meta, |one, other| one.topology().has_places_of(other.topology()), Some(PLACES_PAUSE))
 }
 
 fn narrowed(

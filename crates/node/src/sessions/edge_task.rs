@@ -224,7 +224,7 @@ impl EdgeTask {
         }
         let replicas = {
             let meta = self.shared.meta.borrow();
-            let placement = meta.placement(self.shard);
+            let placement = meta.topology().placement(self.shard);
             placement.map(|place| if place.voters.is_empty() { place.target.clone() } else { place.voters.clone() })
         };
         self.driver.wake(&replicas.unwrap_or_default(), ticks::now());
@@ -258,7 +258,7 @@ impl EdgeTask {
     /// Ends the sessions that may have missed stanzas of their account. That must happen before the next frame: a client catches up
     /// from the last stanza id that it has seen.
     fn end_sessions_with_gaps(&self) {
-        let map = ShardMap::new(self.shared.meta.borrow().shards());
+        let map = ShardMap::new(self.shared.meta.borrow().topology().shards());
         for handle in self.shared.sessions.all() {
             if handle.has_account_features()
                 && map.shard_of(&handle.session.jid.to_bare()) == self.shard

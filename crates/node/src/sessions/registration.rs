@@ -16,9 +16,9 @@ use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Condition, Element, Iq, Session, Stanza, StanzaError};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::accounts::outside_logins::OutsideLogins;
+use crate::accounts::{AccountError, AccountStore};
 use crate::locks::Locked;
-use crate::membership::accounts::{AccountError, AccountStore};
-use crate::membership::outside_logins::OutsideLogins;
 use crate::sessions::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
 use crate::tasks;

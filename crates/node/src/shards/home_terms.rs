@@ -85,9 +85,9 @@ impl Inputs {
             upload_key,
             suspended,
             ban_lists: meta.ban_lists(),
-            relays: meta.offered_relays(node, &own.turn_urls),
+            relays: meta.topology().offered_relays(node, &own.turn_urls),
             service: meta.service().clone(),
-            feature_level: meta.feature_level(),
+            feature_level: meta.topology().feature_level(),
             gaps: gaps.clone(),
         }
     }
@@ -183,7 +183,7 @@ fn upload_terms(ServiceTerms { files_url, limits, .. }: &ServiceTerms, inputs: &
 }
 
 fn say_what_is_overruled(settings: &Settings, meta: &Meta) {
-    for (key, own, holds) in settings.overruled(meta.service(), meta.shards()) {
+    for (key, own, holds) in settings.overruled(meta.service(), meta.topology().shards()) {
         let change = if meta.service().contains_key(key) || BackendSettings::KEYS.contains(&key) {
             "Use `conclave settings set` to change the cluster's value"
         } else {

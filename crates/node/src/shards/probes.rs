@@ -256,7 +256,7 @@ fn forked_peer(cluster: &Cluster, members: &[u32]) -> Option<String> {
 /// The ids of the cluster's other nodes, except those that have never started.
 fn peers(cluster: &Cluster) -> Vec<u32> {
     let (me, meta) = (cluster.me().borrow().node, cluster.meta().borrow().clone());
-    meta.nodes().iter().filter(|(node, entry)| **node != me && entry.incarnation != 0).map(|(node, _)| *node).collect()
+    meta.topology().nodes().iter().filter(|(node, entry)| **node != me && entry.incarnation != 0).map(|(node, _)| *node).collect()
 }
 
 fn offsets(reports: &BTreeMap<u32, Report>) -> Vec<i64> {

@@ -284,7 +284,7 @@ impl ShardTask {
         let ShardTask { shard, shared: ShardContext { me, mut meta, archives, .. }, .. } = self;
         let me = me.borrow().node;
         tasks::spawn(archives.release_after(shard, async move {
-            meta.wait_for(|meta| meta.placement(shard).is_none_or(|placement| !placement.has(me))).await.is_ok()
+            meta.wait_for(|meta| meta.topology().placement(shard).is_none_or(|placement| !placement.has(me))).await.is_ok()
         }));
     }
 
@@ -322,7 +322,8 @@ impl ShardTask {
     }
 
     fn moment(&self) -> Moment {
-        let has_replica = |node| self.shared.meta.borrow().placement(self.shard).is_some_and(|at| at.voters.contains(&node));
+        let has_replica =
+            |node| self.shared.meta.borrow().topology().placement(self.shard).is_some_and(|at| at.voters.contains(&node));
         Moment { now: ticks::now(), time: ticks::wall_clock(), disk_full: self.shared.probes.is_disk_full(has_replica) }
     }
 
@@ -376,7 +377,7 @@ impl ShardTask {
         let (living, deleted) = {
             let meta = self.shared.meta.borrow();
 
-            (meta.incarnations(), meta.deleted_accounts().clone())
+            (meta.topology().incarnations(), meta.deleted_accounts().clone())
         };
         self.driver.note_meta(living, deleted, self.moment());
     }

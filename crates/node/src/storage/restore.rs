@@ -10,7 +10,9 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
 use conclave_archive::Archive;
-use conclave_cluster::meta::{Authority as SignedBy, Meta, MetaRefusal, NewCluster, generation_in, node_in, with_archive};
+use conclave_cluster::meta::{
+    Authority as SignedBy, Meta, MetaRefusal, NewCluster, UnixSeconds, generation_in, node_in, with_archive,
+};
 use conclave_files::restore_piece;
 use conclave_raft::{GroupId, OpenError, Pair, Restoring};
 
@@ -149,7 +151,7 @@ fn fill(
         shards: (0..head.shards).filter(|shard| contents.groups.contains(&group_of(*shard))).collect(),
         last_node,
         last_generation,
-        backed_up: head.time,
+        backed_up: UnixSeconds(head.time),
     })?;
     let records = meta.records().into_iter().map(|(key, value)| Ok::<Pair, RestoreError>((key.into(), value.into())));
     built.put(META, index, records)?;

@@ -153,18 +153,21 @@ impl Problems {
 fn local_shards(cluster: &Cluster) -> Vec<u16> {
     let meta = cluster.meta().borrow().clone();
     let me = cluster.me().borrow().node;
-    (0..meta.shards()).filter(|shard| meta.placement(*shard).is_some_and(|placement| placement.has(me))).collect()
+    (0..meta.topology().shards())
+        .filter(|shard| meta.topology().placement(*shard).is_some_and(|placement| placement.has(me)))
+        .collect()
 }
 
 pub(super) fn other_voters(cluster: &Cluster, shard: u16) -> Vec<u32> {
-    let mut voters = cluster.meta().borrow().placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
+    let mut voters =
+        cluster.meta().borrow().topology().placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
     voters.retain(|node| *node != cluster.me().borrow().node);
     voters
 }
 
 /// Silence alone is no proof: a node behind a broken link may have the last copy.
 pub(crate) fn is_down(cluster: &Cluster, node: u32) -> bool {
-    let runs = cluster.meta().borrow().nodes().get(&node).is_some_and(NodeEntry::runs);
+    let runs = cluster.meta().borrow().topology().nodes().get(&node).is_some_and(NodeEntry::runs);
     !runs && !is_connected(cluster, node)
 }
 

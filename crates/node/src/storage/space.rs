@@ -142,7 +142,7 @@ async fn follow_moves(archives: Archives, mut places: watch::Receiver<Arc<Meta>>
     places.mark_changed();
     while places.changed().await.is_ok() {
         let meta = places.borrow_and_update().clone();
-        archives.note_moves(!meta.shards_to_move().is_empty());
+        archives.note_moves(!meta.topology().shards_to_move().is_empty());
     }
 }
 

@@ -107,7 +107,6 @@ fn with_parts_of_the_server(directives: &str) -> String {
 
 /// The log targets that were renamed after version 0.6.0, as pairs of old name and current name.
 const MOVED: &[(&str, &str)] = &[
-    ("conclave_node::accounts", "conclave_node::membership::accounts"),
     ("conclave_node::alarms", "conclave_node::telemetry::alarms"),
     ("conclave_node::archives", "conclave_node::storage::archives"),
     ("conclave_node::archives::fetching", "conclave_node::storage::archives::repair"),
@@ -122,12 +121,19 @@ const MOVED: &[(&str, &str)] = &[
     ("conclave_node::letters", "conclave_node::shards::letters"),
     ("conclave_node::listening", "conclave_node::listeners"),
     ("conclave_node::logging", "conclave_node::telemetry::logging"),
+    ("conclave_node::membership::account_invitations", "conclave_node::accounts::invitations"),
+    ("conclave_node::membership::accounts", "conclave_node::accounts"),
+    ("conclave_node::membership::directory_names", "conclave_node::accounts::directory_names"),
     ("conclave_node::membership::entering", "conclave_node::membership::join"),
     ("conclave_node::membership::entering::locating", "conclave_node::membership::join::rediscovery"),
     ("conclave_node::membership::entering::seeking", "conclave_node::membership::join::discovery"),
     ("conclave_node::membership::governing", "conclave_node::membership::leader_duties"),
+    ("conclave_node::membership::lockouts", "conclave_node::accounts::lockouts"),
     ("conclave_node::membership::opening", "conclave_node::membership::startup"),
+    ("conclave_node::membership::outside_logins", "conclave_node::accounts::outside_logins"),
+    ("conclave_node::membership::own_accounts", "conclave_node::accounts::own_accounts"),
     ("conclave_node::membership::registering", "conclave_node::membership::registration"),
+    ("conclave_node::membership::teams", "conclave_node::accounts::teams"),
     ("conclave_node::probes", "conclave_node::shards::probes"),
     ("conclave_node::shard_task", "conclave_node::shards::shard_task"),
     ("conclave_node::shard_task::following", "conclave_node::shards::shard_task::commits"),

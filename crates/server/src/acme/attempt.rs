@@ -2,17 +2,20 @@
 
 use std::time::SystemTime;
 
-use conclave_cluster::meta::{AcmeCause, AcmeCertificate, AcmeFailedOrder, AcmeKey, AcmeNames, AcmeOrder, AcmeTarget};
+use conclave_cluster::meta::{
+    AcmeCause, AcmeCertificate, AcmeFailedOrder, AcmeKey, AcmeNames, AcmeOrder, AcmeTarget, UnixSeconds,
+};
 use conclave_node::membership::MetaError;
+use conclave_node::ticks;
 use conclave_streams::tls::Tls;
 use instant_acme::{Account, Identifier, NewOrder, Order, OrderStatus};
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use tracing::{info, warn};
 
+use super::Record;
 use super::ca::{Ca, POLLING, identifier};
 use super::error::{AcmeError, without_panic};
 use super::validation::{challenges, validate};
-use super::{Record, now};
 
 /// An attempt fails after this many starts. Leaders that keep changing must not use up the CA's rate limits.
 const STARTS_MAX: u32 = 10;
@@ -26,7 +29,7 @@ pub(super) struct Attempt<'a> {
 impl Attempt<'_> {
     pub async fn run(mut self) -> Result<(), MetaError> {
         let is_beginning = self.record.state.starts == 0;
-        let mut next = self.record.commit(|acme| acme.start(self.names, now())).await?;
+        let mut next = self.record.commit(|acme| acme.start(self.names, ticks::unix_seconds())).await?;
 
         while let Some(target) = next {
             // Only an attempt that has failed leaves an order behind.
@@ -40,7 +43,7 @@ impl Attempt<'_> {
     async fn try_order(&mut self, target: AcmeTarget, is_retry: bool) -> Result<Option<AcmeTarget>, MetaError> {
         match without_panic(self.order(&target)).await {
             Ok(certificate) => {
-                self.record.commit(|acme| acme.install(certificate, now())).await?;
+                self.record.commit(|acme| acme.install(certificate, ticks::unix_seconds())).await?;
                 info!(name: "certificate_issued", "{} has issued a certificate for {}", target.directory, listed(&target));
                 Ok(None)
             }
@@ -49,7 +52,7 @@ impl Attempt<'_> {
                 warn!(name: "certificate_order_failed", "cannot get a certificate for {}: {error}", listed(&target));
                 let retry_after = error.retry_after_seconds();
                 let failed = AcmeFailedOrder { target, is_retry, cause: error.kind(), error: error.to_string(), retry_after };
-                self.record.commit(|acme| acme.fail(self.names, failed, now())).await
+                self.record.commit(|acme| acme.fail(self.names, failed, ticks::unix_seconds())).await
             }
         }
     }
@@ -145,9 +148,9 @@ fn checked(target: AcmeTarget, chain: String, key: AcmeKey) -> Result<AcmeCertif
         return Err(format!("it is not valid for {name}"));
     }
 
-    let seconds = |time: Option<SystemTime>| Some(time?.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs());
+    let seconds = |time: Option<SystemTime>| Some(UnixSeconds(time?.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs()));
     let (start, end) = seconds(tls.start()).zip(seconds(tls.end())).ok_or("its dates cannot be read")?;
-    if end <= now() {
+    if end <= ticks::unix_seconds() {
         return Err("it has expired; check the clocks".to_owned());
     }
     Ok(AcmeCertificate { target, chain, key, validity: start..end, suggested_renewal: None })
@@ -173,7 +176,7 @@ mod tests {
             checked(target, params.self_signed(key).unwrap().pem(), AcmeKey(ours.serialize_pem()))
         };
 
-        assert_eq!(check(&names, &ours, 2100).unwrap().validity.end, 4_102_444_800);
+        assert_eq!(check(&names, &ours, 2100).unwrap().validity.end.0, 4_102_444_800);
         assert_eq!(check(&names[..1], &ours, 2100).unwrap_err(), "it is not valid for b.test");
         assert!(check(&names, &other, 2100).unwrap_err().contains("does not match"));
         assert!(check(&names, &ours, 2001).unwrap_err().contains("expired"));

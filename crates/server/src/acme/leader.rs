@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-use conclave_cluster::meta::AcmeNames;
+use conclave_cluster::meta::{AcmeNames, UnixSeconds};
 use conclave_node::membership::MetaError;
 use conclave_node::{Node, ticks};
 use conclave_raft::Leader;
@@ -15,7 +15,7 @@ use super::attempt::Attempt;
 use super::ca::{Ca, identifier};
 use super::error::{AcmeError, without_panic};
 use super::notices::Notices;
-use super::{Record, names, now};
+use super::{Record, names};
 
 /// How often the leader checks the schedule. An operator may be waiting for the attempt.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -65,17 +65,17 @@ impl Duties<'_> {
     async fn check(&mut self) -> Result<(), MetaError> {
         let Some(names) = self.names() else { return Ok(()) };
         let mut record = Record::read(&self.node.cluster);
-        if record.state.is_attempt_due(&names, now()) {
+        if record.state.is_attempt_due(&names, ticks::unix_seconds()) {
             self.next_window_request = Instant::now();
             return Attempt { ca: self.ca, names: &names, record }.run().await;
         }
 
         // The operator has taken back the name that failed.
-        if record.state.failure.is_some() && !record.state.needs_order(&names.wanted, now()) {
+        if record.state.failure.is_some() && !record.state.needs_order(&names.wanted, ticks::unix_seconds()) {
             record.commit(|acme| acme.failure = None).await?;
         }
 
-        if Instant::now() >= self.next_window_request && !record.state.needs_renewal(now()) {
+        if Instant::now() >= self.next_window_request && !record.state.needs_renewal(ticks::unix_seconds()) {
             self.next_window_request = Instant::now() + WINDOW_PAUSE_MIN;
             let pause = match without_panic(follow_window(self.ca, record)).await {
                 Ok(pause) => pause.clamp(WINDOW_PAUSE_MIN, WINDOW_PAUSE_MAX),
@@ -104,7 +104,7 @@ async fn follow_window(ca: &Ca, mut record: Record<'_>) -> Result<Duration, Acme
 
     let window = [info.suggested_window.start, info.suggested_window.end];
     let [start, end] = window.map(|time| u64::try_from(time.unix_timestamp()).unwrap_or(0));
-    certificate.follow_window(start..end, RandomState::new().hash_one(start));
+    certificate.follow_window(UnixSeconds(start)..UnixSeconds(end), RandomState::new().hash_one(start));
 
     record.commit(|acme| acme.certificate = Some(certificate)).await?;
     Ok(pause)

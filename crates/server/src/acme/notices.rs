@@ -10,8 +10,6 @@ use conclave_xmpp::BareJid;
 use conclave_xmpp::parser::is_char;
 use tokio::time::{Instant, sleep_until};
 
-use super::now;
-
 /// How often the leader checks the alarm, and retries a message. The admin's home drops duplicates.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 
@@ -37,7 +35,7 @@ impl Notices {
 
     async fn send(&mut self, node: &Node) {
         let meta = node.cluster.meta().borrow().clone();
-        let Some(notice) = meta.acme().alarm(now()).and_then(|alarm| notice(&alarm)) else { return };
+        let Some(notice) = meta.acme().alarm(ticks::unix_seconds()).and_then(|alarm| notice(&alarm)) else { return };
         self.sent_at.retain(|_, time| time.elapsed() < REPEAT_AFTER);
 
         for admin in admins(&meta) {
@@ -53,7 +51,7 @@ impl Notices {
 fn notice(alarm: &str) -> Option<Announcement> {
     let text = format!("This server needs its admin (see `conclave certificate status`): {alarm}");
     let text: String = text.chars().filter(|c| is_char(*c)).take(TEXT_CHARS_MAX).collect();
-    Announcement::new(&format!("certificate-{}", now() / REPEAT_AFTER.as_secs()), &text, true).ok()
+    Announcement::new(&format!("certificate-{}", ticks::unix_seconds().0 / REPEAT_AFTER.as_secs()), &text, true).ok()
 }
 
 /// The console admins, and the accounts in `admins`.

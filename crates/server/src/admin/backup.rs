@@ -9,7 +9,7 @@ pub(crate) mod alarm;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use conclave_cluster::meta::MetaRequest;
+use conclave_cluster::meta::{MetaRequest, UnixSeconds};
 use conclave_node::Node;
 use conclave_node::sessions::envelopes;
 use conclave_node::storage::backup::{self, Collected, Destination, KEEPALIVE_INTERVAL};
@@ -138,7 +138,7 @@ async fn keep_alive<T>(client: &mut (impl AsyncWrite + Unpin), work: impl Future
 
 /// Records the backup's time in meta, so that every node can report the age of the last backup.
 async fn note(node: &Node, time: u64) {
-    match node.cluster.ask(MetaRequest::BackedUp { seconds: time }).await {
+    match node.cluster.ask(MetaRequest::BackedUp { seconds: UnixSeconds(time) }).await {
         Ok(_) => info!(name: "backup_made", "cluster backup created"),
         Err(error) => warn!("backup created, but its time could not be recorded in meta: {error}"),
     }

@@ -44,7 +44,7 @@ impl Membership for Node {
         let (from, to) = {
             let meta = self.cluster.meta();
             let meta = meta.borrow();
-            (meta.feature_level(), meta.feature_level_to_ask_for())
+            (meta.topology().feature_level(), meta.topology().feature_level_to_ask_for())
         };
         ask(self, MetaRequest::RaiseFeatureLevel { to }).await?;
         Ok(Upgraded { from, to })
@@ -71,10 +71,10 @@ async fn cluster_status(node: &Node) -> ClusterStatus {
 /// Adds the details for operators to `status`: recent failovers, warnings, and the nodes that can be stopped.
 fn complete(mut status: ClusterStatus, node: &Node, events: &[NodeEvent]) -> ClusterStatus {
     let meta = node.cluster.meta().borrow().clone();
-    status.look_ahead(ticks::wall_clock().0 / 1000, meta.last_backup());
-    status.moves_pending = meta.shards_to_move().len().try_into().unwrap_or(u32::MAX);
+    status.look_ahead(ticks::unix_seconds().0, meta.topology().last_backup().map(|time| time.0));
+    status.moves_pending = meta.topology().shards_to_move().len().try_into().unwrap_or(u32::MAX);
 
-    let obstacle = meta.against_five_replicas().filter(|_| meta.wants_five_replicas());
+    let obstacle = meta.topology().against_five_replicas().filter(|_| meta.topology().wants_five_replicas());
     status.warnings.extend(obstacle.map(|why| format!("`shard_replicas` is 5, but {why}")));
 
     status.warnings.extend(crate::upload_host::present_warning(node).map(|text| format!("this node: {text}")));
@@ -109,7 +109,7 @@ pub(super) async fn own_view(node: &Node) -> ClusterStatus {
     answered.insert(me, Some(NodeFigures::of(node).await));
 
     let meta = node.cluster.meta().borrow().clone();
-    let nodes = meta.nodes().iter().map(|(number, entry)| {
+    let nodes = meta.topology().nodes().iter().map(|(number, entry)| {
         let line = node_line(*number, entry, &meta, answered.remove(number));
         // A node that has joined since the question has reported nothing, which is not the same as an older version.
         let inventory = inventories.remove(number).unwrap_or_else(|| Some(NodeInventory::default()));
@@ -124,16 +124,20 @@ pub(super) async fn own_view(node: &Node) -> ClusterStatus {
         let number = shard.map_or(0, |shard| u32::from(shard) + 1);
         by_leaders.remove(&number).unwrap_or_else(|| group_line(shard, group.as_ref(), voters, home))
     };
-    let preferred = meta.preferred_homes();
-    let of_meta = with_incoming(line(None, node.cluster.meta_group(), meta.meta_voters(), None), meta.meta_voters());
-    let shards = (0..meta.shards()).map(|shard| {
-        let placement = meta.placement(shard).cloned().unwrap_or_default();
+    let preferred = meta.topology().preferred_homes();
+    let of_meta =
+        with_incoming(line(None, node.cluster.meta_group(), meta.topology().meta_voters(), None), meta.topology().meta_voters());
+    let shards = (0..meta.topology().shards()).map(|shard| {
+        let placement = meta.topology().placement(shard).cloned().unwrap_or_default();
         let line = line(Some(shard), node.cluster.group(shard), placement.voters, node.hub.home_of(shard));
         GroupLine { preferred: preferred.get(&shard).copied(), ..with_incoming(line, placement.target) }
     });
 
     let groups = std::iter::once(of_meta).chain(shards).collect();
-    ClusterStatus { moves, ..ClusterStatus::new(meta.cluster().to_owned(), me, meta.feature_level(), nodes, groups) }
+    ClusterStatus {
+        moves,
+        ..ClusterStatus::new(meta.topology().cluster().to_owned(), me, meta.topology().feature_level(), nodes, groups)
+    }
 }
 
 /// Waits for a node's capacity no longer than for the rest of its state.
@@ -148,8 +152,9 @@ impl Capacities for PromptCapacities<'_> {
 
 async fn gather_past_handovers(node: &Node) -> Gathered {
     let meta = node.cluster.meta().borrow().clone();
-    let of_shards = (0..meta.shards()).map(|shard| meta.placement(shard).map(|at| at.voters.clone()).unwrap_or_default());
-    let voters: Vec<Vec<u32>> = std::iter::once(meta.meta_voters()).chain(of_shards).collect();
+    let of_shards = (0..meta.topology().shards())
+        .map(|shard| meta.topology().placement(shard).map(|at| at.voters.clone()).unwrap_or_default());
+    let voters: Vec<Vec<u32>> = std::iter::once(meta.topology().meta_voters()).chain(of_shards).collect();
 
     handovers::await_leaders(&voters, || node_states::gather(node.cluster.raft())).await
 }
@@ -157,7 +162,7 @@ async fn gather_past_handovers(node: &Node) -> Gathered {
 /// Asks all running nodes what their replicas have.
 async fn inventories(node: &Node) -> BTreeMap<u32, Option<NodeInventory>> {
     let meta = node.cluster.meta().borrow().clone();
-    let running: Vec<u32> = meta.nodes().iter().filter(|(_, entry)| entry.runs()).map(|(number, _)| *number).collect();
+    let running: Vec<u32> = meta.topology().nodes().iter().filter(|(_, entry)| entry.runs()).map(|(number, _)| *number).collect();
     let answers = join_all(running.iter().map(|number| node.inventories.of(node.cluster.raft(), *number, None))).await;
     running.into_iter().zip(answers).collect()
 }
@@ -170,7 +175,7 @@ fn with_incoming(line: GroupLine, mut wanted_voters: Vec<u32>) -> GroupLine {
 /// Builds a node's row in the cluster status. `answer` is `None` if the node did not respond, and `Some(None)` if it responded
 /// without statistics.
 fn node_line(node: u32, entry: &NodeEntry, meta: &Meta, answer: Option<Option<NodeFigures>>) -> NodeLine {
-    let leaves_gradually = meta.is_leaving(node) && meta.may_serve_again(node);
+    let leaves_gradually = meta.topology().is_leaving(node) && meta.topology().may_serve_again(node);
     let stands = match entry.state {
         NodeState::Invited => NodeStands::Invited,
         _ if !entry.runs() => NodeStands::Down,

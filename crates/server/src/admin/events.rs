@@ -53,7 +53,7 @@ pub async fn gather(node: &Node, most: usize) -> Vec<NodeEvent> {
     let (others, missing) = node_states::gather_events(node.cluster.raft(), u32::try_from(most).unwrap_or(u32::MAX)).await;
     let mut all = merged(node.about.newest(most).into_iter().chain(others).collect());
     let (me, meta) = (node.cluster.me().borrow().node, node.cluster.meta().borrow().clone());
-    let silent = missing.into_iter().filter(|other| meta.nodes().get(other).is_some_and(NodeEntry::runs));
+    let silent = missing.into_iter().filter(|other| meta.topology().nodes().get(other).is_some_and(NodeEntry::runs));
     all.extend(silent.map(|other| {
         let text = format!("node {other} did not return its events");
         NodeEvent { time_ms: ticks::wall_clock().0, node: me, event: "not_told".to_owned(), about: Some(other), life: None, text }

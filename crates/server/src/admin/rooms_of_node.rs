@@ -86,7 +86,7 @@ impl Rooms for Node {
 fn older_home(node: &Node, room: &BareJid) -> Option<String> {
     let home = node.hub.home_of(node.hub.shard_of(room))?;
     let meta = node.cluster.meta();
-    let is_older = meta.borrow().nodes().get(&home).is_some_and(|entry| entry.speaks() < FEATURE_LEVEL);
+    let is_older = meta.borrow().topology().nodes().get(&home).is_some_and(|entry| entry.speaks() < FEATURE_LEVEL);
     is_older.then(|| format!("node {home}, the home of {room}, runs an older version; retry when all nodes run this version"))
 }
 

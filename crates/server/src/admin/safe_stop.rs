@@ -144,7 +144,7 @@ impl Operation for DrainWhenSafe {
         let cannot_drain = reasons.is_empty() && status.is_disk_stalled(number);
 
         // The request changes no stored format, so the cluster's level need not be raised first.
-        let knows = node.cluster.meta().borrow().all_speak(Feature::SafeDrains.level());
+        let knows = node.cluster.meta().borrow().topology().all_speak(Feature::SafeDrains.level());
         let request = match (knows, reasons.is_empty()) {
             (true, is_safe) => MetaRequest::DrainWhenSafe { node: number, is_safe, leaving: Vec::new() },
             (false, true) => MetaRequest::Drain { node: number },
@@ -152,7 +152,7 @@ impl Operation for DrainWhenSafe {
         };
 
         // The command repeats its request until the drain is over.
-        let is_repeat = node.cluster.meta().borrow().nodes().get(&number).is_some_and(|entry| entry.draining);
+        let is_repeat = node.cluster.meta().borrow().topology().nodes().get(&number).is_some_and(|entry| entry.draining);
         let decided = node.cluster.ask(request).await;
         if decided.is_ok() && !is_repeat {
             changes::record(node, &format!("drain node {number} when that is safe")).await;

@@ -1,5 +1,5 @@
 use conclave_cluster::meta::Actor;
-use conclave_node::membership::accounts::ACCOUNT_BYTES_MAX;
+use conclave_node::accounts::ACCOUNT_BYTES_MAX;
 use conclave_xmpp::BareJid;
 use expect_test::expect;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -82,7 +82,7 @@ async fn watch_guards(node: &Node) {
     let own = backend_settings_of(&node.settings.of_the_service());
     let mut meta = node.cluster.meta();
     loop {
-        let level = meta.borrow_and_update().feature_level();
+        let level = meta.borrow_and_update().topology().feature_level();
         let cluster = backend_settings_of(meta.borrow().service());
 
         let is_missing = has_guards(&cluster) && node.settings.backend_url.is_none();

@@ -30,7 +30,7 @@ impl Secrets {
     /// The headers of a request that leaves now. `unique` becomes its `webhook-id`.
     pub fn headers(&self, unique: &[u8; 32], body: &str) -> [(&'static str, String); 3] {
         let id = format!("msg_{}", URL_SAFE_NO_PAD.encode(unique));
-        let seconds = ticks::wall_clock().0 / 1000;
+        let seconds = ticks::unix_seconds().0;
         let signatures = self.sign(&id, seconds, body);
         [("webhook-id", id), ("webhook-timestamp", seconds.to_string()), ("webhook-signature", signatures)]
     }

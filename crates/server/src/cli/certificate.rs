@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use clap::{Args, Subcommand};
+use conclave_node::ticks;
 
 use crate::admin::call::{self, CliError};
 use crate::admin::operations::certificate::{CertificateRenew, CertificateStatus, GetCertificate, time};
@@ -60,7 +61,7 @@ fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> 
     let status = poll(Timeout::of(Some(ATTEMPT_SECONDS_MAX)), out, || {
         let status = call::obtain(node, &GetCertificate {}).map_err(pending)?;
         let is_complete = request.if_missing && status.serves_clients() && status.missing_names.is_empty();
-        let retries_soon = status.retries_at.is_some_and(|time| time <= acme::now() + PAUSE_SECONDS_MAX);
+        let retries_soon = status.retries_at.is_some_and(|time| time <= ticks::unix_seconds().0 + PAUSE_SECONDS_MAX);
         let is_pending = status.is_ordering || retries_soon && !suffices(&status, request);
         if is_complete || !is_pending {
             return Ok(status);

@@ -3,12 +3,13 @@
 use std::io::Write;
 
 use clap::{Args, Subcommand};
+use conclave_node::ticks;
 use conclave_xmpp::Timestamp;
 use serde::Serialize;
 
 use crate::admin::NewToken;
 use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::tokens::{TokenAdd, TokenDel, TokenDeleted, TokenLine, TokenLines, TokenList, now};
+use crate::admin::operations::tokens::{TokenAdd, TokenDel, TokenDeleted, TokenLine, TokenLines, TokenList};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::terminal;
@@ -50,7 +51,8 @@ pub fn run(TokenArgs { command, node }: &TokenArgs, out: &mut impl Write) -> Res
         }
         TokenCommand::List(form) => {
             let TokenLines { tokens } = obtain(node, &TokenList {})?;
-            if form.json { json(&tokens, now())? } else { for_people(&tokens, now()) }
+            let now = ticks::unix_seconds().0;
+            if form.json { json(&tokens, now)? } else { for_people(&tokens, now) }
         }
         TokenCommand::Del(request) => {
             let TokenDeleted { name } = obtain(node, request)?;

@@ -19,7 +19,7 @@ pub async fn follow(node: Arc<Node>) {
     let mut meta = node.cluster.meta();
     let me = node.cluster.me();
     loop {
-        let draining = meta.borrow_and_update().nodes().get(&me.borrow().node).is_some_and(|entry| entry.draining);
+        let draining = meta.borrow_and_update().topology().nodes().get(&me.borrow().node).is_some_and(|entry| entry.draining);
         if draining {
             break;
         }

@@ -24,17 +24,19 @@ pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
         .register_outbox(move || homes.figures().values().filter(|of| of.serves).map(|of| of.outbox_seconds).max().unwrap_or(0));
     let (of_shards, replicas) = (cluster.clone(), replicas.clone());
     metrics.register_shards(Box::new(move || {
-        let (figures, shards) = (replicas.figures(), of_shards.meta().borrow().shards());
+        let (figures, shards) = (replicas.figures(), of_shards.meta().borrow().topology().shards());
         let shards = (0..shards).map(|shard| shard_figures(&of_shards, shard, figures.get(&shard)));
         std::iter::once(meta_figures(&of_shards)).chain(shards).collect()
     }));
-    metrics.register_cluster(cluster.meta().borrow().cluster());
+    metrics.register_cluster(cluster.meta().borrow().topology().cluster());
     let meta = cluster.meta();
-    metrics.register_backup(move || meta.borrow().last_backup());
+    metrics.register_backup(move || meta.borrow().topology().last_backup().map(|time| time.0));
     let (level, possible) = (cluster.meta(), cluster.meta());
     metrics.register_feature_levels(
-        move || Some(level.borrow().feature_level().into()),
-        move || possible.borrow().nodes().values().map(NodeEntry::speaks).filter(|level| *level != 0).min().map(u64::from),
+        move || Some(level.borrow().topology().feature_level().into()),
+        move || {
+            possible.borrow().topology().nodes().values().map(NodeEntry::speaks).filter(|level| *level != 0).min().map(u64::from)
+        },
     );
     let scored = cluster.clone();
     metrics.register_scores(move || scored.score_verdict());

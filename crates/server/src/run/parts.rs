@@ -8,8 +8,8 @@ use conclave_cluster::Incarnation;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::meta::{Deletion, MetaRequest};
 use conclave_config::{Need, Settings};
+use conclave_node::accounts::AccountStore;
 use conclave_node::listeners::forwarding::Forwarding;
-use conclave_node::membership::accounts::AccountStore;
 use conclave_node::membership::moves;
 use conclave_node::membership::{Cluster, ClusterError, ClusterSettings};
 use conclave_node::sessions::homes::Homes;
@@ -238,7 +238,7 @@ fn edges(
     metrics: Arc<Metrics>,
     (letters, bounces, bounced): (mpsc::Sender<Posted>, mpsc::Sender<Bounce>, mpsc::Receiver<Bounce>),
 ) -> Arc<Hub> {
-    let shards = cluster.meta().borrow().shards();
+    let shards = cluster.meta().borrow().topology().shards();
     let missed = watch::Sender::new(BTreeSet::new());
     let shared = edge_task::EdgeContext {
         sessions,

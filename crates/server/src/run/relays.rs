@@ -67,7 +67,7 @@ async fn secret_hash(node: &Node) -> Result<Option<u64>, String> {
 async fn report(node: &Node, relays: Option<NodeRelays>) {
     let number = node.cluster.me().borrow().node;
     let meta = node.cluster.meta().borrow().clone();
-    let is_outdated = meta.nodes().get(&number).is_some_and(|entry| entry.relays != relays);
+    let is_outdated = meta.topology().nodes().get(&number).is_some_and(|entry| entry.relays != relays);
 
     if is_outdated
         && meta.has(Feature::SiteRelays)

@@ -6,7 +6,7 @@ use std::pin::pin;
 
 use conclave_cluster::routing;
 use conclave_config::WebSocket;
-use conclave_node::membership::links::web_url;
+use conclave_node::accounts::links::web_url;
 use conclave_node::seed;
 use conclave_node::telemetry::metrics::TurnedAway;
 use conclave_xmpp::parser::is_blank;

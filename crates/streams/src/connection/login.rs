@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use conclave_accounts::Account;
 use conclave_accounts::fast::Evidence;
-use conclave_node::membership::outside_logins::{LoginError, Proof, Verified};
+use conclave_node::accounts::outside_logins::{LoginError, Proof, Verified};
 use conclave_xmpp::sasl::{Attempt, Claim, Denial, TokenProof};
 use conclave_xmpp::stream::{Accepted, Action, Enrolment, Offer, TokenWish};
 use conclave_xmpp::stream_error::StreamError;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use conclave_accounts::Account;
 use conclave_config::{Network, WebSocket};
-use conclave_node::membership::outside_logins::OutsideLogins;
+use conclave_node::accounts::outside_logins::OutsideLogins;
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::pace::Pace;
 use conclave_node::sessions::registration::Registrar;

@@ -1,6 +1,6 @@
 //! Answers the requests below `/chat`. They share the connections and the timeouts of downloads.
 
-use conclave_node::membership::links;
+use conclave_node::accounts::links;
 use hyper::{Method, StatusCode, header};
 
 use super::request::Wanted;

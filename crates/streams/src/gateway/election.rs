@@ -76,7 +76,7 @@ pub(super) async fn win(node: &Node, transport: &Transport, leftovers: &SharedLe
 }
 
 fn fitness(node: &Node, me: u32) -> Fitness {
-    let is_draining = node.cluster.meta().borrow().nodes().get(&me).is_none_or(|entry| entry.draining);
+    let is_draining = node.cluster.meta().borrow().topology().nodes().get(&me).is_none_or(|entry| entry.draining);
     if is_draining {
         return Fitness::Draining;
     }
@@ -87,7 +87,7 @@ fn fitness(node: &Node, me: u32) -> Fitness {
 /// The serving nodes whose score has been higher than this node's for some seconds, best first.
 fn better_nodes(node: &Node) -> Vec<u32> {
     let meta = node.cluster.meta().borrow().clone();
-    let serving = meta.nodes().iter().filter(|(_, entry)| entry.lives && !entry.draining).map(|(number, _)| *number);
+    let serving = meta.topology().nodes().iter().filter(|(_, entry)| entry.lives && !entry.draining).map(|(number, _)| *number);
     node.cluster.score_verdict().successors_among(&serving.collect(), 0)
 }
 

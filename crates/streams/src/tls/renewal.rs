@@ -132,7 +132,7 @@ impl Renewal {
             }
             Ok(_) => None,
         };
-        let failure = self.acme.alarm(ticks::wall_clock().0 / 1000).or(failure);
+        let failure = self.acme.alarm(ticks::unix_seconds()).or(failure);
 
         if failure.is_some() {
             metrics.dependency_failures.note(Dependency::Certificate);

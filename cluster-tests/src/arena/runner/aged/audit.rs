@@ -32,7 +32,7 @@ fn losses_of_node(acknowledged: &Holdings, node: u32, dir: &Path) -> Result<Vec<
     }
 
     for (shard, due) in &acknowledged.shards {
-        let voters = meta.placement(*shard).map(|placement| placement.voters.clone()).unwrap_or_default();
+        let voters = meta.topology().placement(*shard).map(|placement| placement.voters.clone()).unwrap_or_default();
         if voters.len() < REPLICAS {
             losses.push(format!("shard {shard} has only the replicas {voters:?}"));
         }

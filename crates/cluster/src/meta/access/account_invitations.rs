@@ -7,7 +7,7 @@ use conclave_accounts::{Account, AccountRefusal, AccountRequest, FullName};
 use conclave_xmpp::{BareJid, Credentials, Feature};
 
 use crate::meta::decide::Decided;
-use crate::meta::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal, TeamId};
+use crate::meta::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal, TeamId, UnixSeconds};
 use crate::planted::{self, Bug};
 
 /// The lifetime of an invitation: a week, so that a forgotten link does not stay open.
@@ -52,8 +52,8 @@ pub enum InvitationKind {
 /// An invitation as meta stores it, without its token.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AccountInvitation {
-    /// When it was created, in seconds since 1970.
-    pub created: u64,
+    /// When it was created.
+    pub created: UnixSeconds,
     /// The inviter's account and its generation; `None` for an operator.
     pub inviter: Option<(BareJid, u64)>,
     /// The only account that it creates or resets; `None` if the invitee chooses the name.
@@ -75,8 +75,8 @@ pub struct AccountInvitation {
 pub struct InvitationUse {
     /// The digest of the token.
     pub digest: InvitationDigest,
-    /// The asking node's time, in seconds since 1970.
-    pub now: u64,
+    /// The asking node's time.
+    pub now: UnixSeconds,
     /// The account to create; `None` only checks the token.
     pub account: Option<(BareJid, Credentials)>,
     /// The full name that the invitee gave. A reset ignores it, and so does an invitation that has one.
@@ -112,12 +112,13 @@ impl fmt::Display for InvitationId {
 }
 
 impl AccountInvitation {
-    /// When it expires, in seconds since 1970.
-    pub fn until(&self) -> u64 {
-        self.created.saturating_add(match self.kind {
+    /// When it expires.
+    pub fn until(&self) -> UnixSeconds {
+        let lifetime = match self.kind {
             InvitationKind::Account => VALID_SECONDS,
             InvitationKind::Reset => RESET_VALID_SECONDS,
-        })
+        };
+        self.created + lifetime
     }
 }
 
@@ -133,9 +134,9 @@ impl Meta {
         &self,
         digest: &InvitationDigest,
         account: &BareJid,
-        now: u64,
+        now: UnixSeconds,
     ) -> Result<&AccountInvitation, AccountRefusal> {
-        let invitation = self.open_invitation(digest, now.saturating_sub(GRACE_SECONDS))?;
+        let invitation = self.open_invitation(digest, now - GRACE_SECONDS)?;
         let is_held = || self.all_open(now).any(|other| other.account.as_ref() == Some(account));
         match &invitation.account {
             Some(fixed) if fixed != account => Err(AccountRefusal::InvitedAs(fixed.clone())),
@@ -147,10 +148,10 @@ impl Meta {
     }
 
     /// Includes the invitations of a suspended inviter, which work again after the suspension, and those within `GRACE_SECONDS`.
-    pub fn pending_invitations(&self, now: u64) -> impl Iterator<Item = PendingInvitation> {
-        let pending = self.invitations.iter().filter(move |(_, invitation)| {
+    pub fn pending_invitations(&self, now: UnixSeconds) -> impl Iterator<Item = PendingInvitation> {
+        let pending = self.access.invitations.iter().filter(move |(_, invitation)| {
             let has_lost_inviter = invitation.inviter.is_some() && self.inviter_of(invitation).is_none();
-            !has_lost_inviter && now.saturating_sub(GRACE_SECONDS) < invitation.until()
+            !has_lost_inviter && now - GRACE_SECONDS < invitation.until()
         });
         pending.map(move |(digest, invitation)| PendingInvitation {
             id: InvitationId::of(digest),
@@ -177,14 +178,14 @@ impl Meta {
     pub(in crate::meta) fn withdraw_invitation(&self, id: InvitationId) -> Decided {
         self.check_level_of_withdrawal()?;
         let digest =
-            self.invitations.keys().find(|digest| InvitationId::of(digest) == id).ok_or(AccountRefusal::BadInvitation)?;
+            self.access.invitations.keys().find(|digest| InvitationId::of(digest) == id).ok_or(AccountRefusal::BadInvitation)?;
         Ok((vec![MetaChange::Invitation(*digest, None)], MetaDone::Done))
     }
 
     pub(in crate::meta) fn add_invitation(&self, digest: &InvitationDigest, new: &AccountInvitation) -> Decided {
         self.check_level_of_invitation(new)?;
         // The token is random, so this is the retry of a request whose answer was lost.
-        if self.invitations.contains_key(digest) {
+        if self.access.invitations.contains_key(digest) {
             return Ok((Vec::new(), MetaDone::Done));
         }
         if !self.is_authorized(new) || new.issuer.as_ref().is_some_and(|issuer| self.is_revoked(&issuer.actor())) {
@@ -192,7 +193,7 @@ impl Meta {
         }
         new.account.iter().try_for_each(|account| self.check_target(account, new))?;
         self.check_quotas(new)?;
-        let ended = self.invitations.iter().filter(|(_, old)| !self.is_open(old, new.created.saturating_sub(GRACE_SECONDS)));
+        let ended = self.access.invitations.iter().filter(|(_, old)| !self.is_open(old, new.created - GRACE_SECONDS));
         let replaced = new.account.iter().flat_map(|account| self.end_invitations_for(account));
         let removed = ended.take(REMOVED_MAX).map(|(digest, _)| MetaChange::Invitation(*digest, None)).chain(replaced);
         Ok((removed.chain([MetaChange::Invitation(*digest, Some(new.clone()))]).collect(), MetaDone::Done))
@@ -204,7 +205,7 @@ impl Meta {
             return Ok((Vec::new(), MetaDone::Done));
         };
         // The salt is random, so this is the retry of the request that set these credentials.
-        if self.accounts.get(jid).is_some_and(|account| *account.credentials == *credentials) {
+        if self.accounts().get(jid).is_some_and(|account| *account.credentials == *credentials) {
             return Ok((Vec::new(), MetaDone::Account(jid.clone())));
         }
         let invitation = self.invitation_for(digest, jid, *now)?;
@@ -225,7 +226,7 @@ impl Meta {
 
     /// Removes the invitations for this name. Otherwise their holder could create the account again after its deletion.
     pub(in crate::meta) fn end_invitations_for(&self, account: &BareJid) -> impl Iterator<Item = MetaChange> {
-        let named = self.invitations.iter().filter(move |(_, invitation)| invitation.account.as_ref() == Some(account));
+        let named = self.access.invitations.iter().filter(move |(_, invitation)| invitation.account.as_ref() == Some(account));
         named.map(|(digest, _)| MetaChange::Invitation(*digest, None))
     }
 
@@ -254,15 +255,15 @@ impl Meta {
     }
 
     /// Returns the invitation if a client can present its token now.
-    pub fn open_invitation(&self, digest: &InvitationDigest, now: u64) -> Result<&AccountInvitation, AccountRefusal> {
-        self.invitations.get(digest).filter(|found| self.is_open(found, now)).ok_or(AccountRefusal::BadInvitation)
+    pub fn open_invitation(&self, digest: &InvitationDigest, now: UnixSeconds) -> Result<&AccountInvitation, AccountRefusal> {
+        self.access.invitations.get(digest).filter(|found| self.is_open(found, now)).ok_or(AccountRefusal::BadInvitation)
     }
 
-    fn all_open(&self, now: u64) -> impl Iterator<Item = &AccountInvitation> {
-        self.invitations.values().filter(move |invitation| self.is_open(invitation, now))
+    fn all_open(&self, now: UnixSeconds) -> impl Iterator<Item = &AccountInvitation> {
+        self.access.invitations.values().filter(move |invitation| self.is_open(invitation, now))
     }
 
-    fn is_open(&self, invitation: &AccountInvitation, now: u64) -> bool {
+    fn is_open(&self, invitation: &AccountInvitation, now: UnixSeconds) -> bool {
         now < invitation.until() && self.is_authorized(invitation)
     }
 
@@ -277,6 +278,6 @@ impl Meta {
     /// The inviter's account, and not a later one of the same name.
     fn inviter_of(&self, invitation: &AccountInvitation) -> Option<&Account> {
         let (inviter, generation) = invitation.inviter.as_ref()?;
-        self.accounts.get(inviter).filter(|account| account.generation == *generation)
+        self.accounts().get(inviter).filter(|account| account.generation == *generation)
     }
 }

@@ -22,22 +22,22 @@ pub enum Actor {
 impl Meta {
     /// Whether the account exists, has the flag of a console admin, and is not suspended.
     pub fn is_console_admin(&self, account: &BareJid) -> bool {
-        self.accounts.get(account).is_some_and(|found| found.is_admin && !found.is_suspended)
+        self.accounts().get(account).is_some_and(|found| found.is_admin && !found.is_suspended)
     }
 
     /// Whether a session that logged in at this count of resets is a console admin's. An older one may be a thief's, and lives
     /// for a moment after the flag or a new password is set.
     pub fn is_admin_session(&self, account: &BareJid, resets: u64) -> bool {
-        self.is_console_admin(account) && self.accounts.get(account).is_some_and(|found| found.resets <= resets)
+        self.is_console_admin(account) && self.accounts().get(account).is_some_and(|found| found.resets <= resets)
     }
 
     /// Whether the actor has lost its access. An expired token does not count, because meta has no clock.
     pub fn is_revoked(&self, actor: &Actor) -> bool {
         match actor {
             Actor::Socket => false,
-            Actor::Token(name) => !self.api_tokens.contains_key(name),
+            Actor::Token(name) => !self.access.api_tokens.contains_key(name),
             Actor::Admin(account) => !self.is_console_admin(account),
-            Actor::User(account) => self.accounts.get(account).is_none_or(|found| found.is_suspended),
+            Actor::User(account) => self.accounts().get(account).is_none_or(|found| found.is_suspended),
         }
     }
 }

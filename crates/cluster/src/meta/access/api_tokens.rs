@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 use conclave_xmpp::Feature;
 
 use crate::meta::decide::Decided;
-use crate::meta::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal};
+use crate::meta::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal, UnixSeconds};
 
 /// The maximum number of tokens. Every node keeps all of them in memory, and each API call scans them.
 pub const TOKENS_MAX: usize = 1_000;
@@ -64,8 +64,8 @@ pub struct ApiToken {
     pub digest: [u8; 32],
     /// What a caller with this token may do.
     pub may: BTreeSet<ApiRight>,
-    /// When the token expires, in seconds since 1970.
-    pub until: u64,
+    /// When the token expires.
+    pub until: UnixSeconds,
 }
 
 impl ApiRight {
@@ -107,12 +107,12 @@ impl ApiRight {
 }
 
 impl ApiToken {
-    /// Creates a token with the permissions `may`, valid for `days` from `now` (Unix seconds). An error says what is allowed.
-    pub fn new(secret: &str, may: &[String], days: u32, now: u64) -> Result<ApiToken, String> {
+    /// Creates a token with the permissions `may`, valid for `days` from `now`. An error says what is allowed.
+    pub fn new(secret: &str, may: &[String], days: u32, now: UnixSeconds) -> Result<ApiToken, String> {
         if !(1..=DAYS_MAX).contains(&days) {
             return Err(format!("a token must be valid for 1 to {DAYS_MAX} days, not {days}"));
         }
-        let until = now.saturating_add(u64::from(days) * DAY_SECONDS);
+        let until = now + u64::from(days) * DAY_SECONDS;
         Ok(ApiToken { digest: ApiToken::digest_of(secret), may: rights(may)?, until })
     }
 
@@ -121,8 +121,8 @@ impl ApiToken {
         Sha256::digest(secret.as_bytes()).into()
     }
 
-    /// Whether the token has expired. `now` is in seconds since 1970.
-    pub fn has_run_out(&self, now: u64) -> bool {
+    /// Whether the token has expired.
+    pub fn has_run_out(&self, now: UnixSeconds) -> bool {
         now >= self.until
     }
 
@@ -155,12 +155,12 @@ impl Meta {
     pub fn api_token(&self, secret: &str) -> Option<(&str, &ApiToken)> {
         // The comparison need not be constant-time: its timing could leak only a digest, which does not reveal the secret.
         let digest = ApiToken::digest_of(secret);
-        self.api_tokens.iter().find(|(_, token)| token.digest == digest).map(|(name, token)| (name.as_str(), token))
+        self.access.api_tokens.iter().find(|(_, token)| token.digest == digest).map(|(name, token)| (name.as_str(), token))
     }
 
     /// All tokens, by name. Some may have expired.
     pub fn api_tokens(&self) -> &BTreeMap<String, ApiToken> {
-        &self.api_tokens
+        &self.access.api_tokens
     }
 
     /// Fails unless the cluster's feature level has all permissions of the token.
@@ -172,18 +172,20 @@ impl Meta {
         self.check_level(Feature::ApiTokens)?;
         self.check_level_of_rights(token)?;
 
-        match self.api_tokens.get(name) {
+        match self.access.api_tokens.get(name) {
             // An identical token exists, so this is the retry of a request whose answer was lost.
             Some(known) if known == token => return Ok((Vec::new(), MetaDone::Done)),
             Some(_) => return Err(MetaRefusal::ApiTokenExists(name.to_owned())),
-            None if self.api_tokens.len() >= TOKENS_MAX => return Err(MetaRefusal::TooManyApiTokens { max: TOKENS_MAX as u32 }),
+            None if self.access.api_tokens.len() >= TOKENS_MAX => {
+                return Err(MetaRefusal::TooManyApiTokens { max: TOKENS_MAX as u32 });
+            }
             None => {}
         }
         Ok((vec![MetaChange::ApiToken(name.to_owned(), Some(token.clone()))], MetaDone::Done))
     }
 
     pub(in crate::meta) fn delete_api_token(&self, name: &str) -> Decided {
-        if !self.api_tokens.contains_key(name) {
+        if !self.access.api_tokens.contains_key(name) {
             return Err(MetaRefusal::NoSuchApiToken(name.to_owned()));
         }
 
@@ -213,7 +215,7 @@ mod tests {
     }
 
     fn token(secret: &str) -> ApiToken {
-        ApiToken::new(secret, &["rooms".to_owned()], 1, NOW).unwrap()
+        ApiToken::new(secret, &["rooms".to_owned()], 1, UnixSeconds(NOW)).unwrap()
     }
 
     fn add(name: &str, secret: &str) -> MetaRequest {
@@ -257,7 +259,7 @@ mod tests {
         let needs = Feature::ApplicationRights.level();
         for right in [ApiRight::Archive, ApiRight::Moderate, ApiRight::Events] {
             let mut meta = begun();
-            let token = ApiToken::new("two", &[right.name().to_owned()], 1, NOW).unwrap();
+            let token = ApiToken::new("two", &[right.name().to_owned()], 1, UnixSeconds(NOW)).unwrap();
             let add_new = MetaRequest::AddApiToken { name: "new".to_owned(), token };
 
             meta.apply(&MetaChange::FeatureLevel(needs - 1));
@@ -274,15 +276,15 @@ mod tests {
     #[test]
     fn a_token_runs_out_at_the_end_of_its_last_day() {
         let token = token("one");
-        assert!(!token.has_run_out(NOW + DAY_SECONDS - 1));
-        assert!(token.has_run_out(NOW + DAY_SECONDS));
+        assert!(!token.has_run_out(UnixSeconds(NOW + DAY_SECONDS - 1)));
+        assert!(token.has_run_out(UnixSeconds(NOW + DAY_SECONDS)));
     }
 
     #[test]
     fn wrong_names_rights_and_days_are_told() {
         let new = |may: &[&str], days| {
             let may: Vec<String> = may.iter().map(|name| (*name).to_owned()).collect();
-            ApiToken::new("one", &may, days, NOW).unwrap_err()
+            ApiToken::new("one", &may, days, UnixSeconds(NOW)).unwrap_err()
         };
         assert_eq!(
             new(&["rooms", "all"], 1),

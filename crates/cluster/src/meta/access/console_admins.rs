@@ -72,7 +72,7 @@ impl Meta {
                 _ => continue,
             };
 
-            let before = self.accounts.get(jid);
+            let before = self.accounts().get(jid);
             let was_admin = before.is_some_and(|account| account.is_admin);
             if was_admin && !may_change_admins(request) {
                 return Err(AccountRefusal::ConsoleAdmin(jid.clone()).into());
@@ -89,7 +89,7 @@ impl Meta {
     }
 
     fn grant_admin(&self, jid: &BareJid, credentials: &Credentials, replaces: bool) -> Result<Vec<MetaChange>, AccountRefusal> {
-        let Some(found) = self.accounts.get(jid) else {
+        let Some(found) = self.accounts().get(jid) else {
             self.check_free(jid)?;
             let new = Account::new(credentials.clone(), self.next_generation(), Source::Password);
             return Ok(self.put_admin(jid, Account { is_admin: true, ..new }));
@@ -103,14 +103,14 @@ impl Meta {
     }
 
     fn revoke_admin(&self, jid: &BareJid) -> Result<Vec<MetaChange>, AccountRefusal> {
-        let found = self.accounts.get(jid).ok_or_else(|| AccountRefusal::Absent(jid.clone()))?;
+        let found = self.accounts().get(jid).ok_or_else(|| AccountRefusal::Absent(jid.clone()))?;
         Ok(if found.is_admin { self.put_admin(jid, Account { is_admin: false, ..found.clone() }) } else { Vec::new() })
     }
 
     fn set_own_password(&self, login: &CheckedLogin, new: &Credentials) -> Result<Vec<MetaChange>, AccountRefusal> {
         let jid = &login.account;
         // The salt is random, so this is the retry of a request whose answer was lost.
-        if self.accounts.get(jid).is_some_and(|account| *account.credentials == *new) {
+        if self.accounts().get(jid).is_some_and(|account| *account.credentials == *new) {
             return Ok(Vec::new());
         }
 

@@ -1,11 +1,9 @@
 //! The logins of console admins. Each has a bearer token, of which meta stores only the digest.
 
-use std::sync::Arc;
-
 use conclave_accounts::{Account, AccountRefusal, Source};
 use conclave_xmpp::{BareJid, Credentials};
 
-use crate::meta::{Meta, MetaChange};
+use crate::meta::{Meta, MetaChange, UnixSeconds};
 
 /// The lifetime of a login: a working day.
 const VALID_SECONDS: u64 = 8 * 3600;
@@ -24,8 +22,8 @@ pub type LoginDigest = [u8; 32];
 pub struct ConsoleLogin {
     /// The admin.
     pub owner: BareJid,
-    /// When it expires, in seconds since 1970.
-    pub until: u64,
+    /// When it expires.
+    pub until: UnixSeconds,
 }
 
 /// What a node has checked a password against. Meta's leader compares it, so that a lagging node admits no old password.
@@ -39,21 +37,21 @@ pub struct CheckedLogin {
     pub credentials: Credentials,
     /// Its source in that replica.
     pub source: Source,
-    /// The node's time, in seconds since 1970.
-    pub now: u64,
+    /// The node's time.
+    pub now: UnixSeconds,
 }
 
 impl CheckedLogin {
-    /// When a new login expires, in seconds since 1970.
-    pub fn until(&self) -> u64 {
-        self.now.saturating_add(if self.source.is_outside() { LDAP_VALID_SECONDS } else { VALID_SECONDS })
+    /// When a new login expires.
+    pub fn until(&self) -> UnixSeconds {
+        self.now + if self.source.is_outside() { LDAP_VALID_SECONDS } else { VALID_SECONDS }
     }
 }
 
 impl Meta {
-    /// Looks up a login that is valid at `now`, in seconds since 1970.
-    pub fn console_login(&self, digest: &LoginDigest, now: u64) -> Option<&ConsoleLogin> {
-        let login = self.console_logins.get(digest)?;
+    /// Looks up a login that is valid at `now`.
+    pub fn console_login(&self, digest: &LoginDigest, now: UnixSeconds) -> Option<&ConsoleLogin> {
+        let login = self.access.console_logins.get(digest)?;
         debug_assert!(self.is_console_admin(&login.owner), "every change of an admin's account ends its logins");
         (now < login.until).then_some(login)
     }
@@ -61,7 +59,7 @@ impl Meta {
     pub(super) fn log_in(&self, new: &CheckedLogin) -> Result<Vec<MetaChange>, AccountRefusal> {
         self.checked_admin(new)?;
         // The token is random, so this is the retry of a request whose answer was lost.
-        if self.console_logins.contains_key(&new.digest) {
+        if self.access.console_logins.contains_key(&new.digest) {
             return Ok(Vec::new());
         }
 
@@ -77,7 +75,7 @@ impl Meta {
     }
 
     pub(super) fn log_out(&self, digest: &LoginDigest) -> Vec<MetaChange> {
-        if self.console_logins.contains_key(digest) { vec![MetaChange::ConsoleLogin(*digest, None)] } else { Vec::new() }
+        if self.access.console_logins.contains_key(digest) { vec![MetaChange::ConsoleLogin(*digest, None)] } else { Vec::new() }
     }
 
     pub(super) fn end_logins(&self, owner: &BareJid, kept: Option<&LoginDigest>) -> Vec<MetaChange> {
@@ -87,20 +85,12 @@ impl Meta {
 
     /// Returns the account if it is still an admin, with the password that the node has checked.
     pub(super) fn checked_admin(&self, login: &CheckedLogin) -> Result<&Account, AccountRefusal> {
-        let admin = self.accounts.get(&login.account).filter(|_| self.is_console_admin(&login.account));
+        let admin = self.accounts().get(&login.account).filter(|_| self.is_console_admin(&login.account));
         let unchanged = admin.filter(|admin| *admin.credentials == login.credentials && admin.source == login.source);
         unchanged.ok_or(AccountRefusal::StaleLogin)
     }
 
-    pub(in crate::meta) fn set_console_login(&mut self, digest: &LoginDigest, login: Option<&ConsoleLogin>) {
-        let logins = Arc::make_mut(&mut self.console_logins);
-        match login {
-            Some(login) => logins.insert(*digest, login.clone()),
-            None => logins.remove(digest),
-        };
-    }
-
     fn logins_of(&self, owner: &BareJid) -> impl Iterator<Item = (&LoginDigest, &ConsoleLogin)> {
-        self.console_logins.iter().filter(move |(_, login)| login.owner == *owner)
+        self.access.console_logins.iter().filter(move |(_, login)| login.owner == *owner)
     }
 }

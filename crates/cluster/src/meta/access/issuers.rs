@@ -43,7 +43,7 @@ impl fmt::Display for Issuer {
 impl Meta {
     /// Removes the issuer's links, so that a later admin or token of the same name does not revive them.
     pub(super) fn end_links_of(&self, issuer: &Issuer) -> Vec<MetaChange> {
-        let issued = self.invitations.iter().filter(|(_, invitation)| invitation.issuer.as_ref() == Some(issuer));
+        let issued = self.access.invitations.iter().filter(|(_, invitation)| invitation.issuer.as_ref() == Some(issuer));
         issued.map(|(digest, _)| MetaChange::Invitation(*digest, None)).collect()
     }
 

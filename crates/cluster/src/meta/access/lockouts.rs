@@ -29,7 +29,7 @@ impl Meta {
     pub(in crate::meta) fn lock_out(&self, lockout: &Lockout) -> Decided {
         self.check_level(Feature::Lockouts)?;
         let jid = &lockout.account;
-        let found = self.accounts.get(jid).filter(|found| found.generation == lockout.generation);
+        let found = self.accounts().get(jid).filter(|found| found.generation == lockout.generation);
         let found = found.ok_or_else(|| AccountRefusal::Absent(jid.clone()))?;
 
         // The salt is random, so this is the retry of a request whose answer was lost.
@@ -68,7 +68,7 @@ impl Meta {
 
     /// A thief could have made them, to return under another name.
     fn end_invitations_by(&self, account: &BareJid) -> impl Iterator<Item = MetaChange> {
-        self.invitations.iter().filter_map(move |(digest, invitation)| {
+        self.access.invitations.iter().filter_map(move |(digest, invitation)| {
             let (inviter, _) = invitation.inviter.as_ref()?;
             (inviter == account).then_some(MetaChange::Invitation(*digest, None))
         })

@@ -23,22 +23,14 @@ impl Meta {
         }
     }
 
-    /// Fails unless the cluster's feature level has `feature`.
-    pub fn check_level(&self, feature: Feature) -> Result<(), MetaRefusal> {
-        if !self.has(feature) {
-            return Err(MetaRefusal::LevelTooLow { is: self.feature_level(), needs: feature.level() });
-        }
-        Ok(())
-    }
-
     pub(in crate::meta) fn decide_account(&self, request: &AccountRequest) -> Decided {
         self.check_level_of_account(request)?;
-        let change = self.accounts.decide(request, self.next_generation())?;
+        let change = self.accounts().decide(request, self.next_generation())?;
         let (AccountChange::Put(jid, _) | AccountChange::Delete(jid)) = &change else {
             return Ok((vec![MetaChange::Account(change)], MetaDone::Done));
         };
         let jid = jid.clone();
-        if self.accounts.get(&jid).is_none() {
+        if self.accounts().get(&jid).is_none() {
             self.check_free(&jid)?;
             // Otherwise a person who can choose a name at the source could become an admin.
             if matches!(request, AccountRequest::Admit(..)) && (self.is_admin(&jid) || self.gets_reports(&jid)) {
@@ -47,7 +39,7 @@ impl Meta {
         }
         let follows = match &change {
             AccountChange::Delete(_) => self.deletion(&jid),
-            AccountChange::Put(_, new) if matches!(new.source, Source::Ldap(_)) && self.accounts.get(&jid).is_none() => {
+            AccountChange::Put(_, new) if matches!(new.source, Source::Ldap(_)) && self.accounts().get(&jid).is_none() => {
                 self.teams.add_new_account(&jid, &self.teams.for_ldap())
             }
             _ => Vec::new(),
@@ -64,7 +56,7 @@ impl Meta {
 
     /// Fails unless a new account can have this name.
     pub fn check_free(&self, jid: &BareJid) -> Result<(), AccountRefusal> {
-        if self.accounts.get(jid).is_some() {
+        if self.accounts().get(jid).is_some() {
             Err(AccountRefusal::Exists(jid.clone()))
         } else if self.is_being_deleted(jid) {
             Err(AccountRefusal::BeingDeleted(jid.clone()))

@@ -19,7 +19,7 @@ pub struct Deletion {
 }
 
 /// The deletions that some shard has yet to finish. Clones share their memory, because every shard gets one at each change.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct OpenDeletions {
     by_account: RedBlackTreeMapSync<BareJid, Deletion>,
     by_number: RedBlackTreeMapSync<u64, BareJid>,
@@ -71,12 +71,12 @@ impl OpenDeletions {
 impl Meta {
     /// The accounts whose deletion is unfinished in at least one shard. Every home declines requests from these accounts.
     pub fn deleted_accounts(&self) -> &OpenDeletions {
-        &self.deleted_accounts
+        &self.account_tables.deleted_accounts
     }
 
     /// Whether an account was deleted, and some shard has yet to remove it from its rooms.
     pub fn is_being_deleted(&self, account: &BareJid) -> bool {
-        self.deleted_accounts.get(account).is_some()
+        self.account_tables.deleted_accounts.get(account).is_some()
     }
 
     /// The generation for a new account: the number of account deletions so far.
@@ -84,15 +84,15 @@ impl Meta {
     /// The same counter numbers each deletion. After deletion N, shards refuse generations below N for the deleted name. A new
     /// account gets at least N, so shards accept it.
     pub(in crate::meta) fn next_generation(&self) -> u64 {
-        if self.has(Feature::Generations) { self.deletions } else { 0 }
+        if self.has(Feature::Generations) { self.account_tables.deletions } else { 0 }
     }
 
     /// The further changes to meta that deleting `account` requires.
     pub(super) fn deletion(&self, account: &BareJid) -> Vec<MetaChange> {
         // Notify only the shards that are placed on nodes. The others have no rooms yet.
-        let shards: Vec<u16> = self.placements.keys().copied().collect();
+        let shards: Vec<u16> = self.topology.placements().keys().copied().collect();
         let knows = self.has(Feature::AccountCleanup) && !shards.is_empty();
-        let deletion = Deletion { number: self.deletions + 1, shards };
+        let deletion = Deletion { number: self.account_tables.deletions + 1, shards };
         let deleted = knows.then(|| MetaChange::Deletion(account.clone(), deletion));
         let settings = self.without_admin(account).into_iter().chain(self.end_reports_to(account));
         settings.chain(self.teams.remove_account(account)).chain(deleted).collect()
@@ -108,7 +108,9 @@ impl Meta {
 
     /// Records that the shards in `cleared` have removed a deleted account from all their rooms.
     pub(in crate::meta) fn cleared(&self, account: &BareJid, cleared: &Deletion) -> Vec<MetaChange> {
-        let Some(deletion) = self.deleted_accounts.get(account).filter(|deletion| deletion.number == cleared.number) else {
+        let Some(deletion) =
+            self.account_tables.deleted_accounts.get(account).filter(|deletion| deletion.number == cleared.number)
+        else {
             return Vec::new();
         };
         let shards: Vec<u16> = deletion.shards.iter().copied().filter(|shard| !cleared.shards.contains(shard)).collect();

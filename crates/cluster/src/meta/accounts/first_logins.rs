@@ -4,7 +4,7 @@ use conclave_accounts::{AccountRequest, Source};
 use conclave_xmpp::{BareJid, Credentials, Feature};
 
 use crate::meta::decide::Decided;
-use crate::meta::{Meta, MetaDone};
+use crate::meta::{Meta, MetaDone, UnixSeconds};
 
 /// A login that an outside source has verified, and whose account is missing or has no subject yet.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -15,8 +15,8 @@ pub struct FirstLogin {
     pub credentials: Credentials,
     /// Who has verified the login.
     pub source: Source,
-    /// The token's claim `iat`, in seconds since 1970.
-    pub issued: Option<u64>,
+    /// The token's claim `iat`.
+    pub issued: Option<UnixSeconds>,
 }
 
 impl FirstLogin {
@@ -27,9 +27,9 @@ impl FirstLogin {
 }
 
 impl Meta {
-    pub(in crate::meta) fn admit_all(&self, logins: &[FirstLogin], now: u64) -> Decided {
+    pub(in crate::meta) fn admit_all(&self, logins: &[FirstLogin], now: UnixSeconds) -> Decided {
         self.check_level(Feature::BatchedLogins)?;
-        let mut changes = self.token_deletions.expire(now);
+        let mut changes = self.account_tables.token_deletions.expire(now);
 
         // Each login sees those before it, because two people may claim one name.
         let mut after = self.clone();

@@ -19,7 +19,7 @@ pub struct OwnChange {
 
 impl Meta {
     pub(in crate::meta) fn check_resettable(&self, jid: &BareJid, reset: &AccountInvitation) -> Result<(), AccountRefusal> {
-        let account = self.accounts.get(jid).ok_or_else(|| AccountRefusal::Absent(jid.clone()))?;
+        let account = self.accounts().get(jid).ok_or_else(|| AccountRefusal::Absent(jid.clone()))?;
         if account.is_admin && reset.issuer.is_some() {
             Err(AccountRefusal::ConsoleAdmin(jid.clone()))
         } else if account.source.is_outside() {
@@ -44,7 +44,7 @@ impl Meta {
 
     /// XEP-0077 asks for no old password, so a thief's session at a lagging node could otherwise undo a reset.
     pub(in crate::meta) fn change_own_account(&self, OwnChange { account, resets, credentials }: &OwnChange) -> Decided {
-        let found = self.accounts.get(account).ok_or_else(|| AccountRefusal::Absent(account.clone()))?;
+        let found = self.accounts().get(account).ok_or_else(|| AccountRefusal::Absent(account.clone()))?;
         if *resets < found.resets {
             return Err(AccountRefusal::ResetSinceLogin.into());
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Acme, AcmeNames, AcmeTarget, DAY, HOUR, end_of_pause};
+use crate::meta::UnixSeconds;
 
 /// The longest `Retry-After` that counts. The rate limits of Let's Encrypt span a week.
 const RETRY_AFTER_SECONDS_MAX: u64 = 7 * DAY;
@@ -23,11 +24,11 @@ const ERROR_CHARS_MAX: usize = 1000;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AcmeFailure {
     /// The time of the first.
-    pub since: u64,
+    pub since: UnixSeconds,
     /// The error of the latest.
     pub error: String,
     /// The end of a `Retry-After` that holds back the whole attempt; 0 without one.
-    pub retry_after: u64,
+    pub retry_after: UnixSeconds,
     /// Newest first.
     pub rate_limits: Vec<AcmeRateLimit>,
 }
@@ -38,7 +39,7 @@ pub struct AcmeRateLimit {
     /// The CA and the names.
     pub target: AcmeTarget,
     /// The end of the `Retry-After`.
-    pub until: u64,
+    pub until: UnixSeconds,
 }
 
 /// The kind of an error.
@@ -71,7 +72,7 @@ pub struct AcmeFailedOrder {
 
 impl Acme {
     /// Records an error. Returns what to order next; `None` ends the attempt.
-    pub fn fail(&mut self, names: &AcmeNames, mut failed: AcmeFailedOrder, now: u64) -> Option<AcmeTarget> {
+    pub fn fail(&mut self, names: &AcmeNames, mut failed: AcmeFailedOrder, now: UnixSeconds) -> Option<AcmeTarget> {
         if failed.cause == AcmeCause::RateLimited && failed.retry_after.is_some_and(|seconds| seconds <= BUSY_SECONDS) {
             failed.cause = AcmeCause::Busy;
         }
@@ -93,7 +94,7 @@ impl Acme {
     }
 
     /// Returns whether an order of fewer names is worth a try.
-    fn fail_without_verdict(&mut self, failed: &AcmeFailedOrder, now: u64) -> bool {
+    fn fail_without_verdict(&mut self, failed: &AcmeFailedOrder, now: UnixSeconds) -> bool {
         let is_busy = failed.cause == AcmeCause::Busy;
         let failing_seconds = self.failing_seconds(now);
         let is_outage_long = failing_seconds >= OUTAGE_SECONDS_MAX;
@@ -103,7 +104,7 @@ impl Acme {
             let is_pressing = failed.retry_after.is_some() && self.valid_certificate(now).is_none();
             let backoff = if is_pressing { failing_seconds.min(BUSY_SECONDS) } else { failing_seconds };
             let pause = failed.retry_after.unwrap_or(BUSY_SECONDS).max(backoff).max(1);
-            self.next_attempt = self.next_attempt.min(now.saturating_add(pause));
+            self.next_attempt = self.next_attempt.min(now + pause);
         }
 
         // With a key, the CA may have issued the certificate already. So the next attempt asks for the same order.
@@ -113,15 +114,15 @@ impl Acme {
         is_outage_long && self.order.is_none() && failed.retry_after.is_none()
     }
 
-    pub(super) fn retry_after(&self, now: u64) -> u64 {
+    pub(super) fn retry_after(&self, now: UnixSeconds) -> UnixSeconds {
         self.failure.as_ref().map_or(now, |failure| end_of_pause(failure.retry_after, RETRY_AFTER_SECONDS_MAX, now))
     }
 
-    pub(super) fn is_rate_limited(&self, target: &AcmeTarget, now: u64) -> bool {
+    pub(super) fn is_rate_limited(&self, target: &AcmeTarget, now: UnixSeconds) -> bool {
         self.rate_limits().any(|limit| limit.target == *target && limit.applies(now))
     }
 
-    pub(super) fn ends_of_rate_limits(&self) -> impl Iterator<Item = u64> {
+    pub(super) fn ends_of_rate_limits(&self) -> impl Iterator<Item = UnixSeconds> {
         self.rate_limits().map(|limit| limit.until)
     }
 
@@ -129,7 +130,7 @@ impl Acme {
     pub(super) fn without_rate_limits(&self) -> Acme {
         let mut acme = self.clone();
         if let Some(failure) = &mut acme.failure {
-            failure.retry_after = failure.retry_after.max(self.ends_of_rate_limits().min().unwrap_or(0));
+            failure.retry_after = failure.retry_after.max(self.ends_of_rate_limits().min().unwrap_or_default());
             failure.rate_limits.clear();
         }
         acme
@@ -141,10 +142,10 @@ impl Acme {
 }
 
 impl AcmeFailure {
-    fn add(&mut self, failed: &AcmeFailedOrder, now: u64) {
+    fn add(&mut self, failed: &AcmeFailedOrder, now: UnixSeconds) {
         self.since = self.since.min(now);
         self.error = failed.error.chars().take(ERROR_CHARS_MAX).collect();
-        self.retry_after = 0;
+        self.retry_after = UnixSeconds(0);
         self.rate_limits.retain(|limit| limit.applies(now));
 
         let Some(seconds) = failed.retry_after else { return };
@@ -159,7 +160,7 @@ impl AcmeFailure {
 }
 
 impl AcmeRateLimit {
-    fn applies(&self, now: u64) -> bool {
+    fn applies(&self, now: UnixSeconds) -> bool {
         end_of_pause(self.until, RETRY_AFTER_SECONDS_MAX, now) > now
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use conclave_xmpp::Feature;
 
 use super::{Acme, AcmeTarget};
-use crate::meta::{Meta, MetaChange};
+use crate::meta::{Meta, MetaChange, UnixSeconds};
 
 const SETTING: &str = "acme_names";
 
@@ -58,7 +58,7 @@ fn https_host(url: &str) -> Option<String> {
 
 impl Acme {
     /// What an attempt begins with; `None` if rate limits forbid every useful order.
-    pub(super) fn first_order(&self, names: &AcmeNames, now: u64) -> Option<AcmeTarget> {
+    pub(super) fn first_order(&self, names: &AcmeNames, now: UnixSeconds) -> Option<AcmeTarget> {
         if let Some(open) = self.order.as_ref().filter(|order| names.wanted.covers(&order.target)) {
             return Some(open.target.clone());
         }
@@ -74,7 +74,7 @@ impl Acme {
         names: &AcmeNames,
         failed: &AcmeTarget,
         rejected: &BTreeSet<String>,
-        now: u64,
+        now: UnixSeconds,
     ) -> Option<AcmeTarget> {
         let rest = &failed.names - rejected;
         let present = self.certificate.as_ref().map(|certificate| certificate.target.names.clone()).unwrap_or_default();
@@ -90,7 +90,7 @@ impl Acme {
     }
 
     /// Whether a certificate for `target` is better than the present one. A short outage of a name must not cost that name.
-    fn is_improvement(&self, names: &AcmeNames, target: &AcmeTarget, is_rejection_lasting: bool, now: u64) -> bool {
+    fn is_improvement(&self, names: &AcmeNames, target: &AcmeTarget, is_rejection_lasting: bool, now: UnixSeconds) -> bool {
         let Some(present) = &self.certificate else { return target.names.is_superset(&names.required) };
         if !target.names.contains(&names.domain) {
             return false;

@@ -19,14 +19,14 @@ fn key() -> AcmeKey {
 }
 
 fn certificate(start: u64) -> AcmeCertificate {
-    let validity = start..start + 90 * DAY;
+    let validity = UnixSeconds(start)..UnixSeconds(start + 90 * DAY);
     AcmeCertificate { target: target(&["a"]), chain: "chain".to_owned(), key: key(), validity, suggested_renewal: None }
 }
 
 fn issued() -> Acme {
     let mut acme = Acme::default();
-    acme.start(&names(&["a"]), 0);
-    acme.install(certificate(0), 0);
+    acme.start(&names(&["a"]), UnixSeconds(0));
+    acme.install(certificate(0), UnixSeconds(0));
     acme
 }
 
@@ -36,9 +36,9 @@ fn failed(target: &AcmeTarget, cause: AcmeCause, retry_after: Option<u64>) -> Ac
 
 /// Returns the fallback.
 fn fail_attempt(acme: &mut Acme, names: &AcmeNames, retry_after: Option<u64>, now: u64) -> Option<AcmeTarget> {
-    acme.start(names, now);
+    acme.start(names, UnixSeconds(now));
     let cause = if retry_after.is_some() { AcmeCause::RateLimited } else { AcmeCause::Rejected([].into()) };
-    acme.fail(names, failed(&names.wanted, cause, retry_after), now)
+    acme.fail(names, failed(&names.wanted, cause, retry_after), UnixSeconds(now))
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn a_checkpoint_has_the_whole_record_and_a_backup_has_none_of_it() {
 #[test]
 fn renewal_follows_the_ca_s_window_or_two_thirds_of_the_lifetime() {
     let mut certificate = certificate(0);
-    assert_eq!(certificate.renewal(), 60 * DAY);
+    assert_eq!(certificate.renewal().0, 60 * DAY);
 
     for (window, random, renewal) in [
         (DAY..2 * DAY, 5, DAY + 5),
@@ -86,8 +86,8 @@ fn renewal_follows_the_ca_s_window_or_two_thirds_of_the_lifetime() {
         (9 * DAY..9 * DAY, 9, DAY + 5),
         (99 * DAY..100 * DAY, 0, 72 * DAY),
     ] {
-        certificate.follow_window(window, random);
-        assert_eq!(certificate.renewal(), renewal);
+        certificate.follow_window(UnixSeconds(window.start)..UnixSeconds(window.end), random);
+        assert_eq!(certificate.renewal().0, renewal);
     }
 }
 
@@ -97,22 +97,22 @@ fn failures_are_retried_every_quarter_hour_and_after_a_day_hourly_with_an_alarm(
     let mut attempts = [0; 3];
 
     for now in (59 * DAY..62 * DAY).step_by(60) {
-        if acme.is_attempt_due(&wanted, now) {
+        if acme.is_attempt_due(&wanted, UnixSeconds(now)) {
             fail_attempt(&mut acme, &wanted, None, now);
             attempts[(now / DAY - 59) as usize] += 1;
         }
-        assert_eq!(acme.alarm(now).is_some(), now >= 61 * DAY);
+        assert_eq!(acme.alarm(UnixSeconds(now)).is_some(), now >= 61 * DAY);
     }
     assert_eq!(attempts, [0, 96, 24]);
 
-    acme.install(certificate(62 * DAY), 62 * DAY);
-    assert_eq!(acme.alarm(62 * DAY), None);
+    acme.install(certificate(62 * DAY), UnixSeconds(62 * DAY));
+    assert_eq!(acme.alarm(UnixSeconds(62 * DAY)), None);
 }
 
 #[test]
 fn the_last_sixth_raises_the_alarm_even_if_no_node_has_tried() {
-    assert_eq!(issued().alarm(75 * DAY - 1), None);
-    assert!(issued().alarm(75 * DAY).unwrap().contains("acme_directory"));
+    assert_eq!(issued().alarm(UnixSeconds(75 * DAY - 1)), None);
+    assert!(issued().alarm(UnixSeconds(75 * DAY)).unwrap().contains("acme_directory"));
 }
 
 #[test]
@@ -129,10 +129,10 @@ fn a_rate_limit_holds_back_only_the_same_names_at_the_same_ca() {
         let acme = meta.acme();
         assert_eq!(acme.failure.as_ref().unwrap().rate_limits.is_empty(), level == 20);
 
-        assert_eq!(acme.earliest_attempt(&wanted, 1), DAY);
-        assert!(acme.is_attempt_due(&names(&["a", "b"]), 1));
+        assert_eq!(acme.earliest_attempt(&wanted, UnixSeconds(1)).0, DAY);
+        assert!(acme.is_attempt_due(&names(&["a", "b"]), UnixSeconds(1)));
         wanted.wanted.directory = "https://other.test".to_owned();
-        assert!(acme.is_attempt_due(&wanted, 1));
+        assert!(acme.is_attempt_due(&wanted, UnixSeconds(1)));
     }
 }
 
@@ -162,17 +162,17 @@ fn a_former_host_of_files_stays_if_the_certificate_has_it() {
 fn a_clock_that_was_far_ahead_delays_no_attempt() {
     let (mut acme, wanted) = (Acme::default(), names(&["a"]));
     fail_attempt(&mut acme, &wanted, Some(u64::MAX), 900 * DAY);
-    assert!(acme.is_attempt_due(&wanted, DAY));
+    assert!(acme.is_attempt_due(&wanted, UnixSeconds(DAY)));
 }
 
 #[test]
 fn an_added_name_that_fails_leaves_the_former_names_to_be_renewed_in_time() {
     let (mut acme, wanted) = (issued(), names(&["a", "b"]));
-    assert!(acme.is_attempt_due(&wanted, 1));
+    assert!(acme.is_attempt_due(&wanted, UnixSeconds(1)));
 
     assert_eq!(fail_attempt(&mut acme, &wanted, None, 1), None);
     assert_eq!(fail_attempt(&mut acme, &wanted, None, 60 * DAY), Some(target(&["a"])));
 
-    acme.install(certificate(60 * DAY), 60 * DAY);
-    assert!(acme.alarm(60 * DAY).unwrap().contains("refused"));
+    acme.install(certificate(60 * DAY), UnixSeconds(60 * DAY));
+    assert!(acme.alarm(UnixSeconds(60 * DAY)).unwrap().contains("refused"));
 }

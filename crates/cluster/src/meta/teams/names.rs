@@ -27,9 +27,9 @@ pub struct NameRecord {
     pub revision: u64,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Names {
-    by_account: RedBlackTreeMapSync<BareJid, NameRecord>,
+    pub by_account: RedBlackTreeMapSync<BareJid, NameRecord>,
     by_nick: RedBlackTreeMapSync<Nick, BareJid>,
     by_revision: RedBlackTreeSetSync<(u64, BareJid)>,
 }
@@ -97,7 +97,7 @@ impl Meta {
         let mut changes = Vec::new();
         let mut concerns_member = false;
 
-        for (account, name) in renames.iter().filter(|(account, _)| self.accounts.get(account).is_some()) {
+        for (account, name) in renames.iter().filter(|(account, _)| self.accounts().get(account).is_some()) {
             let Some(change) = self.name_change(&after, account, name.as_ref()) else { continue };
             after.apply(&change);
             changes.push(change);
@@ -133,7 +133,7 @@ impl Meta {
     /// Without a nick in the bookmark, clients join with the login name.
     fn is_login_of_another(&self, nick: &Nick, account: &BareJid) -> bool {
         let Ok(other) = BareJid::parse(&format!("{nick}@{}", account.domain())) else { return false };
-        other != *account && other.local() == Some(nick.as_str()) && self.accounts.get(&other).is_some()
+        other != *account && other.local() == Some(nick.as_str()) && self.accounts().get(&other).is_some()
     }
 }
 

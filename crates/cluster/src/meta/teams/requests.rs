@@ -78,7 +78,7 @@ impl Meta {
     }
 
     fn check_accounts_exist<'a>(&self, accounts: impl IntoIterator<Item = &'a BareJid>) -> Result<(), AccountRefusal> {
-        match accounts.into_iter().find(|account| self.accounts.get(account).is_none()) {
+        match accounts.into_iter().find(|account| self.accounts().get(account).is_none()) {
             Some(missing) => Err(AccountRefusal::Absent(missing.clone())),
             None => Ok(()),
         }

@@ -32,7 +32,7 @@ fn a_refusal_says_what_can_be_done() {
     ask(&mut unmade, begin(2, 2)).unwrap();
     (1..=2).for_each(|node| drop(ask(&mut unmade, register(node)).unwrap()));
     let mut last = after(1, &[]);
-    last.apply(&MetaChange::Node(u32::MAX, NodeEntry { incarnation: u32::MAX, ..last.nodes()[&1].clone() }));
+    last.apply(&MetaChange::Node(u32::MAX, NodeEntry { incarnation: u32::MAX, ..last.topology().nodes()[&1].clone() }));
     let refusals: Vec<String> = [
         (Meta::default(), register(1)),
         (Meta::default(), named("", &[1])),
@@ -109,9 +109,12 @@ fn what_is_so_already_is_not_logged_again() {
 fn a_dead_node_is_taken_out_when_the_others_are_enough() {
     let mut meta = after(3, &[end(3, 1), MetaRequest::Remove { node: 3 }]);
     begin_due(&mut meta);
-    assert_eq!((meta.placement(0).unwrap().target.as_slice(), meta.meta_voters()), ([1, 2].as_slice(), vec![1, 2]));
+    assert_eq!(
+        (meta.topology().placement(0).unwrap().target.as_slice(), meta.topology().meta_voters()),
+        ([1, 2].as_slice(), vec![1, 2])
+    );
     (0..8).for_each(|shard| drop(ask(&mut meta, made(shard, &[1, 2])).unwrap()));
-    assert!(!meta.nodes().contains_key(&3));
+    assert!(!meta.topology().nodes().contains_key(&3));
     ask(&mut meta, MetaRequest::Remove { node: 2 }).unwrap();
 }
 
@@ -120,7 +123,7 @@ fn whoever_makes_a_group_makes_it_to_the_end() {
     let mut meta = Meta::default();
     ask(&mut meta, begin(3, 4)).unwrap();
     (1..=3).for_each(|node| drop(ask(&mut meta, register(node)).unwrap()));
-    let placements = |meta: &Meta| (0..8).map(|shard| meta.placement(shard).unwrap().clone()).collect::<Vec<_>>();
+    let placements = |meta: &Meta| (0..8).map(|shard| meta.topology().placement(shard).unwrap().clone()).collect::<Vec<_>>();
     let before = placements(&meta);
     ask(&mut meta, register(4)).unwrap();
     begin_due(&mut meta);
@@ -147,19 +150,19 @@ fn who_votes_on_meta_changes_only_when_it_must() {
         (MetaRequest::Drain { node: 1 }, vec![1, 2, 3, 4, 5]),
     ] {
         ask(&mut meta, request.clone()).unwrap();
-        assert_eq!(meta.meta_voters(), voters, "{request:?}");
+        assert_eq!(meta.topology().meta_voters(), voters, "{request:?}");
     }
     follow_all(&mut meta);
     ask(&mut meta, MetaRequest::Remove { node: 4 }).unwrap();
     begin_due(&mut meta);
     follow_all(&mut meta);
-    assert_eq!(meta.meta_voters(), [1, 3, 5], "node 2 does not run");
+    assert_eq!(meta.topology().meta_voters(), [1, 3, 5], "node 2 does not run");
 }
 
 #[test]
 fn secrets_are_not_printed() {
     let meta = cluster_of(1);
-    let printed = format!("{meta:?} {:?} {:?}", meta.authority(), begin(1, 1));
+    let printed = format!("{meta:?} {:?} {:?}", meta.topology().authority(), begin(1, 1));
     assert!(!printed.contains("key-of-the-authority"), "{printed}");
 }
 

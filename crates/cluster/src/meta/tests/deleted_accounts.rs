@@ -43,7 +43,7 @@ fn a_name_is_free_when_the_last_shard_has_cleared_it() {
 #[test]
 fn a_cluster_of_the_first_level_logs_the_deletion_alone() {
     let mut meta = cluster_of(1);
-    meta.feature_level = 0;
+    meta.apply(&MetaChange::FeatureLevel(0));
     add(&mut meta, b"first").unwrap();
     let (changes, _) = meta.decide(&MetaRequest::Account(AccountRequest::Delete(ann()))).unwrap();
     assert_eq!(changes, [MetaChange::Account(AccountChange::Delete(ann()))]);

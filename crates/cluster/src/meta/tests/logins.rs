@@ -1,5 +1,6 @@
 //! The sources of accounts, and the invitations that create accounts.
 
+mod checkpoints;
 mod console;
 mod first_logins;
 mod lockouts;
@@ -36,7 +37,7 @@ fn digest(token: u32) -> InvitationDigest {
 
 fn invitation(inviter: Option<&str>, name: Option<&str>) -> AccountInvitation {
     AccountInvitation {
-        created: 0,
+        created: UnixSeconds(0),
         inviter: inviter.map(|name| (jid(name), 0)),
         account: name.map(jid),
         subscribes: name.is_none(),
@@ -65,6 +66,17 @@ impl Site {
         outcome.map_err(|refusal| if let MetaRefusal::Account(refusal) = refusal { refusal } else { panic!("{refusal}") })
     }
 
+    fn finish_deletions(&mut self) {
+        for (account, cleared) in self.0.deleted_accounts().clone().iter() {
+            self.ask(MetaRequest::Cleared { account: account.clone(), cleared: cleared.clone() }).unwrap();
+        }
+    }
+
+    /// The values of the stored records whose keys begin so.
+    fn stored(&self, prefix: &str) -> Vec<Vec<u8>> {
+        self.0.records().into_iter().filter(|(key, _)| key.starts_with(prefix.as_bytes())).map(|(_, value)| value).collect()
+    }
+
     fn account(&mut self, request: AccountRequest) -> Verdict {
         self.ask(MetaRequest::Account(request))
     }
@@ -74,12 +86,22 @@ impl Site {
     }
 
     fn check(&mut self, token: u32, now: u64) -> Verdict {
-        self.ask(MetaRequest::UseInvitation(InvitationUse { digest: digest(token), now, account: None, full_name: None }))
+        self.ask(MetaRequest::UseInvitation(InvitationUse {
+            digest: digest(token),
+            now: UnixSeconds(now),
+            account: None,
+            full_name: None,
+        }))
     }
 
     fn redeem(&mut self, token: u32, name: &str, now: u64) -> Verdict {
         let account = Some((jid(name), keys(1)));
-        self.ask(MetaRequest::UseInvitation(InvitationUse { digest: digest(token), now, account, full_name: None }))
+        self.ask(MetaRequest::UseInvitation(InvitationUse {
+            digest: digest(token),
+            now: UnixSeconds(now),
+            account,
+            full_name: None,
+        }))
     }
 }
 
@@ -104,7 +126,11 @@ fn only_its_source_and_subject_reach_an_account() {
         (SetSource(ann(), keys(7), Source::Password), Ok((6, Source::Password))),
     ] {
         let expected = expected.map(|(seed, source)| Account::new(keys(seed), 0, source));
-        assert_eq!(site.account(request.clone()).map(|()| site.0.accounts.get(&ann()).unwrap().clone()), expected, "{request:?}");
+        assert_eq!(
+            site.account(request.clone()).map(|()| site.0.accounts().get(&ann()).unwrap().clone()),
+            expected,
+            "{request:?}"
+        );
     }
     site.account(Delete(ann())).unwrap();
     assert_eq!(site.account(Admit(ann(), keys(1), ldap("2"))), Err(BeingDeleted(ann())));
@@ -165,7 +191,7 @@ fn a_deletion_ends_an_invitation_that_an_older_version_has_kept() {
     let mut site = Site::new();
     site.0.apply(&MetaChange::Invitation(digest(1), Some(invitation(None, Some("user")))));
     site.account(Delete(jid("user"))).unwrap();
-    site.0.deleted_accounts = Default::default();
+    site.finish_deletions();
     assert_eq!(site.redeem(1, "user", 0), Err(BadInvitation));
 
     site.invite(2, None, Some("user")).unwrap();
@@ -184,7 +210,10 @@ fn only_an_existing_account_has_dots_for_a_name() {
             assert_eq!(site.account(creation), Err(Reserved(jid(name))));
         }
 
-        site.0.accounts.apply(&conclave_accounts::AccountChange::Put(jid(name), Account::new(keys(0), 0, Source::Password)));
+        site.0.apply(&MetaChange::Account(conclave_accounts::AccountChange::Put(
+            jid(name),
+            Account::new(keys(0), 0, Source::Password),
+        )));
         site.account(SetPassword(jid(name), keys(1))).unwrap();
         site.account(Delete(jid(name))).unwrap();
     }
@@ -196,8 +225,13 @@ fn an_invitation_expires_and_a_later_one_removes_it() {
     (1..=2).for_each(|token| site.invite(token, None, None).unwrap());
     assert_eq!([site.check(1, WEEK - 1), site.check(1, WEEK)], [Ok(()), Err(BadInvitation)]);
     assert_eq!([site.redeem(1, "ann", WEEK + 30), site.redeem(2, "bob", WEEK + 3600)], [Ok(()), Err(BadInvitation)]);
-    site.ask(MetaRequest::AddInvitation(digest(3), AccountInvitation { created: 2 * WEEK, ..invitation(None, None) })).unwrap();
-    assert_eq!(Vec::from_iter(site.0.invitations.keys()), [&digest(3)]);
+    site.ask(MetaRequest::AddInvitation(
+        digest(3),
+        AccountInvitation { created: UnixSeconds(2 * WEEK), ..invitation(None, None) },
+    ))
+    .unwrap();
+    let left = Vec::from_iter(site.stored("invitation/").iter().flat_map(|value| wire::meta::decode_invitation_record(value)));
+    assert!(matches!(left[..], [MetaChange::Invitation(only, _)] if only == digest(3)), "{left:?}");
 }
 
 #[test]
@@ -210,7 +244,7 @@ fn a_user_has_ten_invitations_which_end_with_the_account() {
     assert_eq!(site.invite(11, Some("user"), None), Err(TooManyInvitations(10)));
 
     site.account(Delete(jid("user"))).unwrap();
-    site.0.deleted_accounts = Default::default();
+    site.finish_deletions();
     site.account(Add(jid("user"), keys(2))).unwrap();
     assert_eq!(site.redeem(1, "ann", 0), Err(BadInvitation));
 }
@@ -260,17 +294,17 @@ fn an_invitation_is_listed_while_it_may_yet_create_an_account() {
     let listed = |site: &Site, now| Vec::from_iter(site.0.pending_invitations(now).map(|pending| pending.is_open));
     let mut site = Site::new();
     (1..=2).for_each(|token| site.invite(token, Some("admin"), None).unwrap());
-    assert_eq!(listed(&site, WEEK), [false, false]);
-    assert!(listed(&site, WEEK + 3600).is_empty());
+    assert_eq!(listed(&site, UnixSeconds(WEEK)), [false, false]);
+    assert!(listed(&site, UnixSeconds(WEEK + 3600)).is_empty());
 
     site.account(AccountRequest::SetSuspended(jid("admin"), true)).unwrap();
     assert_eq!(site.redeem(1, "ann", 0), Err(BadInvitation));
-    assert_eq!(listed(&site, 0), [false, false]);
+    assert_eq!(listed(&site, UnixSeconds(0)), [false, false]);
     site.ask(withdrawal(1)).unwrap();
 
     site.account(AccountRequest::SetSuspended(jid("admin"), false)).unwrap();
     assert_eq!([1, 2].map(|token| site.check(token, 0)), [Err(BadInvitation), Ok(())]);
 
     site.account(Delete(jid("admin"))).unwrap();
-    assert!(listed(&site, 0).is_empty());
+    assert!(listed(&site, UnixSeconds(0)).is_empty());
 }

@@ -59,21 +59,21 @@ impl Site {
     }
 
     fn kill(&mut self, node: u32) {
-        self.ask(end(node, self.meta.nodes.get(&node).map_or(0, |entry| entry.incarnation)));
+        self.ask(end(node, self.meta.topology().nodes().get(&node).map_or(0, |entry| entry.incarnation)));
     }
 
     /// Lets the time pass, and returns the nodes of the alarm about several outages.
     fn wait(&mut self, seconds: u64) -> Vec<u32> {
-        self.timers.tick(&self.meta, self.term, Duration::from_secs(self.seconds));
+        self.timers.tick(self.meta.topology(), self.term, Duration::from_secs(self.seconds));
         self.seconds += seconds;
 
-        let due = self.timers.tick(&self.meta, self.term, Duration::from_secs(self.seconds));
+        let due = self.timers.tick(self.meta.topology(), self.term, Duration::from_secs(self.seconds));
         due.requests.into_iter().for_each(|request| self.ask(request));
         due.several_down
     }
 
     fn shards_of(&self, node: u32) -> Vec<u16> {
-        self.meta.placements.iter().filter(|(_, at)| at.voters.contains(&node)).map(|(shard, _)| *shard).collect()
+        self.meta.topology().placements().iter().filter(|(_, at)| at.voters.contains(&node)).map(|(shard, _)| *shard).collect()
     }
 
     fn reports(&self) -> BTreeMap<u32, NodeCapacity> {
@@ -82,15 +82,21 @@ impl Site {
             whole: self.shards_of(node).into_iter().map(|shard| (shard, SHARD)).collect(),
             ..NodeCapacity::default()
         };
-        self.meta.nodes.keys().filter(|node| self.meta.runs(**node)).map(|node| (*node, report(*node))).collect()
+        self.meta
+            .topology()
+            .nodes()
+            .keys()
+            .filter(|node| self.meta.topology().runs(**node))
+            .map(|node| (*node, report(*node)))
+            .collect()
     }
 
     fn obstacles(&self) -> BTreeSet<Obstacle> {
-        self.meta.plan_moves(&self.reports()).blocked().into_keys().collect()
+        self.meta.topology().plan_moves(&self.reports()).blocked().into_keys().collect()
     }
 
     fn due(&self, reports: &BTreeMap<u32, NodeCapacity>) -> Vec<Move> {
-        self.meta.plan_moves(reports).due().map(PlannedMove::request).collect()
+        self.meta.topology().plan_moves(reports).due().map(PlannedMove::request).collect()
     }
 
     /// Begins the next moves, checks them, and returns their number.
@@ -98,10 +104,10 @@ impl Site {
         let moves = self.due(&self.reports());
         let mut receivers = BTreeSet::new();
         for planned in &moves {
-            let voters = &self.meta.placements[&planned.shard].voters;
+            let voters = &self.meta.topology().placements()[&planned.shard].voters;
             for node in planned.to.iter().filter(|node| !planned.from.contains(node) && !voters.contains(node)) {
                 assert!(receivers.insert(*node), "node {node} receives two shards: {moves:?}");
-                assert!(self.meta.runs(*node) && !self.full_disks.contains(node), "{planned:?}");
+                assert!(self.meta.topology().runs(*node) && !self.full_disks.contains(node), "{planned:?}");
                 // A shard that shrinks has no choice of nodes.
                 let shrinks = planned.to.len() < planned.from.len();
                 assert!(shrinks || self.survives_zones(&planned.to) || !self.survives_zones(&planned.from), "{planned:?}");
@@ -113,8 +119,9 @@ impl Site {
 
     /// Ends the moves whose receivers run.
     fn follow(&mut self) {
-        for (shard, at) in self.meta.placements.clone() {
-            if at.voters != at.target && at.target.iter().all(|node| self.meta.runs(*node) || at.voters.contains(node)) {
+        for (shard, at) in self.meta.topology().placements().clone() {
+            if at.voters != at.target && at.target.iter().all(|node| self.meta.topology().runs(*node) || at.voters.contains(node))
+            {
                 self.ask(MetaRequest::Made { shard, voters: at.target });
             }
         }
@@ -135,17 +142,18 @@ impl Site {
 
     /// Holds too if there are fewer than three zones.
     fn survives_zones(&self, voters: &[u32]) -> bool {
-        let zones: BTreeSet<_> = self.meta.members().map(|(_, entry)| &entry.location.zone).collect();
-        let votes = |zone| voters.iter().filter(|node| &self.meta.nodes[*node].location.zone == zone).count();
+        let zones: BTreeSet<_> = self.meta.topology().members().map(|(_, entry)| &entry.location.zone).collect();
+        let votes = |zone| voters.iter().filter(|node| &self.meta.topology().nodes()[*node].location.zone == zone).count();
         zones.len() < 3 || zones.into_iter().all(|zone| votes(zone) * 2 < voters.len())
     }
 
     fn all_survive_zones(&self) -> bool {
-        self.survives_zones(&self.meta.meta_voters) && self.meta.placements.values().all(|at| self.survives_zones(&at.voters))
+        self.survives_zones(&self.meta.topology().meta_voters())
+            && self.meta.topology().placements().values().all(|at| self.survives_zones(&at.voters))
     }
 
     fn shares(&self) -> Vec<usize> {
-        self.meta.nodes.keys().map(|node| self.shards_of(*node).len()).collect()
+        self.meta.topology().nodes().keys().map(|node| self.shards_of(*node).len()).collect()
     }
 }
 
@@ -159,7 +167,11 @@ fn a_new_cluster_is_placed_by_its_zones() {
     ] {
         let mut site = Site::of(zones);
         assert!(site.all_survive_zones(), "{zones}");
-        assert_eq!((site.settle(), &site.shares()[..], &site.meta.meta_voters()[..]), (0, shares, meta_voters), "{zones}");
+        assert_eq!(
+            (site.settle(), &site.shares()[..], &site.meta.topology().meta_voters()[..]),
+            (0, shares, meta_voters),
+            "{zones}"
+        );
     }
 }
 
@@ -168,7 +180,7 @@ fn replicas_move_only_once_all_nodes_have_a_zone() {
     let mut site = Site::of("------");
     for zones in ["a", "aa", "aab", "aabb", "aabbc"] {
         site.restart_in(zones);
-        assert_eq!(site.meta.shards_to_move(), BTreeSet::new(), "{zones}");
+        assert_eq!(site.meta.topology().shards_to_move(), BTreeSet::new(), "{zones}");
     }
 
     site.start(6, 'c');
@@ -179,18 +191,29 @@ fn replicas_move_only_once_all_nodes_have_a_zone() {
 }
 
 #[test]
+fn no_replica_moves_for_zones_during_an_outage() {
+    let mut site = Site::of("------");
+    site.restart_in("aabbcc");
+    site.kill(6);
+    assert_eq!(site.meta.topology().shards_to_move(), BTreeSet::new());
+
+    site.start(6, 'c');
+    assert_ne!(site.begin_moves(), 0);
+}
+
+#[test]
 fn a_higher_feature_level_moves_no_replica() {
     let mut site = Site::of("-----");
-    site.meta.feature_level = Feature::Zones.level() - 1;
+    site.meta.apply(&MetaChange::FeatureLevel(Feature::Zones.level() - 1));
     site.restart_in("aabbc");
-    assert_eq!((site.meta.meta_voters().len(), &site.meta.nodes[&1].location.zone), (3, &None));
+    assert_eq!((site.meta.topology().meta_voters().len(), &site.meta.topology().nodes()[&1].location.zone), (3, &None));
 
     site.ask(MetaRequest::RaiseFeatureLevel { to: FEATURE_LEVEL });
-    assert_eq!((site.meta.meta_voters().len(), site.meta.shards_to_move().len()), (5, 0));
+    assert_eq!((site.meta.topology().meta_voters().len(), site.meta.topology().shards_to_move().len()), (5, 0));
 
     let location = Location { zone: Some("a".to_owned()), machine: Some("m".to_owned()) };
     site.ask(MetaRequest::Locate { node: 1, location: location.clone() });
-    assert_eq!(site.meta.nodes[&1].location, location);
+    assert_eq!(site.meta.topology().nodes()[&1].location, location);
 }
 
 #[test]
@@ -198,11 +221,11 @@ fn a_repair_replaces_only_the_absent_voter_and_is_undone_after_the_same_delay() 
     let mut site = Site::of("aabbcc");
     site.kill(1);
     site.wait(DELAY - 1);
-    assert_eq!((site.settle(), site.meta.away(2)), (0, vec![1]));
+    assert_eq!((site.settle(), site.meta.topology().away(2)), (0, vec![1]));
 
     site.wait(1);
     assert_eq!((site.settle(), site.shares()), (4, vec![0, 8, 4, 4, 4, 4]));
-    assert_eq!((site.meta.meta_voters(), site.meta.away(2)), (vec![2, 3, 4, 5, 6], vec![]));
+    assert_eq!((site.meta.topology().meta_voters(), site.meta.topology().away(2)), (vec![2, 3, 4, 5, 6], vec![]));
 
     site.start(1, 'a');
     site.wait(DELAY - 1);
@@ -278,7 +301,7 @@ fn a_drained_node_a_new_leader_and_a_delay_of_zero_start_no_repair() {
         site.wait(DELAY - 1);
         cause(&mut site);
         site.wait(DELAY - 1);
-        assert!(!site.meta.is_absent(1));
+        assert!(!site.meta.topology().is_absent(1));
     }
 }
 
@@ -329,12 +352,12 @@ fn a_repair_keeps_to_the_limits_of_files_and_archives() {
 fn five_replicas_come_and_go_where_the_nodes_allow_it() {
     for (zones, replicas) in [("-----", 5), ("aabbcc", 5), ("----", 3), ("aaabc", 3)] {
         let mut site = Site::of(zones);
-        assert_eq!(site.meta.against_five_replicas().is_none(), replicas == 5, "{zones}");
+        assert_eq!(site.meta.topology().against_five_replicas().is_none(), replicas == 5, "{zones}");
 
         for (setting, replicas) in [(5, replicas), (3, 3)] {
             site.set(SHARD_REPLICAS, setting);
             site.settle();
-            assert!(site.meta.placements.values().all(|at| at.voters.len() == replicas), "{zones}");
+            assert!(site.meta.topology().placements().values().all(|at| at.voters.len() == replicas), "{zones}");
             assert!(site.all_survive_zones(), "{zones}");
         }
     }
@@ -349,7 +372,7 @@ fn a_new_voter_replaces_the_one_in_its_zone() {
         wanted_voters: [2, 4, 5].into(),
         reached: (1..=6).collect(),
         caught_up: [4].into(),
-        zones: Site::of("aabbcc").meta.zones(),
+        zones: Site::of("aabbcc").meta.topology().zones(),
         ..GroupView::default()
     };
     assert_eq!(view.next_step(), Some(MembershipStep::Replace { old: 3, new: 4 }));
@@ -384,12 +407,12 @@ proptest! {
         site.restart_in(&zones);
         site.wait(DELAY);
         site.settle();
-        prop_assert!(site.all_survive_zones() && site.meta.shards_to_move().is_empty(), "{:?}", site.meta);
+        prop_assert!(site.all_survive_zones() && site.meta.topology().shards_to_move().is_empty(), "{:?}", site.meta);
 
-        let replicas = site.meta.shard_replicas().min(site.meta.members().count());
-        prop_assert!(site.meta.placements.values().all(|at| at.voters.len() >= replicas));
-        for (one, _) in site.meta.members() {
-            let mut neighbours = site.meta.members().filter(|(other, _)| zone_of(*other) == zone_of(one));
+        let replicas = site.meta.topology().shard_replicas().min(site.meta.topology().members().count());
+        prop_assert!(site.meta.topology().placements().values().all(|at| at.voters.len() >= replicas));
+        for (one, _) in site.meta.topology().members() {
+            let mut neighbours = site.meta.topology().members().filter(|(other, _)| zone_of(*other) == zone_of(one));
             prop_assert!(neighbours.all(|(other, _)| site.shards_of(one).len() <= site.shards_of(other).len() + 1));
         }
     }
@@ -402,6 +425,6 @@ proptest! {
         site.ask(MetaRequest::Remove { node: gone });
 
         prop_assert!(site.settle() <= had + 2);
-        prop_assert!(!site.meta.nodes.contains_key(&gone) && site.meta.shards_to_move().is_empty());
+        prop_assert!(!site.meta.topology().nodes().contains_key(&gone) && site.meta.topology().shards_to_move().is_empty());
     }
 }

@@ -47,7 +47,7 @@ fn the_second_node_lists_working_relays_and_knows_all_with_its_secret() {
         ("a b - d e", "bde", "bdea"),
     ] {
         let nodes: Vec<&str> = nodes.split(' ').collect();
-        let offered = site(&nodes).offered_relays(2, &servers(nodes[1]));
+        let offered = site(&nodes).topology().offered_relays(2, &servers(nodes[1]));
         assert_eq!(offered, OfferedRelays { listed: servers(listed), known: servers(known) }, "{nodes:?}");
     }
 }
@@ -56,12 +56,12 @@ fn the_second_node_lists_working_relays_and_knows_all_with_its_secret() {
 fn relays_outlast_a_restart_of_their_node() {
     let mut meta = site(&["a+", "b"]);
     ask(&mut meta, register(1)).unwrap();
-    assert_eq!(meta.offered_relays(2, &servers("b")).listed, servers("ba"));
+    assert_eq!(meta.topology().offered_relays(2, &servers("b")).listed, servers("ba"));
 }
 
 #[test]
 fn a_report_needs_the_feature_level() {
     let mut meta = site(&["?"]);
-    meta.feature_level = Feature::SiteRelays.level() - 1;
+    meta.apply(&MetaChange::FeatureLevel(Feature::SiteRelays.level() - 1));
     assert!(ask(&mut meta, report(1, "a")).is_err());
 }

@@ -45,7 +45,7 @@ fn a_removal_is_blocked_from_the_start_if_its_last_shard_would_not_fit() {
 fn small_shards_move_together_and_large_ones_in_turn_at_every_level() {
     for (size, level, moves) in [(1_000_000, FEATURE_LEVEL, 8), (1_000_000, 1, 8), (GB, FEATURE_LEVEL, 1), (GB, 1, 1)] {
         let mut site = SizedSite::of("-");
-        site.meta.feature_level = level;
+        site.meta.apply(&MetaChange::FeatureLevel(level));
         site.sizes.fill(size);
         site.join(None, '-', 100 * GB);
         assert_eq!([site.begin_moves(), site.begin_moves()], [moves, 0]);
@@ -61,14 +61,14 @@ fn a_leaving_node_serves_and_votes_until_its_shards_have_gone() {
     let mut site = SizedSite::of("----");
     site.remove(1);
     site.begin_moves();
-    assert!(site.meta.may_lead(1) && site.meta.away(2).is_empty());
-    assert_eq!(site.meta.meta_voters(), [1, 2, 3]);
+    assert!(site.meta.topology().may_lead(1) && site.meta.topology().away(2).is_empty());
+    assert_eq!(site.meta.topology().meta_voters(), [1, 2, 3]);
 
     site.make_moves();
-    assert_eq!((site.meta.nodes[&1].draining, site.meta.meta_voters()), (true, vec![2, 3, 4]));
+    assert_eq!((site.meta.topology().nodes()[&1].draining, site.meta.topology().meta_voters()), (true, vec![2, 3, 4]));
 
     site.start(1);
-    assert!(site.meta.nodes[&1].draining, "a restart does not end this drain");
+    assert!(site.meta.topology().nodes()[&1].draining, "a restart does not end this drain");
     assert_eq!(cancel(&mut site, 1), Err(MetaRefusal::RemovalEnds(1)));
 
     site.settle();
@@ -93,13 +93,13 @@ fn a_cancelled_removal_gives_the_node_its_share_back() {
 #[test]
 fn below_its_level_a_removal_drains_at_once_and_is_final() {
     let mut site = SizedSite::of("----");
-    site.meta.feature_level = 19;
+    site.meta.apply(&MetaChange::FeatureLevel(19));
     site.remove(1);
-    assert_eq!((site.meta.nodes[&1].draining, site.meta.meta_voters()), (true, vec![2, 3, 4]));
+    assert_eq!((site.meta.topology().nodes()[&1].draining, site.meta.topology().meta_voters()), (true, vec![2, 3, 4]));
     assert_eq!(cancel(&mut site, 1), Err(MetaRefusal::LevelTooLow { is: 19, needs: 20 }));
 
     site.start(1);
-    assert!(!site.meta.may_lead(1), "older versions must compute the same homes");
+    assert!(!site.meta.topology().may_lead(1), "older versions must compute the same homes");
     site.settle();
     assert_eq!(site.shares(), [8; 3]);
 }
@@ -116,7 +116,7 @@ fn a_successor_takes_the_shards_of_the_lost_node_even_above_the_limit() {
 
         let mut while_starting = site.reports();
         while_starting.remove(&successor);
-        assert_eq!(site.meta.plan_moves(&while_starting).due().count(), 0);
+        assert_eq!(site.meta.topology().plan_moves(&while_starting).due().count(), 0);
 
         site.settle();
         assert_eq!(site.shards_of(successor), shards);
@@ -128,7 +128,7 @@ fn a_third_replica_may_exceed_the_limit_with_ceilings_but_never_the_disk() {
     let level = Feature::Ceilings.level();
     for (level, disk, shards) in [(level, 100 * GB, 8), (level, 6 * GB, 5), (level - 1, 100 * GB, 2)] {
         let mut site = SizedSite::of("--");
-        site.meta.feature_level = level;
+        site.meta.apply(&MetaChange::FeatureLevel(level));
         site.archive_bytes_max = 2 * GB;
         site.join(None, '-', disk);
 
@@ -158,7 +158,7 @@ fn the_dead_nodes_of_a_zone_do_not_wait_for_each_other() {
     for node in [5, 6] {
         site.remove(node);
         site.settle();
-        assert!(!site.meta.nodes.contains_key(&node));
+        assert!(!site.meta.topology().nodes().contains_key(&node));
     }
     assert_eq!(site.shares(), [6; 4]);
 }
@@ -171,7 +171,7 @@ fn of_two_leaving_nodes_a_receiver_replaces_the_one_in_its_zone() {
     site.remove(4);
 
     site.settle();
-    assert_eq!((site.meta.nodes.contains_key(&2), site.shares()), (false, vec![8, 4, 4, 8]));
+    assert_eq!((site.meta.topology().nodes().contains_key(&2), site.shares()), (false, vec![8, 4, 4, 8]));
 }
 
 #[test]
@@ -180,13 +180,13 @@ fn no_shard_gives_up_a_voter_that_its_majority_needs() {
     site.remove(2);
     let mut reports = site.reports();
     reports.remove(&3);
-    assert_eq!(site.meta.plan_moves(&reports).blocked(), [(Obstacle::Unresponsive, (0..8).collect())].into());
+    assert_eq!(site.meta.topology().plan_moves(&reports).blocked(), [(Obstacle::Unresponsive, (0..8).collect())].into());
 
     site.begin_moves();
     site.kill(3);
     site.settle();
     assert_eq!(site.obstacles(), [Obstacle::NoMajority]);
-    assert!(site.meta.placements.values().all(|at| at.target == [1, 2, 3]));
+    assert!(site.meta.topology().placements().values().all(|at| at.target == [1, 2, 3]));
 }
 
 #[test]
@@ -198,10 +198,10 @@ fn a_move_is_withdrawn_when_its_learner_runs_short_but_not_for_its_own_download(
     site.disks.insert(4, GB / 2);
     let mut downloading = site.reports();
     downloading.get_mut(&4).unwrap().is_idle = false;
-    assert_eq!(site.meta.plan_moves(&downloading).due().count(), 0);
+    assert_eq!(site.meta.topology().plan_moves(&downloading).due().count(), 0);
 
     site.settle();
-    assert!(!site.meta.has_shards(4));
+    assert!(!site.meta.topology().has_shards(4));
 }
 
 #[test]
@@ -246,22 +246,22 @@ proptest! {
         history in prop::collection::vec((0..13_u8, 0..8_usize), 0..50),
     ) {
         let mut site = SizedSite::of(&zones[..first]);
-        site.meta.feature_level = level;
+        site.meta.apply(&MetaChange::FeatureLevel(level));
         site.meta.apply(&MetaChange::Service(settings(&[("repair_after_seconds", "600")])));
         site.sizes = sizes;
         site.archive_bytes_max = archive_bytes_max;
         site.disks = (1..).zip(&spares[..first]).map(|(node, spare)| (node, site.used(node) + spare)).collect();
 
         for (event, choice) in history {
-            let node = *site.meta.nodes.keys().cycle().nth(choice).unwrap();
-            let incarnation = Incarnation { node, number: site.meta.nodes[&node].incarnation };
+            let node = *site.meta.topology().nodes().keys().cycle().nth(choice).unwrap();
+            let incarnation = Incarnation { node, number: site.meta.topology().nodes()[&node].incarnation };
             match event {
                 0 | 1 => _ = site.join(Some(node), zones.as_bytes()[choice].into(), spares[choice]),
                 2 => site.start(node),
                 3 => site.kill(node),
                 4 => _ = site.ask(MetaRequest::Remove { node }),
                 5 => _ = site.ask(MetaRequest::CancelRemoval { node }),
-                6 => _ = site.ask(MetaRequest::MarkAbsent { incarnation, is_absent: !site.meta.runs(node) }),
+                6 => _ = site.ask(MetaRequest::MarkAbsent { incarnation, is_absent: !site.meta.topology().runs(node) }),
                 7 => site.meta.apply(&MetaChange::Service(settings(&[(SHARD_REPLICAS, ["3", "5"][choice % 2])]))),
                 8 | 9 => _ = site.begin_moves(),
                 10 | 11 => site.end_move(choice as u16),
@@ -272,19 +272,19 @@ proptest! {
         site.settle();
         let plan = site.plan();
         prop_assert!(plan.moves.iter().all(|planned| planned.obstacle().is_some()), "{:?}", plan);
-        for node in site.meta.nodes.keys().filter(|node| site.meta.is_leaving(**node)) {
+        for node in site.meta.topology().nodes().keys().filter(|node| site.meta.topology().is_leaving(**node)) {
             prop_assert!(plan.moves.iter().any(|planned| planned.is_needed() && planned.from.contains(node)), "{:?}", plan);
         }
 
         // The remedies work.
         site.disks.values_mut().for_each(|disk| *disk = 100 * GB);
         site.archive_bytes_max = u64::MAX;
-        site.meta.nodes.clone().into_keys().for_each(|node| site.start(node));
+        site.meta.topology().nodes().clone().into_keys().for_each(|node| site.start(node));
         site.settle();
         prop_assert_eq!(site.plan(), MovePlan::default());
 
-        let replicas = site.meta.shard_replicas().min(site.meta.nodes.len());
-        prop_assert_eq!(site.meta.members().count(), site.meta.nodes.len());
-        prop_assert!(site.meta.placements.values().all(|at| at.voters.len() >= replicas));
+        let replicas = site.meta.topology().shard_replicas().min(site.meta.topology().nodes().len());
+        prop_assert_eq!(site.meta.topology().members().count(), site.meta.topology().nodes().len());
+        prop_assert!(site.meta.topology().placements().values().all(|at| at.voters.len() >= replicas));
     }
 }

@@ -45,7 +45,7 @@ impl SizedSite {
     /// Like meta's leader, this forgets a node only at a repeated `Remove`.
     pub fn ask(&mut self, request: MetaRequest) -> Result<(), MetaRefusal> {
         let (mut changes, _) = self.meta.decide(&request)?;
-        changes.retain(|change| !self.meta.forgets_early(&request, change, Vec::new));
+        changes.retain(|change| !self.meta.topology().forgets_early(&request, change, Vec::new));
         changes.iter().for_each(|change| self.meta.apply(change));
         Ok(())
     }
@@ -56,7 +56,7 @@ impl SizedSite {
 
     /// Adds a node. It takes the address of the node `at`.
     pub fn join(&mut self, at: Option<u32>, zone: char, disk: u64) -> u32 {
-        let node = self.meta.last_node() + 1;
+        let node = self.meta.topology().last_node() + 1;
         self.ask(MetaRequest::Invite { peer: format!("h{}:1", at.unwrap_or(node)) }).unwrap();
 
         self.zones.insert(node, zone);
@@ -74,15 +74,15 @@ impl SizedSite {
     }
 
     pub fn kill(&mut self, node: u32) {
-        self.ask(end(node, self.meta.nodes[&node].incarnation)).unwrap();
+        self.ask(end(node, self.meta.topology().nodes()[&node].incarnation)).unwrap();
     }
 
     pub fn shards_of(&self, node: u32) -> Vec<u16> {
-        (0..8).filter(|shard| self.meta.placements[shard].voters.contains(&node)).collect()
+        (0..8).filter(|shard| self.meta.topology().placements()[shard].voters.contains(&node)).collect()
     }
 
     pub fn shares(&self) -> Vec<usize> {
-        self.meta.nodes.keys().map(|node| self.shards_of(*node).len()).collect()
+        self.meta.topology().nodes().keys().map(|node| self.shards_of(*node).len()).collect()
     }
 
     pub fn used(&self, node: u32) -> u64 {
@@ -99,11 +99,17 @@ impl SizedSite {
             let spare = DiskBytes { total, files: total, archives: self.archive_bytes_max.saturating_sub(self.used(node)) };
             NodeCapacity { spare, whole, partial, is_idle: true }
         };
-        self.meta.nodes.keys().filter(|node| self.meta.runs(**node)).map(|node| (*node, report(*node))).collect()
+        self.meta
+            .topology()
+            .nodes()
+            .keys()
+            .filter(|node| self.meta.topology().runs(**node))
+            .map(|node| (*node, report(*node)))
+            .collect()
     }
 
     pub fn plan(&self) -> MovePlan {
-        self.meta.plan_moves(&self.reports())
+        self.meta.topology().plan_moves(&self.reports())
     }
 
     pub fn obstacles(&self) -> Vec<Obstacle> {
@@ -115,24 +121,25 @@ impl SizedSite {
         let plan = self.plan();
         for planned in plan.due() {
             for node in planned.to.iter().filter(|node| !planned.from.contains(node)) {
-                let succeeds = self.meta.nodes[node].succeeds.is_some_and(|old| planned.from.contains(&old));
+                let succeeds = self.meta.topology().nodes()[node].succeeds.is_some_and(|old| planned.from.contains(&old));
                 if self.meta.has(Feature::Ceilings) && (succeeds || planned.from.len() < REPLICAS) {
                     self.with_ceiling.insert(*node);
                 }
             }
 
             self.ask(MetaRequest::Move(planned.request())).unwrap();
-            assert_eq!(self.meta.placements[&planned.shard].target, planned.to, "meta has ignored {planned:?}");
+            assert_eq!(self.meta.topology().placements()[&planned.shard].target, planned.to, "meta has ignored {planned:?}");
         }
         plan.due().count()
     }
 
     /// Ends the move of a shard, if its group could.
     pub fn end_move(&mut self, shard: u16) {
-        let Placement { voters, target, .. } = self.meta.placements[&shard].clone();
+        let Placement { voters, target, .. } = self.meta.topology().placements()[&shard].clone();
         let receivers: Vec<u32> = target.iter().copied().filter(|node| !voters.contains(node)).collect();
-        let has_majority = |nodes: &[u32]| nodes.iter().filter(|node| self.meta.runs(**node)).count() * 2 > nodes.len();
-        if !has_majority(&voters) || !has_majority(&target) || !receivers.iter().all(|node| self.meta.runs(*node)) {
+        let has_majority =
+            |nodes: &[u32]| nodes.iter().filter(|node| self.meta.topology().runs(**node)).count() * 2 > nodes.len();
+        if !has_majority(&voters) || !has_majority(&target) || !receivers.iter().all(|node| self.meta.topology().runs(*node)) {
             return;
         }
 
@@ -146,11 +153,11 @@ impl SizedSite {
     /// Makes all moves that are possible, but forgets no node.
     pub fn make_moves(&mut self) {
         for _ in 0..100 {
-            let before = self.meta.placements.clone();
+            let before = self.meta.topology().placements().clone();
             let begun = self.begin_moves();
             (0..8).for_each(|shard| self.end_move(shard));
 
-            if begun == 0 && self.meta.placements == before {
+            if begun == 0 && self.meta.topology().placements() == &before {
                 return;
             }
         }
@@ -159,6 +166,6 @@ impl SizedSite {
 
     pub fn settle(&mut self) {
         self.make_moves();
-        Vec::from_iter(self.meta.leaving_without_shards()).into_iter().for_each(|node| self.remove(node));
+        Vec::from_iter(self.meta.topology().leaving_without_shards()).into_iter().for_each(|node| self.remove(node));
     }
 }

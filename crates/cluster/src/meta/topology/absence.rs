@@ -6,9 +6,9 @@ use std::time::Duration;
 use conclave_xmpp::Feature;
 
 use crate::incarnation::Incarnation;
-use crate::meta::{Meta, MetaChange, MetaRequest, NodeEntry};
+use crate::meta::{MetaChange, MetaRequest, NodeEntry, Topology};
 
-const REPAIR_AFTER_SECONDS: &str = "repair_after_seconds";
+pub(super) const REPAIR_AFTER_SECONDS: &str = "repair_after_seconds";
 
 /// When several nodes were down, the last one gets this long to start too, unless `repair_after_seconds` is shorter.
 const LAST_START_MAX: Duration = Duration::from_secs(5 * 60);
@@ -22,10 +22,10 @@ pub enum Absence {
     Returned,
 }
 
-impl Meta {
+impl Topology {
     /// How long a node must be down before its replicas are replaced; `None` if they never are.
     pub fn repair_after(&self) -> Option<Duration> {
-        let seconds: u64 = self.service.get(REPAIR_AFTER_SECONDS)?.parse().ok()?;
+        let seconds = self.repair_after_seconds?;
         (seconds > 0 && self.has(Feature::Repair)).then(|| Duration::from_secs(seconds))
     }
 
@@ -84,25 +84,25 @@ pub struct DueAbsences {
 
 impl AbsenceTimers {
     /// Advances the timers of the leader of Raft term `term`.
-    pub fn tick(&mut self, meta: &Meta, term: u64, now: Duration) -> DueAbsences {
+    pub fn tick(&mut self, topology: &Topology, term: u64, now: Duration) -> DueAbsences {
         if self.term != term {
             *self = AbsenceTimers { term, ..AbsenceTimers::default() };
         }
         self.periods.retain(|node, period| {
-            meta.nodes.get(node).is_some_and(|entry| entry.incarnation == period.incarnation && entry.runs() == period.runs)
+            topology.nodes.get(node).is_some_and(|entry| entry.incarnation == period.incarnation && entry.runs() == period.runs)
         });
 
-        let members = meta.members().map(|(node, _)| node);
-        let down: Vec<u32> = members.filter(|node| !meta.runs(*node) && !meta.is_replaced(*node)).collect();
+        let members = topology.members().map(|(node, _)| node);
+        let down: Vec<u32> = members.filter(|node| !topology.runs(*node) && !topology.is_replaced(*node)).collect();
         if down.len() > 1 {
             self.several_down_at = Some(now);
         }
 
-        let delay = meta.repair_after().unwrap_or_default();
+        let delay = topology.repair_after().unwrap_or_default();
         let is_alone = self.several_down_at.is_none_or(|at| now.saturating_sub(at) >= delay.min(LAST_START_MAX));
 
         let mut due = DueAbsences::default();
-        for (node, entry) in meta.members() {
+        for (node, entry) in topology.members() {
             let new = Period { incarnation: entry.incarnation, runs: entry.runs(), since: now };
             if now.saturating_sub(self.periods.entry(node).or_insert(new).since) < delay {
                 continue;
@@ -110,7 +110,7 @@ impl AbsenceTimers {
 
             let incarnation = Incarnation { node, number: entry.incarnation };
             // An operator who has drained a node knows that it is down.
-            let needs_repair = !entry.runs() && !entry.draining && !meta.is_absent(node) && !delay.is_zero();
+            let needs_repair = !entry.runs() && !entry.draining && !topology.is_absent(node) && !delay.is_zero();
             if needs_repair && is_alone {
                 due.requests.push(MetaRequest::MarkAbsent { incarnation, is_absent: true });
             } else if needs_repair && down.len() > 1 {

@@ -8,11 +8,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::placement::weight;
-use crate::meta::Meta;
+use crate::meta::Topology;
 
-impl Meta {
+impl Topology {
     /// The node that should be the home of a shard; `None` while none of its replicas can lead. This computes the homes of all
-    /// shards: if you need several, call [`Meta::preferred_homes`].
+    /// shards: if you need several, call [`Topology::preferred_homes`].
     pub fn preferred_home(&self, shard: u16) -> Option<u32> {
         self.preferred_homes().get(&shard).copied()
     }
@@ -41,8 +41,10 @@ impl Meta {
     }
 
     /// Whether `other` yields the same preferred homes. It does if the placements are equal and the same nodes may lead.
-    pub fn has_homes_of(&self, other: &Meta) -> bool {
-        let leaders = |meta: &Meta| -> Vec<u32> { meta.nodes.keys().copied().filter(|node| meta.may_lead(*node)).collect() };
+    pub fn has_homes_of(&self, other: &Topology) -> bool {
+        let leaders = |topology: &Topology| -> Vec<u32> {
+            topology.nodes.keys().copied().filter(|node| topology.may_lead(*node)).collect()
+        };
         self.placements == other.placements && leaders(self) == leaders(other)
     }
 
@@ -169,14 +171,14 @@ mod tests {
         use std::cmp::Reverse;
         use std::collections::{BTreeMap, VecDeque};
 
-        use super::super::{Candidates, Meta, moves_to, weight};
+        use super::super::{Candidates, Topology, moves_to, weight};
 
-        pub fn preferred_homes(meta: &Meta) -> BTreeMap<u16, u32> {
-            let targets = meta.placements.iter().map(|(shard, placement)| (*shard, placement.target.clone())).collect();
+        pub fn preferred_homes(topology: &Topology) -> BTreeMap<u16, u32> {
+            let targets = topology.placements.iter().map(|(shard, placement)| (*shard, placement.target.clone())).collect();
             let mut whole = Homes::none(&targets);
             targets.keys().for_each(|shard| whole.choose(*shard, |_| 0));
             whole.even_out();
-            let able = meta.able();
+            let able = topology.able();
             let mut homes = Homes::none(&able);
             for (shard, home) in &whole.of {
                 if able.get(shard).is_some_and(|nodes| nodes.contains(home)) {
@@ -256,17 +258,17 @@ mod tests {
 
     /// Builds a meta state with one node for each item of `leaders`; `true` means that the node may lead. Each placement is a set
     /// of target nodes, and a bit mask of those that vote.
-    fn register(leaders: &[bool], placements: &[(BTreeSet<u32>, u8)]) -> Meta {
-        let mut meta = Meta::default();
+    fn register(leaders: &[bool], placements: &[(BTreeSet<u32>, u8)]) -> Topology {
+        let mut topology = Topology::default();
         for (node, leads) in (1..).zip(leaders) {
             let entry = NodeEntry { state: NodeState::Member, lives: *leads, ..NodeEntry::invited(String::new()) };
-            meta.nodes.insert(node, entry);
+            topology.nodes.insert(node, entry);
         }
         for (shard, (target, votes)) in (0..).zip(placements) {
             let voters = target.iter().zip(0..8).filter(|(_, bit)| votes >> bit & 1 == 1).map(|(node, _)| *node).collect();
-            meta.placements.insert(shard, Placement { target: target.iter().copied().collect(), voters, maker: None });
+            topology.placements.insert(shard, Placement { target: target.iter().copied().collect(), voters, maker: None });
         }
-        meta
+        topology
     }
 
     proptest! {
@@ -275,8 +277,8 @@ mod tests {
             leaders in proptest::collection::vec(prop::bool::weighted(0.8), 1..8),
             placements in proptest::collection::vec((proptest::collection::btree_set(1..8_u32, 1..4), any::<u8>()), 0..60),
         ) {
-            let meta = register(&leaders, &placements);
-            prop_assert_eq!(meta.preferred_homes(), first::preferred_homes(&meta));
+            let topology = register(&leaders, &placements);
+            prop_assert_eq!(topology.preferred_homes(), first::preferred_homes(&topology));
         }
     }
 }

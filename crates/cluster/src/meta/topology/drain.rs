@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use conclave_xmpp::Feature;
 
-use crate::meta::{Meta, MetaChange, MetaRefusal, NodeEntry, NodeState};
+use crate::meta::{MetaChange, MetaRefusal, NodeEntry, NodeState, Topology};
 
 /// A node that wants to stop asks the meta leader for permission every second. The leader forgets a request that is not repeated
 /// within this time.
 const WISH_MAX: Duration = Duration::from_secs(5);
 
-impl Meta {
+impl Topology {
     /// Decides whether `node` may start to drain. Normally only one node drains at a time. If all running nodes want to stop, the
     /// cluster is shutting down, so all may drain.
     ///
@@ -82,6 +82,7 @@ impl StopWishes {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::meta::Meta;
     use crate::meta::MetaRequest;
     use crate::meta::tests::{self, cluster_of, end};
 

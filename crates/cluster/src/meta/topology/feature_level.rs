@@ -6,7 +6,7 @@
 
 use conclave_xmpp::Feature;
 
-use crate::meta::{Meta, MetaChange, MetaRefusal, NodeEntry};
+use crate::meta::{MetaChange, MetaRefusal, NodeEntry, Topology};
 
 /// The lowest feature level. A cluster has it until its level is first raised.
 pub const FEATURE_LEVEL_FIRST: u32 = 1;
@@ -16,7 +16,7 @@ pub const FEATURE_LEVEL_FIRST: u32 = 1;
 /// Assign each new record type or field to the first unreleased level. Write it only in clusters that have reached that level.
 pub const FEATURE_LEVEL: u32 = 21;
 
-impl Meta {
+impl Topology {
     /// The cluster's feature level. All nodes support it, and none writes a record that needs a higher level.
     pub fn feature_level(&self) -> u32 {
         self.feature_level.max(FEATURE_LEVEL_FIRST)
@@ -25,6 +25,14 @@ impl Meta {
     /// Whether the cluster's feature level has `feature`.
     pub fn has(&self, feature: Feature) -> bool {
         feature.exists_at(self.feature_level())
+    }
+
+    /// Fails unless the cluster's feature level has `feature`.
+    pub fn check_level(&self, feature: Feature) -> Result<(), MetaRefusal> {
+        if !self.has(feature) {
+            return Err(MetaRefusal::LevelTooLow { is: self.feature_level(), needs: feature.level() });
+        }
+        Ok(())
     }
 
     /// The feature level that an upgrade should request. Normally this is the highest level that all nodes support.

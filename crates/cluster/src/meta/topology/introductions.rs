@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::invitations::INVITED_MAX;
-use crate::meta::Meta;
+use crate::meta::Topology;
 
 /// The nodes of the cluster according to a peer's copy of meta.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -19,7 +19,7 @@ fn is_gone<T>(node: u32, nodes: &BTreeMap<u32, T>, last_node: u32) -> bool {
     node <= last_node && !nodes.contains_key(&node)
 }
 
-impl Meta {
+impl Topology {
     /// Returns the addresses of new nodes, which peers know but this copy of meta does not. `by` holds the peers' current
     /// reports, and `told` holds the addresses from earlier reports.
     ///
@@ -56,7 +56,7 @@ mod tests {
     /// The register has nodes 1, 2 and 3.
     #[track_caller]
     fn introduces(told: &[u32], by: &[Acquaintance], expected: &[u32]) {
-        assert_eq!(cluster_of(3).introduced(&at(told), by), at(expected));
+        assert_eq!(cluster_of(3).topology().introduced(&at(told), by), at(expected));
     }
 
     #[test]
@@ -74,7 +74,7 @@ mod tests {
     #[test]
     fn no_more_are_introduced_than_can_have_come() {
         let many = at(&(4..1000).collect::<Vec<_>>());
-        let told = cluster_of(3).introduced(&BTreeMap::new(), &[Acquaintance { nodes: many, last_node: 0 }]);
+        let told = cluster_of(3).topology().introduced(&BTreeMap::new(), &[Acquaintance { nodes: many, last_node: 0 }]);
         assert_eq!(told, at(&(4..68).collect::<Vec<_>>()));
     }
 
@@ -82,7 +82,7 @@ mod tests {
     fn who_is_gone_is_told_from_who_is_not_known_so_far() {
         let mut meta = cluster_of(3);
         meta.apply(&MetaChange::Forget(3));
-        assert_eq!([2, 3, 4].map(|node| meta.is_gone(node)), [false, true, false]);
+        assert_eq!([2, 3, 4].map(|node| meta.topology().is_gone(node)), [false, true, false]);
     }
 
     #[test]

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::meta::decide::Decided;
-use crate::meta::{Meta, MetaChange, MetaDone, MetaRefusal, NodeEntry, NodeState};
+use crate::meta::{MetaChange, MetaDone, MetaRefusal, NodeEntry, NodeState, Topology};
 
 /// The maximum number of nodes that are invited to the cluster and have not joined. Each costs a certificate, and an entry in
 /// every replica of meta.
 pub(super) const INVITED_MAX: usize = 64;
 
-impl Meta {
+impl Topology {
     /// The nodes that are invited to the cluster and have not joined. Their invitations are eventually
     /// [withdrawn](crate::meta::MetaRequest::Withdraw). Omits the cluster's initial nodes, whose invitations never expire.
     pub fn open_invitations(&self) -> BTreeSet<u32> {

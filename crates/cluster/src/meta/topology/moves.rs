@@ -12,16 +12,17 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::targets::{EveningSearch, Targets};
-use crate::meta::{Meta, MetaChange, NodeEntry, Placement};
+use crate::meta::{MetaChange, NodeEntry, Placement, Topology};
 pub use plan::{Move, MovePlan, MoveReason, MoveStage, Obstacle, PlannedMove};
 pub use retries::MoveRetries;
 use space::Disks;
 pub use space::{DiskBytes, NodeCapacity};
 
-impl Meta {
+impl Topology {
     /// Plans all moves. A node that is not in `reports` receives no shard.
     pub fn plan_moves(&self, reports: &BTreeMap<u32, NodeCapacity>) -> MovePlan {
-        let mut planner = Planner { meta: self, targets: Targets::of(self), disks: Disks::new(self, reports), moves: Vec::new() };
+        let mut planner =
+            Planner { topology: self, targets: Targets::of(self), disks: Disks::new(self, reports), moves: Vec::new() };
 
         // Large shards come first, because small ones fit into what they leave.
         let mut shards: Vec<(u16, &Placement)> = self.placements.range(..self.shards).map(|(shard, at)| (*shard, at)).collect();
@@ -67,7 +68,7 @@ impl Meta {
 
 /// A plan in the making. `targets` and `disks` are as they will be after `moves`.
 struct Planner<'a> {
-    meta: &'a Meta,
+    topology: &'a Topology,
     targets: Targets,
     disks: Disks<'a>,
     moves: Vec<PlannedMove>,
@@ -97,7 +98,8 @@ impl Planner<'_> {
         }
 
         let learners = added(&at.voters, &at.target);
-        let fails = |node: &u32| !self.meta.runs(*node) || self.meta.is_leaving(*node) || self.disks.runs_short(*node, shard);
+        let fails =
+            |node: &u32| !self.topology.runs(*node) || self.topology.is_leaving(*node) || self.disks.runs_short(*node, shard);
         let has_majority = self.has_running_majority(&at.voters);
         if learners.iter().any(fails) || (has_majority && !self.has_running_majority(&at.target)) {
             self.list(shard, at.target.clone(), at.voters.clone(), MoveReason::Withdrawn, MoveStage::Due);
@@ -113,9 +115,9 @@ impl Planner<'_> {
     fn reason_of_begun(&self, Placement { voters, target, .. }: &Placement) -> MoveReason {
         let outgoing = added(target, voters);
 
-        if outgoing.iter().any(|node| self.meta.is_leaving(*node)) {
+        if outgoing.iter().any(|node| self.topology.is_leaving(*node)) {
             MoveReason::Leaving
-        } else if outgoing.iter().any(|node| self.meta.is_absent(*node)) {
+        } else if outgoing.iter().any(|node| self.topology.is_absent(*node)) {
             MoveReason::Absent
         } else if target.len() > voters.len() {
             MoveReason::TooFew
@@ -130,7 +132,8 @@ impl Planner<'_> {
 
     /// Evens out the shares with the shards that have no other move.
     fn even_out(&mut self) {
-        let is_created = (0..self.meta.shards).all(|shard| self.meta.placement(shard).is_some_and(|at| at.maker.is_none()));
+        let is_created =
+            (0..self.topology.shards).all(|shard| self.topology.placement(shard).is_some_and(|at| at.maker.is_none()));
         if !is_created || !self.all_serve() || self.targets.zones.is_partial() {
             return;
         }
@@ -140,7 +143,7 @@ impl Planner<'_> {
             // A shard moves only once, and the spare space only shrinks.
             let mut search = EveningSearch::default();
             while let Some(planned) = self.targets.next_evening(&mut search, |node, shard| {
-                let may_move = !taken.contains(&shard) && self.meta.absence(node).is_none();
+                let may_move = !taken.contains(&shard) && self.topology.absence(node).is_none();
                 may_move && (!must_fit || self.against_copy(node, shard).is_none())
             }) {
                 let Move { shard, from, to } = planned;
@@ -187,7 +190,7 @@ impl Planner<'_> {
         }
 
         // Only a removal gives up a running replica while one that stays may have a bad link or disk.
-        let drops_running = reason != MoveReason::Leaving && added(to, from).iter().any(|node| self.meta.runs(*node));
+        let drops_running = reason != MoveReason::Leaving && added(to, from).iter().any(|node| self.topology.runs(*node));
         let sound = to.iter().filter(|node| self.disks.has_reported(**node)).count();
         if sound * 2 <= to.len() || (drops_running && to.iter().any(|node| self.is_unresponsive(*node))) {
             return MoveStage::Blocked(Obstacle::Unresponsive);
@@ -203,7 +206,7 @@ impl Planner<'_> {
     }
 
     fn against_any_change(&self, shard: u16) -> Option<Obstacle> {
-        let Some(at) = self.meta.placement(shard).filter(|at| at.maker.is_none()) else { return Some(Obstacle::NoSource) };
+        let Some(at) = self.topology.placement(shard).filter(|at| at.maker.is_none()) else { return Some(Obstacle::NoSource) };
         (!self.has_running_majority(&at.voters)).then_some(Obstacle::NoMajority)
     }
 
@@ -226,19 +229,19 @@ impl Planner<'_> {
 
     /// False during an outage or a roll.
     fn all_serve(&self) -> bool {
-        self.meta.members().all(|(node, entry)| entry.serves() || self.meta.is_absent(node))
+        self.topology.members().all(|(node, entry)| entry.serves() || self.topology.is_absent(node))
     }
 
     fn serves(&self, node: u32) -> bool {
-        self.meta.nodes.get(&node).is_some_and(NodeEntry::serves)
+        self.topology.nodes.get(&node).is_some_and(NodeEntry::serves)
     }
 
     fn is_unresponsive(&self, node: u32) -> bool {
-        self.meta.runs(node) && !self.disks.has_reported(node)
+        self.topology.runs(node) && !self.disks.has_reported(node)
     }
 
     fn has_running_majority(&self, voters: &[u32]) -> bool {
-        voters.iter().filter(|node| self.meta.runs(**node)).count() * 2 > voters.len()
+        voters.iter().filter(|node| self.topology.runs(**node)).count() * 2 > voters.len()
     }
 }
 

@@ -6,7 +6,7 @@ use conclave_xmpp::Feature;
 use sha2::{Digest, Sha256};
 
 use super::targets::{EveningSearch, Targets};
-use crate::meta::{Meta, MetaChange, NodeEntry, Placement};
+use crate::meta::{MetaChange, NodeEntry, Placement, Topology};
 
 /// The usual number of voters of a Raft group, if the cluster has enough nodes. The group survives the loss of one.
 pub const REPLICAS: usize = 3;
@@ -17,7 +17,7 @@ pub const REPLICAS_MAX: usize = 5;
 /// The key of the setting that chooses between the two for shards.
 pub const SHARD_REPLICAS: &str = "shard_replicas";
 
-impl Meta {
+impl Topology {
     /// The nodes that may get replicas.
     pub(in crate::meta) fn members(&self) -> impl Iterator<Item = (u32, &NodeEntry)> {
         self.nodes.iter().filter(|(_, entry)| entry.holds_replicas()).map(|(node, entry)| (*node, entry))
@@ -25,8 +25,7 @@ impl Meta {
 
     /// Whether `shard_replicas` asks for five.
     pub fn wants_five_replicas(&self) -> bool {
-        let setting = self.service.get(SHARD_REPLICAS).and_then(|text| text.parse().ok());
-        self.has(Feature::ReplicaCount) && setting == Some(REPLICAS_MAX)
+        self.has(Feature::ReplicaCount) && self.replicas_setting == Some(REPLICAS_MAX)
     }
 
     /// Why a shard cannot have five replicas; `None` if it can.

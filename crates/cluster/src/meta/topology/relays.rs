@@ -5,7 +5,7 @@
 use conclave_xmpp::Feature;
 use conclave_xmpp::external_services::IceServer;
 
-use crate::meta::{Meta, MetaChange, MetaRefusal, NodeEntry};
+use crate::meta::{MetaChange, MetaRefusal, NodeEntry, Topology};
 
 /// The most nodes whose relays a client is told. A call allocates at each relay, and three survive two failures.
 const LISTED_NODES_MAX: usize = 3;
@@ -30,7 +30,7 @@ pub struct OfferedRelays {
     pub known: Vec<IceServer>,
 }
 
-impl Meta {
+impl Topology {
     /// What `node` offers to its clients. `own` is its setting `turn_urls`, which meta may not have yet.
     pub fn offered_relays(&self, node: u32, own: &[IceServer]) -> OfferedRelays {
         let Some(reported) = self.nodes.get(&node).and_then(|entry| entry.relays.as_ref()) else {

@@ -4,9 +4,9 @@
 
 use conclave_xmpp::Feature;
 
-use crate::meta::{Meta, MetaChange, MetaRefusal, MetaRequest, NodeEntry, NodeState};
+use crate::meta::{MetaChange, MetaRefusal, MetaRequest, NodeEntry, NodeState, Topology};
 
-impl Meta {
+impl Topology {
     /// Whether `node` is being removed.
     pub fn is_leaving(&self, node: u32) -> bool {
         self.nodes.get(&node).is_some_and(|entry| entry.state == NodeState::Leaving)
@@ -37,8 +37,10 @@ impl Meta {
     }
 
     /// The state right after the request to remove `node`.
-    pub fn with_removal(&self, node: u32) -> Result<Meta, MetaRefusal> {
-        let (changes, _) = self.decide(&MetaRequest::Remove { node })?;
+    pub fn with_removal(&self, node: u32) -> Result<Topology, MetaRefusal> {
+        let mut changes = self.remove(node)?;
+        self.follow_up(&mut changes);
+
         let mut after = self.clone();
         changes.iter().for_each(|change| after.apply(change));
         Ok(after)
@@ -79,7 +81,7 @@ impl Meta {
         Ok(vec![MetaChange::Node(node, NodeEntry { state: NodeState::Member, ..entry.clone() })])
     }
 
-    /// Drains and forgets the nodes whose last shard has gone. The leader delays the latter: see [`Meta::forgets_early`].
+    /// Drains and forgets the nodes whose last shard has gone. The leader delays the latter: see [`Topology::forgets_early`].
     pub(in crate::meta) fn end_removals(&self) -> Vec<MetaChange> {
         let mut changes = Vec::new();
         for node in self.leaving_without_shards() {

@@ -2,9 +2,9 @@
 
 use conclave_xmpp::Feature;
 
-use crate::meta::{Meta, NodeEntry, NodeState};
+use crate::meta::{NodeEntry, NodeState, Topology};
 
-impl Meta {
+impl Topology {
     /// Finds a node that a new node has replaced, so that meta can remove it. The old node must be down, and the new node must
     /// run at the same address. The new node must also name the old one in `succeeds`, so a mere swap of addresses does not
     /// count.
@@ -36,28 +36,29 @@ mod tests {
     #[test]
     fn a_node_succeeds_the_absent_one_whose_address_it_was_invited_to() {
         let mut meta = cluster_of(3);
-        let peer = meta.nodes()[&2].peer.clone();
+        let peer = meta.topology().nodes()[&2].peer.clone();
         ask(&mut meta, end(2, 1)).unwrap();
         ask(&mut meta, MetaRequest::Invite { peer: peer.clone() }).unwrap();
-        assert_eq!(meta.nodes()[&4].succeeds, Some(2));
-        assert_eq!(meta.succeeded(), None, "the new node has not come");
-        let came = NodeEntry { state: super::NodeState::Member, incarnation: 1, lives: true, ..meta.nodes()[&4].clone() };
+        assert_eq!(meta.topology().nodes()[&4].succeeds, Some(2));
+        assert_eq!(meta.topology().succeeded(), None, "the new node has not come");
+        let came =
+            NodeEntry { state: super::NodeState::Member, incarnation: 1, lives: true, ..meta.topology().nodes()[&4].clone() };
         meta.apply(&MetaChange::Node(4, came));
-        let moved = NodeEntry { peer: "elsewhere:1".to_owned(), ..meta.nodes()[&2].clone() };
+        let moved = NodeEntry { peer: "elsewhere:1".to_owned(), ..meta.topology().nodes()[&2].clone() };
         let mut other = meta.clone();
         other.apply(&MetaChange::Node(2, moved));
-        assert_eq!(other.succeeded(), None, "the old node had come back at another address");
-        assert_eq!(meta.succeeded(), Some(2));
+        assert_eq!(other.topology().succeeded(), None, "the old node had come back at another address");
+        assert_eq!(meta.topology().succeeded(), Some(2));
         ask(&mut meta, MetaRequest::Remove { node: 2 }).unwrap();
-        assert_eq!(meta.succeeded(), None);
+        assert_eq!(meta.topology().succeeded(), None);
     }
 
     #[test]
     fn machines_that_exchange_their_addresses_succeed_nobody() {
         let mut meta = cluster_of(3);
-        let moved = NodeEntry { peer: meta.nodes()[&1].peer.clone(), ..meta.nodes()[&3].clone() };
+        let moved = NodeEntry { peer: meta.topology().nodes()[&1].peer.clone(), ..meta.topology().nodes()[&3].clone() };
         ask(&mut meta, end(1, 1)).unwrap();
         meta.apply(&MetaChange::Node(3, moved));
-        assert_eq!(meta.succeeded(), None);
+        assert_eq!(meta.topology().succeeded(), None);
     }
 }

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::placement::weight;
-use crate::meta::{Meta, Move, Zones};
+use crate::meta::{Move, Topology, Zones};
 
 pub(super) struct Targets {
     pub zones: Zones,
@@ -26,14 +26,14 @@ pub(super) struct EveningSearch {
 
 impl Targets {
     /// The present targets.
-    pub fn of(meta: &Meta) -> Targets {
+    pub fn of(topology: &Topology) -> Targets {
         let mut targets = Targets {
-            zones: meta.zones(),
-            of: vec![BTreeSet::new(); meta.shards.into()],
-            load: meta.members().map(|(node, _)| (node, 0)).collect(),
-            by_weight: meta.members().map(|(node, _)| (node, OnceCell::new())).collect(),
+            zones: topology.zones(),
+            of: vec![BTreeSet::new(); topology.shards.into()],
+            load: topology.members().map(|(node, _)| (node, 0)).collect(),
+            by_weight: topology.members().map(|(node, _)| (node, OnceCell::new())).collect(),
         };
-        for (shard, placement) in meta.placements.range(..meta.shards) {
+        for (shard, placement) in topology.placements.range(..topology.shards) {
             targets.set(*shard, placement.target.iter().copied().collect());
         }
         targets

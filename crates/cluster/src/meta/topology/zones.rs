@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_xmpp::Feature;
 
-use crate::meta::{Meta, MetaChange, MetaRefusal, NodeEntry};
+use crate::meta::{MetaChange, MetaRefusal, NodeEntry, Topology};
 
 /// With fewer zones, one of them has at least half of the voters of every group.
 pub const ZONES_MIN: usize = 3;
@@ -61,7 +61,7 @@ impl Zones {
     }
 }
 
-impl Meta {
+impl Topology {
     /// The zones of the nodes.
     pub fn zones(&self) -> Zones {
         let names: BTreeSet<&String> = self.members().filter_map(|(_, entry)| entry.location.zone.as_ref()).collect();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::proto;
-use crate::meta::{Acme, AcmeAccount, AcmeCertificate, AcmeFailure, AcmeKey, AcmeOrder, AcmeRateLimit, AcmeTarget};
+use crate::meta::{Acme, AcmeAccount, AcmeCertificate, AcmeFailure, AcmeKey, AcmeOrder, AcmeRateLimit, AcmeTarget, UnixSeconds};
 
 pub(super) fn encode(acme: &Acme) -> proto::Acme {
     let acme = acme.clone();
@@ -14,7 +14,7 @@ pub(super) fn encode(acme: &Acme) -> proto::Acme {
         order: acme.order.map(encode_order),
         attempted: Some(encode_target(acme.attempted)),
         starts: acme.starts,
-        next_attempt: acme.next_attempt,
+        next_attempt: acme.next_attempt.0,
         failure: acme.failure.map(encode_failure),
         is_renewal_requested: acme.is_renewal_requested,
         is_new_account_requested: acme.is_new_account_requested,
@@ -29,7 +29,7 @@ pub(super) fn decode(acme: proto::Acme) -> Arc<Acme> {
         order: acme.order.map(decode_order),
         attempted: decode_target(acme.attempted),
         starts: acme.starts,
-        next_attempt: acme.next_attempt,
+        next_attempt: UnixSeconds(acme.next_attempt),
         failure: acme.failure.map(decode_failure),
         is_renewal_requested: acme.is_renewal_requested,
         is_new_account_requested: acme.is_new_account_requested,
@@ -50,9 +50,9 @@ fn encode_certificate(certificate: AcmeCertificate) -> proto::AcmeCertificate {
         target: Some(encode_target(certificate.target)),
         chain: certificate.chain,
         key: certificate.key.0,
-        not_before: certificate.validity.start,
-        not_after: certificate.validity.end,
-        suggested_renewal: certificate.suggested_renewal,
+        not_before: certificate.validity.start.0,
+        not_after: certificate.validity.end.0,
+        suggested_renewal: certificate.suggested_renewal.map(|time| time.0),
     }
 }
 
@@ -61,8 +61,8 @@ fn decode_certificate(certificate: proto::AcmeCertificate) -> AcmeCertificate {
         target: decode_target(certificate.target),
         chain: certificate.chain,
         key: AcmeKey(certificate.key),
-        validity: certificate.not_before..certificate.not_after,
-        suggested_renewal: certificate.suggested_renewal,
+        validity: UnixSeconds(certificate.not_before)..UnixSeconds(certificate.not_after),
+        suggested_renewal: certificate.suggested_renewal.map(UnixSeconds),
     }
 }
 
@@ -86,11 +86,22 @@ fn decode_order(order: proto::AcmeOrder) -> AcmeOrder {
 }
 
 fn encode_failure(AcmeFailure { since, error, retry_after, rate_limits }: AcmeFailure) -> proto::AcmeFailure {
-    let limit = |AcmeRateLimit { target, until }| proto::AcmeRateLimit { target: Some(encode_target(target)), until };
-    proto::AcmeFailure { since, error, retry_after, rate_limits: rate_limits.into_iter().map(limit).collect() }
+    let limit = |AcmeRateLimit { target, until }| proto::AcmeRateLimit { target: Some(encode_target(target)), until: until.0 };
+    proto::AcmeFailure {
+        since: since.0,
+        error,
+        retry_after: retry_after.0,
+        rate_limits: rate_limits.into_iter().map(limit).collect(),
+    }
 }
 
 fn decode_failure(proto::AcmeFailure { since, error, retry_after, rate_limits }: proto::AcmeFailure) -> AcmeFailure {
-    let limit = |proto::AcmeRateLimit { target, until }| AcmeRateLimit { target: decode_target(target), until };
-    AcmeFailure { since, error, retry_after, rate_limits: rate_limits.into_iter().map(limit).collect() }
+    let limit =
+        |proto::AcmeRateLimit { target, until }| AcmeRateLimit { target: decode_target(target), until: UnixSeconds(until) };
+    AcmeFailure {
+        since: UnixSeconds(since),
+        error,
+        retry_after: UnixSeconds(retry_after),
+        rate_limits: rate_limits.into_iter().map(limit).collect(),
+    }
 }

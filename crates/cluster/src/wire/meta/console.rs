@@ -6,7 +6,7 @@ use prost::Message;
 
 use super::logins::{decode_put, encode_put};
 use super::{decode_digest, proto, requests};
-use crate::meta::{CheckedLogin, ConsoleLogin, ConsoleRequest, LoginDigest, MetaChange, MetaRequest};
+use crate::meta::{CheckedLogin, ConsoleLogin, ConsoleRequest, LoginDigest, MetaChange, MetaRequest, UnixSeconds};
 use crate::wire::{Decoded, Undecodable};
 
 pub(super) fn encode_request(request: &ConsoleRequest) -> proto::ConsoleRequest {
@@ -49,20 +49,20 @@ pub(super) fn decode_request(request: proto::ConsoleRequest) -> Decoded<ConsoleR
 
 fn encode_checked(login: &CheckedLogin) -> proto::CheckedLogin {
     let put = encode_put(&login.account, &login.credentials, &login.source);
-    proto::CheckedLogin { digest: login.digest.to_vec(), put, now: login.now }
+    proto::CheckedLogin { digest: login.digest.to_vec(), put, now: login.now.0 }
 }
 
 fn decode_checked(proto::CheckedLogin { digest, put, now }: proto::CheckedLogin) -> Decoded<CheckedLogin> {
     let digest = decode_digest(digest)?;
-    decode_put(&put, |account, credentials, source| CheckedLogin { digest, account, credentials, source, now })
+    decode_put(&put, |account, credentials, source| CheckedLogin { digest, account, credentials, source, now: UnixSeconds(now) })
 }
 
 pub(super) fn encode_login(digest: &LoginDigest, login: &ConsoleLogin) -> proto::ConsoleLogin {
-    proto::ConsoleLogin { digest: digest.to_vec(), owner: login.owner.to_string(), until: login.until }
+    proto::ConsoleLogin { digest: digest.to_vec(), owner: login.owner.to_string(), until: login.until.0 }
 }
 
 pub(super) fn decode_login(proto::ConsoleLogin { digest, owner, until }: proto::ConsoleLogin) -> Decoded<MetaChange> {
-    let login = ConsoleLogin { owner: BareJid::from_stored(&owner), until };
+    let login = ConsoleLogin { owner: BareJid::from_stored(&owner), until: UnixSeconds(until) };
     Ok(MetaChange::ConsoleLogin(decode_digest(digest)?, Some(login)))
 }
 

@@ -7,6 +7,7 @@ use prost::Message;
 use super::{decode_digest, proto};
 use crate::meta::{
     AccountInvitation, FirstLogin, InvitationDigest, InvitationKind, InvitationUse, Issuer, Lockout, MetaChange, OwnChange,
+    UnixSeconds,
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
@@ -62,13 +63,13 @@ fn read_put(bytes: &[u8]) -> Decoded<(BareJid, Account)> {
 pub(super) fn encode_use(used: &InvitationUse) -> proto::UseInvitation {
     let account = used.account.as_ref().map(|(jid, credentials)| encode_put(jid, credentials, &Source::Password));
     let full_name = used.full_name.as_ref().map(FullName::to_string);
-    proto::UseInvitation { digest: used.digest.to_vec(), now: used.now, account, full_name }
+    proto::UseInvitation { digest: used.digest.to_vec(), now: used.now.0, account, full_name }
 }
 
 pub(super) fn decode_use(used: proto::UseInvitation) -> Decoded<InvitationUse> {
     let account = used.account.map(|put| decode_put(&put, |jid, credentials, _| (jid, credentials))).transpose()?;
     let full_name = used.full_name.map(FullName::from_stored);
-    Ok(InvitationUse { digest: decode_digest(used.digest)?, now: used.now, account, full_name })
+    Ok(InvitationUse { digest: decode_digest(used.digest)?, now: UnixSeconds(used.now), account, full_name })
 }
 
 pub(super) fn encode_own_change(OwnChange { account, resets, credentials }: &OwnChange) -> proto::OwnChange {
@@ -99,7 +100,7 @@ pub(super) fn decode_lockout(proto::Lockout { put, generation, resets, reset, re
 pub(super) fn encode_invitation(digest: &InvitationDigest, invitation: &AccountInvitation) -> proto::AccountInvitation {
     proto::AccountInvitation {
         digest: digest.to_vec(),
-        created: invitation.created,
+        created: invitation.created.0,
         inviter: invitation.inviter.as_ref().map(|(jid, _)| jid.to_string()),
         generation: invitation.inviter.as_ref().map_or(0, |(_, generation)| *generation),
         account: invitation.account.as_ref().map(BareJid::to_string),
@@ -135,35 +136,41 @@ pub(super) fn decode_invitation(invitation: proto::AccountInvitation) -> Decoded
         proto::account_invitation::Issuer::Token(name) => Issuer::Token(name),
         proto::account_invitation::Issuer::Admin(account) => Issuer::Admin(BareJid::from_stored(&account)),
     });
-    Ok((decode_digest(digest)?, AccountInvitation { created, inviter, account, subscribes, kind, issuer, teams, full_name }))
+    Ok((
+        decode_digest(digest)?,
+        AccountInvitation { created: UnixSeconds(created), inviter, account, subscribes, kind, issuer, teams, full_name },
+    ))
 }
 
 pub(crate) fn encode_invitation_record(digest: &InvitationDigest, invitation: &AccountInvitation) -> Vec<u8> {
     encode_invitation(digest, invitation).encode_to_vec()
 }
 
-pub(crate) fn decode_invitation_record(bytes: &[u8]) -> Decoded<(InvitationDigest, AccountInvitation)> {
-    decode_invitation(proto::AccountInvitation::decode(bytes).map_err(Undecodable::garbled)?)
+pub(crate) fn decode_invitation_record(bytes: &[u8]) -> Decoded<MetaChange> {
+    super::decode_record(bytes, proto::change::Change::AccountInvitation)
 }
 
 pub(super) fn encode_first_login(login: &FirstLogin) -> proto::FirstLogin {
-    proto::FirstLogin { put: encode_put(&login.account, &login.credentials, &login.source), issued: login.issued }
+    proto::FirstLogin {
+        put: encode_put(&login.account, &login.credentials, &login.source),
+        issued: login.issued.map(|time| time.0),
+    }
 }
 
 pub(super) fn decode_first_login(login: &proto::FirstLogin) -> Decoded<FirstLogin> {
     let (account, put) = read_put(&login.put)?;
-    Ok(FirstLogin { account, credentials: (*put.credentials).clone(), source: put.source, issued: login.issued })
+    Ok(FirstLogin { account, credentials: (*put.credentials).clone(), source: put.source, issued: login.issued.map(UnixSeconds) })
 }
 
-pub(super) fn encode_token_deletion(account: &BareJid, time: Option<u64>) -> proto::TokenDeletion {
-    proto::TokenDeletion { account: account.to_string(), time }
+pub(super) fn encode_token_deletion(account: &BareJid, time: Option<UnixSeconds>) -> proto::TokenDeletion {
+    proto::TokenDeletion { account: account.to_string(), time: time.map(|time| time.0) }
 }
 
 pub(super) fn decode_token_deletion(deletion: proto::TokenDeletion) -> MetaChange {
-    MetaChange::TokenDeletion(BareJid::from_stored(&deletion.account), deletion.time)
+    MetaChange::TokenDeletion(BareJid::from_stored(&deletion.account), deletion.time.map(UnixSeconds))
 }
 
-pub(crate) fn encode_token_deletion_record(account: &BareJid, time: u64) -> Vec<u8> {
+pub(crate) fn encode_token_deletion_record(account: &BareJid, time: UnixSeconds) -> Vec<u8> {
     encode_token_deletion(account, Some(time)).encode_to_vec()
 }
 

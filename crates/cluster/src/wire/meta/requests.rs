@@ -11,7 +11,7 @@ use super::{
 use crate::incarnation::Incarnation;
 use crate::meta::{
     EndReason, FEATURE_LEVEL_FIRST, InvitationId, Location, MetaDone, MetaRefusal, MetaRequest, Move, NewNode, NodeEntry,
-    TeamRefusal, TeamRequest,
+    TeamRefusal, TeamRequest, UnixSeconds,
 };
 use crate::wire::{Decoded, Undecodable};
 
@@ -70,17 +70,17 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::EditBanList(edit) => To::EditBanList(ban_lists::encode(edit)),
         MetaRequest::Acme(record) => To::Acme(acme::encode(record)),
         MetaRequest::Ban(jid, ban) => To::Ban(bans::encode(jid, ban.as_ref())),
-        MetaRequest::BackedUp { seconds } => To::BackedUp(*seconds),
+        MetaRequest::BackedUp { seconds } => To::BackedUp(seconds.0),
         MetaRequest::Team(request) => teams::encode_request(request),
         MetaRequest::Remove { node } => To::Remove(*node),
         MetaRequest::CancelRemoval { node } => To::CancelRemoval(*node),
         MetaRequest::Made { shard, voters } => To::Made(proto::Made { shard: (*shard).into(), voters: voters.clone() }),
         MetaRequest::Account(request) => logins::encode_account(request),
         MetaRequest::AdmitAll { logins, now } => {
-            To::AdmitAll(proto::AdmitAll { logins: logins.iter().map(logins::encode_first_login).collect(), now: *now })
+            To::AdmitAll(proto::AdmitAll { logins: logins.iter().map(logins::encode_first_login).collect(), now: now.0 })
         }
         MetaRequest::DeleteAccount { account, now } => {
-            To::DeleteAccount(proto::DeleteAccount { account: account.to_string(), now: *now })
+            To::DeleteAccount(proto::DeleteAccount { account: account.to_string(), now: now.0 })
         }
         MetaRequest::AddInvitation(digest, invitation) => To::AddInvitation(logins::encode_invitation(digest, invitation)),
         MetaRequest::UseInvitation(used) => To::UseInvitation(logins::encode_use(used)),
@@ -156,7 +156,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::EditBanList(edit) => MetaRequest::EditBanList(ban_lists::decode(edit)?),
         From::Acme(record) => MetaRequest::Acme(acme::decode(record)),
         From::Ban(ban) => bans::decode(ban, MetaRequest::Ban),
-        From::BackedUp(seconds) => MetaRequest::BackedUp { seconds },
+        From::BackedUp(seconds) => MetaRequest::BackedUp { seconds: UnixSeconds(seconds) },
         From::CreateTeam(team) => MetaRequest::Team(TeamRequest::Create(teams::decode_team(team))),
         From::EditTeam(edit) => MetaRequest::Team(TeamRequest::Edit(edit.id, teams::decode_edit(edit))),
         From::DeleteTeam(id) => MetaRequest::Team(TeamRequest::Delete(id)),
@@ -167,11 +167,12 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::CancelRemoval(node) => MetaRequest::CancelRemoval { node },
         From::Made(made) => MetaRequest::Made { shard: shard(made.shard)?, voters: made.voters },
         From::Account(account) => MetaRequest::Account(logins::decode_account(&account)?),
-        From::AdmitAll(proto::AdmitAll { logins, now }) => {
-            MetaRequest::AdmitAll { logins: logins.iter().map(logins::decode_first_login).collect::<Decoded<_>>()?, now }
-        }
+        From::AdmitAll(proto::AdmitAll { logins, now }) => MetaRequest::AdmitAll {
+            logins: logins.iter().map(logins::decode_first_login).collect::<Decoded<_>>()?,
+            now: UnixSeconds(now),
+        },
         From::DeleteAccount(proto::DeleteAccount { account, now }) => {
-            MetaRequest::DeleteAccount { account: BareJid::from_stored(&account), now }
+            MetaRequest::DeleteAccount { account: BareJid::from_stored(&account), now: UnixSeconds(now) }
         }
         From::Suspend(jid) => MetaRequest::Account(AccountRequest::SetSuspended(BareJid::from_stored(&jid), true)),
         From::Unsuspend(jid) => MetaRequest::Account(AccountRequest::SetSuspended(BareJid::from_stored(&jid), false)),

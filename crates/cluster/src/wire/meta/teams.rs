@@ -6,23 +6,23 @@ use conclave_xmpp::{BareJid, Nick, Timestamp};
 use prost::Message;
 
 use super::proto;
-use crate::meta::{FullName, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRequest};
-use crate::wire::{Decoded, Undecodable};
+use crate::meta::{FullName, MetaChange, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRequest};
+use crate::wire::Decoded;
 
 pub(crate) fn encode_team_record(team: &Team) -> Vec<u8> {
     encode_team(team).encode_to_vec()
 }
 
-pub(crate) fn decode_team_record(bytes: &[u8]) -> Decoded<Team> {
-    proto::Team::decode(bytes).map(decode_team).map_err(Undecodable::garbled)
+pub(crate) fn decode_team_record(bytes: &[u8]) -> Decoded<MetaChange> {
+    super::decode_record(bytes, proto::change::Change::Team)
 }
 
 pub(crate) fn encode_name_record(account: &BareJid, record: &NameRecord) -> Vec<u8> {
     encode_name(account, record).encode_to_vec()
 }
 
-pub(crate) fn decode_name_record(bytes: &[u8]) -> Decoded<TeamChange> {
-    proto::NameRecord::decode(bytes).map(decode_name).map_err(Undecodable::garbled)
+pub(crate) fn decode_name_record(bytes: &[u8]) -> Decoded<MetaChange> {
+    super::decode_record(bytes, proto::change::Change::NameRecord)
 }
 
 pub(super) fn encode_change(change: &TeamChange) -> proto::change::Change {

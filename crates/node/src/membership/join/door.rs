@@ -195,7 +195,7 @@ impl Door {
     /// Returns the token with which the node `new` can join the cluster, or the reason why that node has to wait.
     async fn let_in(&self, inner: &Arc<Inner>, new: &Newcomer) -> Result<String, String> {
         let meta = inner.meta();
-        if !meta.has_begun() {
+        if !meta.topology().has_begun() {
             return Err("the cluster is not initialized yet".to_owned());
         }
         // While meta has no leader, this node's replica of meta may be stale, and may show dead nodes as running.
@@ -226,7 +226,7 @@ impl Door {
     /// the node cannot join yet, the error says why.
     fn place(&self, meta: &Meta, peer: &str, succeed_after: Duration) -> Result<Option<u32>, String> {
         let same = |(_, entry): &(&u32, &NodeEntry)| entry.peer == peer && entry.state != NodeState::Leaving;
-        let Some((node, entry)) = meta.nodes().iter().rev().find(same) else { return Ok(None) };
+        let Some((node, entry)) = meta.topology().nodes().iter().rev().find(same) else { return Ok(None) };
         if entry.incarnation == 0 {
             // This id was issued for the same address, but no node has registered with it. The response must have been lost, so
             // return the id again.

@@ -39,7 +39,7 @@ impl Announced {
         announced.extend(caller.and_then(read));
         announced.retain(|node, _| inner.raft.channel(raft_id(*node)).is_some());
         let meta = inner.meta();
-        let registered = meta.nodes().iter().map(|(node, entry)| (node, &entry.peer));
+        let registered = meta.topology().nodes().iter().map(|(node, entry)| (node, &entry.peer));
         let all: BTreeSet<_> = registered.chain(announced.iter()).chain([(&inner.node, &inner.advertised)]).collect();
         let nodes = all.into_iter().map(|(node, peer)| wire::NodeAt { node: *node, peer: peer.clone() }).collect();
         Answer::Located(wire::Located { nodes })

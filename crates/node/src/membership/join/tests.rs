@@ -115,10 +115,11 @@ async fn empty_directories_become_one_cluster_and_a_lost_disk_is_followed() {
     }
     assert!(nodes.iter().all(|node| name(node) == name(&nodes[0])));
     let meta = nodes[0].meta();
-    assert_eq!(meta.borrow().nodes().len(), 4);
+    assert_eq!(meta.borrow().topology().nodes().len(), 4);
     let mut ready = nodes[0].meta();
-    let placed =
-        ready.wait_for(|meta| (0..meta.shards()).all(|shard| meta.placement(shard).is_some_and(|place| place.voters.len() == 3)));
+    let placed = ready.wait_for(|meta| {
+        (0..meta.topology().shards()).all(|shard| meta.topology().placement(shard).is_some_and(|place| place.voters.len() == 3))
+    });
     tokio::time::timeout(LIMIT, placed).await.expect("all shards have three replicas").unwrap();
 
     // A machine comes back without its disk.
@@ -130,9 +131,9 @@ async fn empty_directories_become_one_cluster_and_a_lost_disk_is_followed() {
     let new = back.me().borrow().node;
     assert!(new > 4 && new != number && name(&back) == name(&nodes[0]));
     let mut meta = nodes[0].meta();
-    let gone = meta.wait_for(|meta| !meta.nodes().contains_key(&old));
+    let gone = meta.wait_for(|meta| !meta.topology().nodes().contains_key(&old));
     tokio::time::timeout(LIMIT, gone).await.expect("the old node is removed").unwrap();
-    assert!(nodes[0].meta().borrow().nodes().values().all(|entry| entry.state == NodeState::Member));
+    assert!(nodes[0].meta().borrow().topology().nodes().values().all(|entry| entry.state == NodeState::Member));
     for node in nodes.iter().chain([&back]) {
         node.end().await;
     }

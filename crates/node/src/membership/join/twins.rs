@@ -43,7 +43,7 @@ impl Cluster {
     }
 
     fn is_only_node(&self) -> bool {
-        self.0.meta().nodes().values().filter(|entry| entry.incarnation > 0).count() <= 1
+        self.0.meta().topology().nodes().values().filter(|entry| entry.incarnation > 0).count() <= 1
     }
 
     async fn compare_with_seeds(&self, alarms: &Alarms) {

@@ -61,12 +61,12 @@ struct Unmeasured;
 #[tonic::async_trait]
 impl Capacities for Unmeasured {
     async fn capacity_of(&self, cluster: &Cluster, node: u32) -> Option<NodeCapacity> {
-        Some(NodeCapacity::unchecked(&cluster.0.meta(), node))
+        Some(NodeCapacity::unchecked(cluster.0.meta().topology(), node))
     }
 }
 
 async fn drain_when_removed(cluster: Cluster) {
-    if cluster.meta().wait_for(|meta| !meta.may_serve_again(cluster.0.node)).await.is_err() {
+    if cluster.meta().wait_for(|meta| !meta.topology().may_serve_again(cluster.0.node)).await.is_err() {
         return;
     }
     let incarnation = *cluster.me().borrow();
@@ -283,8 +283,11 @@ impl LoopbackCluster {
         let placed = |shard: u16| {
             self.nodes.values().all(|cluster| {
                 let meta = cluster.0.meta();
-                let voters: BTreeSet<u32> =
-                    meta.placement(shard).map(|placement| placement.voters.iter().copied().collect()).unwrap_or_default();
+                let voters: BTreeSet<u32> = meta
+                    .topology()
+                    .placement(shard)
+                    .map(|placement| placement.voters.iter().copied().collect())
+                    .unwrap_or_default();
                 let promotes = self.leads(shard).and_then(|leader| self.node(leader).group(shard)).is_none_or(|group| {
                     let status = group.status();
                     !status.learners.is_empty() || status.committed != status.last
@@ -292,8 +295,9 @@ impl LoopbackCluster {
                 voters == nodes && !promotes && reached(&cluster.0).is_superset(&nodes)
             })
         };
-        let led =
-            |shard: u16| self.leads(shard).is_some_and(|leader| self.node(leader).0.meta().preferred_home(shard) == Some(leader));
+        let led = |shard: u16| {
+            self.leads(shard).is_some_and(|leader| self.node(leader).0.meta().topology().preferred_home(shard) == Some(leader))
+        };
         self.until("every shard is where it should be", || (0..SHARDS).all(|shard| placed(shard) && led(shard))).await;
     }
 
@@ -326,7 +330,8 @@ impl LoopbackCluster {
     fn state(&self) -> String {
         let of = |cluster: &Cluster| {
             let groups: Vec<_> = (0..SHARDS).map(|shard| cluster.group(shard).map(|group| brief(&group))).collect();
-            let placements: Vec<_> = (0..SHARDS).map(|shard| format!("{:?}", cluster.0.meta().placement(shard))).collect();
+            let placements: Vec<_> =
+                (0..SHARDS).map(|shard| format!("{:?}", cluster.0.meta().topology().placement(shard))).collect();
             format!("\nnode {}: meta {}, groups {groups:?}\n  {placements:?}", cluster.0.node, brief(&cluster.0.meta_group))
         };
         self.nodes.values().map(of).collect()

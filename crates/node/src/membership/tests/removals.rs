@@ -116,16 +116,16 @@ async fn meta_keeps_its_majority_when_a_voter_without_shards_is_removed_beside_a
     }
     cluster.start(4).await;
     cluster.start(5).await;
-    cluster.everywhere(|meta| meta.placement(0).is_some() && meta.shards_to_move().is_empty()).await;
+    cluster.everywhere(|meta| meta.topology().placement(0).is_some() && meta.topology().shards_to_move().is_empty()).await;
     cluster.until("all vote in meta", || (1..=5).all(|by| cluster.vote_in_meta(by).len() == 5)).await;
-    let replicas = cluster.node(1).0.meta().placement(0).unwrap().target.clone();
+    let replicas = cluster.node(1).0.meta().topology().placement(0).unwrap().target.clone();
     let removed = (1..=3).find(|node| !replicas.contains(node)).expect("a voter of meta has no shard");
     let (dead, stays) = (removed % 3 + 1, (removed + 1) % 3 + 1);
     cluster.kill(dead).await;
 
     cluster.node(stays).ask(MetaRequest::Remove { node: removed }).await.unwrap();
     let mut meta = cluster.node(stays).meta();
-    cluster.within("meta forgets the node", meta.wait_for(|meta| !meta.nodes().contains_key(&removed))).await.unwrap();
+    cluster.within("meta forgets the node", meta.wait_for(|meta| !meta.topology().nodes().contains_key(&removed))).await.unwrap();
     assert!(!cluster.vote_in_meta(stays).contains(&removed));
     cluster.within("the node hears that it was removed", cluster.node(removed).failed()).await;
     cluster.kill(removed).await;
@@ -149,7 +149,7 @@ async fn a_leader_withdraws_a_move_whose_receiver_keeps_a_bad_link() {
     cluster.settled(&[1, 2, 3]).await;
 
     cluster.join(4).await;
-    let moving = || (0..SHARDS).filter(|shard| cluster.node(1).0.meta().placement(*shard).unwrap().has(4)).count();
+    let moving = || (0..SHARDS).filter(|shard| cluster.node(1).0.meta().topology().placement(*shard).unwrap().has(4)).count();
     cluster.until("three replicas move to node 4", || moving() == 3).await;
 
     let cut_at = Instant::now();

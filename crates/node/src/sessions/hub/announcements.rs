@@ -52,7 +52,7 @@ impl Hub {
 
         // The homes ignore a drained node, so every message would time out.
         let me = self.peers.me.borrow().node;
-        if meta.nodes().get(&me).is_some_and(|entry| entry.draining) {
+        if meta.topology().nodes().get(&me).is_some_and(|entry| entry.draining) {
             return Err(AnnounceError::Drained);
         }
 

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use tracing::info;
 
 use super::{Registrar, refusal};
-use crate::membership::accounts::AccountError;
+use crate::accounts::AccountError;
 use crate::sessions::hub::announcements::{AnnounceError, Announced};
 use crate::sessions::session::handle::SessionHandle;
 

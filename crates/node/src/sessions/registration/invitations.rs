@@ -11,9 +11,9 @@ use conclave_xmpp::{BareJid, Condition, Element, StanzaError, Timestamp, ns};
 use tokio::time::timeout;
 
 use super::{REPLY_DELAY_MAX, Registrar};
-use crate::membership::account_invitations::{InvitationTerms, Redeemed};
-use crate::membership::accounts::AccountError;
-use crate::membership::links::qr_code;
+use crate::accounts::AccountError;
+use crate::accounts::invitations::{InvitationTerms, Redeemed};
+use crate::accounts::links::qr_code;
 use crate::sessions::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
 use crate::sessions::session::proxy_requests::ask_as;

@@ -4,7 +4,7 @@ use conclave_accounts::features::push::PushRequest;
 use conclave_xmpp::BareJid;
 
 use super::{Registrar, lock_out_devices};
-use crate::membership::accounts::AccountError;
+use crate::accounts::AccountError;
 
 impl Registrar {
     /// Each node ends the account's sessions when it sees the new count of resets. FAST tokens derive from the old credentials.

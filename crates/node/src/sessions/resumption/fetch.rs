@@ -44,12 +44,12 @@ impl Peers {
     /// nodes are left out, unless all are draining.
     pub fn successors(&self) -> Vec<Incarnation> {
         let meta = self.meta.borrow().clone();
-        let living = meta.nodes().iter().filter(|(_, entry)| entry.lives);
+        let living = meta.topology().nodes().iter().filter(|(_, entry)| entry.lives);
         let living = living.map(|(node, entry)| (Incarnation { node: *node, number: entry.incarnation }, entry.draining));
 
         let me = self.me.borrow().node;
         let mut successors = holder::successors(me, living);
-        holder::sort_by_risk(&mut successors, me, meta.nodes().keys().copied(), |node| self.risk(node));
+        holder::sort_by_risk(&mut successors, me, meta.topology().nodes().keys().copied(), |node| self.risk(node));
         successors
     }
 
@@ -58,7 +58,7 @@ impl Peers {
         let has_low_score = self.low_scored.borrow().contains(&node);
 
         let meta = self.meta.borrow();
-        let entries = meta.nodes().get(&me).zip(meta.nodes().get(&node));
+        let entries = meta.topology().nodes().get(&me).zip(meta.topology().nodes().get(&node));
         entries.map(|(own, other)| holder::StandbyRisk::of(&own.location, &other.location, has_low_score)).unwrap_or_default()
     }
 
@@ -77,7 +77,7 @@ impl Peers {
 
     /// Fetches a session snapshot from its holder or from that node's standby.
     pub(crate) async fn fetch(&self, wanted: &Wanted) -> Fetched {
-        let living = self.meta.borrow().incarnations().nodes().collect();
+        let living = self.meta.borrow().topology().incarnations().nodes().collect();
         let (mut driver, mut calls) = (FetchDriver::new(wanted.holder, living, ticks::elapsed()), FuturesUnordered::new());
         loop {
             match driver.next_output() {
@@ -95,7 +95,7 @@ impl Peers {
     /// `None` if no node reports the count in time.
     pub async fn handled(&self, session: u64) -> Option<u64> {
         let me = self.me.borrow().node;
-        let others: Vec<u32> = self.meta.borrow().incarnations().nodes().filter(|node| *node != me).collect();
+        let others: Vec<u32> = self.meta.borrow().topology().incarnations().nodes().filter(|node| *node != me).collect();
         let ask = |node| async move { self.client(node).ok()?.count(wire::Ended { session }).await.ok()?.into_inner().handled };
         let mut counts = others.into_iter().map(ask).collect::<FuturesUnordered<_>>().filter_map(ready);
         timeout(COUNT_MAX, counts.next()).await.ok()?

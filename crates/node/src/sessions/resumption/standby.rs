@@ -108,7 +108,7 @@ impl Standby {
 
     /// The sessions of dead nodes that this node must adopt now.
     pub(super) fn due_orphans(&self, hub: &Hub, adoptions: &mut Adoptions, now: Duration) -> Vec<Wanted> {
-        let (lives, me) = (hub.peers.meta.borrow().incarnations(), *hub.peers.me.borrow());
+        let (lives, me) = (hub.peers.meta.borrow().topology().incarnations(), *hub.peers.me.borrow());
         let journals = self.0.journals.locked();
         let mut orphans = journals.orphans(&lives, me);
         if !hub.service().has(Feature::Adoption) {
@@ -143,7 +143,7 @@ impl Standby {
         let Ok(grace) = self.hub().map(|hub| hub.grace()) else { return };
         sleep(grace + KEPT_BEYOND_GRACE).await;
         let Some((held, hub)) = self.take(last).zip(self.hub().ok()) else { return };
-        let (lives, me) = (hub.peers.meta.borrow().incarnations(), *hub.peers.me.borrow());
+        let (lives, me) = (hub.peers.meta.borrow().topology().incarnations(), *hub.peers.me.borrow());
         for (session, unread) in held.into_unread(&lives, me) {
             bounce::give_back(&hub, &session, unread).await;
         }

@@ -32,7 +32,7 @@ impl Capacities for Inventories {
             match client.capacity(wire::CapacityRequest {}).await {
                 Ok(reply) => Some(decode(reply.into_inner())),
                 Err(status) if status.code() == Code::Unimplemented => {
-                    Some(NodeCapacity::unchecked(&cluster.meta().borrow(), node))
+                    Some(NodeCapacity::unchecked(cluster.meta().borrow().topology(), node))
                 }
                 Err(_) => None,
             }

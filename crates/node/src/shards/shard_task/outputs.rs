@@ -71,7 +71,11 @@ impl ShardTask {
         let me = self.shared.me.borrow().node;
         let meta = self.shared.meta.borrow().clone();
         self.shared.replicas.announced.note(me, announcement);
-        announcements::announce(&self.shared.raft, meta.nodes().keys().copied().filter(|node| *node != me), announcement);
+        announcements::announce(
+            &self.shared.raft,
+            meta.topology().nodes().keys().copied().filter(|node| *node != me),
+            announcement,
+        );
     }
 
     /// Passes undelivered stanzas to the task that bounces them, until that task's queue is full. The next tick retries the rest.

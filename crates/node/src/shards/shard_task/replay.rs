@@ -22,7 +22,7 @@ impl ShardTask {
     /// Call this when the replica has loaded the state at `index`. What an old voter has missed is no copy, or each restart would
     /// lift the limit.
     pub(super) fn begin_replay(&mut self, index: Option<u64>) {
-        let is_moving = self.shared.meta.borrow().placement(self.shard).is_some_and(|at| at.voters != at.target);
+        let is_moving = self.shared.meta.borrow().topology().placement(self.shard).is_some_and(|at| at.voters != at.target);
         if index.is_none() || is_moving || !self.is_voter() {
             self.replay = Replay::Joining(ticks::wall_clock());
             self.advance_replay();
@@ -47,7 +47,7 @@ impl ShardTask {
     /// Meta names a voter before its promotion, and an old part of the log may name a former one. So both must agree.
     fn is_voter(&self) -> bool {
         let me = self.shared.me.borrow().node;
-        let is_named = self.shared.meta.borrow().placement(self.shard).is_some_and(|at| at.voters.contains(&me));
+        let is_named = self.shared.meta.borrow().topology().placement(self.shard).is_some_and(|at| at.voters.contains(&me));
         is_named && self.group.status().voters.contains(&self.shared.raft.id())
     }
 }

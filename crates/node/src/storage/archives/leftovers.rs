@@ -27,8 +27,8 @@ impl Archives {
         loop {
             let meta = places.borrow_and_update().clone();
             let me = cluster.me().borrow().node;
-            let mut shards: Vec<u16> = (0..meta.shards()).collect();
-            shards.retain(|shard| meta.placement(*shard).is_some_and(|placement| !placement.has(me)));
+            let mut shards: Vec<u16> = (0..meta.topology().shards()).collect();
+            shards.retain(|shard| meta.topology().placement(*shard).is_some_and(|placement| !placement.has(me)));
 
             let leftovers = self.on_disk(shards).await;
             *self.gaps.leftovers.locked() = leftovers.iter().copied().collect();

@@ -102,7 +102,7 @@ impl Archives {
 
     /// The text of the alarm `archive_damaged`, if repeated attempts to repair an archive have failed.
     fn alarm(&self, meta: &Meta) -> Option<String> {
-        let replaced = meta.nodes().keys().find(|node| meta.is_replaced(**node));
+        let replaced = meta.topology().nodes().keys().find(|node| meta.topology().is_replaced(**node));
         let way_out = match (self.fetch_failure(), replaced) {
             (Some(why), _) => format!("({why}). Start all nodes, and check their free disk space"),
             (None, Some(node)) => format!("(no replica has it). Start node {node}, which may have it, before you accept a loss"),
@@ -268,8 +268,8 @@ impl Archives {
     /// The archives that replaced voters have kept.
     async fn former_voters(&self, cluster: &Cluster, shard: u16) -> Vec<Replica> {
         let meta = cluster.meta().borrow().clone();
-        let Some(placement) = meta.placement(shard) else { return Vec::new() };
-        let others = meta.nodes().iter().filter(|(node, entry)| entry.runs() && !placement.has(**node));
+        let Some(placement) = meta.topology().placement(shard) else { return Vec::new() };
+        let others = meta.topology().nodes().iter().filter(|(node, entry)| entry.runs() && !placement.has(**node));
         let others: Vec<NodeId> = others.map(|(node, _)| raft_id(*node)).filter(|node| *node != cluster.raft().id()).collect();
 
         let lists = join_all(others.into_iter().map(|node| self.replica(cluster.raft(), shard, node))).await;
@@ -280,7 +280,8 @@ impl Archives {
 }
 
 fn other_voters(cluster: &Cluster, shard: u16) -> Vec<NodeId> {
-    let voters = cluster.meta().borrow().placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
+    let voters =
+        cluster.meta().borrow().topology().placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
     voters.into_iter().map(raft_id).filter(|node| *node != cluster.raft().id()).collect()
 }
 

@@ -42,12 +42,12 @@ pub async fn collect<W: Write + Send + 'static>(
     destination: Destination,
     to: W,
 ) -> Result<Collected, String> {
-    let time = crate::ticks::wall_clock().0 / 1000;
+    let time = crate::ticks::unix_seconds().0;
     let state = raft.acknowledged_state(META).await.map_err(|said| leaderless(META, &said))?;
     let begun = blocking(move || begin(to, &state, time)).await;
     let (mut writer, meta) = begun.map_err(|cause| unwritten(META, &cause))?;
     let mut blobs = Vec::new();
-    for (shard, placement) in (0..meta.shards()).filter_map(|shard| Some((shard, meta.placement(shard)?))) {
+    for (shard, placement) in (0..meta.topology().shards()).filter_map(|shard| Some((shard, meta.topology().placement(shard)?))) {
         let group = group_of(shard);
         let has_archive = meta.has(Feature::Archives);
         let voters = placement.voters.iter().filter(|_| has_archive).map(|node| NodeId((*node).into()));

@@ -59,12 +59,12 @@ impl BackupHeader {
         let said = |key: &str| meta.service().get(key).cloned().unwrap_or_default();
         BackupHeader {
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            feature_level: meta.feature_level(),
+            feature_level: meta.topology().feature_level(),
             time,
-            cluster: meta.cluster().to_owned(),
+            cluster: meta.topology().cluster().to_owned(),
             domain: said("domain"),
             service_domain: said("service_domain"),
-            shards: meta.shards(),
+            shards: meta.topology().shards(),
             salvaged,
         }
     }

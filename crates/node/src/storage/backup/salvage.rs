@@ -221,13 +221,13 @@ fn best<S>(
 fn shards(meta: &Meta, found: &[Found]) -> BTreeSet<u16> {
     let stored = found.iter().flat_map(|found| found.stopped.replicas().into_keys());
     let stored = stored.filter_map(|group| u16::try_from(group.0.checked_sub(1)?).ok());
-    let placed = (0..meta.shards()).filter(|shard| meta.placement(*shard).is_some());
-    stored.filter(|shard| *shard < meta.shards()).chain(placed).collect()
+    let placed = (0..meta.topology().shards()).filter(|shard| meta.topology().placement(*shard).is_some());
+    stored.filter(|shard| *shard < meta.topology().shards()).chain(placed).collect()
 }
 
 fn check_missing(meta: &Meta, without: &[u16], lost: impl Iterator<Item = u16>) -> Result<(), SalvageError> {
     let nodes = |shard: u16| {
-        let placement = meta.placement(shard).cloned().unwrap_or_default();
+        let placement = meta.topology().placement(shard).cloned().unwrap_or_default();
         let nodes = if placement.voters.is_empty() { placement.target } else { placement.voters };
         let nodes: Vec<String> = nodes.iter().map(|node| format!("node {node}")).collect();
         nodes.join(", ")

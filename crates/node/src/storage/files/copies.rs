@@ -47,7 +47,7 @@ pub(super) enum Purpose {
 impl Files {
     /// The quorum of a shard, as far as meta knows it.
     pub(crate) fn quorum(&self, shard: u16) -> Quorum {
-        let at = self.cluster.meta().borrow().placement(shard).cloned().unwrap_or_default();
+        let at = self.cluster.meta().borrow().topology().placement(shard).cloned().unwrap_or_default();
         Quorum([if at.voters.is_empty() { at.target.clone() } else { at.voters }, at.target])
     }
 

@@ -76,7 +76,7 @@ impl FilesService {
     /// The shards without a replica here whose files this node has yet to hand over.
     pub(crate) fn leftovers(&self) -> BTreeSet<u16> {
         let Some(files) = self.0.get() else { return BTreeSet::new() };
-        let shards = files.cluster.meta().borrow().shards();
+        let shards = files.cluster.meta().borrow().topology().shards();
         (0..shards).filter(|shard| !files.cluster.keeps(*shard) && !files.store.blobs(*shard).is_empty()).collect()
     }
 

@@ -47,7 +47,7 @@ impl Files {
     pub(super) async fn hand_over(self: Arc<Self>) {
         loop {
             sleep_until(ticks::next(LOOK)).await;
-            let shards = self.cluster.meta().borrow().shards();
+            let shards = self.cluster.meta().borrow().topology().shards();
             for shard in (0..shards).filter(|shard| !self.cluster.keeps(*shard)) {
                 self.hand_over_shard(shard)
                     .await
@@ -80,7 +80,7 @@ impl Files {
     }
 
     fn is_leaving(&self) -> bool {
-        self.cluster.meta().borrow().nodes().get(&self.me).is_some_and(|entry| entry.state == NodeState::Leaving)
+        self.cluster.meta().borrow().topology().nodes().get(&self.me).is_some_and(|entry| entry.state == NodeState::Leaving)
     }
 
     async fn repair_batch(self: &Arc<Self>, shard: u16, blobs: &[Blob]) {

@@ -33,10 +33,10 @@ pub(super) fn record(node: &Node, time: u64, shortage: Option<&str>) {
 pub(crate) async fn follow(node: Arc<Node>) {
     let mut meta = node.cluster.meta();
     loop {
-        let last_backup = meta.borrow_and_update().last_backup();
-        node.metrics.alarms.set(Alarm::BackupIncomplete, recorded_since(&node, last_backup.unwrap_or(0)));
+        let last_backup = meta.borrow_and_update().topology().last_backup();
+        node.metrics.alarms.set(Alarm::BackupIncomplete, recorded_since(&node, last_backup.unwrap_or_default().0));
 
-        if meta.wait_for(|meta| meta.last_backup() != last_backup).await.is_err() {
+        if meta.wait_for(|meta| meta.topology().last_backup() != last_backup).await.is_err() {
             return;
         }
     }

@@ -27,7 +27,7 @@ impl Ended {
 
 pub(super) async fn follow(node: &Node, ended: &Ended) {
     let mut meta = node.cluster.meta();
-    let mut known = meta.borrow_and_update().nodes().clone();
+    let mut known = meta.borrow_and_update().topology().nodes().clone();
     let me = *node.cluster.me().borrow();
     if let Some(entry) = known.get(&me.node) {
         let (event, text) = arrival(me.node, entry);
@@ -35,16 +35,16 @@ pub(super) async fn follow(node: &Node, ended: &Ended) {
     }
     while meta.changed().await.is_ok() {
         let now = meta.borrow_and_update().clone();
-        if *now.nodes() == known {
+        if *now.topology().nodes() == known {
             continue;
         }
-        for one in news(&known, now.nodes()) {
+        for one in news(&known, now.topology().nodes()) {
             if one.event == NODE_ENDED {
                 ended.note(one.about);
             }
             note(node, Instant::now(), one);
         }
-        known = now.nodes().clone();
+        known = now.topology().nodes().clone();
     }
 }
 

@@ -6,7 +6,7 @@ use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{Account, AccountRefusal, FullName};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::unsaved::BUSY_TEXT;
-use conclave_node::membership::accounts::AccountError;
+use conclave_node::accounts::AccountError;
 use conclave_node::{Node, ticks};
 use conclave_xmpp::{BareJid, Element, Feature, stanza_text};
 use serde::{Deserialize, Serialize};

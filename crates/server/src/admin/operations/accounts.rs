@@ -7,7 +7,7 @@ use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::request::Search;
 use conclave_cluster::meta::{Actor, ApiRight};
 use conclave_node::Node;
-use conclave_node::membership::accounts::AccountError;
+use conclave_node::accounts::AccountError;
 use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -4,9 +4,9 @@ use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{Account, AccountRefusal};
 use conclave_cluster::meta::{Actor, ConsoleRequest};
 use conclave_node::Node;
-use conclave_node::membership::accounts::AccountError;
-use conclave_node::membership::console_admins::AdminPassword;
-use conclave_node::membership::links::web_url;
+use conclave_node::accounts::AccountError;
+use conclave_node::accounts::console_admins::AdminPassword;
+use conclave_node::accounts::links::web_url;
 use serde::{Deserialize, Serialize};
 use tracing::info;
 

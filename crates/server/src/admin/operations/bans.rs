@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::refusals::ask_meta;
-use super::unix_seconds;
 use crate::admin::pages::{page, row};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
@@ -33,7 +32,7 @@ row!(BanLine.jid in "bans");
 impl BanLine {
     fn of(jid: &BareJid, ban: &Ban) -> BanLine {
         let Ban { reason, actor, time } = ban.clone();
-        BanLine { jid: jid.to_string(), reason, actor, time }
+        BanLine { jid: jid.to_string(), reason, actor, time: time.0 }
     }
 }
 
@@ -73,7 +72,7 @@ impl Operation for BanAdd {
         }
 
         let reason = self.reason.filter(|reason| !reason.is_empty());
-        commit(node, jid, Some(Ban { reason, actor: context.actor.to_string(), time: unix_seconds(ticks::wall_clock()) })).await
+        commit(node, jid, Some(Ban { reason, actor: context.actor.to_string(), time: ticks::unix_seconds() })).await
     }
 }
 

@@ -1,9 +1,10 @@
 //! The cluster's certificate from an ACME CA: its status, and its renewal on request.
 
 use clap::Args;
-use conclave_cluster::meta::{AcmeCertificate, MetaRefusal};
+use conclave_cluster::meta::MetaRefusal;
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
+use conclave_node::ticks;
 use conclave_xmpp::{Feature, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -49,7 +50,7 @@ impl CertificateStatus {
         let meta = node.cluster.meta().borrow().clone();
         meta.check_level(Feature::Acme).map_err(|refusal| refusal.to_string())?;
 
-        let now = acme::now();
+        let now = ticks::unix_seconds();
         let names = acme::names(&node.settings, &meta);
         let state = meta.acme();
         let certificate = state.certificate.as_ref();
@@ -62,11 +63,11 @@ impl CertificateStatus {
             unused_names: certificate.iter().flat_map(|certificate| &certificate.target.names - &names.wanted.names).collect(),
             is_expired: certificate.is_some() && state.valid_certificate(now).is_none(),
             is_renewal_due: Some(state.needs_renewal(now)),
-            expires_at: certificate.map(|certificate| certificate.validity.end),
-            renews_at: certificate.map(AcmeCertificate::renewal),
+            expires_at: certificate.map(|certificate| certificate.validity.end.0),
+            renews_at: certificate.map(|certificate| certificate.renewal().0),
             is_ordering,
             error: state.failure.as_ref().map(|failure| failure.error.clone()),
-            retries_at: (state.failure.is_some() && !is_ordering).then(|| state.earliest_attempt(&names, now)),
+            retries_at: (state.failure.is_some() && !is_ordering).then(|| state.earliest_attempt(&names, now).0),
             directory: names.wanted.directory,
         })
     }
@@ -156,7 +157,7 @@ impl CertificateRenew {
             let names = acme::names(&node.settings, &node.cluster.meta().borrow());
             let committed = record.commit(|acme| {
                 if self.if_missing {
-                    acme.request_missing(&names.wanted, acme::now());
+                    acme.request_missing(&names.wanted, ticks::unix_seconds());
                 } else {
                     acme.request_renewal(self.new_keys);
                 }

@@ -116,7 +116,7 @@ fn origin(node: &Node) -> Result<Origin, AdminError> {
             "the cluster has no events at this feature level; upgrade all nodes to this version, then run `conclave cluster upgrade`",
         ));
     }
-    Ok(Origin { secret: node.accounts.secret("event cursors"), shards: meta.shards() })
+    Ok(Origin { secret: node.accounts.secret("event cursors"), shards: meta.topology().shards() })
 }
 
 pub(crate) fn calls() -> Vec<Call> {

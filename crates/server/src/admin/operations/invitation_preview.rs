@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use conclave_cluster::meta::{ApiRight, FullName, Meta, TeamId, Teams};
 use conclave_node::Node;
-use conclave_node::membership::links::web_url;
+use conclave_node::accounts::links::web_url;
 use conclave_xmpp::{BareJid, Feature};
 use futures_util::future::try_join_all;
 use schemars::JsonSchema;

@@ -2,7 +2,7 @@
 
 use conclave_accounts::AccountRefusal;
 use conclave_cluster::meta::{ApiRight, InvitationId, InvitationKind, PendingInvitation};
-use conclave_node::membership::accounts::AccountError;
+use conclave_node::accounts::AccountError;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -54,7 +54,7 @@ impl InvitationLine {
     fn of(PendingInvitation { id, invitation, is_open }: PendingInvitation, shows_name: bool) -> InvitationLine {
         InvitationLine {
             id: id.to_string(),
-            until: invitation.until(),
+            until: invitation.until().0,
             account: invitation.account.map(|account| account.to_string()),
             inviter: invitation.inviter.map(|(inviter, _)| inviter.to_string()),
             usable: is_open,

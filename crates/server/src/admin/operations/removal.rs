@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use conclave_cluster::meta::{Meta, MetaRequest, MovePlan, MoveReason, MoveStage, PlannedMove, ZONES_MIN};
+use conclave_cluster::meta::{Meta, MetaRequest, MovePlan, MoveReason, MoveStage, PlannedMove, Topology, ZONES_MIN};
 use conclave_cluster::survival::{Action, FutureVoters, Objection};
 use conclave_node::Node;
 use conclave_node::membership::moves;
@@ -60,7 +60,7 @@ impl RemoveNode {
         }
 
         // A repeated request would cut the node's drain short. Only an older leader may need it to go on.
-        if plan.has_begun && local.cluster.meta().borrow().all_speak(Feature::GradualRemovals.level()) {
+        if plan.has_begun && local.cluster.meta().borrow().topology().all_speak(Feature::GradualRemovals.level()) {
             return Ok(Accepted {});
         }
         ask_meta(local, MetaRequest::Remove { node: self.node }).await.map(|_| Accepted {})
@@ -69,8 +69,8 @@ impl RemoveNode {
     pub(crate) async fn plan(&self, local: &Node) -> Result<RemovalPlan, AdminError> {
         let node = self.node;
         let meta = confirmed_meta(local).await?;
-        let after = meta.with_removal(node).map_err(refused)?;
-        if meta.nodes().get(&node).is_some_and(|entry| entry.incarnation == 0) {
+        let after = meta.topology().with_removal(node).map_err(refused)?;
+        if meta.topology().nodes().get(&node).is_some_and(|entry| entry.incarnation == 0) {
             return Ok(RemovalPlan::default());
         }
 
@@ -78,7 +78,7 @@ impl RemoveNode {
         let (moves, status) = tokio::join!(planning, cluster_status_now(local));
 
         let mut plan = RemovalPlan::of(&moves, node);
-        if meta.is_leaving(node) {
+        if meta.topology().is_leaving(node) {
             // No move shows what holds up the change of meta's voters.
             plan.has_begun = true;
             plan.check_voters(node, &[(None, after.meta_voters_after_removals())].into(), &status, &[]);
@@ -86,11 +86,11 @@ impl RemoveNode {
         }
 
         plan.last_copies = LastCopies::at(node, &status);
-        plan.warnings = warnings(&meta, &after, node);
+        plan.warnings = warnings(meta.topology(), &after, node);
         plan.warnings.extend(zone_warning(&status, node));
         if plan.obstacles.is_empty() {
             let hung = hung_disks(local, &status, node).await?;
-            plan.check_voters(node, &future_voters(&meta, &after, &moves, node), &status, &hung);
+            plan.check_voters(node, &future_voters(meta.topology(), &after, &moves, node), &status, &hung);
         }
         Ok(plan)
     }
@@ -107,7 +107,7 @@ impl RemoveNode {
         }
 
         ask_meta(local, request).await?;
-        let next = match meta.nodes().get(&node) {
+        let next = match meta.topology().nodes().get(&node) {
             Some(entry) if !entry.runs() => "start it".to_owned(),
             Some(entry) if entry.draining => format!("end its drain with `conclave cluster undrain {node}`"),
             _ => "it gets its share of the shards back".to_owned(),
@@ -213,7 +213,7 @@ fn moves_off(plan: &MovePlan, node: u32) -> impl Iterator<Item = &PlannedMove> {
     plan.moves.iter().filter(move |planned| planned.reason == MoveReason::Leaving && planned.from.contains(&node))
 }
 
-fn future_voters(before: &Meta, after: &Meta, plan: &MovePlan, node: u32) -> FutureVoters {
+fn future_voters(before: &Topology, after: &Topology, plan: &MovePlan, node: u32) -> FutureVoters {
     let with_receiver = moves_off(plan, node).filter(|planned| !planned.to.contains(&node));
     let mut future: FutureVoters = with_receiver.map(|planned| (Some(planned.shard), planned.to.clone())).collect();
 
@@ -233,7 +233,7 @@ fn zone_warning(status: &ClusterStatus, node: u32) -> Option<String> {
     is_needed.then(|| format!("no node remains in zone {zone}, so the loss of a zone can stop the cluster; add a node there"))
 }
 
-fn warnings(before: &Meta, after: &Meta, node: u32) -> Vec<String> {
+fn warnings(before: &Topology, after: &Topology, node: u32) -> Vec<String> {
     let mut warnings = Vec::new();
     match after.meta_voters_after_removals().len() {
         1 => warnings.push("one node remains, and has the only copy of all data".to_owned()),

@@ -100,8 +100,8 @@ impl Query for GetImportTerms {
         let (rooms, _) = in_time(node.list(WhichRooms { after: String::new(), max: u32::MAX })).await?;
         let limits = ServiceTerms::read(meta.service(), &node.settings.of_the_service()).0.limits;
         let left_here = limits.archive_bytes_max.saturating_sub(node.archives.disk_bytes());
-        let replicas = meta.shard_replicas();
-        let nodes = meta.nodes().len().max(replicas) as u64;
+        let replicas = meta.topology().shard_replicas();
+        let nodes = meta.topology().nodes().len().max(replicas) as u64;
         Ok(ImportTerms {
             domain: node.settings.domain.to_string(),
             service_domain: node.settings.service_domain.to_string(),

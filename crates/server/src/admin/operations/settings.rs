@@ -79,16 +79,17 @@ impl SetSetting {
         let SetSetting { key, value } = self;
         let meta = node.cluster.meta().borrow().clone();
         let to = check_service_setting(&key, &value).map_err(AdminError::invalid)?;
-        check_in_cluster(&key, &to, meta.service(), meta.feature_level()).map_err(AdminError::invalid)?;
+        check_in_cluster(&key, &to, meta.service(), meta.topology().feature_level()).map_err(AdminError::invalid)?;
         if key == SHARD_REPLICAS
             && to.parse() == Ok(REPLICAS_MAX)
-            && let Some(why) = meta.against_five_replicas()
+            && let Some(why) = meta.topology().against_five_replicas()
         {
             return Err(AdminError::invalid(format!("`{key}` cannot be {to}: {why}")));
         }
 
         let warning = warning(node, &key, &to);
-        let is_shard_state = BackendSettings::KEYS.contains(&key.as_str()) && Feature::EventFeed.exists_at(meta.feature_level());
+        let is_shard_state =
+            BackendSettings::KEYS.contains(&key.as_str()) && Feature::EventFeed.exists_at(meta.topology().feature_level());
         let request = match old {
             Some(old) => MetaRequest::CompareAndSet { key, old, value: to.clone() },
             None => MetaRequest::Set { key, value: to.clone() },

@@ -8,7 +8,7 @@ use conclave_node::{seed, ticks};
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
-use super::{in_time, unix_seconds};
+use super::in_time;
 use crate::admin::cluster_of_node::ask;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, NewToken, Operation, Query};
 
@@ -47,8 +47,9 @@ impl Operation for TokenAdd {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<NewToken> {
         let TokenAdd { name, may, days } = self;
         let secret = new_secret();
-        let token =
-            ApiToken::check_name(&name).and_then(|()| ApiToken::new(&secret, &may, days, now())).map_err(AdminError::invalid)?;
+        let token = ApiToken::check_name(&name)
+            .and_then(|()| ApiToken::new(&secret, &may, days, ticks::unix_seconds()))
+            .map_err(AdminError::invalid)?;
 
         // An older leader could not decode the request.
         let checked = context.node().cluster.meta().borrow().check_level_of_rights(&token);
@@ -97,7 +98,7 @@ impl Query for TokenList {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<TokenLines> {
         let row = |(name, token): (&String, &ApiToken)| {
             let may = token.may.iter().map(|right| right.name().to_owned()).collect();
-            TokenLine { name: name.clone(), may, until: token.until }
+            TokenLine { name: name.clone(), may, until: token.until.0 }
         };
         Ok(TokenLines { tokens: context.node().cluster.meta().borrow().api_tokens().iter().map(row).collect() })
     }
@@ -105,9 +106,4 @@ impl Query for TokenList {
 
 pub(crate) fn new_secret() -> String {
     format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(seed::fresh()))
-}
-
-/// The current time, in Unix seconds.
-pub(crate) fn now() -> u64 {
-    unix_seconds(ticks::wall_clock())
 }

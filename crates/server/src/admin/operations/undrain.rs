@@ -45,9 +45,9 @@ impl Operation for Undrain {
 
 /// Restarts a drained node. Returns the node's incarnation number from before the restart, or `None` if the node is not drained.
 async fn undrain(number: u32, force: bool, node: &Node) -> Result<Option<u32>, AdminError> {
-    let entry = node.cluster.meta().borrow().nodes().get(&number).cloned();
+    let entry = node.cluster.meta().borrow().topology().nodes().get(&number).cloned();
     let entry = entry.ok_or_else(|| refused(MetaRefusal::NoSuchNode(number)))?;
-    if !node.cluster.meta().borrow().may_serve_again(number) {
+    if !node.cluster.meta().borrow().topology().may_serve_again(number) {
         return Err(conflict(format!("node {number} is being removed, which cannot be undone; add a new node instead")));
     }
     if !entry.runs() {

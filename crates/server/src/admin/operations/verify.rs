@@ -42,8 +42,10 @@ impl Operation for Verify {
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Scrubs> {
         let meta = context.node().cluster.meta().borrow().clone();
-        let has_replica = |number: &u32| (0..meta.shards()).filter_map(|shard| meta.placement(shard)).any(|at| at.has(*number));
-        let numbers: Vec<u32> = meta.nodes().keys().copied().filter(has_replica).collect();
+        let has_replica = |number: &u32| {
+            (0..meta.topology().shards()).filter_map(|shard| meta.topology().placement(shard)).any(|at| at.has(*number))
+        };
+        let numbers: Vec<u32> = meta.topology().nodes().keys().copied().filter(has_replica).collect();
         if numbers.is_empty() {
             return Err(AdminError::unavailable("no shard has replicas yet; see `conclave cluster status`"));
         }

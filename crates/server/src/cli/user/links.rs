@@ -3,7 +3,7 @@
 use std::io::{IsTerminal, stdout};
 
 use clap::Args;
-use conclave_node::membership::links::qr_code;
+use conclave_node::accounts::links::qr_code;
 
 use super::spreadsheet::SheetArgs;
 use crate::admin::call::{CliError, obtain};

@@ -1,6 +1,6 @@
 //! Authentication with the bearer token in `Authorization` (RFC 6750 §2.1).
 
-use conclave_cluster::meta::{Actor, ApiRight, ApiToken, Meta};
+use conclave_cluster::meta::{Actor, ApiRight, ApiToken, Meta, UnixSeconds};
 use conclave_xmpp::BareJid;
 use hyper::header::AUTHORIZATION;
 use hyper::{HeaderMap, StatusCode};
@@ -36,7 +36,7 @@ impl Bearer {
 }
 
 /// Fails unless the request has `access`. Returns the caller, or `None` for a public call. `now` is in Unix seconds.
-pub fn check(headers: &HeaderMap, access: impl Into<Access>, meta: &Meta, now: u64) -> Result<Option<Bearer>, Problem> {
+pub fn check(headers: &HeaderMap, access: impl Into<Access>, meta: &Meta, now: UnixSeconds) -> Result<Option<Bearer>, Problem> {
     match access.into() {
         Access::Public => Ok(None),
         Access::AnyToken => identify(headers, meta, now).map(Some),
@@ -53,7 +53,7 @@ pub fn unauthorized(text: &str) -> Problem {
     stranger("Bearer realm=\"conclave\"", text)
 }
 
-fn identify(headers: &HeaderMap, meta: &Meta, now: u64) -> Result<Bearer, Problem> {
+fn identify(headers: &HeaderMap, meta: &Meta, now: UnixSeconds) -> Result<Bearer, Problem> {
     let Some(given) = headers.get(AUTHORIZATION) else {
         let text = "missing token: send the header Authorization: Bearer TOKEN. Create a token with `conclave token add`";
         return Err(unauthorized(text));

@@ -4,8 +4,9 @@ use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::meta::{Actor, ApiToken, AuditOutcome, CheckedLogin, ConsoleRequest, LoginDigest};
 use conclave_node::Node;
-use conclave_node::membership::accounts::AccountError;
-use conclave_node::membership::outside_logins::Verified;
+use conclave_node::accounts::AccountError;
+use conclave_node::accounts::outside_logins::Verified;
+use conclave_node::ticks;
 use conclave_streams::client::RemoteEnd;
 use conclave_xmpp::sasl::Denial;
 use hyper::StatusCode;
@@ -23,7 +24,7 @@ use super::service::Api;
 use super::work::Work;
 use crate::admin::changes::{self, ApiCall};
 use crate::admin::operations::cluster::NoFields;
-use crate::admin::operations::tokens::{new_secret, now};
+use crate::admin::operations::tokens::new_secret;
 use crate::admin::{AdminContext, AdminError};
 
 pub enum LoginCall {
@@ -149,7 +150,7 @@ async fn audited(
 async fn log_in(node: &Node, client: RemoteEnd, verified: Verified) -> Result<Reply, Problem> {
     let token = new_secret();
     let login = checked(verified, ApiToken::digest_of(&token));
-    let logged_in = LoggedIn { token, account: login.account.to_string(), expires: login.until() };
+    let logged_in = LoggedIn { token, account: login.account.to_string(), expires: login.until().0 };
     node.accounts.ask_console(ConsoleRequest::LogIn(login)).await.map_err(failure)?;
 
     let address = client.address().map(field::display);
@@ -162,7 +163,7 @@ fn show(node: &Node, bearer: &Bearer) -> Reply {
         name: bearer.actor.to_string(),
         account: bearer.admin().map(ToString::to_string),
         may: bearer.token.may.iter().map(|right| right.name().to_owned()).collect(),
-        expires: bearer.token.until,
+        expires: bearer.token.until.0,
         domain: node.settings.domain.to_string(),
         rooms_domain: node.settings.service_domain.to_string(),
     }))
@@ -178,7 +179,13 @@ async fn log_out(node: &Node, bearer: &Bearer) -> Result<Reply, Problem> {
 }
 
 fn checked(Verified { jid, account, .. }: Verified, digest: LoginDigest) -> CheckedLogin {
-    CheckedLogin { digest, account: jid, credentials: (*account.credentials).clone(), source: account.source, now: now() }
+    CheckedLogin {
+        digest,
+        account: jid,
+        credentials: (*account.credentials).clone(),
+        source: account.source,
+        now: ticks::unix_seconds(),
+    }
 }
 
 /// One response for all causes, so that it reveals neither accounts nor admins.

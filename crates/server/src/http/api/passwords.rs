@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_node::Node;
-use conclave_node::membership::outside_logins::{LoginError, Proof, Verified};
+use conclave_node::accounts::outside_logins::{LoginError, Proof, Verified};
 use conclave_streams::client::RemoteEnd;
 use conclave_streams::logins::Logins;
 use conclave_xmpp::BareJid;

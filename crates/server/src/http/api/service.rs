@@ -10,6 +10,7 @@ use conclave_cluster::meta::Actor;
 use conclave_node::Node;
 use conclave_node::locks::Locked;
 use conclave_node::tasks;
+use conclave_node::ticks;
 use conclave_streams::client::RemoteEnd;
 use conclave_streams::slots::ConnectionSlots;
 use hyper::StatusCode;
@@ -34,7 +35,6 @@ use super::validate::{self, CallArgs};
 use super::work::{Invocation, Task, Work};
 use super::{bearer, body, percent};
 use crate::admin::changes::ApiCall;
-use crate::admin::operations::tokens::now;
 
 /// The delay before a request without a valid token is rejected, which slows down token guessing. During the delay the connection
 /// counts against the connection limit, even if the client disconnects.
@@ -99,11 +99,11 @@ async fn handle(
 ) -> Result<Reply, Problem> {
     let received = Instant::now();
     let in_path = percent::path(call.path, head.uri.path())?;
-    let bearer = bearer::check(&head.headers, call.access, &api.node.cluster.meta().borrow(), now())?;
+    let bearer = bearer::check(&head.headers, call.access, &api.node.cluster.meta().borrow(), ticks::unix_seconds())?;
     let in_body = if call.has_body() { Some(body::read(&head.headers, body).await?) } else { None };
     let arguments = validate::arguments(call, in_path, percent::query(head.uri.query())?, in_body)?;
     for right in call.further_rights(&arguments) {
-        bearer::check(&head.headers, right, &api.node.cluster.meta().borrow(), now())?;
+        bearer::check(&head.headers, right, &api.node.cluster.meta().borrow(), ticks::unix_seconds())?;
     }
 
     let work = call.work(&arguments).map_err(|cause| {
@@ -124,7 +124,7 @@ async fn handle(
             let page = request.run(&api.node, limit(&arguments)).await;
 
             // The token may have been revoked during the wait.
-            bearer::check(&head.headers, call.access, &api.node.cluster.meta().borrow(), now())?;
+            bearer::check(&head.headers, call.access, &api.node.cluster.meta().borrow(), ticks::unix_seconds())?;
             return Ok(Reply::json(json!(page?)));
         }
     };

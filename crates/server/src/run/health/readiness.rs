@@ -154,11 +154,11 @@ impl Health {
         }
 
         let meta = node.cluster.meta().borrow().clone();
-        let takes_clients = |peer: u32| meta.nodes().get(&peer).is_some_and(|entry| entry.lives && !entry.draining);
+        let takes_clients = |peer: u32| meta.topology().nodes().get(&peer).is_some_and(|entry| entry.lives && !entry.draining);
         let verdict = node.cluster.score_verdict();
         judge_score(&verdict, &node.hub.homeless_for(HOMELESS_MAX), takes_clients)?;
 
-        let shards = meta.shards();
+        let shards = meta.topology().shards();
         let homeless: BTreeSet<u16> = node
             .hub
             .homeless_for(PAUSE_MAX)
@@ -174,7 +174,7 @@ impl Health {
 
 pub(super) fn is_draining(node: &Node) -> bool {
     let me = node.cluster.me().borrow().node;
-    node.cluster.meta().borrow().nodes().get(&me).is_some_and(|entry| entry.draining)
+    node.cluster.meta().borrow().topology().nodes().get(&me).is_some_and(|entry| entry.draining)
 }
 
 /// A fault in which no other node does better. If all failed for it, a load balancer could drop every client.

@@ -36,15 +36,15 @@ pub(super) fn register(metrics: &Metrics, cluster: &Cluster) {
         },
     );
     register("replicas_wanted", "How many replicas each shard is to have, given enough nodes", |_, meta| {
-        Some(meta.shard_replicas() as u64)
+        Some(meta.topology().shard_replicas() as u64)
     });
     register("moves_pending", "Shards whose replicas are moving, or wait for a move", |_, meta| {
-        Some(meta.shards_to_move().len() as u64)
+        Some(meta.topology().shards_to_move().len() as u64)
     });
 }
 
 fn domains(meta: &Meta, name: fn(&Location) -> &Option<String>) -> FailureDomains {
-    let joined = meta.nodes().iter().filter(|(_, entry)| entry.incarnation != 0);
+    let joined = meta.topology().nodes().iter().filter(|(_, entry)| entry.incarnation != 0);
     FailureDomains::of(joined.map(|(node, entry)| (*node, name(&entry.location).clone())))
 }
 
@@ -53,12 +53,13 @@ fn votes(cluster: &Cluster, meta: &Meta) -> Vec<Votes> {
     let gray = cluster.score_verdict().gray_nodes(cluster.me().borrow().node);
     let is_sound = |node: &u32| {
         let is_cut_off = peers.iter().any(|peer| peer.node == NodeId((*node).into()) && peer.state != PeerState::Connected);
-        meta.nodes().get(node).is_some_and(|entry| entry.runs()) && !is_cut_off && !gray.contains(node)
+        meta.topology().nodes().get(node).is_some_and(|entry| entry.runs()) && !is_cut_off && !gray.contains(node)
     };
 
     let of_meta = cluster.meta_group().into_iter().flat_map(|group| group.status().voters);
     let of_meta: Vec<u32> = of_meta.filter_map(|node| node.0.try_into().ok()).collect();
-    let of_shards = (0..meta.shards()).map(|shard| meta.placement(shard).map(|at| at.voters.clone()).unwrap_or_default());
+    let of_shards = (0..meta.topology().shards())
+        .map(|shard| meta.topology().placement(shard).map(|at| at.voters.clone()).unwrap_or_default());
 
     let groups = of_shards.chain([of_meta]);
     groups.map(|voters| Votes { voters: voters.len(), sound: voters.into_iter().filter(is_sound).collect() }).collect()

@@ -1,4 +1,4 @@
-use conclave_node::membership::accounts::*;
+use conclave_node::accounts::*;
 
 use super::*;
 

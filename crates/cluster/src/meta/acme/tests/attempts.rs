@@ -26,7 +26,7 @@ fn play(present: &str, wanted: &str, bad: &str, refusal: Refusal) -> History {
     let mut history = History::default();
 
     for now in (0..100 * DAY).step_by(RETRY_SECONDS as usize) {
-        let mut next = if acme.is_attempt_due(&names, now) { acme.start(&names, now) } else { None };
+        let mut next = if acme.is_attempt_due(&names, UnixSeconds(now)) { acme.start(&names, UnixSeconds(now)) } else { None };
         while let Some(target) = next.take_if(|target| target.names.contains(bad)) {
             let failed = match refusal {
                 Refusal::Named => failed(&target, AcmeCause::Rejected([bad.to_owned()].into()), None),
@@ -35,13 +35,13 @@ fn play(present: &str, wanted: &str, bad: &str, refusal: Refusal) -> History {
                 Refusal::InternalError => failed(&target, AcmeCause::Stuck, None),
             };
             history.refusals += 1;
-            next = acme.fail(&names, failed, now);
+            next = acme.fail(&names, failed, UnixSeconds(now));
         }
 
         if let Some(target) = next {
             history.issued.push(format!("{}: {}", now / DAY, Vec::from_iter(target.names.clone()).join(" ")));
-            acme.install(AcmeCertificate { target, ..certificate(now) }, now);
-            assert!(acme.alarm(now).unwrap().starts_with(&format!("the certificate lacks {bad}")));
+            acme.install(AcmeCertificate { target, ..certificate(now) }, UnixSeconds(now));
+            assert!(acme.alarm(UnixSeconds(now)).unwrap().starts_with(&format!("the certificate lacks {bad}")));
         }
     }
     history
@@ -89,9 +89,9 @@ fn the_pause_after_a_busy_answer_doubles_up_to_a_quarter_hour() {
         let mut now = 0;
 
         for pause in pauses {
-            acme.start(&names, now);
-            assert_eq!(acme.fail(&names, failed(&names.wanted, cause.clone(), retry_after), now), None);
-            assert_eq!(acme.earliest_attempt(&names, now), now + pause);
+            acme.start(&names, UnixSeconds(now));
+            assert_eq!(acme.fail(&names, failed(&names.wanted, cause.clone(), retry_after), UnixSeconds(now)), None);
+            assert_eq!(acme.earliest_attempt(&names, UnixSeconds(now)).0, now + pause);
             now += pause;
         }
     }
@@ -104,9 +104,9 @@ fn after_days_of_failures_only_a_closed_site_retries_a_busy_ca_within_a_minute()
         let mut acme = issued();
         fail_attempt(&mut acme, &names, None, 60 * DAY);
 
-        acme.start(&names, now);
-        acme.fail(&names, failed(&names.wanted, AcmeCause::Busy, Some(2)), now);
-        assert_eq!(acme.earliest_attempt(&names, now), now + pause);
+        acme.start(&names, UnixSeconds(now));
+        acme.fail(&names, failed(&names.wanted, AcmeCause::Busy, Some(2)), UnixSeconds(now));
+        assert_eq!(acme.earliest_attempt(&names, UnixSeconds(now)).0, now + pause);
     }
 }
 
@@ -118,10 +118,10 @@ fn a_finalized_order_is_abandoned_at_its_second_failure_unless_the_ca_is_briefly
         let mut acme = Acme { order: Some(order), ..Acme::default() };
         let first = failed(&names.wanted, cause, None);
 
-        acme.fail(&names, first.clone(), 0);
+        acme.fail(&names, first.clone(), UnixSeconds(0));
         assert!(acme.order.is_some());
 
-        acme.fail(&names, AcmeFailedOrder { is_retry: true, ..first }, later);
+        acme.fail(&names, AcmeFailedOrder { is_retry: true, ..first }, UnixSeconds(later));
         assert_eq!(acme.order.is_some(), stays);
     }
 }

@@ -51,7 +51,13 @@ impl Site {
     /// The token's number is also the time.
     fn checked_login(&self, name: &str, token: u32) -> CheckedLogin {
         let Account { credentials, source, .. } = self.stored_account(name);
-        CheckedLogin { digest: digest(token), account: jid(name), credentials: (*credentials).clone(), source, now: token.into() }
+        CheckedLogin {
+            digest: digest(token),
+            account: jid(name),
+            credentials: (*credentials).clone(),
+            source,
+            now: UnixSeconds(token.into()),
+        }
     }
 
     fn log_in_console(&mut self, name: &str, token: u32) -> Verdict {
@@ -59,14 +65,15 @@ impl Site {
     }
 
     fn logins_at(&self, now: u64) -> Vec<u32> {
-        (0..20).filter(|token| self.0.console_login(&digest(*token), now).is_some()).collect()
+        (0..20).filter(|token| self.0.console_login(&digest(*token), UnixSeconds(now)).is_some()).collect()
     }
 }
 
 #[test]
 fn only_the_admin_socket_changes_an_admin() {
     let mut site = Site::with_console();
-    let others = [MetaRequest::DeleteAccount { account: ann(), now: 0 }, reset_of(5, "ann", Some(Issuer::Admin(ann())))];
+    let others =
+        [MetaRequest::DeleteAccount { account: ann(), now: UnixSeconds(0) }, reset_of(5, "ann", Some(Issuer::Admin(ann())))];
     for request in changes_of_ann().map(MetaRequest::Account).into_iter().chain(others) {
         assert_eq!(site.ask(request.clone()), Err(ConsoleAdmin(ann())), "{request:?}");
     }
@@ -188,7 +195,7 @@ fn a_new_password_keeps_only_the_login_that_set_it() {
 fn a_restore_keeps_the_flag_and_drops_the_logins() {
     let (restored, _) = Site::with_console().0.restored(new_cluster(&[], 0)).unwrap();
     assert!(restored.is_console_admin(&ann()));
-    assert_eq!(restored.console_login(&digest(1), 0), None);
+    assert_eq!(restored.console_login(&digest(1), UnixSeconds(0)), None);
 }
 
 #[test]

@@ -5,21 +5,26 @@ use super::*;
 const DELETED: u64 = 1_000;
 
 fn login(name: &str, subject: &str, issued: Option<u64>) -> FirstLogin {
-    FirstLogin { account: jid(name), credentials: keys(1), source: Source::Token(subject.to_owned()), issued }
+    FirstLogin {
+        account: jid(name),
+        credentials: keys(1),
+        source: Source::Token(subject.to_owned()),
+        issued: issued.map(UnixSeconds),
+    }
 }
 
 impl Site {
     fn source_of(&self, name: &str) -> Option<Source> {
-        self.0.accounts.get(&jid(name)).map(|account| account.source.clone())
+        self.0.accounts().get(&jid(name)).map(|account| account.source.clone())
     }
 
     fn admit(&mut self, login: FirstLogin, now: u64) {
-        self.ask(MetaRequest::AdmitAll { logins: vec![login], now }).unwrap();
+        self.ask(MetaRequest::AdmitAll { logins: vec![login], now: UnixSeconds(now) }).unwrap();
     }
 
     fn delete_at(&mut self, name: &str, now: u64) {
-        self.ask(MetaRequest::DeleteAccount { account: jid(name), now }).unwrap();
-        let cleared = self.0.deleted_accounts.get(&jid(name)).unwrap().clone();
+        self.ask(MetaRequest::DeleteAccount { account: jid(name), now: UnixSeconds(now) }).unwrap();
+        let cleared = self.0.deleted_accounts().get(&jid(name)).unwrap().clone();
         self.ask(MetaRequest::Cleared { account: jid(name), cleared }).unwrap();
     }
 
@@ -35,7 +40,8 @@ impl Site {
 fn a_batch_skips_refused_logins_and_gives_a_name_to_its_first_claimant() {
     let mut site = Site::new();
     let claims = [("ann", "1"), ("root", "2"), ("ann", "3"), ("user", "4"), ("bob", "5")];
-    let batch = MetaRequest::AdmitAll { logins: claims.map(|(name, subject)| login(name, subject, None)).into(), now: 0 };
+    let batch =
+        MetaRequest::AdmitAll { logins: claims.map(|(name, subject)| login(name, subject, None)).into(), now: UnixSeconds(0) };
     let token = |subject: &str| Some(Source::Token(subject.to_owned()));
 
     for attempt in ["first", "retry"] {
@@ -67,10 +73,13 @@ fn only_the_last_deletion_of_a_token_account_is_kept_until_it_expires() {
     site.admit(login("ann", "1", Some(DELETED)), DELETED);
     site.delete_at("ann", DELETED + WEEK);
     site.delete_at("user", DELETED + WEEK);
-    assert_eq!(["ann", "user"].map(|name| site.0.token_deletions.get(&jid(name))), [Some(DELETED + WEEK), None]);
+    assert_eq!(
+        site.stored("token-deletion/"),
+        [wire::meta::encode_token_deletion_record(&jid("ann"), UnixSeconds(DELETED + WEEK))]
+    );
 
     site.admit(login("bob", "2", None), DELETED + 2 * WEEK);
-    assert_eq!(site.0.token_deletions.accounts().count(), 0);
+    assert_eq!(site.stored("token-deletion/").len(), 0);
 }
 
 #[test]
@@ -78,9 +87,10 @@ fn batches_and_deletion_times_need_their_level() {
     let mut site = Site::new();
     site.0.apply(&MetaChange::FeatureLevel(17));
 
-    for request in
-        [MetaRequest::AdmitAll { logins: Vec::new(), now: 0 }, MetaRequest::DeleteAccount { account: jid("user"), now: 0 }]
-    {
+    for request in [
+        MetaRequest::AdmitAll { logins: Vec::new(), now: UnixSeconds(0) },
+        MetaRequest::DeleteAccount { account: jid("user"), now: UnixSeconds(0) },
+    ] {
         assert_eq!(ask(&mut site.0, request), Err(MetaRefusal::LevelTooLow { is: 17, needs: 18 }));
     }
 }

@@ -21,7 +21,7 @@ fn redeem_as(site: &mut Site, login: &str, invitation: AccountInvitation) {
     site.ask(MetaRequest::AddInvitation(digest(1), invitation)).unwrap();
 
     let account = Some((jid(login), keys(1)));
-    let used = InvitationUse { digest: digest(1), now: 0, account, full_name: FullName::parse("Typed").ok() };
+    let used = InvitationUse { digest: digest(1), now: UnixSeconds(0), account, full_name: FullName::parse("Typed").ok() };
     site.ask(MetaRequest::UseInvitation(used)).unwrap();
 }
 
@@ -67,7 +67,7 @@ fn a_name_changes_no_account_and_only_a_members_raises_the_revision() {
     for (login, name, revision) in [("admin", "Ada", 1), ("user", "Uma", 2), ("user", "Uma", 2), ("user", "", 3)] {
         site.ask(renaming(&[(login, name)])).unwrap();
         assert_eq!(site.0.teams.revision(), revision, "{login} {name}");
-        assert_eq!(site.0.accounts.get(&jid(login)), before.accounts.get(&jid(login)));
+        assert_eq!(site.0.accounts().get(&jid(login)), before.accounts().get(&jid(login)));
     }
 }
 
@@ -109,7 +109,7 @@ fn the_name_of_an_invitation_beats_the_form_and_a_reset_sets_none() {
 #[test]
 fn no_name_is_stored_below_its_feature_level() {
     let mut site = Site::new();
-    site.0.feature_level = 19;
+    site.0.apply(&MetaChange::FeatureLevel(19));
 
     let named = AccountInvitation { full_name: FullName::parse("Given").ok(), ..invitation(None, None) };
     for request in [renaming(&[("user", "Uma")]), MetaRequest::AddInvitation(digest(1), named)] {

@@ -25,12 +25,12 @@ pub(super) fn grant_access(site: &mut Site) {
     let admin = Account { is_admin: true, ..Account::new(keys(0), 0, Source::Password) };
     site.0.apply(&MetaChange::Account(AccountChange::Put(jid("admin"), admin)));
 
-    let token = ApiToken::new("secret", &["accounts".to_owned()], 1, 0).unwrap();
+    let token = ApiToken::new("secret", &["accounts".to_owned()], 1, UnixSeconds(0)).unwrap();
     site.0.apply(&MetaChange::ApiToken("helpdesk".to_owned(), Some(token)));
 }
 
 pub(super) fn user_of(site: &Site) -> &Account {
-    site.0.accounts.get(&jid("user")).unwrap()
+    site.0.accounts().get(&jid("user")).unwrap()
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn a_reset_sets_one_password_of_one_account_within_a_day() {
 
     site.redeem(1, "user", 0).unwrap();
     assert_eq!(site.redeem(1, "user", 0), Ok(()), "a retry succeeds");
-    let rival = InvitationUse { digest: digest(1), now: 0, account: Some((jid("user"), keys(2))), full_name: None };
+    let rival = InvitationUse { digest: digest(1), now: UnixSeconds(0), account: Some((jid("user"), keys(2))), full_name: None };
     assert_eq!(site.ask(MetaRequest::UseInvitation(rival)), Err(BadInvitation));
     assert_eq!(*user_of(&site), Account { resets: 1, ..Account::new(keys(1), 0, Source::Password) });
 }
@@ -59,7 +59,7 @@ fn a_session_from_before_a_reset_cannot_undo_it() {
 
         assert_eq!(site.ask(change(0)), Err(ResetSinceLogin));
         site.ask(change(1)).unwrap();
-        assert_eq!(site.0.accounts.credentials(&jid("user")).as_deref(), credentials.as_ref());
+        assert_eq!(site.0.accounts().credentials(&jid("user")).as_deref(), credentials.as_ref());
     }
 }
 
@@ -72,7 +72,7 @@ fn a_change_of_the_account_ends_its_reset_and_keeps_its_count() {
         MetaRequest::Account(SetSource(jid("user"), keys(2), ldap(""))),
         MetaRequest::Account(SetSuspended(jid("user"), true)),
         MetaRequest::Account(Import(jid("user"), Account::new(keys(2), 0, Source::Password), true)),
-        MetaRequest::DeleteAccount { account: jid("user"), now: 0 },
+        MetaRequest::DeleteAccount { account: jid("user"), now: UnixSeconds(0) },
     ] {
         let mut site = Site::new();
         site.ask(reset(1, "user", None)).unwrap();
@@ -81,7 +81,7 @@ fn a_change_of_the_account_ends_its_reset_and_keeps_its_count() {
 
         site.ask(change.clone()).unwrap();
         assert_eq!(site.check(2, 0), Err(BadInvitation), "{change:?}");
-        assert!(site.0.accounts.get(&jid("user")).is_none_or(|user| user.resets == 1), "{change:?}");
+        assert!(site.0.accounts().get(&jid("user")).is_none_or(|user| user.resets == 1), "{change:?}");
     }
 }
 
@@ -139,15 +139,15 @@ fn a_restore_drops_resets_and_invitations() {
 
     let new = NewCluster {
         name: "new".to_owned(),
-        authority: site.0.authority().unwrap().clone(),
+        authority: site.0.topology().authority().unwrap().clone(),
         peer: String::new(),
         shards: Default::default(),
         last_node: 0,
         last_generation: 0,
-        backed_up: 0,
+        backed_up: UnixSeconds(0),
     };
     let (restored, _) = Meta::read(&site.0.records()).unwrap().restored(new).unwrap();
-    assert_eq!([1, 2].map(|token| restored.open_invitation(&digest(token), 0).is_ok()), [false, false]);
+    assert_eq!([1, 2].map(|token| restored.open_invitation(&digest(token), UnixSeconds(0)).is_ok()), [false, false]);
 }
 
 #[test]

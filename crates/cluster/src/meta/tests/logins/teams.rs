@@ -145,7 +145,7 @@ fn a_new_account_joins_its_teams_but_no_full_or_deleted_one() {
 
     let login = |name, source| FirstLogin { account: jid(name), credentials: keys(0), source, issued: None };
     let logins = vec![login("bob", ldap("1")), login("cy", ldap("2")), login("web", Source::Token("i 1".to_owned()))];
-    site.ask(MetaRequest::AdmitAll { logins, now: 0 }).unwrap();
+    site.ask(MetaRequest::AdmitAll { logins, now: UnixSeconds(0) }).unwrap();
     for name in ["early", "user"] {
         site.account(SetSource(jid(name), keys(0), ldap(""))).unwrap();
     }
@@ -211,7 +211,7 @@ proptest! {
 
             let teams = &site.0.teams;
             prop_assert_eq!(teams.revision(), before.revision() + u64::from(teams.iter().ne(before.iter())));
-            prop_assert!(teams.accounts().all(|member| site.0.accounts.get(member).is_some()));
+            prop_assert!(teams.accounts().all(|member| site.0.accounts().get(member).is_some()));
             for jid in numbered(0..4) {
                 prop_assert!(teams.of_account(&jid).eq(teams.iter().filter(|team| team.members.contains(&jid))));
                 prop_assert!(teams.of_room(&jid).eq(teams.iter().filter(|team| team.rooms.contains_key(&jid))));

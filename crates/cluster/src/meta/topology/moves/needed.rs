@@ -29,18 +29,18 @@ impl Planner<'_> {
         }
 
         // Only removals, growth to three replicas and repairs go on during an outage or a roll.
-        let absent = target.iter().copied().find(|node| self.meta.is_absent(*node) && !self.meta.is_leaving(*node));
+        let absent = target.iter().copied().find(|node| self.topology.is_absent(*node) && !self.topology.is_leaving(*node));
         if absent.is_none() && (has_vacancy || !self.all_serve() || at.voters != at.target) {
             return;
         }
 
-        let size = self.meta.shard_replicas();
+        let size = self.topology.shard_replicas();
         let breaks_rule = !self.targets.zones.is_partial() && !self.targets.zones.allows_all(&target);
 
         // Four of five replicas stay while an operator exchanges a node, unless they cost the survival of a zone.
-        let (reason, new_target) = if target.len() > size && (!self.meta.wants_five_replicas() || breaks_rule) {
+        let (reason, new_target) = if target.len() > size && (!self.topology.wants_five_replicas() || breaks_rule) {
             (MoveReason::TooMany, self.shrunk(shard))
-        } else if let Some(absent) = absent.filter(|_| self.meta.repair_after().is_some()) {
+        } else if let Some(absent) = absent.filter(|_| self.topology.repair_after().is_some()) {
             (MoveReason::Absent, self.replaced(shard, absent))
         } else if (REPLICAS..size).contains(&target.len()) {
             (MoveReason::TooFew, self.grown(shard, size))
@@ -60,10 +60,10 @@ impl Planner<'_> {
     fn fill_vacancies(&mut self, shard: u16) -> bool {
         let present = self.targets.get(shard).clone();
         // Four replicas survive no more than three, and the rule of zones may allow no fourth.
-        let wanted = if present.len() >= REPLICAS_MAX { self.meta.shard_replicas() } else { REPLICAS };
-        let size = wanted.min(self.meta.members().count());
+        let wanted = if present.len() >= REPLICAS_MAX { self.topology.shard_replicas() } else { REPLICAS };
+        let size = wanted.min(self.topology.members().count());
 
-        let mut leaving: Vec<u32> = present.iter().copied().filter(|node| self.meta.is_leaving(*node)).collect();
+        let mut leaving: Vec<u32> = present.iter().copied().filter(|node| self.topology.is_leaving(*node)).collect();
         if leaving.is_empty() && present.len() >= size {
             return false;
         }
@@ -73,14 +73,14 @@ impl Planner<'_> {
         let mut target: BTreeSet<u32> = present.iter().copied().filter(|node| !leaving.contains(node)).collect();
 
         // Nodes that are down are at the end, and are replaced first.
-        leaving.sort_by_key(|node| !self.meta.runs(*node));
+        leaving.sort_by_key(|node| !self.topology.runs(*node));
         let mut obstacle = None;
         while target.len() < size && obstacle.is_none() {
             match self.receiver(&Vacancy { shard, beside: &target, size, replaces: leaving.last().copied() }) {
                 Ok(node) => {
                     target.insert(node);
                     // A receiver replaces the node in its own zone, if there is one.
-                    leaving.sort_by_key(|old| (self.targets.zones.are_together(node, *old), !self.meta.runs(*old)));
+                    leaving.sort_by_key(|old| (self.targets.zones.are_together(node, *old), !self.topology.runs(*old)));
                     leaving.pop();
                 }
                 Err(found) => obstacle = Some(found),
@@ -89,9 +89,9 @@ impl Planner<'_> {
 
         // Otherwise each of two dead nodes would wait for the other to take its shards.
         if obstacle == Some(Obstacle::NoNode) {
-            leaving.retain(|node| self.meta.runs(*node));
+            leaving.retain(|node| self.topology.runs(*node));
         }
-        leaving.sort_by_key(|node| (!self.targets.zones.allows(*node, &target, size), !self.meta.runs(*node)));
+        leaving.sort_by_key(|node| (!self.targets.zones.allows(*node, &target, size), !self.topology.runs(*node)));
         leaving.truncate(size.saturating_sub(target.len()));
         target.extend(&leaving);
 
@@ -106,7 +106,7 @@ impl Planner<'_> {
 
     fn shrunk(&self, shard: u16) -> NewTarget {
         let mut holders = self.holders(shard);
-        holders.retain(|node| self.meta.runs(*node));
+        holders.retain(|node| self.topology.runs(*node));
 
         let any = || Some(holders.get(..REPLICAS)?.iter().copied().collect());
         self.targets.zones.choose(&holders, REPLICAS).or_else(any).ok_or(Obstacle::NoNode)
@@ -150,7 +150,8 @@ impl Planner<'_> {
     /// The best node that has the space.
     fn receiver(&self, vacancy: &Vacancy) -> Result<u32, Obstacle> {
         let Vacancy { shard, replaces, .. } = *vacancy;
-        let succeeds = |node: u32| replaces.is_some() && self.meta.nodes.get(&node).is_some_and(|new| new.succeeds == replaces);
+        let succeeds =
+            |node: u32| replaces.is_some() && self.topology.nodes.get(&node).is_some_and(|new| new.succeeds == replaces);
         let candidates = self.candidates(vacancy);
 
         // A successor registers before it can report. The other nodes must not take its shards in that moment.
@@ -161,15 +162,15 @@ impl Planner<'_> {
         // A site at its limit would otherwise stay short of copies. The receiver's ceiling keeps it from evicting.
         let lacks_copies = self.targets.get(shard).len() < vacancy.size.min(REPLICAS);
         let obstacle = |node: u32| {
-            let may_exceed = self.meta.has(Feature::Ceilings) && (lacks_copies || succeeds(node));
+            let may_exceed = self.topology.has(Feature::Ceilings) && (lacks_copies || succeeds(node));
             self.against_copy(node, shard).filter(|obstacle| !may_exceed || *obstacle != Obstacle::ArchiveLimit)
         };
 
         let rank = |node: &u32| {
-            let has_replica = self.meta.placement(shard).is_some_and(|at| at.has(*node));
+            let has_replica = self.topology.placement(shard).is_some_and(|at| at.has(*node));
             let exceeds_limit = self.against_copy(*node, shard).is_some();
             // One slow receiver must not hold up the repair of all shards.
-            let delays_repair = replaces.is_some_and(|old| !self.meta.runs(old)) && self.disks.is_busy(*node);
+            let delays_repair = replaces.is_some_and(|old| !self.topology.runs(old)) && self.disks.is_busy(*node);
             (!succeeds(*node), !has_replica, exceeds_limit, delays_repair)
         };
         let best = candidates.iter().copied().filter(|node| obstacle(*node).is_none()).min_by_key(rank);

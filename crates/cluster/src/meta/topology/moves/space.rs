@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Obstacle;
-use crate::meta::Meta;
+use crate::meta::Topology;
 
 /// A state arrives as a snapshot file, and its installation needs up to twice as much again.
 const STATE_COPIES: u64 = 3;
@@ -68,8 +68,8 @@ impl DiskBytes {
 
 impl NodeCapacity {
     /// Stands in for the report of a node that cannot measure: its space is unlimited, and its replicas are whole and empty.
-    pub fn unchecked(meta: &Meta, node: u32) -> NodeCapacity {
-        let placed = meta.placements.iter().filter(|(_, at)| at.voters.contains(&node));
+    pub fn unchecked(topology: &Topology, node: u32) -> NodeCapacity {
+        let placed = topology.placements.iter().filter(|(_, at)| at.voters.contains(&node));
         let whole = placed.map(|(shard, _)| (*shard, DiskBytes::default())).collect();
         NodeCapacity { spare: DiskBytes::UNLIMITED, whole, ..NodeCapacity::default() }
     }
@@ -81,7 +81,7 @@ impl NodeCapacity {
 
 /// The disks of the nodes that have reported.
 pub(super) struct Disks<'a> {
-    meta: &'a Meta,
+    topology: &'a Topology,
     reports: &'a BTreeMap<u32, NodeCapacity>,
     /// By node: the space that is left after all planned copies.
     spare: BTreeMap<u32, DiskBytes>,
@@ -90,9 +90,9 @@ pub(super) struct Disks<'a> {
 }
 
 impl<'a> Disks<'a> {
-    pub fn new(meta: &'a Meta, reports: &'a BTreeMap<u32, NodeCapacity>) -> Disks<'a> {
+    pub fn new(topology: &'a Topology, reports: &'a BTreeMap<u32, NodeCapacity>) -> Disks<'a> {
         let spare = reports.iter().map(|(node, report)| (*node, report.spare)).collect();
-        Disks { meta, reports, spare, pending: BTreeMap::new() }
+        Disks { topology, reports, spare, pending: BTreeMap::new() }
     }
 
     pub fn has_reported(&self, node: u32) -> bool {
@@ -105,7 +105,7 @@ impl<'a> Disks<'a> {
 
     /// The largest replica among the voters, whole or not; `None` if none has reported one.
     pub fn size(&self, shard: u16) -> Option<DiskBytes> {
-        let voters = &self.meta.placement(shard)?.voters;
+        let voters = &self.topology.placement(shard)?.voters;
         let replicas = voters.iter().filter_map(|node| self.reports.get(node)?.replica(shard));
         replicas.reduce(|one, other| one.combined(other, u64::max))
     }
@@ -113,7 +113,7 @@ impl<'a> Disks<'a> {
     /// What `node` has yet to copy of a shard.
     pub fn missing(&self, node: u32, shard: u16) -> DiskBytes {
         // Each node evicts by itself, so whole voters differ in size. A learner also seems whole while it replays the log.
-        let votes = self.meta.placement(shard).is_some_and(|at| at.voters.contains(&node));
+        let votes = self.topology.placement(shard).is_some_and(|at| at.voters.contains(&node));
         if votes && self.is_whole(node, shard) {
             return DiskBytes::default();
         }
@@ -130,7 +130,7 @@ impl<'a> Disks<'a> {
         let missing = self.missing(node, shard);
         let needed = missing.total.saturating_add(missing.data() / MARGIN_PARTS);
 
-        let votes = self.meta.placement(shard).is_some_and(|at| at.voters.contains(&node));
+        let votes = self.topology.placement(shard).is_some_and(|at| at.voters.contains(&node));
         if needed > spare.total || missing.files > spare.files || (spare.total == 0 && !votes) {
             return Some(Obstacle::NoSpace);
         }

@@ -21,7 +21,10 @@ impl Machines {
             let mut meta = node.meta();
             let all_there = meta.wait_for(|meta| {
                 nodes.iter().zip(&self.at).all(|(other, (address, _))| {
-                    meta.nodes().get(&other.0.node).is_some_and(|entry| entry.lives && entry.peer == address.to_string())
+                    meta.topology()
+                        .nodes()
+                        .get(&other.0.node)
+                        .is_some_and(|entry| entry.lives && entry.peer == address.to_string())
                 })
             });
             tokio::time::timeout(LIMIT, all_there).await.expect("meta has the addresses").unwrap();
@@ -42,7 +45,7 @@ async fn a_cluster_forms_again_at_the_addresses_that_its_seeds_name() {
     end(nodes).await;
     machines.at = Machines::new(3).at;
     let nodes = machines.run(|_| {}).await;
-    assert!(nodes.iter().all(|node| name(node) == before && node.meta().borrow().nodes().len() == 3));
+    assert!(nodes.iter().all(|node| name(node) == before && node.meta().borrow().topology().nodes().len() == 3));
     end(nodes).await;
 }
 

@@ -115,7 +115,7 @@ async fn start(root: &std::path::Path, other: Other) -> [Cluster; 2] {
     };
     let standby = Routes::new(KeeperServer::new(other).max_decoding_message_size(MESSAGE_BYTES_MAX));
     let (one, two) = tokio::join!(start(0, Routes::default()), start(1, standby));
-    one.meta().wait_for(|meta| meta.nodes()[&2].lives).await.unwrap();
+    one.meta().wait_for(|meta| meta.topology().nodes()[&2].lives).await.unwrap();
     [one, two]
 }
 

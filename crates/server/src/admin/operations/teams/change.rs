@@ -6,8 +6,8 @@ use std::sync::Arc;
 use conclave_cluster::delivery::teams::TeamQuery;
 use conclave_cluster::meta::{Meta, MetaRefusal, Team, TeamEdit, TeamId, TeamRefusal, TeamRequest};
 use conclave_node::Node;
+use conclave_node::accounts::AccountError;
 use conclave_node::membership::MetaError;
-use conclave_node::membership::accounts::AccountError;
 use conclave_node::sessions::hub::team_logins::HOMES_WAIT_MAX;
 use serde::{Deserialize, Serialize};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use conclave_logins::{authorities, client_tls, http_client, read_body};
-use conclave_node::membership::links::JOIN_PATH;
+use conclave_node::accounts::links::JOIN_PATH;
 use reqwest::{StatusCode, Url};
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};

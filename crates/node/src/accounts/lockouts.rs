@@ -5,8 +5,8 @@ use conclave_cluster::meta::{Actor, ApiToken, Lockout, MetaRequest};
 use conclave_xmpp::{BareJid, Feature};
 use tracing::info;
 
-use super::account_invitations::{NewInvitation, new_reset, new_token};
-use super::accounts::{AccountError, AccountStore};
+use super::invitations::{NewInvitation, new_reset, new_token};
+use super::{AccountError, AccountStore};
 
 const NO_LEADER: &str =
     "the cluster does not respond, and no device was locked out; make sure that a majority of the nodes is running";

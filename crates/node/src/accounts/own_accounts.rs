@@ -4,7 +4,7 @@ use conclave_cluster::meta::{Actor, MetaRequest, OwnChange};
 use conclave_xmpp::{BareJid, Feature};
 use tracing::info;
 
-use super::accounts::{AccountError, AccountStore};
+use super::{AccountError, AccountStore};
 
 impl AccountStore {
     /// `resets` is the account's count at the session's login.

@@ -4,7 +4,7 @@ use conclave_accounts::AccountRequest;
 use conclave_cluster::meta::{Actor, CheckedLogin, ConsoleRequest};
 use conclave_xmpp::BareJid;
 
-use super::accounts::{AccountError, AccountStore};
+use super::{AccountError, AccountStore};
 
 /// What becomes of the stored password of a new admin. It has no `Debug`, because it may hold a password.
 #[derive(Clone, Copy)]

@@ -2,6 +2,18 @@
 //! acknowledged when it is on the disks of a majority and applied on this node. A change that can allow a login also waits for
 //! every other sound node.
 
+pub mod console_admins;
+mod directory_names;
+mod first_logins;
+pub mod invitations;
+pub mod links;
+mod lockouts;
+pub mod outside_logins;
+mod own_accounts;
+mod teams;
+#[cfg(test)]
+mod tests;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,9 +25,9 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tracing::info;
 
-use crate::membership::account_invitations::now;
 use crate::membership::{Cluster, MetaError};
 use crate::seed;
+use crate::ticks;
 
 /// The maximum length of an account's JID in bytes. The JID is part of a key in the state store, which limits the length of keys.
 pub const ACCOUNT_BYTES_MAX: usize = 256;
@@ -25,12 +37,12 @@ pub const ACCOUNT_BYTES_MAX: usize = 256;
 const FORGET_MAX: Duration = Duration::from_secs(5);
 
 pub struct AccountStore {
-    pub(super) domain: BareJid,
+    domain: BareJid,
     iterations: u32,
     pub(crate) cluster: Cluster,
     meta: watch::Receiver<Arc<Meta>>,
     /// Requests about invitations take turns, because clients cause them before a login, and meta decides one request at a time.
-    pub(super) invitation_turn: Semaphore,
+    invitation_turn: Semaphore,
 }
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -93,7 +105,7 @@ impl AccountStore {
     }
 
     /// Returns the account if it has this password.
-    pub(super) async fn with_password(&self, account: BareJid, password: &str) -> Option<Account> {
+    async fn with_password(&self, account: BareJid, password: &str) -> Option<Account> {
         let (found, decoy, password) = (self.get(&account), self.decoy(), password.to_owned());
         let fits = move || {
             let decoy = decoy.credentials(&account);
@@ -119,7 +131,7 @@ impl AccountStore {
 
     /// Waits at most `FORGET_MAX` until the shards have cleaned up a deleted account of this name. The cleanup is quick unless a
     /// home is unreachable.
-    pub(super) async fn wait_until_forgotten(&self, account: &BareJid) {
+    async fn wait_until_forgotten(&self, account: &BareJid) {
         let mut meta = self.meta.clone();
         let forgotten = meta.wait_for(|meta| !meta.is_being_deleted(account));
         let _ = timeout(FORGET_MAX, forgotten).await;
@@ -150,7 +162,7 @@ impl AccountStore {
     }
 
     /// Credentials with a new salt that no password matches. SCRAM cannot tell them from real ones.
-    pub(super) fn without_password(&self, account: &BareJid) -> Credentials {
+    fn without_password(&self, account: &BareJid) -> Credentials {
         self.fresh_decoy().credentials(account)
     }
 
@@ -173,11 +185,11 @@ impl AccountStore {
     }
 
     /// Fails while the leader of meta may be too old for requests about sources and invitations.
-    pub(super) fn check_level(&self) -> Result<(), AccountError> {
+    fn check_level(&self) -> Result<(), AccountError> {
         self.meta().check_level_of_logins().map_err(|refusal| AccountError::Unreachable(refusal.to_string()))
     }
 
-    pub(super) fn meta(&self) -> Arc<Meta> {
+    fn meta(&self) -> Arc<Meta> {
         self.meta.borrow().clone()
     }
 
@@ -189,7 +201,7 @@ impl AccountStore {
             _ if *actor == Actor::Socket && self.has_admin_flag(&account) => {
                 ConsoleRequest::Change(AccountRequest::Delete(account.clone())).into()
             }
-            true => MetaRequest::DeleteAccount { account: account.clone(), now: now() },
+            true => MetaRequest::DeleteAccount { account: account.clone(), now: ticks::unix_seconds() },
             false => MetaRequest::Account(AccountRequest::Delete(account.clone())),
         };
 
@@ -224,7 +236,7 @@ impl AccountStore {
     }
 
     /// Derives credentials from a password. Uses a blocking thread, because PBKDF2 takes milliseconds of CPU time.
-    pub(super) async fn derive(&self, password: &str) -> Result<Credentials, AccountError> {
+    async fn derive(&self, password: &str) -> Result<Credentials, AccountError> {
         let (password, iterations) = (password.to_owned(), self.iterations);
         let derive = move || Credentials::derive(&password, &seed::fresh()[..SALT_BYTES], iterations);
         match tokio::task::spawn_blocking(derive).await {
@@ -233,7 +245,7 @@ impl AccountStore {
         }
     }
 
-    pub(super) async fn change(&self, request: AccountRequest) -> Result<(), AccountError> {
+    async fn change(&self, request: AccountRequest) -> Result<(), AccountError> {
         // An older leader could not decode the request.
         self.meta().check_level_of_account(&request).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
         self.ask(MetaRequest::Account(request)).await?;
@@ -241,7 +253,7 @@ impl AccountStore {
         Ok(())
     }
 
-    pub(super) async fn ask(&self, request: MetaRequest) -> Result<(), AccountError> {
+    async fn ask(&self, request: MetaRequest) -> Result<(), AccountError> {
         match self.cluster.ask(request).await {
             Ok(_) => Ok(()),
             Err(MetaError::Refused(MetaRefusal::Account(refusal))) => Err(AccountError::Refused(refusal)),

@@ -7,8 +7,8 @@ use conclave_cluster::meta::{FullName, Meta, TeamId, TeamRequest};
 use conclave_xmpp::{BareJid, Feature};
 use tracing::warn;
 
-use super::MetaError;
-use super::accounts::AccountStore;
+use super::AccountStore;
+use crate::membership::MetaError;
 
 impl AccountStore {
     /// Returns a state that has the change. The peers have it too, because the caller's next request may reach any of them.

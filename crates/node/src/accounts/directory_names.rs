@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::accounts::AccountStore;
+use super::AccountStore;
 use crate::tasks;
 use crate::telemetry::logging::Seldom;
 

@@ -13,8 +13,8 @@ use tokio::sync::SemaphorePermit;
 use tokio::time::timeout;
 use tracing::info;
 
-use super::accounts::{AccountError, AccountStore};
 use super::links;
+use super::{AccountError, AccountStore};
 use crate::{seed, ticks};
 
 /// The random bytes in a token. They cannot be guessed, and fit a small QR code.
@@ -75,8 +75,17 @@ impl AccountStore {
         // A token's plain invitation outlives it, so that a program can rotate its tokens.
         let issuer = issuer.filter(|issuer| matches!(issuer, Issuer::Admin(_)) || !teams.is_empty());
         let kind = InvitationKind::Account;
-        self.add_invitation(AccountInvitation { created: now(), inviter, account, subscribes, kind, issuer, teams, full_name })
-            .await
+        self.add_invitation(AccountInvitation {
+            created: ticks::unix_seconds(),
+            inviter,
+            account,
+            subscribes,
+            kind,
+            issuer,
+            teams,
+            full_name,
+        })
+        .await
     }
 
     /// Creates the link that sets a new password, in place of the account's last one. The old password works until its use.
@@ -112,12 +121,12 @@ impl AccountStore {
             token: token.to_owned(),
             uri: links::uri(invitation, &self.domain, token),
             url: links::landing_url(&self.meta(), token),
-            until: invitation.until(),
+            until: invitation.until().0,
         }
     }
 
     pub fn pending_invitations(&self) -> Vec<PendingInvitation> {
-        self.meta().pending_invitations(now()).collect()
+        self.meta().pending_invitations(ticks::unix_seconds()).collect()
     }
 
     /// Takes no turn, so that clients cannot keep an operator waiting.
@@ -132,14 +141,17 @@ impl AccountStore {
     /// Asks meta's leader, because this node may not know yet that the token was created or used.
     pub async fn check_invitation(&self, token: &str) -> Result<AccountInvitation, AccountError> {
         let _turn = self.turn().await?;
-        let (digest, now) = (ApiToken::digest_of(token), now());
+        let (digest, now) = (ApiToken::digest_of(token), ticks::unix_seconds());
         self.ask(MetaRequest::UseInvitation(InvitationUse { digest, now, account: None, full_name: None })).await?;
         self.meta().open_invitation(&digest, now).cloned().map_err(AccountError::Refused)
     }
 
     /// Fails unless the token can create or reset the account, by this node's replica.
     pub fn invitation_for(&self, token: &str, account: &BareJid) -> Result<AccountInvitation, AccountError> {
-        self.meta().invitation_for(&ApiToken::digest_of(token), account, now()).cloned().map_err(AccountError::Refused)
+        self.meta()
+            .invitation_for(&ApiToken::digest_of(token), account, ticks::unix_seconds())
+            .cloned()
+            .map_err(AccountError::Refused)
     }
 
     /// Uses a token that has passed `check_invitation`, and creates the account or sets its password.
@@ -150,7 +162,7 @@ impl AccountStore {
         password: &str,
         full_name: Option<FullName>,
     ) -> Result<Redeemed, AccountError> {
-        let (account, digest, now) = (self.account(name)?, ApiToken::digest_of(token), now());
+        let (account, digest, now) = (self.account(name)?, ApiToken::digest_of(token), ticks::unix_seconds());
         let turn = self.turn().await?;
         // The leader checks this again. A refusal here saves the derivation of the keys.
         let invitation = self.meta().invitation_for(&digest, &account, now).map_err(AccountError::Refused)?.clone();
@@ -182,7 +194,7 @@ pub(super) fn new_token() -> String {
 
 pub(super) fn new_reset(account: BareJid, actor: &Actor) -> AccountInvitation {
     AccountInvitation {
-        created: now(),
+        created: ticks::unix_seconds(),
         account: Some(account),
         kind: InvitationKind::Reset,
         issuer: Issuer::of(actor),
@@ -192,9 +204,4 @@ pub(super) fn new_reset(account: BareJid, actor: &Actor) -> AccountInvitation {
 
 fn inviter_of(invitation: &AccountInvitation) -> Option<&str> {
     invitation.inviter.as_ref().map(|(inviter, _)| inviter.as_str())
-}
-
-/// The time in seconds since 1970.
-pub(super) fn now() -> u64 {
-    ticks::wall_clock().0 / 1000
 }

@@ -9,9 +9,9 @@ use conclave_xmpp::Feature;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use super::account_invitations::now;
-use super::accounts::{AccountError, AccountStore};
+use super::{AccountError, AccountStore};
 use crate::tasks;
+use crate::ticks;
 
 /// The maximum number of logins in one request. With the longest names and subjects, they fill a quarter of a log entry.
 const BATCH_MAX: usize = 256;
@@ -71,7 +71,8 @@ async fn ask_singly(accounts: &AccountStore, batch: Vec<Waiting>) {
 
 async fn ask_together(accounts: &AccountStore, batch: Vec<Waiting>) {
     let logins = batch.iter().map(|waiting| waiting.login.clone()).collect();
-    let outcome = accounts.ask(MetaRequest::AdmitAll { logins, now: now() }).await.map_err(|error| error.to_string());
+    let outcome =
+        accounts.ask(MetaRequest::AdmitAll { logins, now: ticks::unix_seconds() }).await.map_err(|error| error.to_string());
 
     for waiting in batch {
         let _ = waiting.answer.send(outcome.clone().map_err(AccountError::Unreachable));

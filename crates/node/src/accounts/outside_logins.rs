@@ -4,20 +4,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_accounts::{Account, AccountRefusal, Source};
-use conclave_cluster::meta::{FirstLogin, Meta, MetaRefusal, MetaRequest};
+use conclave_cluster::meta::{FirstLogin, Meta, MetaRefusal, MetaRequest, UnixSeconds};
 use conclave_logins::{Directory, Issuer, Sources, is_jwt};
 use conclave_xmpp::BareJid;
 use tracing::{debug, info, warn};
 
-use super::account_invitations::now;
-use super::accounts::{AccountError, AccountStore};
 use super::directory_names::DirectoryNames;
 use super::first_logins::FirstLogins;
+use super::{AccountError, AccountStore};
 use crate::tasks;
 use crate::telemetry::alarms::Alarm;
 use crate::telemetry::dependencies::Dependency;
 use crate::telemetry::logging::Seldom;
 use crate::telemetry::metrics::Metrics;
+use crate::ticks;
 
 pub use conclave_logins::LoginError;
 
@@ -166,7 +166,8 @@ impl OutsideLogins {
         if self.metrics.alarms.is_raised(Alarm::ClockWrong) {
             return Err(LoginError::TryLater("the node cannot check the expiry of tokens while its clock is wrong".to_owned()));
         }
-        let bearer = issuer.verify(token, now()).await.inspect_err(|error| self.count(Dependency::Issuer, error))?;
+        let bearer =
+            issuer.verify(token, ticks::unix_seconds().0).await.inspect_err(|error| self.count(Dependency::Issuer, error))?;
         let unusable = |cause| {
             LoginError::Refused(format!(
                 "the token's name is unusable: {cause}; check `token_name_claim` and `token_name_domain`"
@@ -176,12 +177,12 @@ impl OutsideLogins {
         if claimed.is_some_and(|claimed| *claimed != jid) {
             return Err(LoginError::Refused(format!("the token is for {jid}, but the client names another account")));
         }
-        let account = self.admit(&jid, Source::Token(bearer.subject), bearer.issued).await?;
+        let account = self.admit(&jid, Source::Token(bearer.subject), bearer.issued.map(UnixSeconds)).await?;
         Ok(Verified { jid, account, valid_for: bearer.valid_for })
     }
 
     /// Finds or creates the account of a verified person. Only the first login needs meta's leader.
-    async fn admit(&self, jid: &BareJid, source: Source, issued: Option<u64>) -> Result<Account, LoginError> {
+    async fn admit(&self, jid: &BareJid, source: Source, issued: Option<UnixSeconds>) -> Result<Account, LoginError> {
         let is_new = match self.accounts.get(jid) {
             Some(account) if account.source == source => return Ok(account),
             Some(account) if account.source.admits(&source) => false,
@@ -241,7 +242,7 @@ fn log_unavailable(reason: &str, number: u64) {
 /// Why meta's leader has not admitted a login. `meta` has all that the leader knew, so it gives the same refusal.
 fn why_skipped(meta: &Meta, login: &FirstLogin) -> LoginError {
     let jid = &login.account;
-    if meta.predates_deletion(login, now()) {
+    if meta.predates_deletion(login, ticks::unix_seconds()) {
         return LoginError::Refused(format!("{jid} was deleted, and the token's `iat` is earlier or missing; get a new token"));
     }
 
