@@ -267,6 +267,8 @@ features! {
     SiteRelays = 21,
     /// `acme_names`, and the kinds of ACME errors.
     AcmeNames = 21,
+    /// The descriptions in the audit rows of API calls.
+    AuditDescriptions = 21,
 }
 
 impl Feature {

@@ -2,14 +2,12 @@
 
 use conclave_cluster::meta::{Actor, ActorKind, AuditOutcome, AuditRow, InvitationId};
 use conclave_node::Node;
+use conclave_xmpp::Feature;
 
 use super::{AdminContext, AdminResult, Operation, Reason};
 
 /// A call's row stores the operation id and the description in its action, with this between them. No id contains it.
 const SEPARATOR: &str = ": ";
-
-/// The feature level from which a call's row has a description. An older node would list it as a part of the operation id.
-const DESCRIPTIONS_LEVEL: u32 = 21;
 
 /// Where a call's description is cut, in bytes. That leaves half of a row to the arguments.
 const DESCRIPTION_BYTES_MAX: usize = 220;
@@ -92,7 +90,8 @@ fn outcome<O: Operation>(result: &AdminResult<O::Output>) -> Option<AuditOutcome
 
 fn join_action(call: Option<&ApiCall>, description: &str, feature_level: u32) -> String {
     let Some(ApiCall { id, .. }) = call else { return description.to_owned() };
-    if feature_level < DESCRIPTIONS_LEVEL {
+    // An older node would list the description as a part of the operation id.
+    if !Feature::AuditDescriptions.exists_at(feature_level) {
         return (*id).to_owned();
     }
 
