@@ -2,8 +2,8 @@
 
 mod commits;
 mod group;
+mod jobs;
 mod outputs;
-mod reads;
 mod replay;
 mod replicas;
 mod streams;
