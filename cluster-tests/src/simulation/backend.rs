@@ -12,7 +12,6 @@ use std::collections::BTreeSet;
 use conclave_cluster::replica::driver::{Moment, ReplicaDriver};
 
 use self::hazard::Hazard;
-pub use self::jobs::Job;
 use self::jobs::Jobs;
 use self::operator::Operator;
 use self::reader::Reader;

@@ -1,32 +1,25 @@
 //! A replica of the simulation. It carries out the outputs of the replica's driver over the simulated log and network.
 
+mod jobs;
+
 use std::sync::Arc;
 
-use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::edge::Bounce;
-use conclave_cluster::home::{AccountRead, Counting, Directory, HomeSettings};
-use conclave_cluster::meta::{OpenDeletions, TeamRequest};
+use conclave_cluster::home::{AccountRead, Directory, HomeSettings, Job, Notice};
+use conclave_cluster::meta::OpenDeletions;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::unsaved::UnsavedWrites;
 use conclave_cluster::wire::delivery::ToHome;
 use conclave_cluster::{Incarnation, Lives, Replica};
-use conclave_muc::{Letter, Service};
-use conclave_xmpp::{BareJid, Timestamp};
+use conclave_muc::Service;
+use conclave_xmpp::Timestamp;
 
-use super::backend::Job;
 use super::log::SimulatedLog;
 use super::net::{AgendaEvent, SimulatedNet};
 use super::store::Store;
 
 /// The outcome of a barrier that is not passed takes this much longer, in milliseconds.
 const BARRIER_PAUSE: u64 = 50;
-
-/// How long a count of rooms takes, in milliseconds. It is fixed, because a node answers its counts in order.
-const COUNT_PAUSE: u64 = 10;
-
-/// How long a read for an account takes at most, in milliseconds. Entries can commit meanwhile.
-const READ_PAUSE_MAX: u64 = 30;
 
 /// What meta tells one shard about the accounts.
 #[derive(Clone, Debug, Default)]
@@ -38,11 +31,7 @@ pub struct KnownAccounts {
 /// The outputs of the driver that leave the shard, so that the node must carry them.
 pub enum Dispatch {
     Envelopes { to: u16, batch: Box<RequestKind> },
-    Push { to: u16, request: PushRequest },
-    Letter(Box<Letter>),
-    Bounce(Bounce),
-    Cleared { account: BareJid, number: u64 },
-    AskMeta(Box<TeamRequest>),
+    Notice(Notice),
 }
 
 /// A replica on a node.
@@ -62,7 +51,7 @@ pub struct ReplicaTask {
     reads: Vec<AccountRead>,
     pub dispatches: Vec<Dispatch>,
     /// Only a play with a backend causes these, and takes them.
-    pub jobs: Vec<Job>,
+    pub backend_jobs: Vec<Job>,
 }
 
 impl ReplicaTask {
@@ -81,7 +70,7 @@ impl ReplicaTask {
             skew,
             reads: Vec::new(),
             dispatches: Vec::new(),
-            jobs: Vec::new(),
+            backend_jobs: Vec::new(),
         }
     }
 
@@ -179,30 +168,6 @@ impl ReplicaTask {
         self.carry_out(net, log);
     }
 
-    /// Ends a count of rooms. The simulation has one shard, so the other nodes add nothing.
-    pub fn counted(&mut self, asked: &Counting, net: &mut SimulatedNet, log: &mut SimulatedLog) {
-        self.driver.counted(asked, Vec::new(), u64::MAX, self.at(net));
-        self.carry_out(net, log);
-    }
-
-    /// Completes a random pending read, because a node runs reads in separate tasks. A restart drops all pending reads.
-    pub fn end_account_read(&mut self, net: &mut SimulatedNet, log: &mut SimulatedLog) {
-        if self.reads.is_empty() {
-            return;
-        }
-
-        let read = self.reads.swap_remove(net.dice.below(self.reads.len()));
-        let result = self.store.read_account(&read.job);
-        self.driver.account_was_read(read, Ok(result), self.at(net));
-        self.carry_out(net, log);
-    }
-
-    /// Tells the replica the answer of the shard `to` to a batch of envelopes.
-    pub fn envelopes_heard(&mut self, to: u16, heard: Option<u64>, net: &mut SimulatedNet, log: &mut SimulatedLog) {
-        self.driver.envelopes_heard(to, heard, self.at(net));
-        self.carry_out(net, log);
-    }
-
     pub fn tick(&mut self, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         self.drive(net, log, |driver, at| driver.tick(at));
     }
@@ -230,30 +195,8 @@ impl ReplicaTask {
                     }
                 }
                 ReplicaDriverOutput::Close(link) => net.close_by_replica(link),
-                ReplicaDriverOutput::Read(reading) => {
-                    let stanzas = self.store.read(&reading.query);
-                    self.driver.was_read(reading, Ok(stanzas), self.at(net));
-                }
-                ReplicaDriverOutput::ReadFeed(read) => self.jobs.push(Job::ReadFeed(read)),
-                ReplicaDriverOutput::ConfirmSettings { epoch } => self.jobs.push(Job::ConfirmSettings { epoch }),
-                ReplicaDriverOutput::LookUp(asked) => {
-                    let revisions = self.store.look_up(&asked.lookup);
-                    self.driver.looked_up(&asked, revisions, self.at(net));
-                }
-                ReplicaDriverOutput::Consult(asked) => self.jobs.push(Job::Consult(asked)),
-                ReplicaDriverOutput::Count(asked) => net.after(COUNT_PAUSE, AgendaEvent::Counted(self.node, asked)),
-                ReplicaDriverOutput::ReadAccount(read) => {
-                    self.reads.push(*read);
-                    let delay = net.up_to(READ_PAUSE_MAX);
-                    net.after(delay, AgendaEvent::AccountRead(self.node));
-                }
-                ReplicaDriverOutput::Envelopes(to, batch) => self.dispatches.push(Dispatch::Envelopes { to, batch }),
-                ReplicaDriverOutput::Push(to, request) => self.dispatches.push(Dispatch::Push { to, request }),
-                ReplicaDriverOutput::Letter(letter) => self.dispatches.push(Dispatch::Letter(letter)),
-                ReplicaDriverOutput::Bounce(bounce) => self.dispatches.push(Dispatch::Bounce(bounce)),
-                ReplicaDriverOutput::AbuseReported(_) => {}
-                ReplicaDriverOutput::AskMeta(request) => self.dispatches.push(Dispatch::AskMeta(request)),
-                ReplicaDriverOutput::Cleared(account, number) => self.dispatches.push(Dispatch::Cleared { account, number }),
+                ReplicaDriverOutput::Job(job) => self.run_job(job, net),
+                ReplicaDriverOutput::Notice(notice) => self.dispatches.push(Dispatch::Notice(notice)),
             }
         }
     }

@@ -7,6 +7,7 @@ mod users;
 
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::home::Notice;
 use conclave_cluster::meta::{Deletion, MetaRequest};
 use conclave_xmpp::BareJid;
 
@@ -131,8 +132,10 @@ impl TeamsPlay {
 
     fn carry(&mut self, dispatch: Dispatch) {
         match dispatch {
-            Dispatch::AskMeta(request) => self.admin.ask(&mut self.world, &MetaRequest::Team(*request)),
-            Dispatch::Cleared { account, number } if self.admin.meta.deleted_accounts().awaits(&account, number, 0) => {
+            Dispatch::Notice(Notice::AskMeta(request)) => self.admin.ask(&mut self.world, &MetaRequest::Team(*request)),
+            Dispatch::Notice(Notice::Cleared(account, number))
+                if self.admin.meta.deleted_accounts().awaits(&account, number, 0) =>
+            {
                 self.checker.check_cleared(&account);
                 let cleared = Deletion { number, shards: vec![0] };
                 self.admin.ask(&mut self.world, &MetaRequest::Cleared { account, cleared });

@@ -268,7 +268,7 @@ impl World {
                 self.with_replica(node, |task, net, log| task.end_barrier(round, passed, net, log));
             }
             AgendaEvent::Counted(node, asked) => {
-                self.with_replica(node, |task, net, log| task.counted(&asked, net, log));
+                self.with_replica(node, |task, net, log| task.end_count(asked, net, log));
             }
             AgendaEvent::AccountRead(node) => self.with_replica(node, ReplicaTask::end_account_read),
             AgendaEvent::Register(node) => self.hear_register(node),

@@ -22,6 +22,7 @@ mod dispatch;
 mod events;
 mod feed;
 mod full_disk;
+mod jobs;
 mod late_repeats;
 mod lookups;
 mod packing;
@@ -42,7 +43,6 @@ use conclave_muc::{ClockGaps, ClockTime, Letter};
 use conclave_xmpp::{BareJid, Feature, Timestamp};
 
 use crate::delivery::frame::Frame;
-use crate::delivery::request::RequestKind;
 use crate::edge::Bounce;
 use crate::incarnation::Incarnation;
 use crate::meta::TeamRequest;
@@ -58,6 +58,7 @@ pub use accounts::queries::{AccountRead, ArchiveJob, ReadJob, ReadResult};
 pub use consultations::{Consulting, QuestionId, VERDICT_MS_MAX};
 pub use directory::Directory;
 pub use feed::FeedRead;
+pub use jobs::{Job, JobResult};
 pub use lookups::{Counting, LookingUp};
 pub use refusal_counts::RefusalCounts;
 pub use rooms::archive_queries::Reading;
@@ -83,38 +84,28 @@ pub enum HomeOutput {
     AwaitBeat,
     /// Send a frame to the edges that it concerns.
     Frame(Arc<Frame>),
+    /// Have the node run a job, and pass its result to [`Home::job_finished`].
+    Job(Job),
+    /// Have the node pass something on.
+    Notice(Notice),
+}
+
+/// Something that the home's node carries out of the shard. Unlike a [`Job`], it has no result.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Notice {
     /// Return an undeliverable user-to-user stanza to its sender.
     Bounce(Bounce),
     /// Deliver a room's letter to its receiver.
     Letter(Box<Letter>),
-    /// Send this request to the home of a shard. Nothing waits for its answer.
+    /// Send this request to the home of a shard.
     Push(u16, PushRequest),
     /// Report to meta that this shard has removed a deleted account from all its rooms. The `u64` is the number that meta gave
     /// the deletion.
     Cleared(BareJid, u64),
-    /// Send this request about groups to meta's leader. Nothing waits for its answer.
+    /// Send this request about groups to meta's leader.
     AskMeta(Box<TeamRequest>),
     /// Write this report of spam to the node's log.
     AbuseReported(Box<Report>),
-    /// Run a query on the archive files, and pass the result to [`Home::was_read`].
-    Read(Reading),
-    /// Read a page of the feed from the archive files, and pass it to [`crate::Replica::feed_was_read`].
-    ReadFeed(Box<FeedRead>),
-    /// Get the backend's settings from meta's leader, and pass them to [`crate::Replica::settings_confirmed`].
-    ConfirmSettings {
-        /// The epoch of the home that asks.
-        epoch: u64,
-    },
-    /// Look up a message and its corrections in the archive files, and pass the result to [`Home::looked_up`].
-    LookUp(LookingUp),
-    /// Ask the other nodes for their rooms, and pass their answers to [`Home::counted`].
-    Count(Counting),
-    /// Ask the backend, and pass its verdict or its failure to [`Home::consulted`].
-    Consult(Box<Consulting>),
-    /// Read from an account's archive or from the state store, and pass the result to [`Home::account_was_read`].
-    ReadAccount(Box<AccountRead>),
-    /// Send this batch of envelopes to the home of a shard, and pass its answer to [`Home::envelopes_heard`].
-    Envelopes(u16, Box<RequestKind>),
 }
 
 /// The settings of the service that the home needs.

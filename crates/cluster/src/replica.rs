@@ -10,24 +10,20 @@ use std::sync::Arc;
 
 use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushOutcome;
-use conclave_muc::archive::{Archived, Revision};
-use conclave_muc::consent::{NoVerdict, Verdict};
+use conclave_muc::archive::Archived;
 use conclave_muc::{BackendSettings, ClockGaps, Context, Service};
-use conclave_xmpp::{BareJid, Encoded, Feature, StanzaError, Timestamp};
+use conclave_xmpp::{BareJid, Feature, Timestamp};
 
 use crate::clocks;
 use crate::delivery::answer::RoomLine;
 use crate::delivery::request::Request;
-use crate::home::{
-    AccountRead, ActivationStart, Counting, Directory, Home, HomeOutput, HomeSettings, LookingUp, QuestionId, ReadResult,
-    Reading, RefusalCounts,
-};
+use crate::home::{ActivationStart, Directory, Home, HomeOutput, HomeSettings, JobResult, RefusalCounts};
 use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
 use crate::meta::OpenDeletions;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
-use crate::room_quota::{ReplicaCount, RoomQuota, ShardQuota};
+use crate::room_quota::{RoomQuota, ShardQuota};
 use crate::shard::Shard;
 use crate::shard::stored::{RecordChange, StoredPair};
 use crate::unsaved::UnsavedWrites;
@@ -300,17 +296,10 @@ impl Replica {
         }
     }
 
-    /// Passes the result of [`HomeOutput::ReadAccount`] to the home.
-    pub fn account_was_read(&mut self, read: AccountRead, result: Result<ReadResult, StanzaError>, out: &mut Vec<HomeOutput>) {
+    /// Passes the result of a job to the home. Drops it if this replica is no longer the home.
+    pub fn job_finished(&mut self, result: JobResult, context: &Context, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
-            home.account_was_read(&self.shard, read, result, out);
-        }
-    }
-
-    /// Passes the answer to [`HomeOutput::Envelopes`] to the home.
-    pub fn envelopes_heard(&mut self, to: u16, heard: Option<u64>, out: &mut Vec<HomeOutput>) {
-        if let Some(home) = &mut self.home {
-            home.envelopes_heard(&self.shard, to, heard, out);
+            home.job_finished(&self.shard, result, context, out);
         }
     }
 
@@ -347,41 +336,6 @@ impl Replica {
     /// the same changes again.
     pub fn take_archived(&mut self) -> Vec<Archived> {
         std::mem::take(&mut self.archived)
-    }
-
-    /// Passes the result of an archive query to the home.
-    pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, out: &mut Vec<HomeOutput>) {
-        if let Some(home) = &mut self.home {
-            let stanzas = reading.check_not_ended(&self.shard).and(stanzas);
-            home.was_read(&self.shard, reading, stanzas, out);
-        }
-    }
-
-    /// Passes the result of an archive lookup to the home. `revisions` describes a message and its corrections.
-    pub fn looked_up(&mut self, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<HomeOutput>) {
-        if let Some(home) = &mut self.home {
-            home.looked_up(&self.shard, asked, revisions, out);
-        }
-    }
-
-    /// Passes the answers to [`HomeOutput::Count`] to the home.
-    pub fn counted(&mut self, asked: &Counting, answers: Vec<ReplicaCount>, rooms_max: u64, out: &mut Vec<HomeOutput>) {
-        if let Some(home) = &mut self.home {
-            home.counted(&self.shard, asked, answers, rooms_max, out);
-        }
-    }
-
-    /// Passes the answer to [`HomeOutput::Consult`] to the home.
-    pub fn consulted(
-        &mut self,
-        id: QuestionId,
-        answer: Result<Verdict, NoVerdict>,
-        context: &Context,
-        out: &mut Vec<HomeOutput>,
-    ) {
-        if let Some(home) = &mut self.home {
-            home.consulted(&self.shard, id, answer, context, out);
-        }
     }
 
     /// See [`Home::expire_questions`].

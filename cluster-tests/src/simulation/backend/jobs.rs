@@ -1,7 +1,7 @@
 //! What a node does for its home in tasks of their own. Entries commit and homes change meanwhile, and a crash ends them.
 
 use conclave_cluster::feed::{self, ShardPage};
-use conclave_cluster::home::{Consulting, FeedRead, VERDICT_MS_MAX};
+use conclave_cluster::home::{Consulting, FeedRead, Job, JobResult, VERDICT_MS_MAX};
 use conclave_muc::BackendSettings;
 use conclave_muc::consent::{Assignment, NoVerdict, Verdict};
 
@@ -16,12 +16,6 @@ const SLOW_MS_MAX: u64 = 1500;
 
 const OTHER_ANSWERS: [BackendAnswer; 4] =
     [BackendAnswer::No, BackendAnswer::Late, BackendAnswer::Nonsense, BackendAnswer::Silence];
-
-pub enum Job {
-    ReadFeed(Box<FeedRead>),
-    ConfirmSettings { epoch: u64 },
-    Consult(Box<Consulting>),
-}
 
 #[derive(Default)]
 pub(super) struct Jobs {
@@ -55,7 +49,7 @@ impl Jobs {
     pub fn step(&mut self, settings: &BackendSettings, context: &mut Context<'_>) {
         for node in context.world.replica_nodes() {
             let mut jobs = Vec::new();
-            context.world.with_replica(node, |task, _, _| jobs.append(&mut task.jobs));
+            context.world.with_replica(node, |task, _, _| jobs.append(&mut task.backend_jobs));
 
             for job in jobs {
                 let outcome = Outcome::of(job, settings, context);
@@ -82,6 +76,7 @@ impl Outcome {
                     if context.fails_once_in(3) { *context.world.net.dice.pick(&OTHER_ANSWERS) } else { BackendAnswer::Yes };
                 Outcome::Answer { asked, since: context.world.now(), answer }
             }
+            other => unreachable!("the backend has no part in {other:?}"),
         }
     }
 
@@ -101,14 +96,12 @@ impl Outcome {
 
 impl Running {
     fn end(self, context: &mut Context<'_>) {
-        match self.outcome {
+        let result = match self.outcome {
             Outcome::Read(read) => {
                 let page = read_page(self.node, &read, context);
-                context.drive(self.node, |driver, at| driver.feed_was_read(&read, page, at));
+                JobResult::ReadFeed(read, page)
             }
-            Outcome::Settings { epoch, settings } => {
-                context.drive(self.node, |driver, at| driver.settings_confirmed(epoch, settings, at));
-            }
+            Outcome::Settings { epoch, settings } => JobResult::ConfirmSettings { epoch, settings },
             Outcome::Answer { asked, since, answer } => {
                 let question =
                     serde_json::from_str(&conclave_server::question_json(&asked.question)).expect("a question is JSON");
@@ -117,9 +110,11 @@ impl Running {
                     context.meet(hazard);
                 }
 
-                context.drive(self.node, |driver, at| driver.consulted(asked.id, verdict(answer), at));
+                JobResult::Consult(asked.id, verdict(answer))
             }
-        }
+        };
+
+        context.world.with_replica(self.node, |task, net, log| task.job_finished(result, net, log));
     }
 }
 

@@ -6,6 +6,7 @@ use conclave_accounts::remote;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
+use conclave_cluster::home::{JobResult, Notice};
 use conclave_cluster::journal::counts::Begun;
 use conclave_cluster::journal::numbers;
 use conclave_cluster::routing::bounce::{BounceContext, WayBack, request_to_user, way_back};
@@ -34,14 +35,15 @@ impl Process {
     async fn carry(&self, from: u16, dispatch: Dispatch) {
         match dispatch {
             Dispatch::Envelopes { to, batch } => self.carry_envelopes(from, to, *batch).await,
-            Dispatch::Push { to, request } => _ = self.ask_own(to, RequestKind::Push(request)).await,
-            Dispatch::Letter(letter) => {
+            Dispatch::Notice(Notice::Push(to, request)) => _ = self.ask_own(to, RequestKind::Push(request)).await,
+            Dispatch::Notice(Notice::Letter(letter)) => {
                 // It only tells of a mention, so no sender waits for an error.
                 self.carry_letter(*letter, numbers::of_letter(self.id, self.next_number(), 0)).await;
             }
-            Dispatch::Bounce(bounce) => self.bounce(bounce),
-            Dispatch::AskMeta(request) => unreachable!("this meta has no groups, but a home asks {request:?}"),
-            Dispatch::Cleared { account, number } => {
+            Dispatch::Notice(Notice::Bounce(bounce)) => self.bounce(bounce),
+            Dispatch::Notice(Notice::AbuseReported(_)) => {}
+            Dispatch::Notice(Notice::AskMeta(request)) => unreachable!("this meta has no groups, but a home asks {request:?}"),
+            Dispatch::Notice(Notice::Cleared(account, number)) => {
                 if self.cluster.meta.borrow().awaits(&account, number, from) {
                     self.cluster.change_meta(|meta| meta.note_cleared(&account, from));
                 }
@@ -57,7 +59,7 @@ impl Process {
         };
 
         let mut sender = self.cluster.shards[usize::from(from)].borrow_mut();
-        sender.with_replica(self.node, |task, net, log| task.envelopes_heard(to, heard, net, log));
+        sender.with_replica(self.node, |task, net, log| task.job_finished(JobResult::Envelopes { to, heard }, net, log));
     }
 
     pub fn bounce(&self, Bounce { session, stanza, why }: Bounce) {

@@ -1,6 +1,7 @@
 //! A world as one of the shards of a cluster. The cluster owns the sessions, and changes the registers of all shards alike.
 
 use conclave_accounts::outbox::Outbox;
+use conclave_cluster::home::Notice;
 use conclave_cluster::{Incarnation, Lives};
 use conclave_xmpp::BareJid;
 
@@ -33,7 +34,7 @@ impl World {
         let node = self.nodes.get_mut(&node).expect("the node exists");
         let mut dispatches = node.replica.as_mut().map(|task| std::mem::take(&mut task.dispatches)).unwrap_or_default();
         for bounce in std::mem::take(&mut node.edge.bounced) {
-            dispatches.push(Dispatch::Bounce(bounce));
+            dispatches.push(Dispatch::Notice(Notice::Bounce(bounce)));
         }
         dispatches
     }

@@ -9,7 +9,7 @@ use conclave_xmpp::Feature;
 
 use super::answers::Asking;
 use super::context::HomeContext;
-use super::{Home, HomeOutput};
+use super::{Home, HomeOutput, Job};
 use crate::delivery::answer::Verdict;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
@@ -39,6 +39,19 @@ impl HomeContext<'_> {
         self.tell(asking, verdict);
     }
 
+    /// Handles the answer to [`Job::ConfirmSettings`]. After `None`, the next tick asks again.
+    pub fn settings_confirmed(&mut self, epoch: u64, settings: Option<BackendSettings>) {
+        // Since an earlier activation asked, another home may have logged newer settings.
+        if self.shared.epoch != Some(epoch) {
+            return;
+        }
+
+        self.shared.settings_update.is_confirming = false;
+        if let Some(settings) = settings.filter(|settings| settings != self.backend_settings()) {
+            self.propose_backend_settings(settings);
+        }
+    }
+
     fn propose_backend_settings(&mut self, settings: BackendSettings) {
         if self.propose(ShardChange::BackendSettings(settings.clone()), None) {
             self.shared.settings_update.proposed = Some(settings);
@@ -60,27 +73,7 @@ impl Home {
             home.propose_backend_settings(local.clone());
         } else if differs && !home.shared.settings_update.is_confirming {
             home.shared.settings_update.is_confirming = true;
-            home.out.push(HomeOutput::ConfirmSettings { epoch });
-        }
-    }
-
-    /// Handles the answer to [`HomeOutput::ConfirmSettings`]. After `None`, the next tick asks again.
-    pub(crate) fn settings_confirmed(
-        &mut self,
-        shard: &Shard,
-        epoch: u64,
-        settings: Option<BackendSettings>,
-        out: &mut Vec<HomeOutput>,
-    ) {
-        // Since an earlier activation asked, another home may have logged newer settings.
-        if self.shared.epoch != Some(epoch) {
-            return;
-        }
-
-        let home = &mut self.shared.context(shard, out);
-        home.shared.settings_update.is_confirming = false;
-        if let Some(settings) = settings.filter(|settings| settings != home.backend_settings()) {
-            home.propose_backend_settings(settings);
+            home.start_job(Job::ConfirmSettings { epoch });
         }
     }
 }

@@ -16,7 +16,7 @@ use super::feed::FeedRead;
 use super::lookups::LookingUp;
 use super::rooms::archive_queries::Reading;
 use super::sessions::resumption::caught_up;
-use super::{HomeOutput, Parts};
+use super::{HomeOutput, Job, Notice, Parts};
 use crate::delivery::answer::Answer;
 use crate::delivery::frame::{Direct, Frame};
 use crate::meta::TeamRequest;
@@ -211,11 +211,17 @@ impl HomeContext<'_> {
 impl Parts {
     pub fn release(&mut self, home: &mut HomeContext) {
         while let Some(mut unlogged) = home.shared.barrier.pop(home.shared.ahead.committed()) {
-            home.out.extend(unlogged.cleared.take().map(|(account, number)| HomeOutput::Cleared(account, number)));
-            home.out.extend(unlogged.team_requests.drain(..).map(Box::new).map(HomeOutput::AskMeta));
-            home.out.extend(unlogged.reading.take().map(|reading| HomeOutput::Read(reading.of_committed(home.shard))));
-            home.out.extend(unlogged.looking_up.take().map(|asked| HomeOutput::LookUp(asked.of_committed(home.shard))));
-            home.out.extend(std::mem::take(&mut unlogged.letters).into_iter().map(Box::new).map(HomeOutput::Letter));
+            home.pass_on(unlogged.cleared.take().map(|(account, number)| Notice::Cleared(account, number)));
+            home.pass_on(unlogged.team_requests.drain(..).map(Box::new).map(Notice::AskMeta));
+
+            if let Some(reading) = unlogged.reading.take() {
+                home.start_job(Job::Read(reading.of_committed(home.shard)));
+            }
+            if let Some(asked) = unlogged.looking_up.take() {
+                home.start_job(Job::LookUp(asked.of_committed(home.shard)));
+            }
+
+            home.pass_on(unlogged.letters.drain(..).map(Box::new).map(Notice::Letter));
             if let Some((session, after)) = unlogged.catching_up.take()
                 && let Some((answer, _)) = unlogged.answers.first_mut()
             {

@@ -8,7 +8,7 @@ use conclave_muc::{ClockTime, Context};
 use conclave_xmpp::{BareJid, Session, StanzaError};
 
 use super::context::HomeContext;
-use super::{HomeOutput, IN_FLIGHT_MAX, Parts};
+use super::{IN_FLIGHT_MAX, Job, Parts};
 use crate::planted::{self, Bug};
 
 /// How long after its arrival a request may wait for a verdict, in milliseconds. It is also the node's timeout of a question.
@@ -144,7 +144,7 @@ impl HomeContext<'_> {
     /// Call this at the end of each event that decides requests, so that no question waits for a tick.
     pub fn send_questions(&mut self) {
         while let Some(consulting) = self.shared.consultations.open_next() {
-            self.out.push(HomeOutput::Consult(consulting));
+            self.start_job(Job::Consult(consulting));
         }
     }
 

@@ -19,7 +19,7 @@ use super::directory::Directory;
 use super::lookups::Lookups;
 use super::refusal_counts::RefusalCounts;
 use super::unlogged_answers::UnloggedAnswers;
-use super::{ActivationStart, HomeOutput, HomeSettings, IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX};
+use super::{ActivationStart, HomeOutput, HomeSettings, IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX, Job, Notice};
 use crate::incarnation::Incarnation;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
@@ -139,6 +139,16 @@ impl<'a> HomeContext<'a> {
     /// Whether the home has capacity for another entry.
     pub fn has_capacity(&self) -> bool {
         self.shared.has_capacity()
+    }
+
+    /// Hands a job to the node.
+    pub fn start_job(&mut self, job: Job) {
+        self.out.push(HomeOutput::Job(job));
+    }
+
+    /// Hands notices to the node, in this order.
+    pub fn pass_on(&mut self, notices: impl IntoIterator<Item = Notice>) {
+        self.out.extend(notices.into_iter().map(HomeOutput::Notice));
     }
 
     /// Dates the next entries `now`, unless an earlier entry has a later date.

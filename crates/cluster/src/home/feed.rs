@@ -6,10 +6,9 @@ use conclave_xmpp::Attachment;
 use super::answers::Asking;
 use super::barrier::Unlogged;
 use super::context::HomeContext;
-use super::{Home, HomeOutput};
+use super::{Home, Job};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::feed::{self, FeedQuery, FeedStart, ShardCursor, ShardPage};
-use crate::shard::Shard;
 
 /// The maximum number of open reads. Readers retry after a timeout, so a hung disk would otherwise collect reads without end.
 const READS_MAX: usize = 256;
@@ -50,11 +49,12 @@ impl HomeContext<'_> {
         read.newest = self.shard.newest_event();
         match feed::without_archive(&read.query, read.newest) {
             Some(page) => self.end_feed_read(&read, Some(page)),
-            None => self.out.push(HomeOutput::ReadFeed(read)),
+            None => self.start_job(Job::ReadFeed(read)),
         }
     }
 
-    fn end_feed_read(&mut self, read: &FeedRead, mut page: Option<ShardPage>) {
+    /// Answers the reader. `page` is `None` if the archive could not be read.
+    pub fn end_feed_read(&mut self, read: &FeedRead, mut page: Option<ShardPage>) {
         // A read of an earlier activation is unknown here. Its edge retries it.
         if !self.shared.reading.remove(&(read.session, read.number)) {
             return;
@@ -72,10 +72,6 @@ impl HomeContext<'_> {
 }
 
 impl Home {
-    pub(crate) fn feed_was_read(&mut self, shard: &Shard, read: &FeedRead, page: Option<ShardPage>, out: &mut Vec<HomeOutput>) {
-        self.shared.context(shard, out).end_feed_read(read, page);
-    }
-
     pub(crate) fn note_disk_full(&mut self, is_full: bool) {
         self.shared.disk_full = is_full;
     }

@@ -14,7 +14,7 @@ use conclave_xmpp::{BareJid, StanzaError};
 use super::answers::Asking;
 use super::barrier::Unlogged;
 use super::context::HomeContext;
-use super::{HomeOutput, Parts};
+use super::{Job, Parts};
 use crate::delivery::request::{Request, RequestKind};
 use crate::incarnation::Incarnation;
 use crate::room_quota::{Claim, CountQuery, ReplicaCount, RoomCount};
@@ -115,7 +115,9 @@ impl HomeContext<'_> {
         let creator = request.session.jid.to_bare();
         let by_domain = context.service.domains.is_foreign(&creator);
         let claim = self.shard.quota.as_ref().map(|quota| quota.claim(self.shared.me.node, room.clone(), creator, by_domain));
-        self.out.extend(claim.iter().map(|claim| HomeOutput::Count(Counting { query: claim.query.clone(), session })));
+        if let Some(claim) = &claim {
+            self.start_job(Job::Count(Counting { query: claim.query.clone(), session }));
+        }
         self.shared.lookups.0.insert(session, vec![Held { claim, ..Held::new(Incarnation::of(at), request, context) }]);
     }
 

@@ -369,7 +369,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 
         // Frames and letters have already passed a commit or a barrier, so they are still sent. All other pending outputs are
         // dropped.
-        self.decided.retain(|output| matches!(output, home::HomeOutput::Frame(_) | home::HomeOutput::Letter(_)));
+        self.decided
+            .retain(|output| matches!(output, home::HomeOutput::Frame(_) | home::HomeOutput::Notice(home::Notice::Letter(_))));
         self.barrier = None;
         self.waits_since = None;
         self.requests.clear();

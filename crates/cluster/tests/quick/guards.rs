@@ -9,6 +9,7 @@ mod outages;
 use std::sync::Arc;
 
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::home::JobResult;
 use conclave_muc::consent::{Assignment, NoVerdict, Verdict};
 use conclave_muc::{BackendSettings, RoomPrefixes, RoomQuery, Service};
 use conclave_xmpp::result_set::{PageAnchor, PageRequest};
@@ -51,8 +52,7 @@ fn service(bench: &mut Bench) -> &mut Service {
 /// Ends the oldest question, commits, and returns what was delivered.
 fn answer(bench: &mut Bench, answer: Result<Verdict, NoVerdict>) -> Vec<String> {
     let asked = bench.questions.pop_front().expect("a question is open");
-    let context = bench.context.clone();
-    [bench.run(|replica, out| replica.consulted(asked.id, answer, &context, out)), bench.commit_all()].concat()
+    [bench.finish(JobResult::Consult(asked.id, answer)), bench.commit_all()].concat()
 }
 
 /// Lets time pass, ticks as the driver does, and commits.
@@ -104,7 +104,7 @@ fn a_creation_keeps_its_verdict_while_rooms_are_counted() {
     are(after(&mut bench, 2500), &[]);
 
     let count = bench.counts.pop_front().unwrap();
-    bench.run(|replica, out| replica.counted(&count, Vec::new(), 10, out));
+    bench.finish(JobResult::Count { asked: count, answers: Vec::new(), rooms_max: 10 });
     assert!(bench.commit_all()[0].contains("r@c/Given") && bench.questions.is_empty());
 }
 

@@ -8,7 +8,7 @@ use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{Request, RequestKind, Resume};
 use conclave_cluster::edge::Edge;
-use conclave_cluster::home::HomeOutput;
+use conclave_cluster::home::{HomeOutput, Notice};
 use conclave_cluster::replica::Subscription;
 use conclave_cluster::wire::delivery::Subscribe;
 use conclave_muc::Service;
@@ -209,7 +209,7 @@ fn a_message_to_a_detached_session_bounces_unless_it_resumes() {
             }
             bench.commit_all();
             bench.replica.tick(5000, bench.context.now, &mut out);
-            let returned = out.iter().filter(|output| matches!(output, HomeOutput::Bounce(_))).count();
+            let returned = out.iter().filter(|output| matches!(output, HomeOutput::Notice(Notice::Bounce(_)))).count();
             assert_eq!(returned, usize::from(!is_resumed), "a wrong number of bounces");
         }
     });

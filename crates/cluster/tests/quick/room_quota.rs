@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use conclave_cluster::home::JobResult;
 use conclave_cluster::room_quota::{ReplicaCount, RoomQuota};
 use conclave_cluster::{Incarnation, Lives};
 use conclave_muc::{Budgets, OwnDomains, Service};
@@ -62,7 +63,7 @@ fn count(nodes: &mut [Node], at: usize, limited: Limited) {
     let Node { home, answers, .. } = &mut nodes[at];
     let rooms_max = if limited == Limited::Service { LIMIT } else { u64::MAX };
     home.counts.pop_front();
-    home.run(|replica, out| replica.counted(&asked, std::mem::take(answers), rooms_max, out));
+    home.finish(JobResult::Count { asked, answers: std::mem::take(answers), rooms_max });
 }
 
 proptest! {

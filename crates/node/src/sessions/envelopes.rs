@@ -6,13 +6,14 @@ use std::time::Duration;
 use conclave_accounts::remote;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::home::JobResult;
 use conclave_xmpp::Feature;
 use futures_util::future::join_all;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use crate::sessions::hub::Hub;
-use crate::shards::shard_task::{Dispatch, Replicas, ToShard};
+use crate::shards::shard_task::{Dispatch, Replicas};
 use crate::tasks;
 
 /// How long a backup waits for the outboxes. It allows for several failovers.
@@ -30,8 +31,7 @@ pub async fn carry(hub: Weak<Hub>, replicas: Arc<Replicas>, mut batches: mpsc::U
         let (answer, replicas) = (hub.ask_own(shard, *batch), replicas.clone());
         tasks::spawn(async move {
             let heard = if let Ok(Some(Verdict::Heard(number))) = answer.await { Some(number) } else { None };
-            // If the replica has stopped, the next home sends the batch again.
-            replicas.get(from).inspect(|inbox| drop(inbox.send(ToShard::Heard { to, heard })));
+            replicas.job_finished(from, JobResult::Envelopes { to, heard });
         });
     }
 }

@@ -19,23 +19,19 @@ use std::time::Duration;
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
-use conclave_cluster::feed::ShardPage;
-use conclave_cluster::home::{AccountRead, Counting, Directory, FeedRead, LookingUp, QuestionId, ReadResult, Reading};
+use conclave_cluster::home::{Counting, Directory, JobResult};
 use conclave_cluster::meta::{Meta, last_change};
 use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver};
-use conclave_cluster::room_quota::ReplicaCount;
 use conclave_cluster::wire::delivery::ToHome;
-use conclave_muc::BackendSettings;
-use conclave_muc::archive::Revision;
 use conclave_raft::{Applied, Group, Leader, Leadership, RaftNode, Step};
-use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
+use conclave_xmpp::{BareJid, Timestamp};
 use tokio::sync::{Mutex, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
 use crate::membership::Cluster;
-use crate::shards::backend::{Asker, NoVerdict, Verdict};
+use crate::shards::backend::Asker;
 use crate::shards::home_terms::{HomeTerms, backend_settings_of};
 use crate::shards::letters;
 use crate::shards::probes::Probes;
@@ -60,46 +56,7 @@ pub enum ToShard {
         word: ToHome,
     },
     Left(u64),
-    /// The result of an archive query that ran in another task.
-    WasRead {
-        reading: Reading,
-        stanzas: Result<Vec<Encoded>, StanzaError>,
-    },
-    /// The result of looking up a message and its corrections in the archive.
-    LookedUp {
-        asked: LookingUp,
-        revisions: Vec<Revision>,
-    },
-    /// The other nodes' answers to a count of rooms.
-    Counted {
-        asked: Counting,
-        answers: Vec<ReplicaCount>,
-    },
-    /// A page of the feed; `None` if the archive could not be read.
-    FeedWasRead {
-        read: Box<FeedRead>,
-        page: Option<ShardPage>,
-    },
-    /// The backend's settings at meta's leader; `None` if it did not answer.
-    SettingsConfirmed {
-        epoch: u64,
-        settings: Option<BackendSettings>,
-    },
-    /// The end of a question to the backend.
-    Consulted {
-        id: QuestionId,
-        answer: Result<Verdict, NoVerdict>,
-    },
-    /// The result of a read for an account.
-    AccountWasRead {
-        read: Box<AccountRead>,
-        result: Result<ReadResult, StanzaError>,
-    },
-    /// The answer of the shard `to` to a batch of envelopes; `None` if there was no answer.
-    Heard {
-        to: u16,
-        heard: Option<u64>,
-    },
+    JobFinished(Box<JobResult>),
     /// An operator's request for a shard whose timestamps are in the future. New entries get the current time again.
     RewindTime,
 }
@@ -113,6 +70,14 @@ pub struct Dispatch {
     pub from: u16,
     pub to: u16,
     pub batch: Box<RequestKind>,
+}
+
+/// A count of rooms for which the home of `shard` waits.
+pub struct PendingCount {
+    pub shard: u16,
+    pub asked: Counting,
+    /// The setting `rooms_max`.
+    pub rooms_max: u64,
 }
 
 #[derive(Clone)]
@@ -131,8 +96,8 @@ pub struct ShardContext {
     pub envelopes: mpsc::UnboundedSender<Dispatch>,
     pub cleared: mpsc::Sender<Cleared>,
     pub terms: watch::Receiver<HomeTerms>,
-    /// The queue of the task that counts rooms. Each count names the shard that waits for it.
-    pub counts: mpsc::Sender<(u16, Counting)>,
+    /// The queue of the task that counts rooms.
+    pub counts: mpsc::Sender<PendingCount>,
     /// The setting `resume_buffer_bytes`.
     pub ring_bytes: usize,
     pub metrics: Arc<Metrics>,
@@ -334,10 +299,6 @@ impl ShardTask {
         }
         self.driver.note_file_room(self.shared.files.room());
         match word {
-            ToShard::AccountWasRead { read, result } => self.driver.account_was_read(*read, result, self.moment()),
-            ToShard::FeedWasRead { read, page } => self.driver.feed_was_read(&read, page, self.moment()),
-            ToShard::SettingsConfirmed { epoch, settings } => self.driver.settings_confirmed(epoch, settings, self.moment()),
-            ToShard::Heard { to, heard } => self.driver.envelopes_heard(to, heard, self.moment()),
             ToShard::Opened(stream) => self.streams.open(stream),
             ToShard::Word { stream_id, edge, word } => self.driver.hear(stream_id, edge, word, self.moment()),
             ToShard::Left(stream_id) => {
@@ -345,10 +306,7 @@ impl ShardTask {
                 self.driver.left(stream_id);
             }
             ToShard::RewindTime => self.driver.rewind_time(self.moment()),
-            ToShard::LookedUp { asked, revisions } => self.driver.looked_up(&asked, revisions, self.moment()),
-            ToShard::Consulted { id, answer } => self.driver.consulted(id, answer, self.moment()),
-            ToShard::Counted { asked, answers } => self.counted(&asked, answers),
-            ToShard::WasRead { reading, stanzas } => self.driver.was_read(reading, stanzas, self.moment()),
+            ToShard::JobFinished(result) => self.driver.job_finished(*result, self.moment()),
         }
     }
 

@@ -17,7 +17,7 @@ use crate::home::ahead::RequestId;
 use crate::home::answers::{Asking, origin};
 use crate::home::context::HomeContext;
 use crate::home::proposals::too_large;
-use crate::home::{ENTRY_BYTES_MAX, HomeOutput};
+use crate::home::{ENTRY_BYTES_MAX, Notice};
 use crate::planted::{self, Bug};
 use crate::shard::entry::ShardChange;
 use crate::unsaved::size;
@@ -93,7 +93,7 @@ impl Accounts {
             return false;
         }
 
-        home.out.extend(decision.reports.valid.into_iter().map(Box::new).map(HomeOutput::AbuseReported));
+        home.pass_on(decision.reports.valid.into_iter().map(Box::new).map(Notice::AbuseReported));
 
         let steps = decision.steps;
         self.traces.note_steps(&steps);

@@ -8,8 +8,8 @@ use conclave_accounts::{AccountStep, Content, Envelope, remote};
 
 use super::Accounts;
 use crate::delivery::request::RequestKind;
-use crate::home::HomeOutput;
 use crate::home::context::HomeContext;
+use crate::home::{HomeOutput, Job};
 
 /// A batch has up to this many bytes, or one larger envelope.
 const BATCH_BYTES_MAX: usize = 256 * 1024;
@@ -71,10 +71,8 @@ impl Accounts {
 
             lane.released = last;
             lane.is_under_way = true;
-            home.out.push(HomeOutput::Envelopes(
-                to,
-                Box::new(RequestKind::Envelopes(home.shared.directory.shard | (to & remote::LANE), envelopes)),
-            ));
+            let batch = RequestKind::Envelopes(home.shared.directory.shard | (to & remote::LANE), envelopes);
+            home.start_job(Job::Envelopes(to, Box::new(batch)));
         }
     }
 

@@ -15,7 +15,7 @@ use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Jid, Session, Stanza
 
 use super::Accounts;
 use crate::delivery::answer::{Answer, Verdict};
-use crate::home::HomeOutput;
+use crate::home::Job;
 use crate::home::answers::{Asking, direct};
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
@@ -195,7 +195,8 @@ impl Accounts {
 
     pub(super) fn read_for(&mut self, home: &mut HomeContext, reader: Reader, job: ReadJob) {
         self.disk_reads += 1;
-        home.out.push(HomeOutput::ReadAccount(Box::new(AccountRead { job, reader, epoch: home.shared.epoch })));
+        let read = AccountRead { job, reader, epoch: home.shared.epoch };
+        home.start_job(Job::ReadAccount(Box::new(read)));
     }
 
     fn read_for_query(&mut self, home: &mut HomeContext, open: Box<OpenQuery>, job: ReadJob) {

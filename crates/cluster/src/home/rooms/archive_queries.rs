@@ -33,7 +33,7 @@ impl Reading {
     }
 
     /// Fails if the room was destroyed since the query began, because its messages may have been wiped during the read.
-    pub(crate) fn check_not_ended(&self, shard: &Shard) -> Result<(), StanzaError> {
+    fn check_not_ended(&self, shard: &Shard) -> Result<(), StanzaError> {
         let same = self.archive_in(shard).filter(|archive| *archive == self.query.archive);
         same.map(drop).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text("the room no longer exists"))
     }
@@ -57,6 +57,7 @@ impl Rooms {
 
     /// Answers a query with the stanzas read from the archive, or with the read error.
     pub fn was_read(&mut self, home: &mut HomeContext, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>) {
+        let stanzas = reading.check_not_ended(home.shard).and(stanzas);
         let Reading { query, session, number, at, is_for_node } = reading;
         // If the query is not in `reading`, it began in an earlier activation. Drop the result, because the edge will retry
         // the query.

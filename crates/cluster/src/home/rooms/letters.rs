@@ -10,10 +10,10 @@ use conclave_xmpp::{BareJid, Element, Feature, Stanza, ns};
 
 use super::Rooms;
 use crate::delivery::answer::Verdict;
-use crate::home::HomeOutput;
 use crate::home::answers::Asking;
 use crate::home::barrier::Unlogged;
 use crate::home::context::{Commit, HomeContext};
+use crate::home::{HomeOutput, Notice};
 use crate::shard::entry::ShardChange;
 
 impl Rooms {
@@ -70,5 +70,5 @@ pub(super) fn to_mentioned(home: &HomeContext, commit: &Commit) -> Vec<HomeOutpu
             message.payloads.push(Element::new("inviter", ns::INVITER).with("jid", author.session.jid.as_str()));
         }
     }
-    letters.into_iter().map(Box::new).map(HomeOutput::Letter).collect()
+    letters.into_iter().map(Box::new).map(Notice::Letter).map(HomeOutput::Notice).collect()
 }

@@ -8,10 +8,10 @@ use conclave_muc::change::Announcement;
 use conclave_muc::{Change, ClockTime, Room};
 use conclave_xmpp::{BareJid, Feature, Jid};
 
-use crate::home::HomeOutput;
 use crate::home::context::HomeContext;
 use crate::home::deadlines::Deadlines;
 use crate::home::teams::AttachedTeams;
+use crate::home::{HomeOutput, Notice};
 use crate::shard::entry::ShardChange;
 
 /// A room announces its talk for pushes at most this often. Each announcement is a request to many shards.
@@ -119,7 +119,7 @@ impl Announcer {
                 Purpose::Push => PushRequest::Talk(room.clone(), members, named.clone()),
                 Purpose::Notice => PushRequest::Activity(room.clone(), members, named.clone()),
             };
-            home.out.push(HomeOutput::Push(shard, request));
+            home.out.push(HomeOutput::Notice(Notice::Push(shard, request)));
         }
     }
 }

@@ -7,8 +7,8 @@ use conclave_xmpp::{Attachment, Feature, Nick, Session};
 use super::Sessions;
 use crate::delivery::frame::{Direct, Frame};
 use crate::edge::{Bounce, Undelivered};
-use crate::home::HomeOutput;
 use crate::home::context::HomeContext;
+use crate::home::{HomeOutput, Notice};
 use crate::incarnation::Incarnation;
 use crate::shard::Shard;
 
@@ -44,11 +44,11 @@ impl Sessions {
             if let Some(Direct::Stanza { session, bytes, .. }) = frame.direct.first()
                 && !frame.direct.iter().any(to_others)
             {
-                home.out.push(HomeOutput::Bounce(Bounce {
+                home.out.push(HomeOutput::Notice(Notice::Bounce(Bounce {
                     session: session.clone(),
                     stanza: bytes.clone(),
                     why: Undelivered::Gone,
-                }));
+                })));
             }
 
             for spliced in frame.spliced() {
@@ -56,7 +56,8 @@ impl Sessions {
                 home.out.extend(
                     ended
                         .filter_map(|(session, _)| Bounce::of_unread(session, &spliced.for_session(session)))
-                        .map(HomeOutput::Bounce),
+                        .map(Notice::Bounce)
+                        .map(HomeOutput::Notice),
                 );
             }
 

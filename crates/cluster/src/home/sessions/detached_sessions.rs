@@ -7,9 +7,9 @@ use super::Sessions;
 use super::bounces::UNCERTAIN_MS;
 use crate::delivery::frame::{Direct, Frame};
 use crate::edge::{Bounce, Undelivered};
-use crate::home::HomeOutput;
 use crate::home::accounts::Accounts;
 use crate::home::context::HomeContext;
+use crate::home::{HomeOutput, Notice};
 use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
 
@@ -102,10 +102,11 @@ impl Sessions {
                 && !Direct::are_copies(&frame.direct)
                 && to == session
             {
-                home.out.push(HomeOutput::Bounce(Bounce { session: to.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
+                let bounce = Bounce { session: to.clone(), stanza: bytes.clone(), why: Undelivered::Gone };
+                home.out.push(HomeOutput::Notice(Notice::Bounce(bounce)));
             }
             let unread = frame.spliced().filter(|spliced| spliced.is_for(session)).map(|spliced| spliced.for_session(session));
-            home.out.extend(unread.filter_map(|unread| Bounce::of_unread(session, &unread)).map(HomeOutput::Bounce));
+            home.pass_on(unread.filter_map(|unread| Bounce::of_unread(session, &unread)).map(Notice::Bounce));
         }
     }
 }

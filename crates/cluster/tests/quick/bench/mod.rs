@@ -11,7 +11,7 @@ use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::feed::{self, EventsInMemory};
-use conclave_cluster::home::{Consulting, Counting, HomeOutput, HomeSettings};
+use conclave_cluster::home::{Consulting, Counting, HomeOutput, HomeSettings, Job, JobResult, Notice};
 use conclave_cluster::meta::{Deletion, FEATURE_LEVEL, OpenDeletions};
 use conclave_cluster::{Frame, Incarnation, Lives, Replica};
 use conclave_muc::archive::{self, ArchivedMessage, InMemory};
@@ -197,6 +197,12 @@ impl Bench {
         self.sort(out)
     }
 
+    /// Ends a job, and sorts the replica's outputs.
+    pub fn finish(&mut self, result: JobResult) -> Vec<String> {
+        let context = self.context.clone();
+        self.run(|replica, out| replica.job_finished(result, &context, out))
+    }
+
     /// Reads the replica's state back from its records, which drops its frames, and proposes an activation.
     pub fn restart(&mut self) {
         let records: Vec<_> = self.replica.freeze().collect();
@@ -215,36 +221,38 @@ impl Bench {
                     self.last_frame = EncodedFrame::of(&frame);
                     self.frames.extend(frame.index.map(|_| self.last_frame.clone()));
                 }
-                HomeOutput::Cleared(account, _) => delivered.push(format!("cleared: {account}")),
-                HomeOutput::AbuseReported(report) => delivered.push(format!("{report:?}")),
-                HomeOutput::AskMeta(request) => delivered.push(format!("meta: {request:?}")),
-                HomeOutput::Read(reading) => {
+                HomeOutput::Notice(Notice::Cleared(account, _)) => delivered.push(format!("cleared: {account}")),
+                HomeOutput::Notice(Notice::AbuseReported(report)) => delivered.push(format!("{report:?}")),
+                HomeOutput::Notice(Notice::AskMeta(request)) => delivered.push(format!("meta: {request:?}")),
+                HomeOutput::Job(Job::Read(reading)) => {
                     let mut messages = self.kept().to_vec();
                     messages.retain(|kept| kept.archive == reading.query.archive);
 
                     let Ok(answer) = archive::answer(&reading.query, &InMemory(&messages));
                     delivered.extend(answer.iter().map(|stanza| format!("read: {stanza:?}")));
-                    delivered.extend(self.run(|replica, out| replica.was_read(reading, Ok(answer), out)));
+                    delivered.extend(self.finish(JobResult::Read(reading, Ok(answer))));
                 }
-                HomeOutput::ReadFeed(read) => {
+                HomeOutput::Job(Job::ReadFeed(read)) => {
                     self.kept();
                     let Ok(page) = feed::read(&read.query, read.newest, &self.feed);
                     delivered.push("read: the feed".to_owned());
-                    delivered.extend(self.run(|replica, out| replica.feed_was_read(&read, Some(page), out)));
+                    delivered.extend(self.finish(JobResult::ReadFeed(read, Some(page))));
                 }
-                HomeOutput::ConfirmSettings { .. } => delivered.push("confirm the settings".to_owned()),
-                HomeOutput::LookUp(asked) => {
+                HomeOutput::Job(Job::ConfirmSettings { .. }) => delivered.push("confirm the settings".to_owned()),
+                HomeOutput::Job(Job::LookUp(asked)) => {
                     let Ok(revisions) = archive::look_up(&asked.lookup, &[InMemory(self.kept())]);
-                    delivered.extend(self.run(|replica, out| replica.looked_up(&asked, revisions, out)));
+                    delivered.extend(self.finish(JobResult::LookUp(asked, revisions)));
                 }
-                HomeOutput::Consult(asked) => self.questions.push_back(*asked),
-                HomeOutput::Count(asked) => self.counts.push_back(asked),
-                HomeOutput::Letter(letter) => delivered.push(format!("letter: {}", told(&letter))),
-                HomeOutput::Push(_, request) => {
+                HomeOutput::Job(Job::Consult(asked)) => self.questions.push_back(*asked),
+                HomeOutput::Job(Job::Count(asked)) => self.counts.push_back(asked),
+                HomeOutput::Notice(Notice::Letter(letter)) => delivered.push(format!("letter: {}", told(&letter))),
+                HomeOutput::Notice(Notice::Push(_, request)) => {
                     delivered.extend(request.accounts().iter().map(|member| format!("woken: {member}")))
                 }
-                HomeOutput::Bounce(bounce) => delivered.push(format!("returned: {}", String::from_utf8_lossy(&bounce.stanza))),
-                HomeOutput::ReadAccount(_) | HomeOutput::Envelopes(..) | HomeOutput::AwaitBeat => {
+                HomeOutput::Notice(Notice::Bounce(bounce)) => {
+                    delivered.push(format!("returned: {}", String::from_utf8_lossy(&bounce.stanza)))
+                }
+                HomeOutput::Job(Job::ReadAccount(_) | Job::Envelopes(..)) | HomeOutput::AwaitBeat => {
                     panic!("this bench has one shard, and no archives of accounts")
                 }
                 HomeOutput::Barrier => delivered.extend(self.run(|replica, out| replica.barrier_ended(true, out))),

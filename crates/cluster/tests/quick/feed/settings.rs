@@ -2,6 +2,7 @@
 
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::home::JobResult;
 use conclave_cluster::meta::with_archive;
 use conclave_muc::{BackendSettings, RoomPrefixes};
 use conclave_xmpp::{BareJid, Feature};
@@ -16,7 +17,7 @@ fn note(bench: &mut Bench, settings: BackendSettings) -> Vec<String> {
 }
 
 fn confirm(bench: &mut Bench, epoch: u64, settings: Option<BackendSettings>) {
-    bench.run(|replica, out| replica.settings_confirmed(epoch, settings, out));
+    bench.finish(JobResult::ConfirmSettings { epoch, settings });
     bench.commit_all();
 }
 

@@ -1,6 +1,6 @@
 //! The backend is down or slow.
 
-use conclave_cluster::home::HomeOutput;
+use conclave_cluster::home::{HomeOutput, Job};
 use conclave_muc::consent::NoVerdict;
 
 use super::{FAILED, NO, WAIT, YES, after, answer, are, correction, guarded, service};
@@ -80,7 +80,7 @@ fn a_stalled_archive_opens_no_guard() {
     let mut dropped = Vec::new();
     bench.replica.request(HERE, &late, &bench.context, &mut dropped);
     bench.replica.barrier_ended(true, &mut dropped);
-    assert!(dropped.iter().any(|output| matches!(output, HomeOutput::LookUp(_))));
+    assert!(dropped.iter().any(|output| matches!(output, HomeOutput::Job(Job::LookUp(_)))));
 
     bench.number = 60;
     bench.ask("bob", say("behind the lookup"));

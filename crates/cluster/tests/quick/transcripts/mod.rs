@@ -26,7 +26,7 @@ use std::sync::Arc;
 use conclave_cluster::delivery::RoomEvent;
 use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput};
-use conclave_cluster::home::HomeSettings;
+use conclave_cluster::home::{HomeSettings, Job, Notice};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput, TICK};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
@@ -304,22 +304,22 @@ impl Play {
                 }
             }
             ReplicaDriverOutput::Close(link) => self.under_way.push_back((link as u32 / 1000, link % 1000, node, Word::End)),
-            ReplicaDriverOutput::Bounce(bounce) => {
+            ReplicaDriverOutput::Notice(Notice::Bounce(bounce)) => {
                 self.say(&format!("  node {node} sends back {}", String::from_utf8_lossy(&bounce.stanza)))
             }
-            ReplicaDriverOutput::Letter(letter) => {
+            ReplicaDriverOutput::Notice(Notice::Letter(letter)) => {
                 self.say(&format!("  node {node} has a letter for {:?}", letter.message.head.to))
             }
-            ReplicaDriverOutput::Push(to, _) => self.say(&format!("  node {node} wakes members in shard {to}")),
-            ReplicaDriverOutput::ReadFeed(_) => self.say(&format!("  node {node} reads the feed")),
-            ReplicaDriverOutput::ConfirmSettings { .. } => self.say(&format!("  node {node} confirms the settings")),
-            ReplicaDriverOutput::AbuseReported(report) => self.say(&format!("  node {node} logs {report:?}")),
-            ReplicaDriverOutput::AskMeta(request) => self.say(&format!("  node {node} asks meta: {request:?}")),
-            ReplicaDriverOutput::Cleared(account, _) => self.say(&format!("  node {node} has cleared {account}")),
-            ReplicaDriverOutput::Envelopes(to, _) => self.say(&format!("  node {node} has envelopes for shard {to}")),
-            ReplicaDriverOutput::Consult(_) => self.say(&format!("  node {node} asks the backend")),
-            ReplicaDriverOutput::Count(_) => self.say(&format!("  node {node} counts rooms")),
-            ReplicaDriverOutput::Read(_) | ReplicaDriverOutput::ReadAccount(_) | ReplicaDriverOutput::LookUp(_) => {
+            ReplicaDriverOutput::Notice(Notice::Push(to, _)) => self.say(&format!("  node {node} wakes members in shard {to}")),
+            ReplicaDriverOutput::Job(Job::ReadFeed(_)) => self.say(&format!("  node {node} reads the feed")),
+            ReplicaDriverOutput::Job(Job::ConfirmSettings { .. }) => self.say(&format!("  node {node} confirms the settings")),
+            ReplicaDriverOutput::Notice(Notice::AbuseReported(report)) => self.say(&format!("  node {node} logs {report:?}")),
+            ReplicaDriverOutput::Notice(Notice::AskMeta(request)) => self.say(&format!("  node {node} asks meta: {request:?}")),
+            ReplicaDriverOutput::Notice(Notice::Cleared(account, _)) => self.say(&format!("  node {node} has cleared {account}")),
+            ReplicaDriverOutput::Job(Job::Envelopes(to, _)) => self.say(&format!("  node {node} has envelopes for shard {to}")),
+            ReplicaDriverOutput::Job(Job::Consult(_)) => self.say(&format!("  node {node} asks the backend")),
+            ReplicaDriverOutput::Job(Job::Count(_)) => self.say(&format!("  node {node} counts rooms")),
+            ReplicaDriverOutput::Job(Job::Read(_) | Job::ReadAccount(_) | Job::LookUp(_)) => {
                 self.say(&format!("  node {node} reads an archive"))
             }
         }

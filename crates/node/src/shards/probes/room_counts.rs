@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use conclave_cluster::home::Counting;
+use conclave_cluster::home::JobResult;
 use conclave_cluster::room_quota::{CountQuery, ReplicaCount, RoomCount, RoomQuota, Ticket};
 use conclave_xmpp::BareJid;
 use futures_util::future::join_all;
@@ -15,7 +15,7 @@ use super::wire::{CountReply, CountRequest, DomainRooms, ShardRooms};
 use super::{Probes, client, peers};
 use crate::locks::Locked;
 use crate::membership::Cluster;
-use crate::shards::shard_task::ToShard;
+use crate::shards::shard_task::PendingCount;
 use crate::vital;
 
 /// How long a creation waits for a node. It is just above the longest round trip at which a cluster works.
@@ -29,26 +29,23 @@ const WAITING_MAX: usize = 4096;
 
 impl Probes {
     /// Starts the task that counts, and returns its queue. The task answers in order, so the first who asks for a room creates it.
-    pub fn start_counting(&self, cluster: Cluster) -> mpsc::Sender<(u16, Counting)> {
+    pub fn start_counting(&self, cluster: Cluster) -> mpsc::Sender<PendingCount> {
         let ((queue, mut waiting), probes) = (mpsc::channel(WAITING_MAX), self.clone());
         vital::spawn("the task that counts rooms", async move {
             let waiting = stream::poll_fn(|context| waiting.poll_recv(context));
-            let mut counts = waiting.map(|(shard, asked)| probes.count(&cluster, shard, asked)).buffered(IN_FLIGHT_MAX);
+            let mut counts = waiting.map(|pending| probes.count(&cluster, pending)).buffered(IN_FLIGHT_MAX);
             while let Some((shard, counted)) = counts.next().await {
-                // If the replica has stopped, the edge retries at the next home.
-                if let Some(inbox) = probes.0.replicas.get(shard) {
-                    let _ = inbox.send(counted);
-                }
+                probes.0.replicas.job_finished(shard, counted);
             }
         });
         queue
     }
 
-    async fn count(&self, cluster: &Cluster, shard: u16, asked: Counting) -> (u16, ToShard) {
+    async fn count(&self, cluster: &Cluster, PendingCount { shard, asked, rooms_max }: PendingCount) -> (u16, JobResult) {
         let peers = peers(cluster).into_iter().filter(|node| !self.0.silent.locked().contains(node));
         let replies = join_all(peers.map(|node| self.ask(cluster, node, &asked.query))).await;
         let answers = replies.into_iter().flatten().flat_map(|reply| reply.shards).filter_map(from_wire).collect();
-        (shard, ToShard::Counted { asked, answers })
+        (shard, JobResult::Count { asked, answers, rooms_max })
     }
 
     async fn ask(&self, cluster: &Cluster, node: u32, query: &CountQuery) -> Option<CountReply> {

@@ -1,19 +1,18 @@
-//! The reads that a home asks for. They run in other tasks, so that neither the disk nor a peer delays the shard.
+//! The jobs of a home. They run in other tasks, so that neither the disk nor a peer delays the shard.
 
 use std::time::Duration;
 
 use conclave_accounts::Serial;
 use conclave_cluster::home::{
-    AccountRead, Consulting, Counting, FeedRead, LookingUp, ReadJob, ReadResult, Reading, VERDICT_MS_MAX,
+    AccountRead, Consulting, Counting, FeedRead, Job, JobResult, LookingUp, ReadJob, ReadResult, Reading, VERDICT_MS_MAX,
 };
-use conclave_cluster::room_quota::ReplicaCount;
 use conclave_cluster::shard::values;
 use conclave_raft::{Group, LARGE_PREFIX};
 use conclave_xmpp::archive::Retention;
 use conclave_xmpp::{Fragment, StanzaError};
 use tokio::sync::Mutex;
 
-use super::{ShardTask, ToShard};
+use super::{PendingCount, ShardTask};
 use crate::shards::backend::NoVerdict;
 use crate::shards::home_terms::backend_settings_of;
 use crate::storage::archives::Requester;
@@ -23,82 +22,91 @@ use crate::ticks;
 const _: () = assert!(matches!(values::PREFIX, LARGE_PREFIX), "the shard and the store must agree on what stays on disk");
 
 impl ShardTask {
-    pub(super) fn read_account(&self, read: Box<AccountRead>) {
+    pub(super) fn start_job(&mut self, job: Job) {
+        match job {
+            Job::Read(reading) => self.read(reading),
+            Job::ReadFeed(read) => self.read_feed(read),
+            Job::ReadAccount(read) => self.read_account(read),
+            Job::LookUp(asked) => self.look_up(asked),
+            Job::Count(asked) => self.count_rooms(asked),
+            Job::Consult(asked) => self.consult(*asked),
+            Job::ConfirmSettings { epoch } => self.confirm_settings(epoch),
+            Job::Envelopes(to, batch) => self.send_to_shard(to, batch),
+        }
+    }
+
+    fn read_account(&self, read: Box<AccountRead>) {
         let (archives, shard) = (self.shared.archives.clone(), self.shard);
         let (group, turn) = (self.group.clone(), self.reading_values.clone());
         let retention =
             Retention { since: self.shared.terms.borrow().service.archives_since(ticks::wall_clock()), messages_max: None };
-        self.when_done(async move {
+        self.spawn_job(async move {
             let result = match read.job.clone() {
                 ReadJob::Archive(job) => archives.read_account(shard, job, retention).await,
                 ReadJob::Values(serials) => read_values(group, &turn, serials).await,
             };
-            ToShard::AccountWasRead { read, result }
+            JobResult::ReadAccount(read, result)
         });
     }
 
-    pub(super) fn read(&self, reading: Reading) {
+    fn read(&self, reading: Reading) {
         let (archives, shard) = (self.shared.archives.clone(), self.shard);
         let query = (*reading.query).clone();
         let account = query.iq.head.from.as_ref().map_or_else(|| query.room.clone(), |from| from.to_bare());
         let requester = Requester::of(account, &self.shared.terms.borrow().service);
-        self.when_done(async move { ToShard::WasRead { stanzas: archives.answer(shard, query, &requester).await, reading } });
-    }
-
-    pub(super) fn read_feed(&self, read: Box<FeedRead>) {
-        let (archives, shard) = (self.shared.archives.clone(), self.shard);
-        self.when_done(
-            async move { ToShard::FeedWasRead { page: archives.read_feed(shard, read.query, read.newest).await, read } },
-        );
-    }
-
-    pub(super) fn confirm_settings(&self, epoch: u64) {
-        let cluster = self.shared.cluster.clone();
-        self.when_done(async move {
-            let settings = cluster.confirmed_meta().await.map(|meta| backend_settings_of(meta.service()));
-            ToShard::SettingsConfirmed { epoch, settings }
+        self.spawn_job(async move {
+            let stanzas = archives.answer(shard, query, &requester).await;
+            JobResult::Read(reading, stanzas)
         });
     }
 
-    pub(super) fn look_up(&self, asked: LookingUp) {
+    fn read_feed(&self, read: Box<FeedRead>) {
         let (archives, shard) = (self.shared.archives.clone(), self.shard);
-        self.when_done(
-            async move { ToShard::LookedUp { revisions: archives.look_up(shard, (*asked.lookup).clone()).await, asked } },
-        );
+        self.spawn_job(async move {
+            let page = archives.read_feed(shard, read.query, read.newest).await;
+            JobResult::ReadFeed(read, page)
+        });
     }
 
-    pub(super) fn consult(&self, Consulting { id, question }: Consulting) {
+    fn confirm_settings(&self, epoch: u64) {
+        let cluster = self.shared.cluster.clone();
+        self.spawn_job(async move {
+            let settings = cluster.confirmed_meta().await.map(|meta| backend_settings_of(meta.service()));
+            JobResult::ConfirmSettings { epoch, settings }
+        });
+    }
+
+    fn look_up(&self, asked: LookingUp) {
+        let (archives, shard) = (self.shared.archives.clone(), self.shard);
+        self.spawn_job(async move {
+            let revisions = archives.look_up(shard, (*asked.lookup).clone()).await;
+            JobResult::LookUp(asked, revisions)
+        });
+    }
+
+    fn consult(&self, Consulting { id, question }: Consulting) {
         let asker = self.shared.asker.clone();
-        self.when_done(async move {
+        self.spawn_job(async move {
             let answer = match asker {
                 Some(asker) => asker.ask(question, Duration::from_millis(VERDICT_MS_MAX)).await,
                 None => Err(NoVerdict::NotAsked),
             };
-            ToShard::Consulted { id, answer }
+            JobResult::Consult(id, answer)
         });
     }
 
-    pub(super) fn count_rooms(&mut self, asked: Counting) {
-        if let Err(full) = self.shared.counts.try_send((self.shard, asked)) {
-            self.counted(&full.into_inner().1, Vec::new());
+    fn count_rooms(&mut self, asked: Counting) {
+        let rooms_max = self.shared.terms.borrow().rooms_max as u64;
+        if let Err(full) = self.shared.counts.try_send(PendingCount { shard: self.shard, asked, rooms_max }) {
+            let unanswered = JobResult::Count { asked: full.into_inner().asked, answers: Vec::new(), rooms_max };
+            self.driver.job_finished(unanswered, self.moment());
         }
     }
 
-    pub(super) fn counted(&mut self, asked: &Counting, answers: Vec<ReplicaCount>) {
-        let rooms_max = self.shared.terms.borrow().rooms_max as u64;
-        self.driver.counted(asked, answers, rooms_max, self.moment());
-    }
-
-    /// Spawns `read`, and sends the result to this shard's task. If the replica stops first, the result is
-    /// dropped. The edge then retries its request at the next home.
-    fn when_done(&self, read: impl Future<Output = ToShard> + Send + 'static) {
+    /// Spawns `job`, and sends its result to this shard's task.
+    fn spawn_job(&self, job: impl Future<Output = JobResult> + Send + 'static) {
         let (replicas, shard) = (self.shared.replicas.clone(), self.shard);
-        tasks::spawn(async move {
-            let read = read.await;
-            if let Some(inbox) = replicas.get(shard) {
-                let _ = inbox.send(read);
-            }
-        });
+        tasks::spawn(async move { replicas.job_finished(shard, job.await) });
     }
 }
 

@@ -2,6 +2,7 @@
 
 use conclave_accounts::features::reports::Report;
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::home::Notice;
 use conclave_cluster::replica::driver::ReplicaDriverOutput;
 use conclave_cluster::wire::delivery::Announcement;
 use tokio::sync::mpsc::error::TrySendError;
@@ -33,33 +34,29 @@ impl ShardTask {
                     }
                 }
                 ReplicaDriverOutput::Close(stream_id) => self.streams.close(stream_id),
-                ReplicaDriverOutput::Bounce(bounce) => self.bounced.push_back(bounce),
-                ReplicaDriverOutput::Letter(letter) => letters::post(&self.shared.letters, *letter),
-                ReplicaDriverOutput::Cleared(account, number) => {
-                    // This tells meta that the shard has removed a deleted account. If the queue is full, the driver repeats the
-                    // report later.
-                    let _ = self.shared.cleared.try_send((account, number, self.shard));
-                }
-                ReplicaDriverOutput::AbuseReported(report) => log_report(&report),
-                ReplicaDriverOutput::AskMeta(request) => self.ask_meta(*request),
-                ReplicaDriverOutput::Read(reading) => self.read(reading),
-                ReplicaDriverOutput::ReadFeed(read) => self.read_feed(read),
-                ReplicaDriverOutput::ConfirmSettings { epoch } => self.confirm_settings(epoch),
-                ReplicaDriverOutput::ReadAccount(read) => self.read_account(read),
-                // The send fails only if the process is exiting.
-                ReplicaDriverOutput::Envelopes(to, batch) => {
-                    _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch })
-                }
-                ReplicaDriverOutput::Push(to, request) => {
-                    _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch: Box::new(RequestKind::Push(request)) })
-                }
-                ReplicaDriverOutput::LookUp(asked) => self.look_up(asked),
-                ReplicaDriverOutput::Consult(asked) => self.consult(*asked),
-                ReplicaDriverOutput::Count(asked) => self.count_rooms(asked),
+                ReplicaDriverOutput::Job(job) => self.start_job(job),
+                ReplicaDriverOutput::Notice(notice) => self.pass_on(notice),
             }
         }
         self.announce();
         self.give_back();
+    }
+
+    fn pass_on(&mut self, notice: Notice) {
+        match notice {
+            Notice::Bounce(bounce) => self.bounced.push_back(bounce),
+            Notice::Letter(letter) => letters::post(&self.shared.letters, *letter),
+            Notice::Push(to, request) => self.send_to_shard(to, Box::new(RequestKind::Push(request))),
+            // If the queue is full, the home repeats the report later.
+            Notice::Cleared(account, number) => _ = self.shared.cleared.try_send((account, number, self.shard)),
+            Notice::AskMeta(request) => self.ask_meta(*request),
+            Notice::AbuseReported(report) => log_report(&report),
+        }
+    }
+
+    pub(super) fn send_to_shard(&self, to: u16, batch: Box<RequestKind>) {
+        // The send fails only if the process is exiting.
+        let _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch });
     }
 
     /// Tells the edges of all nodes if this replica has begun to serve as the home.

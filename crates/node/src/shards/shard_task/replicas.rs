@@ -1,6 +1,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
+use conclave_cluster::home::JobResult;
 use conclave_cluster::ledger::Ledger;
 use conclave_cluster::room_quota::RoomQuota;
 use conclave_cluster::unsaved::UnsavedWrites;
@@ -45,6 +46,14 @@ impl Replicas {
     pub fn get(&self, shard: u16) -> Option<mpsc::UnboundedSender<ToShard>> {
         let inboxes = self.inboxes.read().unwrap_or_else(PoisonError::into_inner);
         inboxes.get(&shard).filter(|inbox| !inbox.is_closed()).cloned()
+    }
+
+    /// Sends the result of a job to the task of `shard`. If the replica has stopped, the result is dropped: the next home starts
+    /// the job again, by itself or when the edge retries.
+    pub(crate) fn job_finished(&self, shard: u16, result: JobResult) {
+        if let Some(inbox) = self.get(shard) {
+            let _ = inbox.send(ToShard::JobFinished(Box::new(result)));
+        }
     }
 
     pub fn figures(&self) -> BTreeMap<u16, ReplicaFigures> {

@@ -5,6 +5,7 @@ use conclave_cluster::delivery::SharedFrame;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::edge::{Bounce, EdgeOutput, PATIENCE_MS, Undelivered};
+use conclave_cluster::home::JobResult;
 use conclave_cluster::replica::Subscription;
 use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
 use conclave_cluster::{Edge, EncodedFrame, Frame, Incarnation};
@@ -49,7 +50,7 @@ impl World {
                     let Some(from) = self.batches.remove(&number) else { continue };
                     let heard = if let Some(Verdict::Heard(heard)) = verdict { Some(heard) } else { None };
                     self.later(from, Lane::Confirmations, move |world| {
-                        world.at_home(from, |replica, out| replica.envelopes_heard(shard as u16, heard, out))
+                        world.finish_job(from, JobResult::Envelopes { to: shard as u16, heard })
                     });
                 }
                 EdgeOutput::Answered { session, number, .. } => {

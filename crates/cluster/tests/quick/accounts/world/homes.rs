@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use conclave_accounts::{AccountStep, remote};
-use conclave_cluster::home::{AccountRead, HomeOutput, HomeSettings, ReadJob, ReadResult};
+use conclave_cluster::home::{AccountRead, HomeOutput, HomeSettings, Job, JobResult, Notice, ReadJob, ReadResult};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::shard::values;
@@ -87,6 +87,11 @@ impl World {
         result
     }
 
+    pub(super) fn finish_job(&mut self, shard: usize, result: JobResult) {
+        let context = self.context.clone();
+        self.at_home(shard, |replica, out| replica.job_finished(result, &context, out));
+    }
+
     fn carry_out(&mut self, shard: usize, output: HomeOutput) {
         match output {
             HomeOutput::Propose(entry) => self.later(shard, Lane::Log, move |world| world.commit(shard, entry.clone())),
@@ -94,20 +99,20 @@ impl World {
                 .later(shard, Lane::Barrier, move |world| world.at_home(shard, |replica, out| replica.barrier_ended(true, out))),
             HomeOutput::AwaitBeat => self.later(shard, Lane::Beat, move |world| world.at_home(shard, Replica::beat)),
             HomeOutput::Frame(frame) => frame.nodes.iter().for_each(|node| self.send_frame(shard, *node, &frame)),
-            HomeOutput::ReadAccount(read) => self.later(shard, Lane::Disk, move |world| {
+            HomeOutput::Job(Job::ReadAccount(read)) => self.later(shard, Lane::Disk, move |world| {
                 let result = world.homes[shard].read(&read);
-                world.at_home(shard, |replica, out| replica.account_was_read((*read).clone(), Ok(result), out));
+                world.finish_job(shard, JobResult::ReadAccount(read.clone(), Ok(result)));
             }),
             // There is no gateway, so these stay in the outbox.
-            HomeOutput::Envelopes(remote::LANE, _) => {}
-            HomeOutput::Envelopes(to, batch) => self.later(shard, Lane::Batches, move |world| {
+            HomeOutput::Job(Job::Envelopes(remote::LANE, _)) => {}
+            HomeOutput::Job(Job::Envelopes(to, batch)) => self.later(shard, Lane::Batches, move |world| {
                 let number = world.ask_own(to.into(), (*batch).clone());
                 world.batches.insert(number, shard);
             }),
             // A team keeps its rooms, although none exists here.
-            HomeOutput::AskMeta(_) | HomeOutput::AbuseReported(_) => {}
-            HomeOutput::Bounce(bounce) => self.bounce(&bounce),
-            HomeOutput::Cleared(account, _) => self.note_cleared(shard, &account),
+            HomeOutput::Notice(Notice::AskMeta(_) | Notice::AbuseReported(_)) => {}
+            HomeOutput::Notice(Notice::Bounce(bounce)) => self.bounce(&bounce),
+            HomeOutput::Notice(Notice::Cleared(account, _)) => self.note_cleared(shard, &account),
             other => panic!("there are no rooms: {other:?}"),
         }
     }
