@@ -248,6 +248,11 @@ impl World {
 
     /// Ends every fault.
     pub fn heal(&mut self) {
+        self.net.job_faults = None;
+        for node in self.replica_nodes() {
+            self.with_replica(node, |task, net, log| task.flush_jobs(net, log));
+        }
+
         for at in 0..self.ends.len() {
             self.end_fault(at);
         }

@@ -17,6 +17,7 @@ pub mod client;
 pub mod crowd;
 mod edge_task;
 mod gateway;
+pub(crate) mod job_faults;
 mod log;
 mod net;
 pub mod oracle;

@@ -7,6 +7,7 @@ use conclave_cluster::edge::driver::NewHome;
 use conclave_cluster::home::Counting;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 
+use super::job_faults::JobFaults;
 use crate::dice::Dice;
 
 #[derive(Debug)]
@@ -39,6 +40,8 @@ pub enum AgendaEvent {
     Counted(u32, Counting),
     /// The disk of this node ends a read for an account.
     AccountRead(u32),
+    /// The delay of a job or of a result ends at this node.
+    JobsDue(u32),
     /// A node hears the next version of the register.
     Register(u32),
     TickReplica(u32),
@@ -110,6 +113,8 @@ pub struct SimulatedNet {
     /// A dead node whose new streams end after `ACCEPT_MAX`. Streams to other dead nodes stay mute, as if those had accepted them.
     pub unreachable: Option<u32>,
     pub sent: Sent,
+    /// While this is set, the jobs of all homes have faults. `World::heal` clears it.
+    pub job_faults: Option<JobFaults>,
 }
 
 /// A cut stream is given up after this time, or up to twice as late, in milliseconds.
@@ -131,6 +136,7 @@ impl SimulatedNet {
             cuts: BTreeSet::new(),
             unreachable: None,
             sent: Sent::default(),
+            job_faults: None,
         }
     }
 

@@ -1,5 +1,6 @@
 //! A replica of the simulation. It carries out the outputs of the replica's driver over the simulated log and network.
 
+mod job_queue;
 mod jobs;
 
 use std::sync::Arc;
@@ -47,6 +48,8 @@ pub struct ReplicaTask {
     pub first_round: u64,
     /// Its clock is fast by this time, in milliseconds.
     skew: u64,
+    /// The jobs and results that a fault delays, the oldest first.
+    job_queue: Vec<job_queue::Queued>,
     /// The reads for accounts that are under way.
     reads: Vec<AccountRead>,
     pub dispatches: Vec<Dispatch>,
@@ -68,6 +71,7 @@ impl ReplicaTask {
             is_disk_full: false,
             first_round: now << 20,
             skew,
+            job_queue: Vec::new(),
             reads: Vec::new(),
             dispatches: Vec::new(),
             backend_jobs: Vec::new(),
@@ -195,7 +199,7 @@ impl ReplicaTask {
                     }
                 }
                 ReplicaDriverOutput::Close(link) => net.close_by_replica(link),
-                ReplicaDriverOutput::Job(job) => self.run_job(job, net),
+                ReplicaDriverOutput::Job(job) => self.start_job(job, net),
                 ReplicaDriverOutput::Notice(notice) => self.dispatches.push(Dispatch::Notice(notice)),
             }
         }

@@ -68,6 +68,11 @@ trials! {
     a_backend_reads_and_guards_while_everything_goes_wrong
     a_list_silences_and_changes_no_room
     groups_survive_failovers_old_meta_and_restores
+    jobs_fail_while_rooms_are_destroyed
+    jobs_fail_while_people_talk
+    jobs_fail_while_contacts_talk
+    jobs_fail_while_devices_vanish
+    jobs_fail_while_a_backend_reads_and_guards
     people_chat
     people_churn
     people_moderation

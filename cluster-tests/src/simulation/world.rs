@@ -271,6 +271,7 @@ impl World {
                 self.with_replica(node, |task, net, log| task.end_count(asked, net, log));
             }
             AgendaEvent::AccountRead(node) => self.with_replica(node, ReplicaTask::end_account_read),
+            AgendaEvent::JobsDue(node) => self.with_replica(node, ReplicaTask::release_due_jobs),
             AgendaEvent::Register(node) => self.hear_register(node),
             AgendaEvent::TickReplica(node) => {
                 net.after(driver::TICK, AgendaEvent::TickReplica(node));

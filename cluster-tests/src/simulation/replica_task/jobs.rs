@@ -54,8 +54,4 @@ impl ReplicaTask {
         self.return_result(result, net);
         self.carry_out(net, log);
     }
-
-    fn return_result(&mut self, result: JobResult, net: &SimulatedNet) {
-        self.driver.job_finished(result, self.at(net));
-    }
 }

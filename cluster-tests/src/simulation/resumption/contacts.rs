@@ -26,7 +26,7 @@ const FAULT_PAUSE_MAX: u64 = 1200;
 const IDLE_STEP_MAX: u64 = 60;
 
 pub struct ContactsPlay {
-    play: Play,
+    pub play: Play,
     devices: Vec<Device>,
     stage: Stage,
 }

@@ -35,7 +35,7 @@ const FAULT_PAUSE_MAX: u64 = 1200;
 const EXPIRY_MS: u64 = 2500;
 
 pub struct Mailboxes {
-    play: Play,
+    pub play: Play,
     devices: Vec<Device>,
     messages: Vec<SentMessage>,
     is_lively: bool,

@@ -9,6 +9,7 @@ use super::phone::Phone;
 use super::process::SHARDS;
 use super::session::shard_of_account;
 use super::tasks::Slot;
+use crate::simulation::job_faults::JobFaults;
 
 /// The accounts of the phones. Each shard has every second one.
 const PHONES: [&str; 4] = ["ann", "bob", "don", "cat"];
@@ -68,6 +69,11 @@ impl Play {
 
     pub(super) fn without_phones(cluster: Rc<Cluster>) -> Play {
         Play { cluster, phones: Vec::new(), talk: Talk::Nothing, are_restless: false, stay_away: false, faults: Rc::default() }
+    }
+
+    /// Gives the jobs of both shards these faults, until the shards heal.
+    pub fn disturb_jobs(&self, faults: &JobFaults) {
+        self.cluster.each_shard(|world| world.net.job_faults = Some(faults.clone()));
     }
 
     /// Lets between half of this many milliseconds and all of them pass.

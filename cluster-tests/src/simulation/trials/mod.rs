@@ -8,7 +8,9 @@ mod backpressure;
 mod ban_lists;
 mod bans;
 mod blocking;
+mod destruction;
 mod gateway;
+mod jobs;
 mod packing;
 mod reach;
 mod resuming;
@@ -22,6 +24,7 @@ use std::time::{Duration, Instant};
 
 use conclave_xmpp::{Element, ns};
 
+use super::job_faults::JobFaults;
 use super::{Chaos, SimulatedFault, World, WorldSettings};
 use crate::judge::{Event, RunJudgement, judge};
 use crate::traffic::{Profile, simulated};
@@ -48,6 +51,9 @@ pub struct FailedSeed {
 macro_rules! trial {
     ($module:ident::$play:ident, $seeds:literal) => {
         Trial { name: stringify!($play), seeds: $seeds, play: $module::$play }
+    };
+    ($module:ident::$play:ident, $seeds:literal, with_job_faults) => {
+        Trial { name: stringify!($play), seeds: $seeds, play: |seed| $module::$play(seed, &JobFaults::new(seed)) }
     };
 }
 
@@ -96,6 +102,11 @@ pub const TRIALS: &[Trial] = &[
     trial!(backend::a_backend_reads_and_guards_while_everything_goes_wrong, 4),
     trial!(ban_lists::a_list_silences_and_changes_no_room, 4),
     trial!(teams::groups_survive_failovers_old_meta_and_restores, 4),
+    trial!(jobs::jobs_fail_while_rooms_are_destroyed, 10, with_job_faults),
+    trial!(jobs::jobs_fail_while_people_talk, 3, with_job_faults),
+    trial!(jobs::jobs_fail_while_contacts_talk, 3, with_job_faults),
+    trial!(jobs::jobs_fail_while_devices_vanish, 3, with_job_faults),
+    trial!(jobs::jobs_fail_while_a_backend_reads_and_guards, 3, with_job_faults),
     Trial { name: "people_chat", seeds: 5, play: |seed| people(Profile::Chat, seed) },
     Trial { name: "people_churn", seeds: 5, play: |seed| people(Profile::Churn, seed) },
     Trial { name: "people_moderation", seeds: 5, play: |seed| people(Profile::Moderation, seed) },

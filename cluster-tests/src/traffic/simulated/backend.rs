@@ -1,9 +1,10 @@
 //! A simulated play in which a backend reads the events and guards rooms.
 
-use super::{ARRIVAL_MAX, Stage, plan, settings};
-use crate::judge::{Phase, Run, RunPlan};
+use super::{ARRIVAL_MAX, Stage, TrafficKind, plan, settings};
+use crate::judge::{Act, Phase, Run, RunPlan};
 use crate::simulation::backend::{GuardedRoom, STEP_MS, SimulatedBackend};
-use crate::simulation::{ALL, SimulatedFault};
+use crate::simulation::job_faults::JobFaults;
+use crate::simulation::{ALL, SimulatedFault, World};
 use crate::traffic::Profile;
 use crate::traffic::backend::Guard;
 
@@ -24,16 +25,20 @@ const FAULT_EVERY: u32 = 40;
 /// # Panics
 ///
 /// If the cluster does not come to rest after the faults.
-pub fn play_with_backend(profile: Profile, seed: u64) -> Run {
+pub(crate) fn play_with_backend(profile: Profile, seed: u64, job_faults: Option<JobFaults>) -> Run {
     let mut stage = Stage::new(profile, seed);
     stage.add_backend();
     stage.set();
 
-    let safety_ms = stage.endure_hazards();
+    let jobs_fail = job_faults.is_some();
+    let safety_ms = stage.endure_hazards(job_faults);
     stage.heal();
     stage.settle_backend();
 
     stage.prove(settings().grace_ms);
+    if jobs_fail {
+        stage.prove_presences();
+    }
     stage.end();
     stage.settle_backend();
 
@@ -59,10 +64,11 @@ impl Stage {
     }
 
     /// Lets faults come and go until the backend has met all hazards. Returns how long that took, in milliseconds.
-    fn endure_hazards(&mut self) -> u64 {
+    fn endure_hazards(&mut self, job_faults: Option<JobFaults>) -> u64 {
         self.settle_backend();
         self.begin(Phase::Safety);
         self.backend().may_fail = true;
+        self.world.net.job_faults = job_faults;
 
         let start = self.world.now();
         while !self.backend().unmet.is_empty() && self.world.now() < start + SAFETY_MS_MAX {
@@ -91,6 +97,17 @@ impl Stage {
             self.backend().note_fault(fault);
         }
         self.hear();
+    }
+
+    /// The judge needs one answered presence. Guards can replace all those of the finale with pings, and failed jobs can cost a
+    /// moderated room its few others.
+    fn prove_presences(&mut self) {
+        for room in 0..self.cast.rooms.len() {
+            if let Some(owner) = self.cast.rooms[room].owner.filter(|_| self.cast.rooms[room].kind == TrafficKind::Moderation) {
+                self.all_succeed(owner, room, vec![Act::Presence { status: String::new() }]);
+            }
+        }
+        self.run_until(ARRIVAL_MAX, World::is_quiet);
     }
 
     fn settle_backend(&mut self) {

@@ -15,8 +15,9 @@ use super::profile::Profile;
 use crate::dice::Dice;
 use crate::judge::{Finding, Phase, Run, RunPlan};
 use crate::simulation::backend::SimulatedBackend;
+use crate::simulation::job_faults::JobFaults;
 use crate::simulation::{ALL, Chaos, World, WorldSettings};
-pub use backend::play_with_backend;
+pub(crate) use backend::play_with_backend;
 use person::Person;
 use scribe::Scribe;
 
@@ -47,8 +48,14 @@ struct Stage {
 ///
 /// If the cluster does not come to rest after the faults.
 pub fn play(profile: Profile, seed: u64) -> Run {
+    play_with(profile, seed, None)
+}
+
+/// Like [`play`]. The jobs have `job_faults` for as long as the other faults last.
+pub(crate) fn play_with(profile: Profile, seed: u64, job_faults: Option<JobFaults>) -> Run {
     let mut stage = Stage::new(profile, seed);
     stage.set();
+    stage.world.net.job_faults = job_faults;
     stage.endure();
     stage.heal();
     stage.prove(settings().grace_ms);
