@@ -128,6 +128,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "no login without a password", command: "--lib an_empty_password" }],
     },
     Planted {
+        name: "ended-archive-read",
+        what: "The home sends a page of an archive although the room was destroyed during the read.",
+        proofs: &[simulated("jobs_fail_while_rooms_are_destroyed", 0, "I24")],
+    },
+    Planted {
         name: "epoch-check-off",
         what: "An entry that was decided in a former epoch counts.",
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 108, "I4"), judged(Whispers, 25, "I4")],

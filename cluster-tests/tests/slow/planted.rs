@@ -52,6 +52,7 @@ bugs! {
     ban_unseen: "ban-unseen"
     detach_endless: "detach-endless"
     duplicate_check_off: "duplicate-check-off"
+    ended_archive_read: "ended-archive-read"
     epoch_check_off: "epoch-check-off"
     expire_stale: "expire-stale"
     frame_dropped: "frame-dropped"

@@ -24,6 +24,8 @@ switch::bugs! {
     enum Bug {
         /// Planted bug: the home treats its proposals as committed before Raft has committed them.
         AcknowledgeBeforeCommit = "acknowledge-before-commit",
+        /// Planted bug: the home sends a page of an archive although the room was destroyed during the read.
+        EndedArchiveRead = "ended-archive-read",
         /// Planted bug: replicas apply entries that were decided in a former epoch.
         EpochCheckOff = "epoch-check-off",
         /// Planted bug: the home answers without a barrier, although it may no longer be the leader.

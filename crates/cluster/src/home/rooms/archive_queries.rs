@@ -9,6 +9,7 @@ use crate::delivery::request::RequestKind;
 use crate::home::answers::{Asking, direct};
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
+use crate::planted::{self, Bug};
 use crate::shard::Shard;
 
 /// A query that the home's node must answer from the archive files.
@@ -34,6 +35,10 @@ impl Reading {
 
     /// Fails if the room was destroyed since the query began, because its messages may have been wiped during the read.
     fn check_not_ended(&self, shard: &Shard) -> Result<(), StanzaError> {
+        if planted::is(Bug::EndedArchiveRead) {
+            return Ok(());
+        }
+
         let same = self.archive_in(shard).filter(|archive| *archive == self.query.archive);
         same.map(drop).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text("the room no longer exists"))
     }
