@@ -136,7 +136,7 @@ fn fresh(path: &Path, cluster: &str, node: NodeId, accept_loss: &str) -> Result<
 }
 
 fn render(record: &Record) -> String {
-    let storage = hex::encode(&record.storage);
+    let storage = hex::encode(record.storage);
     let Record { cluster, node, incarnation, complete, alone, .. } = record;
     let body = format!(
         "{FIRST_LINE}{FORMAT}\ncluster = {cluster}\nnode = {node}\nstorage = {storage}\nincarnation = {incarnation}\ncomplete = {complete}\nalone = {alone}\n"

@@ -175,7 +175,7 @@ impl Meta {
     /// only these parts of meta.
     pub fn has_lives_of(&self, other: &Meta) -> bool {
         self.topology.incarnations() == other.topology().incarnations()
-            && self.deleted_accounts().is_clone_of(&other.deleted_accounts())
+            && self.deleted_accounts().is_clone_of(other.deleted_accounts())
             && self.teams.revision() == other.teams.revision()
     }
 

@@ -102,7 +102,7 @@ impl LogIn {
         let verified = api.passwords.check(&api.node, client, &self.name, &self.password).await;
         let verified = verified.map_err(|denial| if denial == Denial::TryLater { directory_down() } else { refused() })?;
 
-        // A failed login gets no row, because any internalr could then flood the trail.
+        // A failed login gets no row, because any stranger could then flood the trail.
         let actor = Actor::Admin(verified.jid.clone());
         let arguments = client.address().map(|address| format!("address={address}")).unwrap_or_default();
         audited(&api.node, &actor, "log_in", arguments, log_in(&api.node, client, verified)).await
