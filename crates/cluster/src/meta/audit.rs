@@ -13,9 +13,6 @@ use crate::wire;
 /// The number of rows kept for each kind of actor. Every node has them in memory. A setting would let an admin erase them.
 pub(super) const ROWS_MAX: usize = 5_000;
 
-/// The maximum length of a row's action and arguments together, in bytes. It bounds the trail's memory.
-const TEXT_BYTES_MAX: usize = 512;
-
 /// Ends a text that was cut.
 const ELLIPSIS: &str = "…";
 
@@ -76,10 +73,13 @@ pub struct AuditRow {
 }
 
 impl AuditRow {
+    /// The maximum length of the action and the arguments together, in bytes. It bounds the trail's memory.
+    pub const TEXT_BYTES_MAX: usize = 512;
+
     /// Cuts the action and the arguments to their common limit.
     pub fn truncated(self) -> AuditRow {
-        let action = truncate(&self.action, TEXT_BYTES_MAX - ELLIPSIS.len());
-        let arguments = truncate(&self.arguments, TEXT_BYTES_MAX - action.len());
+        let action = truncate(&self.action, Self::TEXT_BYTES_MAX - ELLIPSIS.len());
+        let arguments = truncate(&self.arguments, Self::TEXT_BYTES_MAX - action.len());
         AuditRow { action, arguments, ..self }
     }
 }

@@ -51,6 +51,12 @@ impl Cluster {
         AuditedAction { inner: &self.0, row }
     }
 
+    /// Queues the row of an action that is done, without waiting for meta.
+    pub fn audit_done(&self, actor: &Actor, action: &str, arguments: &str) {
+        let row = new_row(self.0.node, actor.into(), actor.to_string(), action, arguments);
+        AuditedAction { inner: &self.0, row }.finish(AuditOutcome::Done { link: None });
+    }
+
     /// Waits briefly until this node's replica has the rows that are queued here. After a timeout they stay queued.
     pub async fn flush_audit_rows(&self) {
         _ = timeout(WAIT_MAX, flush(&self.0)).await;

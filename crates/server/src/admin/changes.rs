@@ -2,6 +2,7 @@
 
 use conclave_cluster::meta::{Actor, ActorKind, AuditOutcome, AuditRow, InvitationId};
 use conclave_node::Node;
+use conclave_node::telemetry::logging::escaped;
 use conclave_xmpp::Feature;
 
 use super::{AdminContext, AdminResult, Operation, Reason};
@@ -9,8 +10,7 @@ use super::{AdminContext, AdminResult, Operation, Reason};
 /// A call's row stores the operation id and the description in its action, with this between them. No id contains it.
 const SEPARATOR: &str = ": ";
 
-/// Where a call's description is cut, in bytes. That leaves half of a row to the arguments.
-const DESCRIPTION_BYTES_MAX: usize = 220;
+const ELLIPSIS: &str = "…";
 
 /// Who gets a row for an operation, and the sentence that describes it. The sentence has no passwords and no message texts.
 #[derive(PartialEq, Eq, Debug)]
@@ -60,6 +60,15 @@ pub(super) async fn record(node: &Node, description: &str) {
     recorded(&AdminContext::of_socket(node), description, async {}, |()| Some(AuditOutcome::Done { link: None })).await;
 }
 
+/// Records a finished step of a call that has its own row, as if the caller had made `call` for it.
+pub(super) fn record_step(context: &AdminContext<'_>, call: &ApiCall, audit: Audit) {
+    let Some(description) = audit.for_actor(context.actor).filter(|_| context.target.has_audit_trail()) else { return };
+    let node = context.node();
+
+    let action = join_action(Some(call), &description, node.hub.service().feature_level);
+    node.cluster.audit_done(context.actor, &action, &call.arguments);
+}
+
 /// Does `work` under a row. Without an outcome, a command leaves no row.
 pub(crate) async fn recorded<T>(
     context: &AdminContext<'_>,
@@ -89,15 +98,22 @@ fn outcome<O: Operation>(result: &AdminResult<O::Output>) -> Option<AuditOutcome
 }
 
 fn join_action(call: Option<&ApiCall>, description: &str, feature_level: u32) -> String {
-    let Some(ApiCall { id, .. }) = call else { return description.to_owned() };
+    let Some(ApiCall { id, arguments }) = call else { return description.to_owned() };
     // An older node would list the description as a part of the operation id.
     if !Feature::AuditDescriptions.exists_at(feature_level) {
         return (*id).to_owned();
     }
 
-    match description.char_indices().find(|(at, _)| *at >= DESCRIPTION_BYTES_MAX) {
-        Some((end, _)) => format!("{id}{SEPARATOR}{}…", &description[..end]),
-        None => format!("{id}{SEPARATOR}{description}"),
+    // Programs search the arguments, so the description gets only the space that they leave.
+    let action = escaped(&format!("{id}{SEPARATOR}{description}"));
+    let space = AuditRow::TEXT_BYTES_MAX.saturating_sub(escaped(arguments).len() + ELLIPSIS.len());
+    if action.len() <= space {
+        return action;
+    }
+
+    match (id.len() + SEPARATOR.len()..=space).rfind(|end| action.is_char_boundary(*end)) {
+        Some(end) => format!("{}{ELLIPSIS}", &action[..end]),
+        None => (*id).to_owned(),
     }
 }
 
@@ -113,4 +129,12 @@ pub(super) fn split_action(row: &AuditRow) -> (&str, Option<&str>) {
 fn a_call_gets_its_description_only_when_all_nodes_can_list_it() {
     let call = ApiCall { id: "log_out", arguments: String::new() };
     assert_eq!([20, 21].map(|level| join_action(Some(&call), "log out", level)), ["log_out", "log_out: log out"]);
+}
+
+#[test]
+fn a_description_displaces_no_argument() {
+    for (bytes_left, expected) in [(13, "id: äöü"), (12, "id: äö…"), (6, "id")] {
+        let call = ApiCall { id: "id", arguments: "a".repeat(AuditRow::TEXT_BYTES_MAX - bytes_left) };
+        assert_eq!(join_action(Some(&call), "äöü", 21), expected);
+    }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use tracing::info;
 
 use super::{RoomDestroy, RoomIdle, RoomList, RoomOptions, RoomShow};
@@ -145,8 +146,11 @@ impl Operation for DestroyIdle {
         let mut destroyed = Vec::new();
         for row in idle.rows {
             let destroy = RoomDestroy { room: row.room.clone(), reason: reason.clone(), alternate: None, idle_days: Some(days) };
-            match changes::run(destroy, context).await {
+            let audit = destroy.audit();
+            match destroy.run(context).await {
                 Ok(_) => {
+                    let call = changes::ApiCall { id: "destroy_room", arguments: format!("room={}", json!(row.room)) };
+                    changes::record_step(context, &call, audit);
                     info!(token = context.actor.to_string(), room = row.room, "HTTP API: idle room destroyed");
                     destroyed.push(row.room);
                 }
