@@ -28,13 +28,13 @@ impl Connection {
     pub(super) async fn route_remaining_input(&mut self) {
         let Some(handle) = self.session.as_ref().map(|session| session.handle().clone()) else { return };
 
-        tokio::select! {
-            () = self.route_to_end() => {}
-            _ = session_ended(handle.clone()) => {}
-            () = sleep(REMAINING_INPUT_MAX) => {
-                info!(session = %handle.session.jid, "a client hung up far ahead of its rate limit; dropping its last stanzas");
-            }
-        }
+        let cause = tokio::select! {
+            biased;
+            () = self.route_to_end() => return,
+            _ = session_ended(handle.clone()) => "its session has ended",
+            () = sleep(REMAINING_INPUT_MAX) => "it was far ahead of its rate limit",
+        };
+        info!(session = %handle.session.jid, "dropping the last stanzas of a client that has hung up, because {cause}");
     }
 
     async fn route_to_end(&mut self) {
@@ -46,6 +46,7 @@ impl Connection {
                     router::route(&mut session.requests, stanza, &self.terms).await;
                 }
                 Some(Action::Closing | Action::Close) => return,
+                Some(Action::Skipped { stanzas }) => self.meter.count_skipped(stanzas),
                 Some(_) => {}
                 None => {
                     if let Some(pause) = self.meter.pause() {
