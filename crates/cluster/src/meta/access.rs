@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::NewCluster;
-use super::part::{Part, Records, Table};
+use super::part::{MetaHead, Part, Records, Table};
 use crate::wire;
 
 pub use account_invitations::{
@@ -68,6 +68,8 @@ impl Part for Access {
             out.put(&INVITATIONS, digest, wire::meta::encode_invitation_record(digest, invitation));
         }
     }
+
+    fn load(&mut self, _head: &MetaHead) {}
 
     /// Logins and invitations may have been ended, used or withdrawn since the backup. Applications keep their tokens.
     fn restore(&mut self, _new: &NewCluster) {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use conclave_xmpp::{Feature, Timestamp};
 
 use super::decide::Decided;
-use super::part::{MetaHead, Part, Records};
+use super::part::{MetaHead, Part, Records, Table};
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster, UnixSeconds};
 
 pub use failure::{AcmeCause, AcmeFailedOrder, AcmeFailure, AcmeRateLimit};
@@ -329,6 +329,10 @@ impl fmt::Debug for AcmeKey {
 }
 
 impl Part for Arc<Acme> {
+    fn tables(&self) -> &'static [Table] {
+        &[]
+    }
+
     fn store(&self, out: &mut Records<'_>) {
         out.head.acme = self.clone();
     }

@@ -6,7 +6,7 @@ use conclave_xmpp::Timestamp;
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use super::decide::Decided;
-use super::part::{Part, Records, Table};
+use super::part::{MetaHead, Part, Records, Table};
 use super::{Actor, InvitationId, MetaChange, MetaDone, NewCluster};
 use crate::wire;
 
@@ -174,6 +174,8 @@ impl Part for AuditTrail {
             out.put(&ROWS, number.to_be_bytes(), wire::meta::encode_audit_record(*number, row));
         }
     }
+
+    fn load(&mut self, _head: &MetaHead) {}
 
     /// The rows stay.
     fn restore(&mut self, _new: &NewCluster) {

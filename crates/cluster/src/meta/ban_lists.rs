@@ -9,7 +9,7 @@ use conclave_xmpp::{BareJid, Feature};
 use rpds::RedBlackTreeSetSync;
 
 use super::decide::Decided;
-use super::part::{Part, Records, Table};
+use super::part::{MetaHead, Part, Records, Table};
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster};
 use crate::wire;
 
@@ -182,6 +182,8 @@ impl Part for BanListCopies {
             }
         }
     }
+
+    fn load(&mut self, _head: &MetaHead) {}
 
     /// The copies stay in force until the gateway has fetched the lists again.
     fn restore(&mut self, _new: &NewCluster) {

@@ -7,7 +7,7 @@ use conclave_xmpp::{BareJid, Jid};
 use rpds::RedBlackTreeMapSync;
 
 use super::decide::Decided;
-use super::part::{Part, Records, Table};
+use super::part::{MetaHead, Part, Records, Table};
 use super::{MetaChange, MetaDone, MetaRefusal, NewCluster, UnixSeconds};
 use crate::wire;
 
@@ -83,6 +83,8 @@ impl Part for Bans {
             out.put(&BANS, jid.as_str(), wire::meta::encode_ban_record(jid, ban));
         }
     }
+
+    fn load(&mut self, _head: &MetaHead) {}
 
     /// The bans stay.
     fn restore(&mut self, _new: &NewCluster) {

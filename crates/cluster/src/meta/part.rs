@@ -12,15 +12,13 @@ use crate::wire::Decoded;
 /// `store` and `restore` name every field of their part, without `..`. So a new field does not compile until both handle it.
 pub(super) trait Part {
     /// The kinds of record that `store` writes.
-    fn tables(&self) -> &'static [Table] {
-        &[]
-    }
+    fn tables(&self) -> &'static [Table];
 
     /// Writes the part's records, and its fields of the head.
     fn store(&self, out: &mut Records<'_>);
 
     /// Reads the part's fields of the head.
-    fn load(&mut self, _head: &MetaHead) {}
+    fn load(&mut self, head: &MetaHead);
 
     /// Turns the part of a backup into that of a new cluster.
     fn restore(&mut self, new: &NewCluster);

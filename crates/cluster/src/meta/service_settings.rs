@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use conclave_xmpp::Feature;
 
 use super::decide::Decided;
-use super::part::{MetaHead, Part, Records};
+use super::part::{MetaHead, Part, Records, Table};
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster};
 
 /// The settings as strings, by key. Meta does not validate the values: the caller does, and so does each node that uses them.
@@ -66,6 +66,10 @@ impl Meta {
 }
 
 impl Part for ServiceSettings {
+    fn tables(&self) -> &'static [Table] {
+        &[]
+    }
+
     fn store(&self, out: &mut Records<'_>) {
         out.head.service.clone_from(self);
     }

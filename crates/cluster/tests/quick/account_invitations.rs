@@ -1,7 +1,9 @@
 //! Two clients show one invitation before either has registered.
 
 use conclave_accounts::AccountRefusal;
-use conclave_cluster::meta::{AccountInvitation, Authority, InvitationUse, Meta, MetaChange, MetaRefusal, MetaRequest};
+use conclave_cluster::meta::{
+    AccountInvitation, Authority, InvitationUse, Meta, MetaChange, MetaRefusal, MetaRequest, UnixSeconds,
+};
 use conclave_xmpp::{BareJid, Credentials};
 
 #[test]
@@ -14,8 +16,12 @@ fn one_invitation_creates_one_account() {
         meta.apply(&MetaChange::Invitation(digest, Some(invitation)));
         let ask = |jid: Option<&str>| -> Result<(), MetaRefusal> {
             let account = jid.map(|jid| (BareJid::from_stored(jid), Credentials::derive("secret", b"salt", 4096).unwrap()));
-            let (changes, _) =
-                meta.decide(&MetaRequest::UseInvitation(InvitationUse { digest, now: 0, account, full_name: None }))?;
+            let (changes, _) = meta.decide(&MetaRequest::UseInvitation(InvitationUse {
+                digest,
+                now: UnixSeconds(0),
+                account,
+                full_name: None,
+            }))?;
             changes.iter().for_each(|change| meta.apply(change));
             Ok(())
         };

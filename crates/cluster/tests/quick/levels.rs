@@ -82,7 +82,7 @@ fn requests() -> Vec<MetaRequest> {
         MetaRequest::Account(AccountRequest::Delete(ann())),
         MetaRequest::AddApiToken { name: "bot".to_owned(), token },
         MetaRequest::DeleteApiToken { name: "bot".to_owned() },
-        MetaRequest::BackedUp { seconds: 7 },
+        MetaRequest::BackedUp { seconds: UnixSeconds(7) },
         MetaRequest::Set { key: "admins".to_owned(), value: "a@example.org".to_owned() },
         MetaRequest::Invite { peer: "h3:1".to_owned() },
         MetaRequest::DrainWhenSafe { node: 2, is_safe: true, leaving: vec![2] },

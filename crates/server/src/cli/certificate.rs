@@ -11,7 +11,7 @@ use crate::admin::operations::upkeep::GetStatus;
 use crate::args::{AsJson, WhichNode};
 use crate::cli::cluster::polling::{Pending, Timeout, poll};
 use crate::cli::listing;
-use crate::{acme, terminal};
+use crate::terminal;
 
 /// How long a new node may take to register with meta.
 const START_SECONDS_MAX: u64 = 120;

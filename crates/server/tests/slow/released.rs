@@ -8,7 +8,7 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use conclave_cluster::meta::Meta;
+use conclave_cluster::meta::{Meta, UnixSeconds};
 use conclave_node::storage::backup::BackupReader;
 use conclave_testkit::fixtures::{files_in, unpack_all};
 use conclave_testkit::loopback::own_address;
@@ -266,7 +266,7 @@ fn check_admin_invitation_and_token(node: &Path, is_restored: bool) {
 
     // No command lists an invitation a week after the recording. At the time 0, none has expired.
     let apprentice = BareJid::parse("apprentice@localhost").ok();
-    let invited = meta.pending_invitations(0).find(|pending| pending.invitation.account == apprentice);
+    let invited = meta.pending_invitations(UnixSeconds(0)).find(|pending| pending.invitation.account == apprentice);
     assert_eq!(invited.is_none(), is_restored, "only a restore ends the invitation");
     assert!(invited.is_none_or(|invited| invited.is_open && invited.invitation.teams == [1]));
 

@@ -98,7 +98,7 @@ pub struct RoomShow {
 impl Query for RoomShow {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<RoomShown> {
         let room = context.rooms().domains().room(&self.room)?;
-        Ok(in_time(context.rooms().show(room)).await?)
+        in_time(context.rooms().show(room)).await
     }
 }
 

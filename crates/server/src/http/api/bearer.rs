@@ -91,14 +91,14 @@ mod tests {
     #[test]
     fn a_token_is_accepted_until_it_has_run_out() {
         let mut meta = Meta::default();
-        let token = ApiToken::new("secret", &["rooms".to_owned()], 1, 0).unwrap();
+        let token = ApiToken::new("secret", &["rooms".to_owned()], 1, UnixSeconds(0)).unwrap();
         meta.apply(&MetaChange::ApiToken("billing".to_owned(), Some(token)));
         let headers = HeaderMap::from_iter([(AUTHORIZATION, "bearer  secret".parse().unwrap())]);
         let actor = |right: ApiRight, now| check(&headers, right, &meta, now).map(|bearer| bearer.unwrap().actor);
-        assert_eq!(actor(ApiRight::Rooms, 86_399), Ok(Actor::Token("billing".to_owned())));
-        let refused = actor(ApiRight::Rooms, 86_400).unwrap_err();
+        assert_eq!(actor(ApiRight::Rooms, UnixSeconds(86_399)), Ok(Actor::Token("billing".to_owned())));
+        let refused = actor(ApiRight::Rooms, UnixSeconds(86_400)).unwrap_err();
         assert_eq!(refused.status, StatusCode::UNAUTHORIZED);
         assert_eq!(refused.detail, "the token billing has expired; create a new one with `conclave token add`");
-        assert_eq!(actor(ApiRight::Accounts, 0).unwrap_err().status, StatusCode::FORBIDDEN);
+        assert_eq!(actor(ApiRight::Accounts, UnixSeconds(0)).unwrap_err().status, StatusCode::FORBIDDEN);
     }
 }

@@ -4,6 +4,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 
+use conclave_cluster::meta::UnixSeconds;
 use conclave_testkit::within;
 use conclave_xmpp::BareJid;
 use serde_json::Value;
@@ -44,7 +45,7 @@ fn check_certificate(node: &Path) {
 fn check_invited_name(node: &Path) {
     let meta = meta_of(node);
     let scribe = BareJid::parse("scribe@localhost").ok();
-    let invited = meta.pending_invitations(0).find(|pending| pending.invitation.account == scribe).unwrap();
+    let invited = meta.pending_invitations(UnixSeconds(0)).find(|pending| pending.invitation.account == scribe).unwrap();
     assert_eq!(invited.invitation.full_name.as_ref().unwrap().to_string(), "Sam Scribe");
 }
 
