@@ -152,7 +152,7 @@ fn a_change_is_recorded_without_its_secrets() {
 }
 
 /// Lines that commands and nodes have exchanged: each request, and then its response. Add new ones, and change none.
-const EXCHANGES: &str = include_str!("exchanges.jsonl");
+const EXCHANGES: &str = include_str!("../../tests/exchanges.jsonl");
 
 fn exchanges() -> impl Iterator<Item = (&'static str, &'static str)> {
     EXCHANGES.lines().step_by(2).zip(EXCHANGES.lines().skip(1).step_by(2))
