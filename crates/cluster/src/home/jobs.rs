@@ -58,7 +58,7 @@ pub enum JobResult {
         /// The maximum number of rooms in the service.
         rooms_max: u64,
     },
-    /// The backend's verdict, or why there is none.
+    /// The backend's verdict, or the reason why the request to it failed.
     Consult(QuestionId, Result<Verdict, NoVerdict>),
     /// The answer of meta's leader.
     ConfirmSettings {
