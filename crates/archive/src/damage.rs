@@ -30,6 +30,10 @@ impl Damage {
         Self { file: file.to_owned(), byte, what: what.into() }
     }
 
+    pub(crate) fn truncated(segment: &Path, length: u64) -> Self {
+        Self::new(segment, length, "the file is truncated before its last record")
+    }
+
     /// The damage that caused a read error; `None` if the error may be transient.
     pub(crate) fn within(error: &io::Error) -> Option<&Self> {
         Fault::within(error).filter(|fault| fault.is_lasting).map(|fault| &fault.damage)

@@ -90,7 +90,7 @@ impl Archive {
         let day = if live.is_empty() { self.synced.day } else { day_of(live.summary().newest_ms) };
         let damage = read.err().map(Damage::lasting).transpose()?;
         let index = if bytes < synced_bytes {
-            let damage = damage.unwrap_or_else(|| Damage::new(&path, bytes, "the file is truncated before its last record"));
+            let damage = damage.unwrap_or_else(|| Damage::truncated(&path, bytes));
             // The file has lost records that were already synced. Continue at its former length, so that offsets stay equal on
             // all replicas. Another replica will supply an intact copy of the segment.
             (bytes, last) = (synced_bytes, synced_last);
@@ -140,12 +140,12 @@ impl Archive {
             Ok(length) => Ok(length),
             Err(error) => Err(Damage::lasting(error)?),
         };
-        if let Ok(stored) = Stored::open(&index_path).and_then(Stored::with_filter) {
-            let bytes = stored.summary.bytes;
+
+        let stored = Stored::open(&index_path);
+        let bytes = stored.as_ref().map_or(0, |stored| stored.summary.bytes);
+        if let Ok(stored) = stored.and_then(Stored::with_filter) {
             let damage = match &length {
-                Ok(length) if *length < bytes => {
-                    Some(Damage::new(&path, *length, "the file is truncated before its last record"))
-                }
+                Ok(length) if *length < bytes => Some(Damage::truncated(&path, *length)),
                 Ok(_) => None,
                 Err(damage) => Some(damage.clone()),
             };
@@ -155,7 +155,8 @@ impl Archive {
                 return Ok(ArchiveSegment { first, path, index: Index::Stored(stored) });
             }
         }
-        let index = match Live::of_whole(&path, first) {
+
+        let index = match scan_closed(&path, first, bytes) {
             Ok(live) => Index::Stored(Stored::write(&index_path, &live)?),
             Err(error) => Index::Lost { damage: Damage::lasting(error)?, last: next - 1 },
         };
@@ -169,10 +170,21 @@ impl SharedArchive {
         let _files = writing(&self.files);
         let view = self.view();
         let Some(segment) = view.by_first(first).filter(|segment| !segment.is_open()) else { return Ok(()) };
-        let live = Live::of_whole(&segment.path, first)?;
+
+        let known_bytes = segment.summary().map_or(0, |summary| summary.bytes);
+        let live = scan_closed(&segment.path, first, known_bytes)?;
         let stored = Stored::write(&segment.path.with_extension(names::INDEX), &live)?;
         let mended = ArchiveSegment { first, path: segment.path.clone(), index: Index::Stored(stored) };
         self.change_view(|view| view.replace(mended));
         Ok(())
     }
+}
+
+/// Reads a segment for a new index. A file that is cut between two records looks intact, and only the old index knows its length.
+fn scan_closed(path: &Path, first: u64, known_bytes: u64) -> io::Result<Live> {
+    let live = Live::of_whole(path, first)?;
+    if live.bytes() < known_bytes {
+        return Err(Damage::truncated(path, live.bytes()).into());
+    }
+    Ok(live)
 }

@@ -78,10 +78,10 @@ impl Archive {
         let mut live = Live::new();
         read_strictly(segment, &mut Scan::new(&segment.path, segment.first)?, &mut live, u64::MAX)?;
         if let Some(known) = segment.summary().filter(|known| *known != live.summary()) {
-            let is_cut = live.bytes() < known.bytes;
-            let what =
-                if is_cut { "the file is truncated before its last record" } else { "the records do not match what was written" };
-            return Err(Damage::new(&segment.path, if is_cut { live.bytes() } else { 0 }, what).into());
+            if live.bytes() < known.bytes {
+                return Err(Damage::truncated(&segment.path, live.bytes()).into());
+            }
+            return Err(Damage::new(&segment.path, 0, "the records do not match what was written").into());
         }
         match &segment.index {
             Index::Stored(stored) if !stored.is_of(&live) => self.shared.mend(segment.first),

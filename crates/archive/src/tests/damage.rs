@@ -147,6 +147,28 @@ fn each_byte_of_an_index_is_made_again() {
 }
 
 #[test]
+fn a_rebuilt_index_hides_no_cut_between_two_records() {
+    let (original, archive) = example(COUNT);
+    let info = archive.segments()[1].clone();
+    let cut = bounds(&segment_path(original.path(), &info))[2];
+    let index = Path::new(&info.name).with_extension(names::INDEX);
+    let index_bytes = fs::read(original.path().join(&index)).unwrap().len();
+
+    // Opening the archive reads the index's owners. Only a query reads its entries.
+    for (at, what) in [(110, "an owner"), (index_bytes - 1, "an entry")] {
+        let dir = copy_dir(original.path());
+        let path = segment_path(dir.path(), &info);
+        fs::File::options().write(true).open(&path).unwrap().set_len(cut).unwrap();
+        flip(&dir.path().join(&index), at);
+
+        check(dir.path(), what);
+
+        let damage = open(dir.path()).verify(&info.name).unwrap_err();
+        assert_eq!((damage.file, damage.byte), (path, cut), "{what}");
+    }
+}
+
+#[test]
 fn each_byte_of_the_mark() {
     let (dir, _archive) = example(COUNT);
     damage_every(1, "synced", dir.path(), |dir, _, what| {
