@@ -19,6 +19,11 @@ use crate::router;
 /// How long a session outlives its client's socket. The rate limit still holds, and the session keeps its nicknames meanwhile.
 const REMAINING_INPUT_MAX: Duration = Duration::from_secs(60);
 
+enum Routed {
+    All,
+    UntilSessionEnded,
+}
+
 pub(super) fn is_hang_up(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset)
 }
@@ -30,14 +35,17 @@ impl Connection {
 
         let cause = tokio::select! {
             biased;
-            () = self.route_to_end() => return,
+            routed = self.route_to_end() => match routed {
+                Routed::All => return,
+                Routed::UntilSessionEnded => "its session has ended",
+            },
             _ = session_ended(handle.clone()) => "its session has ended",
             () = sleep(REMAINING_INPUT_MAX) => "it was far ahead of its rate limit",
         };
         info!(session = %handle.session.jid, "dropping the last stanzas of a client that has hung up, because {cause}");
     }
 
-    async fn route_to_end(&mut self) {
+    async fn route_to_end(&mut self) -> Routed {
         while let Some(session) = self.session.as_mut().filter(|session| session.is_heard()) {
             match self.actions.pop_front() {
                 // Nobody reads the results of an archive query, and they could fill the queue.
@@ -45,7 +53,7 @@ impl Connection {
                     self.meter.count_local(&stanza, &self.terms.hub.service_domain);
                     router::route(&mut session.requests, stanza, &self.terms).await;
                 }
-                Some(Action::Closing | Action::Close) => return,
+                Some(Action::Closing | Action::Close) => return Routed::All,
                 Some(Action::Skipped { stanzas }) => self.meter.count_skipped(stanzas),
                 Some(_) => {}
                 None => {
@@ -53,9 +61,10 @@ impl Connection {
                         sleep_until(pause).await;
                     }
 
-                    let Ok(1..) = read(&mut self.io, &mut self.stream, &mut self.actions).await else { return };
+                    let Ok(1..) = read(&mut self.io, &mut self.stream, &mut self.actions).await else { return Routed::All };
                 }
             }
         }
+        Routed::UntilSessionEnded
     }
 }
