@@ -51,10 +51,10 @@ impl Cluster {
         AuditedAction { inner: &self.0, row }
     }
 
-    /// Queues the row of an action that is done, without waiting for meta.
-    pub fn audit_done(&self, actor: &Actor, action: &str, arguments: &str) {
+    /// Queues the row of an action that has ended, without waiting for meta.
+    pub fn audit_ended(&self, actor: &Actor, action: &str, arguments: &str, outcome: AuditOutcome) {
         let row = new_row(self.0.node, actor.into(), actor.to_string(), action, arguments);
-        AuditedAction { inner: &self.0, row }.finish(AuditOutcome::Done { link: None });
+        AuditedAction { inner: &self.0, row }.finish(outcome);
     }
 
     /// Waits briefly until this node's replica has the rows that are queued here. After a timeout they stay queued.

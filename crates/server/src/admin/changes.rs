@@ -60,13 +60,19 @@ pub(super) async fn record(node: &Node, description: &str) {
     recorded(&AdminContext::of_socket(node), description, async {}, |()| Some(AuditOutcome::Done { link: None })).await;
 }
 
-/// Records a finished step of a call that has its own row, as if the caller had made `call` for it.
-pub(super) fn record_step(context: &AdminContext<'_>, call: &ApiCall, audit: Audit) {
-    let Some(description) = audit.for_actor(context.actor).filter(|_| context.target.has_audit_trail()) else { return };
-    let node = context.node();
+/// Runs a step of a call that has its own row. Unless the step is refused, records it as if the caller had made `call` for it.
+pub(super) async fn run_step<O: Operation>(step: O, call: &ApiCall, context: &AdminContext<'_>) -> AdminResult<O::Output> {
+    let description = step.audit().for_actor(context.actor).filter(|_| context.target.has_audit_trail());
+    let result = step.run(context).await;
 
-    let action = join_action(Some(call), &description, node.hub.service().feature_level);
-    node.cluster.audit_done(context.actor, &action, &call.arguments);
+    if let Some(description) = description
+        && let Some(outcome @ (AuditOutcome::Done { .. } | AuditOutcome::Unknown)) = outcome::<O>(&result)
+    {
+        let node = context.node();
+        let action = join_action(Some(call), &description, node.hub.service().feature_level);
+        node.cluster.audit_ended(context.actor, &action, &call.arguments, outcome);
+    }
+    result
 }
 
 /// Does `work` under a row. Without an outcome, a command leaves no row.

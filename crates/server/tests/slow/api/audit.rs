@@ -4,6 +4,7 @@ use std::io::BufReader;
 use std::net::TcpStream;
 use std::path::Path;
 
+use conclave_preload::Clock;
 use conclave_testkit::fixtures::unpack_all;
 use conclave_testkit::{Execute, Serving, WITHOUT_TLS, within};
 
@@ -65,6 +66,29 @@ fn rows_outlive_a_crash_an_outage_a_stop_and_a_restore() {
 
     let dir = tempfile::tempdir().unwrap();
     assert!(run(&restore(&backup, dir.path()), "audit").starts_with(&trail));
+}
+
+#[test]
+fn each_destroyed_idle_room_has_its_row() {
+    const TWO_DAYS_MS: i64 = 2 * 24 * 3_600_000;
+
+    let dir = tempfile::tempdir().unwrap();
+    let clock = Clock::new(&dir.path().join("clock")).unwrap();
+    let settings = format!("shards = 1\n{WITH_API}{WITHOUT_TLS}");
+    let node = CONCLAVE.spawn_serve_with(dir.path(), &settings, |command| clock.preload(command)).listening();
+    let token = run(&node, "token add bot --may rooms");
+    run(&node, "room create attic");
+    run(&node, "room create cellar");
+
+    clock.set(TWO_DAYS_MS, 0).unwrap();
+    within(LIMIT, "the rooms are idle", || {
+        run(&node, "cluster repair-time --accept-clocks");
+        run(&node, "room idle 1").contains("cellar").then_some(())
+    });
+
+    assert_eq!(call(&node, &token, "DELETE /v1/rooms?idle_days=1", "").status, 200);
+    await_one_row(&node, r#"(destroy_room room="attic@conference.localhost"): done"#);
+    await_one_row(&node, r#"(destroy_room room="cellar@conference.localhost"): done"#);
 }
 
 #[test]

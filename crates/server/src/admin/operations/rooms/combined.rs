@@ -146,11 +146,9 @@ impl Operation for DestroyIdle {
         let mut destroyed = Vec::new();
         for row in idle.rows {
             let destroy = RoomDestroy { room: row.room.clone(), reason: reason.clone(), alternate: None, idle_days: Some(days) };
-            let audit = destroy.audit();
-            match destroy.run(context).await {
+            let call = changes::ApiCall { id: "destroy_room", arguments: format!("room={}", json!(row.room)) };
+            match changes::run_step(destroy, &call, context).await {
                 Ok(_) => {
-                    let call = changes::ApiCall { id: "destroy_room", arguments: format!("room={}", json!(row.room)) };
-                    changes::record_step(context, &call, audit);
                     info!(token = context.actor.to_string(), room = row.room, "HTTP API: idle room destroyed");
                     destroyed.push(row.room);
                 }
