@@ -37,7 +37,13 @@ impl Meta {
 
     fn store(&self, changed: Option<&ChangedKeys>) -> Vec<StoredPair> {
         let mut out = Records { changed, ..Records::default() };
-        self.parts().into_iter().for_each(|part| part.store(&mut out));
+        for part in self.parts() {
+            let begin = out.pairs.len();
+            part.store(&mut out);
+
+            let is_declared = |(key, _): &StoredPair| part.tables().iter().any(|table| key.starts_with(table.prefix));
+            debug_assert!(out.pairs[begin..].iter().all(is_declared), "`read` would refuse a record that is not in `tables`");
+        }
 
         out.pairs.insert(0, (HEAD.to_vec(), wire::meta::encode_head(out.head)));
         out.pairs
