@@ -60,7 +60,8 @@ pub struct RoomSay {
 
 impl Operation for RoomSay {
     fn audit(&self) -> Audit {
-        Audit::Routine(format!("send a message to the room {}", self.room))
+        let sender = self.from.as_ref().map(|from| format!(" as {from:?}")).unwrap_or_default();
+        Audit::Routine(format!("send a message to the room {}{sender}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {

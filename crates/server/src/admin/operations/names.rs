@@ -66,7 +66,8 @@ pub struct UserSetName {
 
 impl Operation for UserSetName {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("set the full name of the account {:?}", self.name))
+        let removal = if self.full_name.is_none() { " to none" } else { "" };
+        Audit::Always(format!("set the full name of the account {:?}{removal}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<NameLine> {

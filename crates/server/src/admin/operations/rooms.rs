@@ -170,8 +170,15 @@ pub struct RoomSet {
 impl Operation for RoomSet {
     fn audit(&self) -> Audit {
         let text = format!("set {} of the room {}", listed(self.options.keys()), self.room);
-        let can_destroy = self.options.keys().any(|name| RETENTION_OPTIONS.contains(&short_name(name)));
-        if can_destroy { Audit::Always(text) } else { Audit::Routine(text) }
+
+        // Only the values tell whether the change destroys anything.
+        let retention = self.options.iter().filter(|(name, _)| RETENTION_OPTIONS.contains(&short_name(name)));
+        let retention = Vec::from_iter(retention.map(|(name, values)| format!("{name}={:?}", values.join(" "))));
+        if retention.is_empty() {
+            return Audit::Routine(text);
+        }
+
+        Audit::Always(format!("{text}, with {}", retention.join(", ")))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {

@@ -182,7 +182,9 @@ impl Operation for GroupSet {
     }
 
     async fn subject(&self, node: &Node) -> Option<String> {
-        named([&self.group], node)
+        let old_name = named([&self.group], node);
+        let new_name = self.name.as_ref().map(|name| format!("and rename it to {name:?}"));
+        old_name.into_iter().chain(new_name).reduce(|old, new| format!("{old} {new}"))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {

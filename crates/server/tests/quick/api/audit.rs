@@ -24,6 +24,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("user add ann", r#"add the account "ann": refused"#),
     ("user passwd ann", r#"set the password of the account "ann": done"#),
     ("user name ann secret", r#"set the full name of the account "ann": done"#),
+    ("user name ann --remove", r#"set the full name of the account "ann" to none: done"#),
     ("user admin ann --keep-password", r#"make the account "ann" a console admin: done"#),
     ("user admin ann --revoke", r#"revoke the console admin "ann": done"#),
     ("user reset ann", r#"create a reset link for the account "ann": done, link "#),
@@ -36,6 +37,8 @@ const COMMANDS: &[(&str, &str)] = &[
     ("room create inn roomsecret=secret", "create the room inn with roomsecret: done"),
     ("room set inn maxusers=secret", "set maxusers of the room inn: refused"),
     ("room say inn secret", "send a message to the room inn: done"),
+    ("room say attic secret --from ann", r#"send a message to the room attic as "ann": refused"#),
+    ("group set Sales --name Trade", r#"set the name or options of the group "Sales" and rename it to "Trade": refused"#),
     ("room messages inn --contains secret", "read the archive of the room inn: done"),
     ("file delete https://localhost/files/secret/secret", "delete a file: refused"),
     ("announce secret", "send an announcement: done"),
@@ -154,13 +157,14 @@ fn a_row_says_what_a_token_has_destroyed() {
     let file = json!({"url": uploader(&api.node).upload(web(&api.node), b"plan").url}).to_string();
     CONCLAVE.run(&api.node.dir, &["group", "create", "Sales", "--room", "inn"]).success();
 
+    let retention = r#"set archivedays of the room inn, with archivedays="1""#;
     let purge = r#"begin to retract the messages of "user" from 2020-05-04T00:00:00Z until now in all rooms"#;
     let calls = [
         ("POST /v1/files/deletions", file.as_str(), Some("delete a file of user@localhost with 4 bytes")),
         ("DELETE /v1/groups/1", "", Some(r#"delete the group 1 named "Sales""#)),
         ("DELETE /v1/accounts/user/messages?since=2020-05-04T00:00:00Z", "", Some(purge)),
         ("PATCH /v1/rooms/inn", r#"{"options": {"roomname": "Inn"}}"#, None),
-        ("PATCH /v1/rooms/inn", r#"{"options": {"archivedays": 1}}"#, Some("set archivedays of the room inn")),
+        ("PATCH /v1/rooms/inn", r#"{"options": {"archivedays": 1}}"#, Some(retention)),
         ("DELETE /v1/rooms/inn/messages/7", "", Some(r#"retract the message "7" in the room inn"#)),
         ("DELETE /v1/rooms?idle_days=9", "", Some("destroy the rooms that have been idle for 9 days")),
         ("DELETE /v1/rooms/inn", "", Some("destroy the room inn")),

@@ -135,7 +135,8 @@ impl Request for DestroyIdle {
 
 impl Operation for DestroyIdle {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("destroy the rooms that have been idle for {} days", self.idle_days))
+        let unit = if self.idle_days == 1 { "day" } else { "days" };
+        Audit::Always(format!("destroy the rooms that have been idle for {} {unit}", self.idle_days))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Destroyed> {
