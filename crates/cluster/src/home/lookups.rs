@@ -139,12 +139,19 @@ impl HomeContext<'_> {
             return;
         }
 
-        let Some(held) = self.shared.lookups.0.get_mut(&session) else { return };
-        if !held.iter().any(|held| {
-            held.from == from && held.request.session.id == request.session.id && held.request.number == request.number
-        }) {
-            held.push(Held::new(from, request, context));
+        let Some(queue) = self.shared.lookups.0.get_mut(&session) else { return };
+        let has_same_sender = |held: &Held| held.from == from && held.request.session.id == request.session.id;
+        if queue.iter().any(|held| has_same_sender(held) && held.request.number == request.number) {
+            return;
         }
+
+        // An edge retries a join whose refusal was lost. Behind the session's leave, that join could seat a ghost.
+        let is_later_leave = |held: &Held| {
+            let is_leave = matches!(held.request.kind, RequestKind::LeaveRooms(_));
+            is_leave && has_same_sender(held) && held.request.number > request.number
+        };
+        let place = (1..queue.len()).find(|place| is_later_leave(&queue[*place])).unwrap_or(queue.len());
+        queue.insert(place, Held::new(from, request, context));
     }
 }
 
