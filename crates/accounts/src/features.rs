@@ -116,7 +116,7 @@ pub(crate) fn unavailable() -> StanzaError {
     StanzaError::new(Condition::ServiceUnavailable)
 }
 
-fn bad_request(text: impl Into<String>) -> StanzaError {
+pub(crate) fn bad_request(text: impl Into<String>) -> StanzaError {
     StanzaError::new(Condition::BadRequest).text(text)
 }
 

@@ -157,8 +157,8 @@ pub struct ConfigField {
     pub var: &'static str,
     /// In a cluster without this feature, the form omits the field, as some nodes cannot read it.
     pub needs: Feature,
-    /// Returns the field with its current value.
-    pub show: fn(&RoomConfig) -> Field,
+    /// Given `var`, returns the field with its current value.
+    pub show: fn(&'static str, &RoomConfig) -> Field,
     /// Applies a submitted value, or returns an error that says which values are allowed.
     pub set: fn(&mut RoomConfig, &Field, &Service) -> Result<(), FormError>,
 }
@@ -247,12 +247,12 @@ impl RoomConfig {
 
     /// All fields with their current values, including values that the service no longer allows.
     pub fn fields(&self) -> impl Iterator<Item = Field> {
-        FIELDS.iter().map(|field| (field.show)(self))
+        FIELDS.iter().map(|field| (field.show)(field.var, self))
     }
 
     /// Builds `field` for the configuration form. Its only choices are the current value and values that the service accepts.
     fn offered(&self, field: &ConfigField, service: &Service) -> Field {
-        let mut shown = (field.show)(self);
+        let mut shown = (field.show)(field.var, self);
         let is_accepted = |value: &String| {
             let chosen = Field { values: vec![value.clone()], ..Field::new(FieldKind::ListSingle, field.var, "") };
             (field.set)(&mut self.clone(), &chosen, service).is_ok()
@@ -270,7 +270,7 @@ impl RoomConfig {
             let Some(submitted) = form.get(field.var)? else { continue };
             // Skip unchanged values. The service may have lowered a limit, and an old value above it must not fail the whole
             // form.
-            if (field.show)(self).values != submitted.values {
+            if (field.show)(field.var, self).values != submitted.values {
                 (field.set)(&mut config, submitted, service)?;
             }
         }

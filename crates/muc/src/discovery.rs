@@ -19,12 +19,6 @@ pub enum ServiceReply {
     Rooms(Box<RoomQuery>),
 }
 
-/// The service's answer to an IQ: either the payload of the result, or a query for the rooms that the result must list.
-enum Answer {
-    Payload(Option<Element>),
-    Rooms(RoomQuery),
-}
-
 /// Replies to a stanza that is addressed to the MUC service. A request to list or search rooms instead yields a query for the
 /// caller to run.
 ///
@@ -32,8 +26,7 @@ enum Answer {
 pub fn reply(stanza: &Stanza, contacts: &Contacts, name: &str) -> ServiceReply {
     ServiceReply::Now(match stanza {
         Stanza::Iq(iq) if iq.is_request() => match answer(iq, contacts, name) {
-            Ok(Answer::Payload(payload)) => Some(iq.result(payload.as_ref())),
-            Ok(Answer::Rooms(query)) => return ServiceReply::Rooms(Box::new(query)),
+            Ok(reply) => return reply,
             Err(error) => stanza.error_reply(&error),
         },
         Stanza::Presence(Presence { kind: PresenceKind::Available, payloads, .. })
@@ -50,26 +43,28 @@ pub fn reply(stanza: &Stanza, contacts: &Contacts, name: &str) -> ServiceReply {
     })
 }
 
-fn answer(iq: &Iq, contacts: &Contacts, name: &str) -> Result<Answer, StanzaError> {
+fn answer(iq: &Iq, contacts: &Contacts, name: &str) -> Result<ServiceReply, StanzaError> {
     let unavailable = || StanzaError::new(Condition::ServiceUnavailable);
     let asked = iq.payload().filter(|_| iq.kind == IqKind::Get).ok_or_else(unavailable)?;
-    Ok(match (asked.name(), asked.namespace()) {
+    let rooms = |query| Ok(ServiceReply::Rooms(Box::new(query)));
+    let payload = match (asked.name(), asked.namespace()) {
         ("query", ns::DISCO_INFO | ns::DISCO_ITEMS) if asked.attribute("node").is_some() => {
             return Err(StanzaError::new(Condition::ItemNotFound).text("the service has no such node"));
         }
-        ("query", ns::DISCO_INFO) => Answer::Payload(Some(info(contacts))),
-        ("query", ns::DISCO_ITEMS) => Answer::Rooms(RoomQuery::all(page_asked(asked.child("set", ns::RSM))?)),
+        ("query", ns::DISCO_INFO) => Some(info(contacts)),
+        ("query", ns::DISCO_ITEMS) => return rooms(RoomQuery::all(page_asked(asked.child("set", ns::RSM))?)),
         ("search", ns::CHANNEL_SEARCH) => match asked.child("x", ns::DATA) {
             Some(x) => match channel_search::read(asked, x)? {
-                Some(query) => Answer::Rooms(query),
-                None => Answer::Payload(Some(channel_search::nothing_found(asked))),
+                Some(query) => return rooms(query),
+                None => Some(channel_search::nothing_found(asked)),
             },
-            None => Answer::Payload(Some(channel_search::form())),
+            None => Some(channel_search::form()),
         },
-        ("unique", ns::MUC_UNIQUE) => Answer::Payload(Some(Element::new("unique", ns::MUC_UNIQUE).with_text(name))),
-        ("ping", ns::PING) => Answer::Payload(None),
+        ("unique", ns::MUC_UNIQUE) => Some(Element::new("unique", ns::MUC_UNIQUE).with_text(name)),
+        ("ping", ns::PING) => None,
         _ => return Err(unavailable()),
-    })
+    };
+    Ok(ServiceReply::Now(Some(iq.result(payload.as_ref()))))
 }
 
 fn info(contacts: &Contacts) -> Element {

@@ -6,7 +6,7 @@ use conclave_xmpp::{
 };
 
 use crate::affiliation::Affiliation;
-use crate::change::{Destruction, Private};
+use crate::change::Private;
 use crate::effect::{GroupchatMessage, Shown, View, What};
 use crate::features::subject;
 use crate::features::versions::NamedVersions;
@@ -178,7 +178,7 @@ fn user_element(shown: &Shown, versions: NamedVersions, view: View) -> Element {
     user()
         .with_children(versions.elements(view))
         .with_children(shown.codes.iter().map(|code| code.to_element()))
-        .with_children(shown.destroyed.as_deref().map(destroy_element))
+        .with_children(shown.destroyed.as_deref().map(|end| end.to_element(ns::MUC_USER)))
         .with_children(items(shown, view))
         .with_children(own.then(|| StatusCode::Own.to_element()))
 }
@@ -212,14 +212,6 @@ fn actor(shown: &Shown, view: View) -> Option<Element> {
         return None;
     }
     Some(Element::new("actor", ns::MUC_USER).with_some("nick", nick).with_some("jid", jid))
-}
-
-fn destroy_element(end: &Destruction) -> Element {
-    let password = end.password.as_deref().map(|password| Element::new("password", ns::MUC_USER).with_text(password));
-    Element::new("destroy", ns::MUC_USER)
-        .with_some("jid", end.alternate.as_ref().map(|jid| jid.as_str()))
-        .with_children(password)
-        .with_children(end.reason.as_deref().map(reason_element))
 }
 
 /// The content of a presence, without elements that only a room may send.

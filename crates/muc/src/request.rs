@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Attachment, Condition, Element, Feature, Iq, Session, Stanza, Timestamp};
+use conclave_xmpp::{Attachment, Condition, Element, Feature, Iq, Message, Session, Stanza, Timestamp};
 use rpds::RedBlackTreeSetSync;
 
 use crate::archive::Revision;
@@ -75,6 +75,14 @@ impl RoomIq<'_> {
     pub fn result(&self, payload: Option<&Element>) -> Outcome {
         answer(self.request, self.stanza.result(payload))
     }
+}
+
+/// A message to a room's bare JID, with everything that is needed to decide it.
+pub(crate) struct RoomMessage<'a> {
+    pub room: &'a Room,
+    pub stanza: &'a Message,
+    pub request: &'a RoomRequest,
+    pub context: &'a Context,
 }
 
 /// The inputs of `decide` that come from outside the room. `apply` does not need them, because the logged `Change` holds the

@@ -24,7 +24,7 @@ use crate::features::{
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
 use crate::refusal::Refusal;
-use crate::request::{Context, RequestBody, RoomIq, RoomRequest};
+use crate::request::{Context, RequestBody, RoomIq, RoomMessage, RoomRequest};
 use crate::service_request;
 pub(crate) use crate::state::Existing;
 
@@ -180,7 +180,7 @@ impl Room {
                 Err(Refusal::no_room("§7.2.1: to join, send a presence with the muc element"))
             }
             PresenceKind::Available => presence::decide(self, presence, request, context),
-            PresenceKind::Unavailable => Ok(leave::decide(self, presence, request)),
+            PresenceKind::Unavailable => Ok(leave::gone(self, request, &presence.payloads, presence.head.lang.as_ref())),
             PresenceKind::Error => Ok(leave::bounced(self, &presence.payloads, request)),
             PresenceKind::Probe => {
                 self.check_visible_to(&request.session, context)?;
@@ -195,19 +195,18 @@ impl Room {
         use conclave_xmpp::MessageKind::{Error, Groupchat};
         let nick = addressed_nick(message.head.to.as_ref())?;
         self.check_visible_to(&request.session, context)?;
+        let sent = &RoomMessage { room: self, stanza: message, request, context };
         match (message.kind, nick) {
-            (Error, None) if self.nick_of(&request.session).is_none() => {
-                Ok(decline::undelivered(self, message, request, context))
-            }
+            (Error, None) if self.nick_of(&request.session).is_none() => Ok(decline::undelivered(sent)),
             (Error, None) => Ok(leave::bounced(self, &message.payloads, request)),
             (Error, Some(nick)) => match leave::bounced_message(self, message, &nick, request) {
                 Outcome::Nothing => Ok(private_message::relay_error(self, message, &nick, request, context)),
                 leaves => Ok(leaves),
             },
-            (Groupchat, None) => message::decide(self, message, request, context),
+            (Groupchat, None) => message::decide(sent),
             (Groupchat, Some(_)) => Err(Refusal::bad_request("§7.5: a private message must not be of type groupchat")),
             (_, Some(nick)) => private_message::decide(self, message, &nick, request),
-            (_, None) => non_groupchat::decide(self, message, request, context),
+            (_, None) => non_groupchat::decide(sent),
         }
     }
 

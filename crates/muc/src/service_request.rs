@@ -209,7 +209,7 @@ impl ServiceRequest {
         let admin = |item| Element::new("query", ns::MUC_ADMIN).with_child(item);
         match self {
             ServiceRequest::Create { options, affiliations } => {
-                let items = affiliations.iter().map(|(jid, affiliation)| affiliation_item(jid, affiliation));
+                let items = affiliations.iter().map(|(jid, affiliation)| affiliation_item(jid.as_str(), affiliation));
                 (IqKind::Set, own("create").with_child(form(options)).with_children(items))
             }
             ServiceRequest::BeginImport(options) => (IqKind::Set, own("begin-import").with_child(form(options))),
@@ -245,9 +245,8 @@ impl ServiceRequest {
                 (IqKind::Get, own("affiliations").with_some("after", after).with("max", &max.to_string()))
             }
             ServiceRequest::Affiliate { jid, affiliation, reason, seconds, nick } => {
-                let item =
-                    affiliation_item(jid, affiliation).with_some("nick", nick.as_deref()).with_children(admin_reason(reason));
-                (IqKind::Set, admin(item.with_children(seconds.map(ends_after))))
+                let item = affiliation_item(jid.as_str(), affiliation).with_some("nick", nick.as_deref());
+                (IqKind::Set, admin(item.with_children(admin_reason(reason)).with_children(seconds.map(ends_after))))
             }
             ServiceRequest::ListOccupants { after, max, seats } => {
                 let page = own("occupants").with_some("after", after.as_deref()).with("max", &max.to_string());
@@ -276,9 +275,9 @@ impl ServiceRequest {
             ServiceRequest::Invite { jid, reason } => {
                 (IqKind::Set, own("invite").with("jid", jid.as_str()).with_some("reason", reason.as_deref()))
             }
-            ServiceRequest::Destroy { end, idle_days: None } => (IqKind::Set, owner().with_child(end.to_element())),
+            ServiceRequest::Destroy { end, idle_days: None } => (IqKind::Set, owner().with_child(end.to_element(ns::MUC_OWNER))),
             ServiceRequest::Destroy { end, idle_days: Some(days) } => {
-                (IqKind::Set, own("destroy").with("idle-days", &days.to_string()).with_child(end.to_element()))
+                (IqKind::Set, own("destroy").with("idle-days", &days.to_string()).with_child(end.to_element(ns::MUC_OWNER)))
             }
         }
     }
@@ -294,8 +293,8 @@ pub fn excludes_a_nick(affiliation: &str) -> bool {
     Affiliation::parse(affiliation).is_some_and(|affiliation| affiliation < Affiliation::Member)
 }
 
-fn affiliation_item(jid: &BareJid, affiliation: &str) -> Element {
-    Element::new("item", ns::MUC_ADMIN).with("jid", jid.as_str()).with("affiliation", affiliation)
+pub(crate) fn affiliation_item(jid: &str, affiliation: &str) -> Element {
+    Element::new("item", ns::MUC_ADMIN).with("jid", jid).with("affiliation", affiliation)
 }
 
 fn admin_reason(reason: &Option<String>) -> Option<Element> {

@@ -426,16 +426,7 @@ impl Backlog {
     /// A full copy of the backlog.
     pub fn whole(&self) -> Excerpt {
         let held = self.held_back.iter().flat_map(|held_back| held_back.presences().to_vec()).collect();
-        let (stanzas, times) = self.stanzas.iter().cloned().unzip();
-        Excerpt {
-            before: self.before,
-            end: self.end(),
-            proven: (!self.is_proven()).then_some(self.proven),
-            stanzas,
-            times,
-            is_held_over: true,
-            held,
-        }
+        self.excerpt_from(self.before, true, held)
     }
 
     /// The changes since the last call. Returns the entire backlog on the first call, or if `is_whole` is true.
@@ -446,16 +437,13 @@ impl Backlog {
             self.told = Some(Box::new(Told { end, ..Told::default() }));
             return self.whole();
         };
+        self.excerpt_from(from, is_held_over, held)
+    }
+
+    fn excerpt_from(&self, from: u64, is_held_over: bool, held: Vec<Held>) -> Excerpt {
         let (stanzas, times) = self.stanzas.range(from.saturating_sub(self.before) as usize..).cloned().unzip();
-        Excerpt {
-            before: self.before,
-            end,
-            proven: (!self.is_proven()).then_some(self.proven),
-            stanzas,
-            times,
-            is_held_over,
-            held,
-        }
+        let proven = (!self.is_proven()).then_some(self.proven);
+        Excerpt { before: self.before, end: self.end(), proven, stanzas, times, is_held_over, held }
     }
 
     /// Resets the backlog and returns its stanzas, except the held-back presences.

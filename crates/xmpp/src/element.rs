@@ -200,9 +200,7 @@ impl Element {
         out.push('<');
         out.push_str(&self.name);
         if self.namespace != context {
-            out.push_str(" xmlns='");
-            escape_attribute(out, &self.namespace);
-            out.push('\'');
+            write_plain_attribute(out, "xmlns", &self.namespace);
         }
         for (number, attribute) in self.attributes.iter().enumerate() {
             let same = |other: &Attribute| other.namespace == attribute.namespace;
@@ -247,6 +245,13 @@ fn write_attribute(out: &mut String, attribute: &Attribute, first: usize, declar
     out.push_str(&attribute.name);
     out.push_str("='");
     escape_attribute(out, &attribute.value);
+    out.push('\'');
+}
+
+/// Appends ` name='value'` to a start tag.
+pub(crate) fn write_plain_attribute(out: &mut String, name: &str, value: &str) {
+    out.extend([" ", name, "='"]);
+    escape_attribute(out, value);
     out.push('\'');
 }
 

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::element::{Element, USUAL_BYTES, escape_attribute};
+use crate::element::{Element, USUAL_BYTES, escape_attribute, write_plain_attribute};
 use crate::ns;
 
 /// Serialized content of a stanza: well-formed XML that assumes `jabber:client` as the default namespace.
 ///
 /// A fragment is written from parsed elements, never copied from a client's bytes, so it is safe to insert into any stanza.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Default)]
 pub struct Fragment(Arc<str>);
 
 impl Fragment {
@@ -45,12 +45,6 @@ impl Fragment {
     /// Whether the fragment has no content.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
-    }
-}
-
-impl Default for Fragment {
-    fn default() -> Fragment {
-        Fragment(Arc::from(""))
     }
 }
 
@@ -191,7 +185,7 @@ impl StanzaWriter {
     #[must_use]
     pub fn attribute(mut self, name: &str, value: &str) -> StanzaWriter {
         debug_assert!(self.open, "attributes come before content");
-        self.write_attribute(name, value);
+        write_plain_attribute(&mut self.out, name, value);
         self
     }
 
@@ -227,8 +221,8 @@ impl StanzaWriter {
     pub fn empty_element(mut self, name: &str, namespace: &str, attributes: &[(&str, &str)]) -> StanzaWriter {
         self.close_tag();
         self.out.extend(["<", name]);
-        self.write_attribute("xmlns", namespace);
-        attributes.iter().for_each(|(name, value)| self.write_attribute(name, value));
+        write_plain_attribute(&mut self.out, "xmlns", namespace);
+        attributes.iter().for_each(|(name, value)| write_plain_attribute(&mut self.out, name, value));
         self.out.push_str("/>");
         self
     }
@@ -243,12 +237,6 @@ impl StanzaWriter {
             self.out.push('>');
         }
         Encoded { name: self.name, rest: Bytes::from(self.out) }
-    }
-
-    fn write_attribute(&mut self, name: &str, value: &str) {
-        self.out.extend([" ", name, "='"]);
-        escape_attribute(&mut self.out, value);
-        self.out.push('\'');
     }
 
     fn close_tag(&mut self) {

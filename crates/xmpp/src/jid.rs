@@ -63,7 +63,7 @@ impl fmt::Display for JidError {
 impl std::error::Error for JidError {}
 
 /// Any JID: `domain` or `local@domain`, with or without a `/resource`.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Jid {
     text: Arc<str>,
     /// The offset of `@`; 0 if there is no localpart. That is unambiguous, because a localpart is never empty.
@@ -219,22 +219,7 @@ macro_rules! text_of_jid {
 }
 text_of_jid!(Jid, BareJid, FullJid);
 
-impl PartialEq for Jid {
-    fn eq(&self, other: &Jid) -> bool {
-        self.text == other.text
-    }
-}
-impl Eq for Jid {}
-impl PartialOrd for Jid {
-    fn partial_cmp(&self, other: &Jid) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for Jid {
-    fn cmp(&self, other: &Jid) -> std::cmp::Ordering {
-        self.text.cmp(&other.text)
-    }
-}
+// Only the text is hashed, because `BareJid` borrows as `str`. The offsets follow from it.
 impl std::hash::Hash for Jid {
     fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
         self.text.hash(state);

@@ -5,9 +5,7 @@ mod incoming;
 mod management;
 mod outgoing;
 
-use hmac::{Hmac, KeyInit, Mac};
-use sha2::{Digest, Sha256};
-
+use crate::sasl::Hash;
 use crate::{BareJid, Element, ns};
 
 pub use incoming::{DomainCheck, FromServer};
@@ -28,10 +26,8 @@ pub struct Claim {
 
 /// The dialback key of XEP-0185. Every node with the cluster's secret can verify it.
 pub fn dialback_key(secret: &[u8], receiving: &BareJid, originating: &BareJid, stream_id: &str) -> String {
-    let key = hex::encode(Sha256::digest(secret));
-    let mut mac = <Hmac<Sha256> as KeyInit>::new_from_slice(key.as_bytes()).expect("HMAC takes any key");
-    mac.update(format!("{receiving} {originating} {stream_id}").as_bytes());
-    hex::encode(mac.finalize().into_bytes())
+    let key = hex::encode(Hash::Sha256.digest(secret));
+    hex::encode(Hash::Sha256.hmac(key.as_bytes(), format!("{receiving} {originating} {stream_id}").as_bytes()))
 }
 
 /// An element of dialback, for writing only. Some servers know it only by the prefix `db`, which our headers declare.

@@ -182,11 +182,8 @@ impl StanzaError {
     /// The `<error/>` element.
     pub fn to_element(&self) -> Element {
         let code = self.code.map(|code| code.to_string());
-        let condition = Element::new(self.condition.as_str(), ns::STANZA_ERRORS);
-        let condition = match &self.address {
-            Some(address) => condition.with_text(address),
-            None => condition,
-        };
+        let address = self.address.as_deref().unwrap_or_default();
+        let condition = Element::new(self.condition.as_str(), ns::STANZA_ERRORS).with_text(address);
         let error = Element::new("error", ns::CLIENT)
             .with("type", self.kind.as_str())
             .with_some("code", code.as_deref())

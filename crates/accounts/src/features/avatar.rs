@@ -82,28 +82,24 @@ pub(super) fn set(decision: &mut Decision, account: &BareJid, photo: Option<&Pho
     if data.avatar(|_| true).map(|avatar| &**avatar.hash) == hash.as_deref() {
         return Ok(());
     }
-    let node = |node: &'static str| {
-        (node, data.nodes.get(node).cloned().unwrap_or(NodeConfig { access: Access::Open, ..NodeConfig::of(node) }))
+    let node = |name: &'static str| {
+        let config = data.nodes.get(name).cloned().unwrap_or(NodeConfig { access: Access::Open, ..NodeConfig::of(name) });
+        publishing::Node { account, name, config }
     };
     let metadata = Element::new("metadata", ns::AVATAR_METADATA);
     let Some((photo, hash)) = photo.zip(hash) else {
         decision.push(AccountStep::Trim(account.clone(), ns::AVATAR_DATA.into(), 0));
         // This frees more space than it takes.
         decision.at.disk_full = false;
-        return publishing::put(decision, account, node(ns::AVATAR_METADATA), "current", &metadata);
+        return publishing::put(decision, &node(ns::AVATAR_METADATA), "current", &metadata);
     };
     let info = Element::new("info", ns::AVATAR_METADATA)
         .with("id", &hash)
         .with("bytes", &photo.size().to_string())
         .with("type", photo.media_type());
-    publishing::put(
-        decision,
-        account,
-        node(ns::AVATAR_DATA),
-        &hash,
-        &Element::new("data", ns::AVATAR_DATA).with_text(&photo.to_base64()),
-    )?;
-    publishing::put(decision, account, node(ns::AVATAR_METADATA), &hash, &metadata.with_child(info))?;
+    let picture = Element::new("data", ns::AVATAR_DATA).with_text(&photo.to_base64());
+    publishing::put(decision, &node(ns::AVATAR_DATA), &hash, &picture)?;
+    publishing::put(decision, &node(ns::AVATAR_METADATA), &hash, &metadata.with_child(info))?;
     publishing::check_storage(decision, account)
 }
 

@@ -134,12 +134,12 @@ pub(super) fn replace_all(decision: &mut Decision, account: &BareJid, list: &Ele
         publishing::remove(decision, account, ns::BOOKMARKS, id);
         publishing::announce_retraction(decision, account, ns::BOOKMARKS, id);
     }
-    let config = data.nodes.get(ns::BOOKMARKS).cloned().unwrap_or_else(|| NodeConfig::of(ns::BOOKMARKS));
+    let node = node(&data, account);
     for (id, room) in rooms {
         let (before, after) = (data.item(ns::BOOKMARKS, &id).and_then(parsed), converted(room, ns::BOOKMARKS));
         if before.as_ref().is_none_or(|before| converted(before, ns::BOOKMARKS) != after) {
             let extensions = before.and_then(|before| before.child("extensions", ns::BOOKMARKS).cloned());
-            publishing::put(decision, account, (ns::BOOKMARKS, config.clone()), &id, &after.with_children(extensions))?;
+            publishing::put(decision, &node, &id, &after.with_children(extensions))?;
         }
     }
     let others = (!others.is_empty()).then(|| storage().with_children(others.into_iter().cloned()));
@@ -174,4 +174,10 @@ pub(super) fn send_list(decision: &mut Decision, to: &Jid, list: Fragment) {
     let (account, mut content) = (to.to_bare(), String::new());
     pep::write_items(&mut content, ns::BOOKMARKS_OLD, None, [(LIST_ID, list)]);
     events::deliver(decision, (&account, ns::BOOKMARKS_OLD), &[to], false, &events::message(&account, &content));
+}
+
+/// The bookmark node of the account, to publish to.
+pub(super) fn node<'a>(data: &AccountData, account: &'a BareJid) -> publishing::Node<'a> {
+    let config = data.nodes.get(ns::BOOKMARKS).cloned().unwrap_or_else(|| NodeConfig::of(ns::BOOKMARKS));
+    publishing::Node { account, name: ns::BOOKMARKS, config }
 }

@@ -7,6 +7,7 @@ use conclave_xmpp::{BareJid, Condition, Element, Encoded, Iq, Limit, Session, St
 
 use super::records::Usage;
 use super::{FileId, FileRecord, FileStage};
+use crate::features::bad_request;
 use crate::{AccountStep, Decision, Delivery};
 
 /// The longest name that common file systems can store.
@@ -133,8 +134,4 @@ fn check_quotas(used: Usage, size: u64, terms: &UploadTerms) -> Result<(), Stanz
         ))),
         None => Ok(()),
     }
-}
-
-fn bad_request(text: &str) -> StanzaError {
-    StanzaError::new(Condition::BadRequest).text(text)
 }

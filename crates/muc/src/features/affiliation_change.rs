@@ -53,19 +53,22 @@ pub(crate) fn without_duplicate(existing: &Existing, asker: &Asker, item: &Eleme
 /// Exception: if the user is in the room, an unchanged affiliation other than `none` is still announced. Other servers resend the
 /// user's presence in that case, and clients wait for it.
 pub(crate) fn is_no_news(existing: &Existing, item: &Item) -> bool {
-    let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until, is_of_team } = item else { return false };
-    let after = Affiliate {
-        affiliation: *affiliation,
-        nick: nick.clone(),
-        reason: reason.clone(),
-        until: *until,
-        is_of_team: *is_of_team,
-        is_of_domain: false,
-    };
-    let is_stored = existing.affiliates.get(jid).map_or(*affiliation == Affiliation::None, |before| **before == after);
+    let Item::Affiliation { affiliation, evicted, roles, .. } = item else { return false };
     let has_role = |(nick, role): &(Nick, Role)| existing.occupants.get(nick).is_some_and(|occupant| occupant.role == *role);
     let shows_nobody = roles.is_empty() || (*affiliation == Affiliation::None && roles.iter().all(has_role));
-    is_stored && evicted.is_none() && shows_nobody
+    is_stored(existing, item) && evicted.is_none() && shows_nobody
+}
+
+/// Whether the room already has the record that `item` would store.
+pub(crate) fn is_stored(existing: &Existing, item: &Item) -> bool {
+    let Some((jid, after)) = record(item) else { return false };
+    existing.affiliates.get(jid).map_or(after.affiliation == Affiliation::None, |before| **before == after)
+}
+
+/// The record that an affiliation item stores, and whose it is.
+fn record(item: &Item) -> Option<(&BareJid, Affiliate)> {
+    let Item::Affiliation { ref jid, affiliation, ref nick, ref reason, until, is_of_team, .. } = *item else { return None };
+    Some((jid, Affiliate { affiliation, nick: nick.clone(), reason: reason.clone(), until, is_of_team, is_of_domain: false }))
 }
 
 fn check_ban(asker: &Asker, jid: &BareJid) -> Result<(), Refusal> {
@@ -224,22 +227,12 @@ pub(crate) fn listed(jid: &BareJid, affiliate: &Affiliate) -> Element {
 ///
 /// The new affiliation is stored before any presence is built. So even the presence of a removed occupant shows it.
 pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
-    let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until, is_of_team } = item else { return Vec::new() };
+    let Item::Affiliation { affiliation, reason, evicted, roles, .. } = item else { return Vec::new() };
+    let Some((jid, affiliate)) = record(item) else { return Vec::new() };
     let mut effects = evicted.as_ref().map(|nick| evict(room, existing, nick)).unwrap_or_default();
     let former = existing.affiliates.get(jid).cloned();
     let revoked = domain_members::revoke(existing, jid, *affiliation);
-    let (nick, reason, until) = (nick.clone(), reason.clone(), *until);
-    existing.set_affiliate(
-        jid,
-        Affiliate {
-            affiliation: *affiliation,
-            nick,
-            reason: reason.clone(),
-            until,
-            is_of_team: *is_of_team,
-            is_of_domain: false,
-        },
-    );
+    existing.set_affiliate(jid, affiliate);
 
     for revoked in revoked {
         effects.extend(show_absent(room, existing, &revoked.account, revoked.former.as_deref()));
@@ -251,7 +244,7 @@ pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor:
     // §9.1 and §9.4 have different status codes for a ban and for a lost affiliation.
     let removed = if *affiliation == Affiliation::Outcast { StatusCode::Banned } else { StatusCode::AffiliationLost };
     for (nick, role) in roles {
-        effects.extend(role_change::apply(room, existing, (nick, *role, removed), &reason, actor));
+        effects.extend(role_change::apply(room, existing, (nick, *role, removed), reason, actor));
     }
     effects
 }

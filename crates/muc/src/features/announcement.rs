@@ -8,7 +8,7 @@ use conclave_xmpp::{BareJid, Condition, Feature, Fragment, Limit, Nick};
 use crate::archive::Sender;
 use crate::change::{Announcement, Change, Entry};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
-use crate::features::{by_service, history, message, nickname, post_ids, subject};
+use crate::features::{history, message, nickname, post_ids, subject};
 use crate::refusal::Refusal;
 use crate::request::RoomIq;
 use crate::role::Role;
@@ -22,7 +22,7 @@ pub const ID: Limit = Limit::chars("a message id", 255);
 /// Decides a request to broadcast an announcement. If a recent announcement in this room had the same id, the request is a retry:
 /// it succeeds, but nothing is broadcast.
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
-    by_service::check_level(iq.context)?;
+    iq.context.check_level(Feature::ServiceRequests)?;
     let post = Post::read(iq.payload);
     if !post.is_plain() {
         iq.context.check_level(Feature::MessageCalls)?;

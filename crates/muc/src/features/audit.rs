@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Element, IqKind, Nick, Timestamp, ns};
 
-use crate::affiliation::{Affiliate, Affiliation};
+use crate::affiliation::Affiliation;
 use crate::change::{Actor, Entry, Item, Moderation};
 use crate::effect::Effect;
-use crate::features::{admin, timed};
+use crate::features::{admin, affiliation_change, timed};
 use crate::lazy_queue::QueueItem;
 use crate::refusal::Refusal;
 use crate::request::RoomIq;
@@ -136,22 +136,10 @@ fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Granted) -
             let until = muted.map(|muted| muted.until.shown);
             Some(Moderated { nick, reason: reason.clone(), until, ..begin(jid.clone(), Granted::Role(role)) })
         }
-        Item::Affiliation { jid, affiliation, nick, reason, until, is_of_team, .. } => {
-            let (affiliation, nick, reason, until) = (*affiliation, nick.clone(), reason.clone(), *until);
-            let after = Affiliate {
-                affiliation,
-                nick: nick.clone(),
-                reason: reason.clone(),
-                until,
-                is_of_team: *is_of_team,
-                is_of_domain: false,
-            };
-            let is_new = match existing.affiliates.get(jid) {
-                Some(before) => **before != after,
-                None => affiliation != Affiliation::None,
-            };
-            let until = until.map(|until| until.shown);
-            is_new.then(|| Moderated { nick, reason, until, ..begin(jid.clone(), Granted::Affiliation(affiliation)) })
+        Item::Affiliation { jid, affiliation, nick, reason, until, .. } => {
+            let is_new = !affiliation_change::is_stored(existing, item);
+            let (nick, reason, until) = (nick.clone(), reason.clone(), until.map(|until| until.shown));
+            is_new.then(|| Moderated { nick, reason, until, ..begin(jid.clone(), Granted::Affiliation(*affiliation)) })
         }
     }
 }

@@ -73,8 +73,3 @@ fn occupants(iq: &RoomIq) -> impl Iterator<Item = Element> {
         role_change::listed(existing, occupant).with_children(seats.map(ListedSeat::write))
     })
 }
-
-/// Refuses the request if the cluster's feature level is too low: older nodes could not read the request's log entry.
-pub(crate) fn check_level(context: &Context) -> Result<(), Refusal> {
-    context.check_level(Feature::ServiceRequests)
-}

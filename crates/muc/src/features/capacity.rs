@@ -14,9 +14,9 @@ const CHOICES: [u32; 6] = [10, 20, 50, 100, 500, 1000];
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: VAR,
     needs: Feature::Rooms,
-    show: |config| {
+    show: |var, config| {
         let value = if config.max_users == 0 { "none".to_owned() } else { config.max_users.to_string() };
-        let field = Field::new(FieldKind::ListSingle, VAR, &value).label("Maximum number of occupants");
+        let field = Field::new(FieldKind::ListSingle, var, &value).label("Maximum number of occupants");
         let mut numbers: Vec<u32> = CHOICES.to_vec();
         if config.max_users != 0 && !numbers.contains(&config.max_users) {
             numbers.push(config.max_users);

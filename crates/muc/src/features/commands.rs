@@ -4,7 +4,7 @@
 //! The room keeps no state between the two steps. So a client may submit the form with its first request, and an execution
 //! survives a failover.
 
-use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, Feature, IqKind, Limit, keyed_hash, ns};
+use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, Feature, IqKind, Limit, commands, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Execution};
@@ -99,12 +99,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let element = |status| call.execution.to_element(status);
     let result = match step {
         Step::Log(change) => return Ok(Outcome::Log(change)),
-        Step::Form(form) => {
-            // §3.4: every command has at most one form, so the only next action is `complete`.
-            let complete = Element::new("complete", ns::COMMANDS);
-            let actions = Element::new("actions", ns::COMMANDS).with("execute", "complete").with_child(complete);
-            element("executing").with_child(actions).with_child(form.to_element())
-        }
+        // §3.4: every command has at most one form, so the only next action is `complete`.
+        Step::Form(form) => commands::executing(node, &call.execution.session_id, &form),
         Step::Show(shown) => element("completed").with_child(shown),
         Step::Nothing => element("completed"),
     };
@@ -151,7 +147,7 @@ pub(crate) fn given_session_id(asked: &Element) -> Result<Option<&str>, Refusal>
 
 impl Execution {
     fn to_element(&self, status: &str) -> Element {
-        Element::new("command", ns::COMMANDS).with("node", &self.node).with("sessionid", &self.session_id).with("status", status)
+        commands::status(&self.node, &self.session_id, status)
     }
 }
 

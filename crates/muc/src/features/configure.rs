@@ -24,32 +24,26 @@ const DESCRIPTION_CHARS_MAX: usize = 2000;
 /// The maximum length of a room's language tag. RFC 5646 §4.4.1 requires support for at least 35 characters.
 const LANG_CHARS_MAX: usize = 64;
 
-const NAME_VAR: &str = "muc#roomconfig_roomname";
-const DESCRIPTION_VAR: &str = "muc#roomconfig_roomdesc";
-const LANG_VAR: &str = "muc#roomconfig_lang";
 const PERSISTENT_VAR: &str = "muc#roomconfig_persistentroom";
 const PUBLIC_VAR: &str = "muc#roomconfig_publicroom";
-const MODERATED_VAR: &str = "muc#roomconfig_moderatedroom";
-const ARCHIVING_VAR: &str = "muc#roomconfig_enablearchiving";
-const LOGGING_VAR: &str = "muc#roomconfig_enablelogging";
 
 pub(crate) const NAME: ConfigField = ConfigField {
-    var: NAME_VAR,
+    var: "muc#roomconfig_roomname",
     needs: Feature::Rooms,
-    show: |config| Field::new(FieldKind::TextSingle, NAME_VAR, &config.name).label("Name"),
+    show: |var, config| Field::new(FieldKind::TextSingle, var, &config.name).label("Name"),
     set: |config, field, _| {
         config.name = text_of(field, NAME_CHARS_MAX)?;
         if config.name.chars().any(char::is_control) {
-            return Err(FormError::forbidden(NAME_VAR, "must be a single line"));
+            return Err(FormError::forbidden(&field.var, "must be a single line"));
         }
         Ok(())
     },
 };
 
 pub(crate) const DESCRIPTION: ConfigField = ConfigField {
-    var: DESCRIPTION_VAR,
+    var: "muc#roomconfig_roomdesc",
     needs: Feature::Rooms,
-    show: |config| Field::new(FieldKind::TextSingle, DESCRIPTION_VAR, &config.description).label("Description"),
+    show: |var, config| Field::new(FieldKind::TextSingle, var, &config.description).label("Description"),
     set: |config, field, _| {
         config.description = text_of(field, DESCRIPTION_CHARS_MAX)?;
         Ok(())
@@ -57,9 +51,9 @@ pub(crate) const DESCRIPTION: ConfigField = ConfigField {
 };
 
 pub(crate) const LANG: ConfigField = ConfigField {
-    var: LANG_VAR,
+    var: "muc#roomconfig_lang",
     needs: Feature::Rooms,
-    show: |config| Field::new(FieldKind::TextSingle, LANG_VAR, &config.lang).label("Language (a tag such as en or de-AT)"),
+    show: |var, config| Field::new(FieldKind::TextSingle, var, &config.lang).label("Language (a tag such as en or de-AT)"),
     set: |config, field, _| {
         config.lang = text_of(field, LANG_CHARS_MAX)?;
         Ok(())
@@ -69,7 +63,7 @@ pub(crate) const LANG: ConfigField = ConfigField {
 pub(crate) const PERSISTENT: ConfigField = ConfigField {
     var: PERSISTENT_VAR,
     needs: Feature::Rooms,
-    show: |config| show_boolean(PERSISTENT_VAR, "Persistent room (stays when the last occupant leaves)", config.persistent),
+    show: |var, config| show_boolean(var, "Persistent room (stays when the last occupant leaves)", config.persistent),
     set: |config, field, _| {
         config.persistent = field.boolean()?;
         Ok(())
@@ -79,7 +73,7 @@ pub(crate) const PERSISTENT: ConfigField = ConfigField {
 pub(crate) const PUBLIC: ConfigField = ConfigField {
     var: PUBLIC_VAR,
     needs: Feature::Rooms,
-    show: |config| show_boolean(PUBLIC_VAR, "List the room publicly", config.public),
+    show: |var, config| show_boolean(var, "List the room publicly", config.public),
     set: |config, field, _| {
         config.public = field.boolean()?;
         Ok(())
@@ -87,9 +81,9 @@ pub(crate) const PUBLIC: ConfigField = ConfigField {
 };
 
 pub(crate) const MODERATED: ConfigField = ConfigField {
-    var: MODERATED_VAR,
+    var: "muc#roomconfig_moderatedroom",
     needs: Feature::Rooms,
-    show: |config| show_boolean(MODERATED_VAR, "New occupants need voice to speak", config.moderated),
+    show: |var, config| show_boolean(var, "New occupants need voice to speak", config.moderated),
     set: |config, field, _| {
         config.moderated = field.boolean()?;
         Ok(())
@@ -97,9 +91,9 @@ pub(crate) const MODERATED: ConfigField = ConfigField {
 };
 
 pub(crate) const ARCHIVING: ConfigField = ConfigField {
-    var: ARCHIVING_VAR,
+    var: "muc#roomconfig_enablearchiving",
     needs: Feature::Rooms,
-    show: |config| show_boolean(ARCHIVING_VAR, "Archive messages", config.archiving),
+    show: |var, config| show_boolean(var, "Archive messages", config.archiving),
     set: |config, field, _| {
         config.archiving = field.boolean()?;
         Ok(())
@@ -108,12 +102,12 @@ pub(crate) const ARCHIVING: ConfigField = ConfigField {
 
 /// The form field for public logging. The service has no public logs, so it refuses `true` rather than mislead the client.
 pub(crate) const LOGGING: ConfigField = ConfigField {
-    var: LOGGING_VAR,
+    var: "muc#roomconfig_enablelogging",
     needs: Feature::Rooms,
-    show: |_| show_boolean(LOGGING_VAR, "Log messages publicly", false),
+    show: |var, _| show_boolean(var, "Log messages publicly", false),
     set: |_, field, _| match field.boolean()? {
         false => Ok(()),
-        true => Err(FormError::forbidden(LOGGING_VAR, "must be 0: this service keeps no public logs")),
+        true => Err(FormError::forbidden(&field.var, "must be 0: this service keeps no public logs")),
     },
 };
 

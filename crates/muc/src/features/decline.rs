@@ -2,24 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{
-    BareJid, Condition, Element, Feature, Jid, Message as MessageStanza, Nick, Session, StanzaError, StanzaName, StanzaWriter, ns,
-};
+use conclave_xmpp::{BareJid, Condition, Element, Feature, Jid, Nick, Session, StanzaError, StanzaName, StanzaWriter, ns};
 
 use crate::affiliation::Affiliation;
 use crate::effect::{Audience, Effect, What};
 use crate::features::{admin, inviters, private_message, timed};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
+use crate::request::{Context, RoomMessage, RoomRequest};
 use crate::room::{Existing, Outcome, Room};
 
-pub(crate) fn decide(
-    room: &Room,
-    decline: &Element,
-    stanza: &MessageStanza,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(sent: &RoomMessage, decline: &Element) -> Result<Outcome, Refusal> {
+    let RoomMessage { room, stanza, request, context } = *sent;
     let existing = room.visible_to(&request.session, context)?;
     let decliner = request.session.jid.to_bare();
     // Refuse declines from users who cannot have a valid invitation: outcasts, and non-members of a members-only room.
@@ -57,7 +50,8 @@ pub(crate) fn decide(
 
 /// §7.8.2: tells the inviters that the invitee's server has returned an invitation. Only the error's condition passes, because
 /// its text could be abused as a private message.
-pub(crate) fn undelivered(room: &Room, stanza: &MessageStanza, request: &RoomRequest, context: &Context) -> Outcome {
+pub(crate) fn undelivered(sent: &RoomMessage) -> Outcome {
+    let RoomMessage { room, stanza, request, context } = *sent;
     let invitee = request.session.jid.to_bare();
     let error =
         stanza.payloads.iter().find(|payload| payload.is("error", ns::CLIENT) && context.service.domains.is_remote(&invitee));

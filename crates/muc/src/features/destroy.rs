@@ -29,12 +29,10 @@ pub(crate) fn decide(existing: &Existing, element: &Element, context: &Context) 
 }
 
 impl Destruction {
-    /// The `<destroy/>` element of an owner's request.
-    pub(crate) fn to_element(&self) -> Element {
-        let text = |name: &'static str, text: &Option<String>| {
-            text.as_ref().map(|text| Element::new(name, ns::MUC_OWNER).with_text(text))
-        };
-        Element::new("destroy", ns::MUC_OWNER)
+    /// The `<destroy/>` element of an owner's request (`MUC_OWNER`) or of the occupants' last presence (`MUC_USER`).
+    pub(crate) fn to_element(&self, namespace: &str) -> Element {
+        let text = |name, text: &Option<String>| text.as_ref().map(|text| Element::new(name, namespace).with_text(text));
+        Element::new("destroy", namespace)
             .with_some("jid", self.alternate.as_ref().map(|jid| jid.as_str()))
             .with_children(text("password", &self.password))
             .with_children(text("reason", &self.reason))

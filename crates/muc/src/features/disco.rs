@@ -14,12 +14,10 @@ const OWN_NICK: &str = "x-roomuser-item";
 /// The maximum number of occupants on one page of a disco#items result. A page must fit into one stanza.
 const PAGE_OCCUPANTS_MAX: usize = 200;
 
-const OCCUPANTS_VAR: &str = "muc#roomconfig_showoccupants";
-
 pub(crate) const OCCUPANTS: ConfigField = ConfigField {
-    var: OCCUPANTS_VAR,
+    var: "muc#roomconfig_showoccupants",
     needs: Feature::RoomInfo,
-    show: |config| show_boolean(OCCUPANTS_VAR, "Non-occupants may see who is in the room", config.shows_occupants),
+    show: |var, config| show_boolean(var, "Non-occupants may see who is in the room", config.shows_occupants),
     set: |config, field, _| {
         config.shows_occupants = field.boolean()?;
         Ok(())

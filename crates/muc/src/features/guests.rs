@@ -12,7 +12,6 @@ use crate::request::{RoomRequest, Service};
 use crate::role::Role;
 use crate::room::{Existing, Room};
 
-const VAR: &str = "muc#roomconfig_guests";
 const CHOICES: [(&str, &str, Option<Role>); 3] = [
     ("none", "May not enter", None),
     ("visitors", "Enter as visitors", Some(Role::Visitor)),
@@ -20,11 +19,11 @@ const CHOICES: [(&str, &str, Option<Role>); 3] = [
 ];
 
 pub(crate) const FIELD: ConfigField = ConfigField {
-    var: VAR,
+    var: "muc#roomconfig_guests",
     needs: Feature::Guests,
-    show: |config| {
+    show: |var, config| {
         let chosen = CHOICES.iter().filter(|(.., role)| *role == config.guests).map(|(value, ..)| (*value).to_owned());
-        let field = Field::multi(FieldKind::ListSingle, VAR, chosen).label("Guests without an account");
+        let field = Field::multi(FieldKind::ListSingle, var, chosen).label("Guests without an account");
         CHOICES.iter().fold(field, |field, (value, label, _)| field.option(label, value))
     },
     set: |config, field, _| {

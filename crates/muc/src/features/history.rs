@@ -16,15 +16,12 @@ use crate::stanza_list::StanzaList;
 /// The maximum size of a room's history in bytes: a few thousand lines. It is limited because a newcomer gets it in one burst.
 const HISTORY_BYTES_MAX: usize = 512 * 1024;
 
-const LENGTH_VAR: &str = "muc#roomconfig_historylength";
-const DEFAULT_VAR: &str = "muc#roomconfig_defaulthistorymessages";
-
 pub(crate) const LENGTH: ConfigField = ConfigField {
-    var: LENGTH_VAR,
+    var: "muc#roomconfig_historylength",
     needs: Feature::Rooms,
-    show: |config| {
+    show: |var, config| {
         let value = config.history_length.to_string();
-        Field::new(FieldKind::TextSingle, LENGTH_VAR, &value).label("Maximum number of history messages")
+        Field::new(FieldKind::TextSingle, var, &value).label("Maximum number of history messages")
     },
     set: |config, field, service| {
         config.history_length = number_of(field, service.history_max)?;
@@ -33,11 +30,11 @@ pub(crate) const LENGTH: ConfigField = ConfigField {
 };
 
 pub(crate) const DEFAULT: ConfigField = ConfigField {
-    var: DEFAULT_VAR,
+    var: "muc#roomconfig_defaulthistorymessages",
     needs: Feature::Rooms,
-    show: |config| {
+    show: |var, config| {
         let value = config.default_history.to_string();
-        Field::new(FieldKind::TextSingle, DEFAULT_VAR, &value).label("Default number of history messages sent on join")
+        Field::new(FieldKind::TextSingle, var, &value).label("Default number of history messages sent on join")
     },
     set: |config, field, service| {
         config.default_history = number_of(field, service.history_max)?;

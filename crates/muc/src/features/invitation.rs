@@ -9,6 +9,7 @@ use crate::features::admin;
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, Service};
 use crate::room::{Existing, Outcome};
+use crate::service_request::affiliation_item;
 
 /// Decides an operator's request to invite a user to the room. The IQ result contains the invitation.
 ///
@@ -39,9 +40,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 pub(crate) fn membership(existing: &Existing, jid: &BareJid, service: &Service) -> Result<Option<Element>, Refusal> {
     match existing.authority(jid, service) {
         Affiliation::Outcast => Err(Refusal::not_allowed("this user is banned from the room; lift the ban first")),
-        Affiliation::None if existing.config.members_only => {
-            Ok(Some(Element::new("item", ns::MUC_ADMIN).with("jid", jid.as_str()).with("affiliation", "member")))
-        }
+        Affiliation::None if existing.config.members_only => Ok(Some(affiliation_item(jid.as_str(), "member"))),
         _ => Ok(None),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use compact_str::CompactString;
 use conclave_xmpp::stanza::PARTING;
-use conclave_xmpp::{BareJid, Condition, Element, Fragment, FullJid, Message, Nick, Presence, Session, Stanza, StanzaError, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Fragment, FullJid, Message, Nick, Session, Stanza, StanzaError, ns};
 
 use crate::change::{Change, Destruction, Entry, Leave};
 use crate::effect::{Audience, Effect, SeatChange, Shown, What};
@@ -16,13 +16,8 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::status::StatusCode;
 
-/// Handles an unavailable presence to the sender's occupant JID. Some clients address the room's bare JID instead, which also
-/// works. The presence is ignored if the session is not in the room.
-pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest) -> Outcome {
-    gone(room, request, &stanza.payloads, stanza.head.lang.as_ref())
-}
-
-/// Removes a session that has ended, or that has sent an unavailable presence.
+/// Removes a session that has ended, or that has sent an unavailable presence to its occupant JID. Some clients address the
+/// room's bare JID instead, which also works. Does nothing if the session is not in the room.
 pub(crate) fn gone(room: &Room, request: &RoomRequest, presence: &[Element], lang: Option<&CompactString>) -> Outcome {
     // Leaving must never fail, so oversized presence content is dropped instead of refused.
     let presence = Some(cleaned(presence)).filter(|presence| presence.as_str().len() <= PARTING.max()).unwrap_or_default();

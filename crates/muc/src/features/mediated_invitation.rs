@@ -13,9 +13,9 @@ use crate::features::{invitation, inviters};
 use crate::letter::{LETTERS_MAX, Letter};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
+use crate::request::{Context, RoomMessage, RoomRequest};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Existing, Outcome};
 
 const INVITATIONS: Limit = Limit::items("a message", LETTERS_MAX, "invitations");
 /// The size limit of the thread id in an invitation's `<continue/>` (§7.9). The room copies the id twice into the message to the
@@ -31,13 +31,8 @@ struct Invitation<'a> {
     continued: Option<&'a Element>,
 }
 
-pub(crate) fn decide(
-    room: &Room,
-    invites: &[&Element],
-    stanza: &MessageStanza,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(sent: &RoomMessage, invites: &[&Element]) -> Result<Outcome, Refusal> {
+    let RoomMessage { room, stanza, request, context } = *sent;
     let (existing, inviter) = room.must_be_occupant(&request.session)?;
     check_inviter(existing, inviter, context)?;
     INVITATIONS.check_len(invites.len())?;
@@ -47,16 +42,16 @@ pub(crate) fn decide(
     let authority = |jid: &BareJid| existing.authority(jid, &context.service);
     let hides_bans = authority(&inviter.jid) < Affiliation::Admin;
     let is_withheld = |invitation: &Invitation| hides_bans && authority(&invitation.to.to_bare()) == Affiliation::Outcast;
-    let sent: Vec<&Invitation> = invitations.iter().filter(|invitation| !is_withheld(invitation)).collect();
-    let memberships = memberships(room, existing, inviter, &sent, request, context)?;
-    let invitees = sent.iter().map(|invitation| invitation.to.to_bare()).collect();
+    let passed: Vec<&Invitation> = invitations.iter().filter(|invitation| !is_withheld(invitation)).collect();
+    let memberships = memberships(sent, &passed)?;
+    let invitees = passed.iter().map(|invitation| invitation.to.to_bare()).collect();
     let first = inviters::decide(existing, inviter, invitees, memberships, context);
     let waits = context.service.has(Feature::OfflineInvitations);
     let letter = |invitation: &Invitation| {
         let error = undelivered(invitation, stanza, request, waits);
         let (message, undelivered) = match is_withheld(invitation) {
             true => (error, None),
-            false => (message(room, existing, inviter, invitation, stanza, request), Some(error)),
+            false => (message(sent, existing, inviter, invitation), Some(error)),
         };
         Letter { room: room.jid().clone(), message, undelivered }
     };
@@ -104,14 +99,9 @@ fn read<'a>(invite: &'a Element, request: &RoomRequest, context: &Context) -> Re
 
 /// Grants membership to invitees who could not join otherwise; `None` if no invitee needs it. The returned change is committed
 /// before the invitations are sent.
-fn memberships(
-    room: &Room,
-    existing: &Existing,
-    inviter: &Occupant,
-    invitations: &[&Invitation],
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Option<Moderation>, Refusal> {
+fn memberships(sent: &RoomMessage, invitations: &[&Invitation]) -> Result<Option<Moderation>, Refusal> {
+    let RoomMessage { room, request, context, .. } = *sent;
+    let (existing, inviter) = room.must_be_occupant(&request.session)?;
     let membership = |invitation: &Invitation| invitation::membership(existing, &invitation.to.to_bare(), &context.service);
     let items = invitations.iter().filter_map(|invitation| membership(invitation).transpose());
     let items = items.collect::<Result<Vec<Element>, _>>()?;
@@ -133,14 +123,8 @@ fn memberships(
 }
 
 /// Builds the invitation message for the invitee.
-fn message(
-    room: &Room,
-    existing: &Existing,
-    inviter: &Occupant,
-    invitation: &Invitation,
-    stanza: &MessageStanza,
-    request: &RoomRequest,
-) -> MessageStanza {
+fn message(sent: &RoomMessage, existing: &Existing, inviter: &Occupant, invitation: &Invitation) -> MessageStanza {
+    let RoomMessage { room, stanza, request, .. } = *sent;
     let (jid, reason) = (room.jid().as_str(), &invitation.reason);
     let from = match existing.config.non_anonymous {
         true => request.session.jid.to_string(),

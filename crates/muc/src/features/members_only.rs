@@ -15,16 +15,14 @@ use crate::role::Role;
 use crate::room::Existing;
 use crate::status::StatusCode;
 
-const VAR: &str = "muc#roomconfig_membersonly";
 const INVITES_VAR: &str = "muc#roomconfig_allowinvites";
 /// An older name for `INVITES_VAR`, which clients still send.
 const MEMBER_INVITES_VAR: &str = "{http://prosody.im/protocol/muc}roomconfig_allowmemberinvites";
-const LIST_VAR: &str = "muc#roomconfig_getmemberlist";
 
 pub(crate) const FIELD: ConfigField = ConfigField {
-    var: VAR,
+    var: "muc#roomconfig_membersonly",
     needs: Feature::Rooms,
-    show: |config| show_boolean(VAR, "Only members may join", config.members_only),
+    show: |var, config| show_boolean(var, "Only members may join", config.members_only),
     set: |config, field, _| {
         config.members_only = field.boolean()?;
         Ok(())
@@ -34,7 +32,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 pub(crate) const ALLOW_INVITES: ConfigField = ConfigField {
     var: INVITES_VAR,
     needs: Feature::Rooms,
-    show: |config| show_boolean(INVITES_VAR, "Members may invite others, who then become members", config.allow_invites),
+    show: |var, config| show_boolean(var, "Members may invite others, who then become members", config.allow_invites),
     set: |config, field, _| {
         config.allow_invites = field.boolean()?;
         Ok(())
@@ -44,7 +42,7 @@ pub(crate) const ALLOW_INVITES: ConfigField = ConfigField {
 pub(crate) const ALLOW_MEMBER_INVITES: ConfigField = ConfigField {
     var: MEMBER_INVITES_VAR,
     needs: Feature::Rooms,
-    show: |config| show_boolean(MEMBER_INVITES_VAR, "Members may invite others", config.allow_invites),
+    show: |var, config| show_boolean(var, "Members may invite others", config.allow_invites),
     set: |config, field, _| {
         config.allow_invites = field.boolean()?;
         Ok(())
@@ -52,11 +50,11 @@ pub(crate) const ALLOW_MEMBER_INVITES: ConfigField = ConfigField {
 };
 
 pub(crate) const MEMBER_LIST: ConfigField = ConfigField {
-    var: LIST_VAR,
+    var: "muc#roomconfig_getmemberlist",
     needs: Feature::Rooms,
-    show: |config| {
+    show: |var, config| {
         let values = config.member_list.iter().map(|role| role.as_str().to_owned());
-        let field = Field::multi(FieldKind::ListMulti, LIST_VAR, values).label("Who may read the member list");
+        let field = Field::multi(FieldKind::ListMulti, var, values).label("Who may read the member list");
         field.option("Moderators", "moderator").option("Participants", "participant").option("Visitors", "visitor")
     },
     set: |config, field, _| {

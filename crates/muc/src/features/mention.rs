@@ -17,12 +17,12 @@ use crate::features::retraction;
 use crate::letter::{LETTERS_MAX, Letter};
 use crate::room::{Existing, Room};
 
-const VAR: &str = "muc#roomconfig_forwardmentions";
-
 pub(crate) const FIELD: ConfigField = ConfigField {
-    var: VAR,
+    var: "muc#roomconfig_forwardmentions",
     needs: Feature::Mentions,
-    show: |config| show_boolean(VAR, "Members who are not in the room get messages that mention them", config.forward_mentions),
+    show: |var, config| {
+        show_boolean(var, "Members who are not in the room get messages that mention them", config.forward_mentions)
+    },
     set: |config, field, _| {
         config.forward_mentions = field.boolean()?;
         Ok(())

@@ -12,7 +12,7 @@ use crate::features::{correction, history, listed, retraction, slow_mode, subjec
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::render::{cleaned_message, is_senders_stamp, occupant_id};
-use crate::request::{Context, RoomRequest};
+use crate::request::{Context, RoomMessage};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
@@ -20,7 +20,8 @@ use crate::room::{Existing, Outcome, Room};
 /// corrections, and that search holds thousands of ids at once.
 pub(crate) const ID: Limit = Limit::bytes("a message id", ID_BYTES_MAX);
 
-pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(sent: &RoomMessage) -> Result<Outcome, Refusal> {
+    let RoomMessage { room, stanza, request, context } = *sent;
     let (existing, occupant) = room.must_be_occupant(&request.session)?;
     let mut said = said(existing, occupant, stanza, context);
     check_size(&said.content, context)?;
@@ -33,9 +34,9 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest,
     if stanza.is_unstored_chat_state() {
         return may_speak.map(|()| Outcome::Send(vec![unlogged(room, occupant, &said)]));
     }
-    let turn = may_speak.and_then(|()| slow_mode::check(existing, occupant, stanza, context));
+    let turn = may_speak.and_then(|()| slow_mode::check(sent, existing, occupant));
     let corrected = correction::target(stanza)?;
-    match retraction::named(room, existing, occupant, stanza)? {
+    match retraction::named(sent, existing, occupant)? {
         Some(lookup) => {
             let turn = listed::check(room, &request.session.jid, &context.service).and(turn);
             return retraction::decide_own(existing, lookup, said, turn, request, context);

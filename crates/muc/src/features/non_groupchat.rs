@@ -4,19 +4,20 @@ use conclave_xmpp::{Condition, Element, Message as MessageStanza, ns};
 
 use crate::features::{decline, mediated_invitation, voice_request};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
-use crate::room::{Outcome, Room};
+use crate::request::RoomMessage;
+use crate::room::Outcome;
 
-pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(sent: &RoomMessage) -> Result<Outcome, Refusal> {
+    let RoomMessage { room, stanza, request, .. } = *sent;
     let invites: Vec<&Element> = said(stanza, "invite").collect();
     if !invites.is_empty() {
-        return mediated_invitation::decide(room, &invites, stanza, request, context);
+        return mediated_invitation::decide(sent, &invites);
     }
     if let Some(declined) = said(stanza, "decline").next() {
-        return decline::decide(room, declined, stanza, request, context);
+        return decline::decide(sent, declined);
     }
     if let Some(form) = stanza.payloads.iter().find(|payload| payload.is("x", ns::DATA)) {
-        return voice_request::decide(room, form, stanza, request, context);
+        return voice_request::decide(sent, form);
     }
     room.must_be_occupant(&request.session)?;
     let text = "a message to the room must be of type groupchat, unless it is an invitation, a decline or a voice request";

@@ -15,7 +15,7 @@ const SECRET_VAR: &str = "muc#roomconfig_roomsecret";
 pub(crate) const PROTECTED: ConfigField = ConfigField {
     var: PROTECTED_VAR,
     needs: Feature::Rooms,
-    show: |config| show_boolean(PROTECTED_VAR, "A password is required to join", config.secret.is_some()),
+    show: |var, config| show_boolean(var, "A password is required to join", config.secret.is_some()),
     // Only validate the value here. `settle` applies it, together with the form's password field.
     set: |_, field, _| field.boolean().map(|_| ()),
 };
@@ -23,7 +23,7 @@ pub(crate) const PROTECTED: ConfigField = ConfigField {
 pub(crate) const SECRET: ConfigField = ConfigField {
     var: SECRET_VAR,
     needs: Feature::Rooms,
-    show: |config| Field::new(FieldKind::TextPrivate, SECRET_VAR, config.secret.as_deref().unwrap_or_default()).label("Password"),
+    show: |var, config| Field::new(FieldKind::TextPrivate, var, config.secret.as_deref().unwrap_or_default()).label("Password"),
     set: |config, field, _| {
         config.secret = Some(text_of(field, SECRET_CHARS_MAX)?).filter(|secret| !secret.is_empty());
         Ok(())

@@ -18,15 +18,12 @@ use crate::room::{Existing, Outcome, Room, addressed_nick};
 use crate::status::StatusCode;
 use crate::steps::counted;
 
-const WHOIS_VAR: &str = "muc#roomconfig_whois";
-const BROADCAST_VAR: &str = "muc#roomconfig_presencebroadcast";
-
 pub(crate) const WHOIS: ConfigField = ConfigField {
-    var: WHOIS_VAR,
+    var: "muc#roomconfig_whois",
     needs: Feature::Rooms,
-    show: |config| {
+    show: |var, config| {
         let value = if config.non_anonymous { "anyone" } else { "moderators" };
-        let field = Field::new(FieldKind::ListSingle, WHOIS_VAR, value).label("Who may see real JIDs");
+        let field = Field::new(FieldKind::ListSingle, var, value).label("Who may see real JIDs");
         field.option("Moderators", "moderators").option("Anyone", "anyone")
     },
     set: |config, field, _| {
@@ -40,12 +37,12 @@ pub(crate) const WHOIS: ConfigField = ConfigField {
 };
 
 pub(crate) const BROADCAST: ConfigField = ConfigField {
-    var: BROADCAST_VAR,
+    var: "muc#roomconfig_presencebroadcast",
     needs: Feature::Rooms,
-    show: |config| {
+    show: |var, config| {
         let shown = [Role::Moderator, Role::Participant, Role::Visitor, Role::None];
         let values = shown.into_iter().filter(|role| config.presence_broadcast.shows(*role)).map(|role| role.as_str().to_owned());
-        let field = Field::multi(FieldKind::ListMulti, BROADCAST_VAR, values).label("Whose presence is shown");
+        let field = Field::multi(FieldKind::ListMulti, var, values).label("Whose presence is shown");
         let field = field.option("Moderators", "moderator").option("Participants", "participant").option("Visitors", "visitor");
         field.option("Members who are not in the room", "none")
     },

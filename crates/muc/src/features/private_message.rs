@@ -18,7 +18,6 @@ use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-const VAR: &str = "muc#roomconfig_allowpm";
 const CHOICES: [(&str, &str, AllowPm); 5] = [
     ("Anyone", "anyone", AllowPm::Anyone),
     ("Occupants with voice", "participants", AllowPm::Participants),
@@ -28,10 +27,10 @@ const CHOICES: [(&str, &str, AllowPm); 5] = [
 ];
 
 pub(crate) const FIELD: ConfigField = ConfigField {
-    var: VAR,
+    var: "muc#roomconfig_allowpm",
     needs: Feature::Rooms,
-    show: |config| {
-        let field = Field::new(FieldKind::ListSingle, VAR, form_value(config.allow_pm)).label("Who may send private messages");
+    show: |var, config| {
+        let field = Field::new(FieldKind::ListSingle, var, form_value(config.allow_pm)).label("Who may send private messages");
         CHOICES.iter().fold(field, |field, (label, value, _)| field.option(label, value))
     },
     set: |config, field, _| {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{BareJid, DataForm, Element, Feature, Field, FieldKind, FormError, Jid, ns};
+use conclave_xmpp::{BareJid, DataForm, Element, Feature, Field, FieldKind, FormError, Jid};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Moderation};
@@ -11,6 +11,7 @@ use crate::features::admin;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::room::Existing;
+use crate::service_request::affiliation_item;
 
 const ADMINS_VAR: &str = "muc#roomconfig_roomadmins";
 const OWNERS_VAR: &str = "muc#roomconfig_roomowners";
@@ -72,7 +73,5 @@ fn items(existing: &Existing, owners: Option<BTreeSet<BareJid>>, admins: Option<
         (false, false) => Affiliation::Member,
     };
     let changed = all.into_iter().filter(|jid| existing.affiliates.get(*jid).map(|of| of.affiliation) != Some(after(jid)));
-    let item =
-        |jid: &BareJid| Element::new("item", ns::MUC_ADMIN).with("jid", jid.as_str()).with("affiliation", after(jid).as_str());
-    changed.map(item).collect()
+    changed.map(|jid| affiliation_item(jid.as_str(), after(jid).as_str())).collect()
 }

@@ -12,12 +12,11 @@ use crate::request::RoomIq;
 use crate::room::{Existing, Outcome, Room};
 
 const NICK_VAR: &str = "muc#register_roomnick";
-const ENFORCE_VAR: &str = "muc#roomconfig_reservednick";
 
 pub(crate) const ENFORCE: ConfigField = ConfigField {
-    var: ENFORCE_VAR,
+    var: "muc#roomconfig_reservednick",
     needs: Feature::Rooms,
-    show: |config| show_boolean(ENFORCE_VAR, "Users must use their registered nickname", config.enforce_nick),
+    show: |var, config| show_boolean(var, "Users must use their registered nickname", config.enforce_nick),
     set: |config, field, _| {
         config.enforce_nick = field.boolean()?;
         Ok(())

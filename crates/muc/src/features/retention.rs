@@ -10,16 +10,12 @@ use crate::request::{Context, Service};
 
 const DAY_MS: u64 = 86_400_000;
 
-const DAYS_VAR: &str = "muc#roomconfig_archivedays";
-const MESSAGES_VAR: &str = "muc#roomconfig_archivemessages";
-const KEEP_VAR: &str = "muc#roomconfig_keeparchive";
-
 pub(crate) const DAYS: ConfigField = ConfigField {
-    var: DAYS_VAR,
+    var: "muc#roomconfig_archivedays",
     needs: Feature::Archives,
-    show: |config| {
+    show: |var, config| {
         let label = "Days to keep messages in the archive; 0 for the service limit";
-        Field::new(FieldKind::TextSingle, DAYS_VAR, &config.archive_days.to_string()).label(label)
+        Field::new(FieldKind::TextSingle, var, &config.archive_days.to_string()).label(label)
     },
     set: |config, field, service| {
         config.archive_days = number_of(field, if service.archive_days == 0 { u32::MAX } else { service.archive_days })?;
@@ -28,11 +24,11 @@ pub(crate) const DAYS: ConfigField = ConfigField {
 };
 
 pub(crate) const MESSAGES: ConfigField = ConfigField {
-    var: MESSAGES_VAR,
+    var: "muc#roomconfig_archivemessages",
     needs: Feature::Archives,
-    show: |config| {
+    show: |var, config| {
         let label = "Maximum number of messages in the archive; 0 for no limit";
-        Field::new(FieldKind::TextSingle, MESSAGES_VAR, &config.archive_messages.to_string()).label(label)
+        Field::new(FieldKind::TextSingle, var, &config.archive_messages.to_string()).label(label)
     },
     set: |config, field, _| {
         config.archive_messages = number_of(field, u32::MAX)?;
@@ -41,11 +37,11 @@ pub(crate) const MESSAGES: ConfigField = ConfigField {
 };
 
 pub(crate) const KEEP: ConfigField = ConfigField {
-    var: KEEP_VAR,
+    var: "muc#roomconfig_keeparchive",
     needs: Feature::Archives,
-    show: |config| {
+    show: |var, config| {
         let label = "If this persistent room is destroyed, service admins can recover its archive for a month";
-        show_boolean(KEEP_VAR, label, config.keeps_archive)
+        show_boolean(var, label, config.keeps_archive)
     },
     set: |config, field, _| {
         config.keeps_archive = field.boolean()?;

@@ -18,7 +18,7 @@ use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::render::occupant_id;
-use crate::request::{Context, RoomIq, RoomRequest};
+use crate::request::{Context, RoomIq, RoomMessage, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::stanza_id;
@@ -43,12 +43,8 @@ fn shown<'a>(existing: &'a Existing, id: &str) -> Option<&'a Arc<GroupchatMessag
 
 /// Builds the archive lookup for the message that `stanza` retracts; `None` if `stanza` is not a retraction. Some clients name
 /// the message by its client-assigned id instead of its stanza id.
-pub(crate) fn named(
-    room: &Room,
-    existing: &Existing,
-    occupant: &Occupant,
-    stanza: &MessageStanza,
-) -> Result<Option<Lookup>, Refusal> {
+pub(crate) fn named(sent: &RoomMessage, existing: &Existing, occupant: &Occupant) -> Result<Option<Lookup>, Refusal> {
+    let RoomMessage { room, stanza, .. } = *sent;
     let (mut retracted, mut given) = (None, None);
     for id in stanza.payloads.iter().filter_map(retracted_id) {
         let is_own = match shown(existing, id) {

@@ -15,24 +15,21 @@ const CONTACTS_MAX: usize = 10;
 /// The maximum length of a URL. Browsers accept somewhat longer ones.
 const URL_CHARS_MAX: usize = 1000;
 
-const CONTACTS_VAR: &str = "muc#roomconfig_contactjid";
-const LOGS_VAR: &str = "muc#roomconfig_logs";
-
 /// The configuration field for the room's contact JIDs. An owner's JID is published only if it is listed in this field.
 pub(crate) const CONTACTS: ConfigField = ConfigField {
-    var: CONTACTS_VAR,
+    var: "muc#roomconfig_contactjid",
     needs: Feature::RoomInfo,
-    show: |config| {
+    show: |var, config| {
         let contacts = config.contacts.iter().map(BareJid::to_string);
-        Field::multi(FieldKind::JidMulti, CONTACTS_VAR, contacts).label("Owners to list as public contacts")
+        Field::multi(FieldKind::JidMulti, var, contacts).label("Owners to list as public contacts")
     },
     set: |config, field, service| {
         let jid = |text: &String| {
-            BareJid::parse_at(text, service.feature_level).map_err(|cause| FormError::new(CONTACTS_VAR, cause.to_string()))
+            BareJid::parse_at(text, service.feature_level).map_err(|cause| FormError::new(&field.var, cause.to_string()))
         };
         let contacts: Vec<BareJid> = field.values.iter().filter(|text| !text.is_empty()).map(jid).collect::<Result<_, _>>()?;
         if contacts.len() > CONTACTS_MAX {
-            return Err(FormError::forbidden(CONTACTS_VAR, format!("must have at most {CONTACTS_MAX} addresses")));
+            return Err(FormError::forbidden(&field.var, format!("must have at most {CONTACTS_MAX} addresses")));
         }
         config.contacts = contacts;
         Ok(())
@@ -40,16 +37,16 @@ pub(crate) const CONTACTS: ConfigField = ConfigField {
 };
 
 pub(crate) const LOGS: ConfigField = ConfigField {
-    var: LOGS_VAR,
+    var: "muc#roomconfig_logs",
     needs: Feature::RoomInfo,
-    show: |config| Field::new(FieldKind::TextSingle, LOGS_VAR, &config.logs).label("URL of public logs"),
+    show: |var, config| Field::new(FieldKind::TextSingle, var, &config.logs).label("URL of public logs"),
     set: |config, field, _| {
         let logs = text_of(field, URL_CHARS_MAX)?;
         let is_address = ["http://", "https://"].iter().any(|scheme| logs.starts_with(scheme));
         let is_whole = logs.chars().all(|char| char.is_ascii_graphic());
         let fits = logs.is_empty() || (is_address && is_whole);
         if !fits {
-            return Err(FormError::forbidden(LOGS_VAR, "must be a URL that starts with https:// or http://"));
+            return Err(FormError::forbidden(&field.var, "must be a URL that starts with https:// or http://"));
         }
         config.logs = logs;
         Ok(())

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, ErrorKind, Feature, Field, FieldKind, Message as MessageStanza, ns};
+use conclave_xmpp::{Condition, ErrorKind, Feature, Field, FieldKind, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::Slowed;
@@ -11,10 +11,8 @@ use crate::config::{ConfigField, number_of};
 use crate::occupant::Occupant;
 use crate::recent::Keyed;
 use crate::refusal::Refusal;
-use crate::request::Context;
+use crate::request::RoomMessage;
 use crate::room::Existing;
-
-const VAR: &str = "muc#roomconfig_slow_mode_duration";
 
 /// The longest slow-mode wait that a room can set: one day. A room that needs more should be moderated instead.
 const SECONDS_MAX: u32 = 86_400;
@@ -27,10 +25,10 @@ const SPEAKERS_PER_OCCUPANT: u32 = 2;
 const LEGACY_SPEAKERS_MAX: usize = 1000;
 
 pub(crate) const FIELD: ConfigField = ConfigField {
-    var: VAR,
+    var: "muc#roomconfig_slow_mode_duration",
     needs: Feature::SlowMode,
-    show: |config| {
-        let field = Field::new(FieldKind::TextSingle, VAR, &config.slow_mode_seconds.to_string());
+    show: |var, config| {
+        let field = Field::new(FieldKind::TextSingle, var, &config.slow_mode_seconds.to_string());
         field.label("Slow mode: seconds that each user must wait between messages; 0 to disable").range(0, SECONDS_MAX)
     },
     set: |config, field, _| {
@@ -56,12 +54,8 @@ impl Keyed for SlowedSender {
 
 /// Refuses a message if slow mode still makes its sender wait. Otherwise returns the current time, at which the next wait begins.
 /// Returns `None` if slow mode is off, the message has no body, or the sender is an admin or owner.
-pub(crate) fn check(
-    existing: &Existing,
-    occupant: &Occupant,
-    stanza: &MessageStanza,
-    context: &Context,
-) -> Result<Option<Slowed>, Refusal> {
+pub(crate) fn check(sent: &RoomMessage, existing: &Existing, occupant: &Occupant) -> Result<Option<Slowed>, Refusal> {
+    let RoomMessage { stanza, context, .. } = *sent;
     let seconds = existing.config.slow_mode_seconds;
     let has_body = stanza.payloads.iter().any(|payload| payload.is("body", ns::CLIENT));
     if seconds == 0 || !has_body || existing.authority(&occupant.jid, &context.service) >= Affiliation::Admin {

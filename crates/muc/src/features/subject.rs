@@ -16,12 +16,10 @@ use crate::state::Subject;
 /// in every disco#info reply of a public room.
 pub const SUBJECT: Limit = Limit::chars("a subject", 4000);
 
-const VAR: &str = "muc#roomconfig_changesubject";
-
 pub(crate) const FIELD: ConfigField = ConfigField {
-    var: VAR,
+    var: "muc#roomconfig_changesubject",
     needs: Feature::Rooms,
-    show: |config| show_boolean(VAR, "Participants may change the subject", config.change_subject),
+    show: |var, config| show_boolean(var, "Participants may change the subject", config.change_subject),
     set: |config, field, _| {
         config.change_subject = field.boolean()?;
         Ok(())

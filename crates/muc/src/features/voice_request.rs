@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use conclave_xmpp::{
-    Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, FullJid, Jid, Message as MessageStanza, Nick,
-    StanzaName, StanzaWriter, ns,
+    Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, FullJid, Jid, Nick, StanzaName, StanzaWriter, ns,
 };
 
 use crate::change::{Actor, Change};
@@ -12,22 +11,17 @@ use crate::effect::{Audience, Effect, What};
 use crate::features::{admin, nickname};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
+use crate::request::RoomMessage;
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Existing, Outcome};
 
 const ROLE_VAR: &str = "muc#role";
 const JID_VAR: &str = "muc#jid";
 const NICK_VAR: &str = "muc#roomnick";
 const ALLOW_VAR: &str = "muc#request_allow";
 
-pub(crate) fn decide(
-    room: &Room,
-    x: &Element,
-    stanza: &MessageStanza,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(sent: &RoomMessage, x: &Element) -> Result<Outcome, Refusal> {
+    let RoomMessage { room, request, .. } = *sent;
     let (existing, sender) = room.must_be_occupant(&request.session)?;
     let form = DataForm::submitted(x, ns::MUC_REQUEST)?;
     if form.kind == FormKind::Cancel {
@@ -36,8 +30,8 @@ pub(crate) fn decide(
     }
     check_role(&form)?;
     match form.get(ALLOW_VAR)? {
-        None => ask(room, existing, sender, stanza, request),
-        Some(allow) => approve(room, existing, sender, (&form, allow.boolean()?), request, context),
+        None => ask(sent, existing, sender),
+        Some(allow) => approve(sent, &form, allow.boolean()?),
     }
 }
 
@@ -50,13 +44,8 @@ fn check_role(form: &DataForm) -> Result<(), FormError> {
 }
 
 /// Handles a visitor's voice request: sends each moderator a form for approving it.
-fn ask(
-    room: &Room,
-    existing: &Existing,
-    visitor: &Occupant,
-    stanza: &MessageStanza,
-    request: &RoomRequest,
-) -> Result<Outcome, Refusal> {
+fn ask(sent: &RoomMessage, existing: &Existing, visitor: &Occupant) -> Result<Outcome, Refusal> {
+    let RoomMessage { room, stanza, request, .. } = *sent;
     if visitor.role >= Role::Participant {
         return Err(Refusal::not_acceptable("§7.13: you already have voice"));
     }
@@ -89,14 +78,9 @@ fn approval_form(nick: &Nick, jid: &FullJid) -> DataForm {
     form
 }
 
-fn approve(
-    room: &Room,
-    existing: &Existing,
-    moderator: &Occupant,
-    (form, allows): (&DataForm, bool),
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
+fn approve(sent: &RoomMessage, form: &DataForm, allows: bool) -> Result<Outcome, Refusal> {
+    let RoomMessage { room, request, context, .. } = *sent;
+    let (existing, moderator) = room.must_be_occupant(&request.session)?;
     if moderator.role != Role::Moderator {
         return Err(Refusal::forbidden("§8.6: only moderators may give voice"));
     }

@@ -9,7 +9,7 @@ use super::form::{Translation, translate};
 use super::{RoomHead, message};
 use crate::config::RoomConfig;
 use crate::features::admin::ITEMS_MAX;
-use crate::service_request::{RoomOptions, ServiceRequest};
+use crate::service_request::{RoomOptions, ServiceRequest, affiliation_item};
 use crate::{Affiliation, Context, Entry, Outcome, Room};
 
 /// The maximum size of the items in one request, so that they fit into a log entry.
@@ -104,11 +104,11 @@ impl ImportPlan {
         }
         let [jid, rank] = ["jid", "affiliation"].map(|name| item.attribute(name).unwrap_or_default());
         let nick = item.attribute("nick").filter(|nick| !nick.is_empty()).map(message::nick);
-        let whole = plain_item(jid, rank)
+        let whole = affiliation_item(jid, rank)
             .with_some("nick", nick.as_ref().map(|nick| nick.as_str()))
             .with_children(item.children().cloned());
         let Err(why) = trial.ask(&ServiceRequest::SetItems(vec![whole])) else { return };
-        match trial.ask(&ServiceRequest::SetItems(vec![plain_item(jid, rank)])) {
+        match trial.ask(&ServiceRequest::SetItems(vec![affiliation_item(jid, rank)])) {
             Ok(()) => self.losses.push(format!("the nick and the reason of {jid}: {why}")),
             Err(why) if rank_of(item) > Some(Affiliation::None) => self.losses.push(format!("the {rank} {jid}: {why}")),
             Err(why) => self.dangers.push(format!("the ban of {jid}: {why}")),
@@ -131,10 +131,6 @@ fn closed(config: &RoomConfig) -> RoomConfig {
 
 fn options(config: &RoomConfig) -> RoomOptions {
     config.fields().map(|field| (field.var, field.values)).collect()
-}
-
-fn plain_item(jid: &str, affiliation: &str) -> Element {
-    Element::new("item", ns::MUC_ADMIN).with("jid", jid).with("affiliation", affiliation)
 }
 
 fn rank_of(item: &Element) -> Option<Affiliation> {
@@ -170,6 +166,6 @@ fn changed_items(present: &[Element], target: &[Element]) -> Vec<Element> {
         outdated().filter(|(_, old)| old.attribute("nick").is_some()).map(|(_, old)| Element::clone(old).with("nick", ""));
     let new =
         target.iter().filter(|(jid, new)| !present.get(*jid).is_some_and(|old| is_kept(old, Some(new)))).map(|(_, new)| *new);
-    let removed = outdated().filter(|(jid, _)| !target.contains_key(*jid)).map(|(jid, _)| plain_item(jid, "none"));
+    let removed = outdated().filter(|(jid, _)| !target.contains_key(*jid)).map(|(jid, _)| affiliation_item(jid, "none"));
     released.chain(in_safe_order(new).into_iter().cloned()).chain(removed).collect()
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::{End, Event, PeerLimits};
-use crate::element::escape_attribute;
+use crate::element::write_plain_attribute;
 use crate::parser::PeerParser;
 use crate::{BareJid, StreamCondition, StreamHeader, ns};
 
@@ -93,9 +93,7 @@ impl Wire {
         let mut out = format!("<?xml version='1.0'?><stream:stream xmlns='{}' xmlns:stream='{}'", self.namespace, ns::STREAM);
         let of_servers = [("xmlns:db", ns::DIALBACK), ("version", "1.0")];
         for (name, value) in of_servers.iter().filter(|_| self.namespace == ns::SERVER).chain(attributes) {
-            out.extend([" ", name, "='"]);
-            escape_attribute(&mut out, value);
-            out.push('\'');
+            write_plain_attribute(&mut out, name, value);
         }
         out + ">"
     }

@@ -3,7 +3,7 @@
 use compact_str::CompactString;
 
 use super::error;
-use crate::element::escape_attribute;
+use crate::element::write_plain_attribute;
 use crate::jid::{BareJid, Jid};
 use crate::limit::Limit;
 use crate::ns;
@@ -53,11 +53,11 @@ pub(super) fn write(framing: Framing, id: &str, domain: &str, to: Option<&BareJi
     };
     for (name, value) in [("id", Some(id)), ("from", Some(domain)), ("to", to.map(|to| to.as_str()))] {
         if let Some(value) = value {
-            attribute(&mut out, name, value);
+            write_plain_attribute(&mut out, name, value);
         }
     }
-    attribute(&mut out, "version", "1.0");
-    attribute(&mut out, "xml:lang", ours.unwrap_or(OUR_LANG));
+    write_plain_attribute(&mut out, "version", "1.0");
+    write_plain_attribute(&mut out, "xml:lang", ours.unwrap_or(OUR_LANG));
     out + end
 }
 
@@ -67,14 +67,6 @@ pub(super) fn closing(framing: Framing) -> &'static str {
         Framing::Stream => "</stream:stream>",
         Framing::Web => r#"<close xmlns="urn:ietf:params:xml:ns:xmpp-framing" />"#,
     }
-}
-
-fn attribute(out: &mut String, name: &str, value: &str) {
-    out.push(' ');
-    out.push_str(name);
-    out.push_str("='");
-    escape_attribute(out, value);
-    out.push('\'');
 }
 
 /// Requires version 1.0 or later. Older streams have no features (RFC 6120 §4.7.5), so they could neither log in nor bind.

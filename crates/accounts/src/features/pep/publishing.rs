@@ -15,6 +15,13 @@ const ITEM_ID: Limit = Limit::xml_bytes("the id of an item", 1024);
 /// Every replica and every backup stores this much for an account at most.
 const STORAGE: Limit = Limit::xml_bytes("the items and the private XML of an account", 2 * 1024 * 1024);
 
+/// The node that an item is published to. If it does not exist yet, it is created with `config`.
+pub(crate) struct Node<'a> {
+    pub account: &'a BareJid,
+    pub name: &'a str,
+    pub config: NodeConfig,
+}
+
 /// §7.1. Returns the `<publish/>` of the result.
 pub(super) fn publish(
     decision: &mut Decision,
@@ -29,9 +36,10 @@ pub(super) fn publish(
     // A publication must not keep the later items of other clients from being stored.
     config.persists = existing.map_or(persists, |existing| existing.persists);
 
+    let target = Node { account, name: node, config };
     let result = Element::new("publish", ns::PUBSUB).with("node", node);
-    if !persists && !config.delivers_payloads {
-        announce_without_item(decision, account, (node, &config), publish)?;
+    if !persists && !target.config.delivers_payloads {
+        announce_without_item(decision, &target, publish)?;
         return Ok(result);
     }
 
@@ -43,7 +51,7 @@ pub(super) fn publish(
     let payload = match (payloads.next(), payloads.next()) {
         (Some(payload), None) => Some(payload),
         // §4.3: the item of a persistent notification may be empty.
-        (None, _) if !config.delivers_payloads => None,
+        (None, _) if !target.config.delivers_payloads => None,
         (None, _) => return Err(error(Condition::BadRequest, "payload-required", "the item must have a payload")),
         _ => return Err(error(Condition::BadRequest, "invalid-payload", "the item must have only one payload")),
     };
@@ -55,9 +63,9 @@ pub(super) fn publish(
     if let Some(list) = payload.filter(|_| node == ns::BOOKMARKS_OLD) {
         bookmarks::replace_all(decision, account, list)?;
     } else if !is_stored {
-        announce_only(decision, account, (node, &config), &id, &xml)?;
+        announce_only(decision, &target, &id, &xml)?;
     } else {
-        put_xml(decision, account, (node, config), &id, xml)?;
+        put_xml(decision, &target, &id, xml)?;
         bookmarks::note_change(decision, account, node);
         avatar::note_change(decision, account, node);
     }
@@ -66,12 +74,8 @@ pub(super) fn publish(
 }
 
 /// A transient notification has no item, in the request or in the event (§4.3, §7.1.3.6).
-fn announce_without_item(
-    decision: &mut Decision,
-    account: &BareJid,
-    (node, config): (&str, &NodeConfig),
-    publish: &Element,
-) -> Result<(), StanzaError> {
+fn announce_without_item(decision: &mut Decision, target: &Node, publish: &Element) -> Result<(), StanzaError> {
+    let Node { account, name: node, ref config } = *target;
     if publish.child("item", ns::PUBSUB).is_some() {
         return Err(error(
             Condition::BadRequest,
@@ -95,41 +99,25 @@ fn single_item(operation: &Element) -> Result<&Element, StanzaError> {
 }
 
 /// Stores an item in a node, and announces it. The caller must then call `check_storage`.
-pub(crate) fn put(
-    decision: &mut Decision,
-    account: &BareJid,
-    (node, config): (&str, NodeConfig),
-    id: &str,
-    payload: &Element,
-) -> Result<(), StanzaError> {
-    put_xml(decision, account, (node, config), id, Fragment::standalone(payload))
+pub(crate) fn put(decision: &mut Decision, target: &Node, id: &str, payload: &Element) -> Result<(), StanzaError> {
+    put_xml(decision, target, id, Fragment::standalone(payload))
 }
 
-fn put_xml(
-    decision: &mut Decision,
-    account: &BareJid,
-    (node, config): (&str, NodeConfig),
-    id: &str,
-    xml: Fragment,
-) -> Result<(), StanzaError> {
-    nodes::store(decision, account, node, &config)?;
+fn put_xml(decision: &mut Decision, target: &Node, id: &str, xml: Fragment) -> Result<(), StanzaError> {
+    let Node { account, name: node, ref config } = *target;
+    nodes::store(decision, account, node, config)?;
     let item = store(decision, account, (node, id), xml)?;
     match node {
         ns::BOOKMARKS => bookmarks::check_one(&item)?,
         _ => nodes::trim(decision, account, node, config.max_items),
     }
-    events::notify(decision, account, node, &events::published(account, (node, &config), id, item.inline()));
+    events::notify(decision, account, node, &events::published(account, (node, config), id, item.inline()));
     Ok(())
 }
 
 /// Announces an item without storing it (§4.3). The stored item that it outdates goes.
-fn announce_only(
-    decision: &mut Decision,
-    account: &BareJid,
-    (node, config): (&str, &NodeConfig),
-    id: &str,
-    payload: &Fragment,
-) -> Result<(), StanzaError> {
+fn announce_only(decision: &mut Decision, target: &Node, id: &str, payload: &Fragment) -> Result<(), StanzaError> {
+    let Node { account, name: node, ref config } = *target;
     ITEM_ID.check(id)?;
     nodes::store(decision, account, node, config)?;
 

@@ -7,7 +7,7 @@ use conclave_xmpp::{BareJid, Element, Nick, StanzaError, ns};
 
 use super::{Progress, TeamGrants, may_add};
 use crate::features::bookmarks;
-use crate::features::pep::{NodeConfig, publishing};
+use crate::features::pep::publishing;
 use crate::{AccountData, DataChange, Decision};
 
 /// The estimated size of a bookmark and its mark in the log, without their JIDs.
@@ -134,9 +134,9 @@ fn put(
     conference: &Element,
     nick: Option<&Nick>,
 ) -> Result<(), StanzaError> {
-    let config = decision.data(account).nodes.get(ns::BOOKMARKS).cloned().unwrap_or_else(|| NodeConfig::of(ns::BOOKMARKS));
+    let node = bookmarks::node(&decision.data(account), account);
 
-    publishing::put(decision, account, (ns::BOOKMARKS, config), room.as_str(), conference)?;
+    publishing::put(decision, &node, room.as_str(), conference)?;
     mark(decision, account, room, nick);
     publishing::check_storage(decision, account)
 }
