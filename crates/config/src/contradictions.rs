@@ -25,11 +25,8 @@ impl Settings {
         if terms.room_creation == RoomCreation::Admins && terms.admins.is_empty() {
             found.push("`room_creation` is \"admins\", but `admins` is empty: no client can create a room".to_owned());
         }
-        if self.websocket.addresses.is_empty() {
-            let idle = self.given.iter().filter(|name| name.starts_with("websocket_"));
-            found.extend(idle.map(|name| format!("`{name}` has no effect without `websocket`")));
-        }
         for (prefix, main, is_set) in [
+            ("websocket_", "websocket", !self.websocket.addresses.is_empty()),
             ("proxy_protocol_", "proxy_protocol_from", !self.proxy_protocol_from.is_empty()),
             ("acme_", "acme_directory", self.acme_directory.is_some()),
             ("api_", "api", !self.api.is_empty()),

@@ -19,11 +19,9 @@ pub struct Blob {
 impl Blob {
     /// Reads the text form; `None` for any other string.
     pub fn parse(text: &str) -> Option<Blob> {
-        let [shard, epoch, entry, size, hex] = text.split(['/', '-']).collect::<Vec<_>>()[..] else { return None };
+        let [shard, epoch, entry, size, digits] = text.split(['/', '-']).collect::<Vec<_>>()[..] else { return None };
         let mut hash = [0; 32];
-        for (at, byte) in hash.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(hex.get(2 * at..2 * at + 2)?, 16).ok()?;
-        }
+        hex::decode_to_slice(digits, &mut hash).ok()?;
         let blob =
             Blob { shard: shard.parse().ok()?, slot: (epoch.parse().ok()?, entry.parse().ok()?), size: size.parse().ok()?, hash };
         (blob.to_string() == text).then_some(blob)

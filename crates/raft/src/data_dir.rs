@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{FlockOperation, flock};
 
 use crate::open_error::advice;
-use crate::{NodeId, OpenError, directory};
+use crate::{NodeId, OpenError, directory, formats};
 
 /// The name of the file that says which node owns the directory.
 const IDENTITY: &str = "identity";
@@ -59,7 +59,7 @@ impl DataDir {
         Ok(Self { path: path.to_owned(), record, lock: Some(lock) })
     }
 
-    /// Locks an existing directory for inspection or repair. Does not count as a start of the node.
+    /// Locks an existing directory for inspection or repair, unless a newer version wrote it. Does not count as a start.
     pub fn inspect(path: &Path) -> Result<Self, OpenError> {
         let lock = lock(path)?;
         let missing = || OpenError::Damaged {
@@ -68,7 +68,9 @@ impl DataDir {
             reason: "the file is missing".to_owned(),
             advice: "It identifies the node that owns the data: check that this is the right directory".to_owned(),
         };
-        Ok(Self { path: path.to_owned(), record: read(path, "")?.ok_or_else(missing)?, lock: Some(lock) })
+        let record = read(path, "")?.ok_or_else(missing)?;
+        formats::refuse_newer(path)?;
+        Ok(Self { path: path.to_owned(), record, lock: Some(lock) })
     }
 
     /// Creates a directory for a restore. It has no identity file yet, because the cluster and node id are not known.

@@ -51,10 +51,6 @@ impl Disk {
         Ok(Self { life, log, state, stored: Mutex::new(stored), dir: Mutex::new(data_dir) })
     }
 
-    pub fn groups(&self) -> Vec<GroupId> {
-        self.log.groups().into_iter().filter(|group| *group < GroupId::RESERVED).map(GroupId).collect()
-    }
-
     /// Loads a group's last checkpoint. The first call reuses the copy that was loaded for verification at startup.
     pub fn stored(&self, group: GroupId) -> Result<Option<Stored>, StateError> {
         match held(&self.stored).remove(&group.0) {
@@ -101,6 +97,11 @@ impl Disk {
     }
 }
 
+/// The groups in the log, without the reserved ids under which the node keeps its own records.
+pub(crate) fn raft_groups(log: &Log) -> Vec<u32> {
+    log.groups().into_iter().filter(|group| *group < GroupId::RESERVED).collect()
+}
+
 pub(crate) fn log_settings(sizes: Sizes, data_dir: &DataDir) -> LogSettings {
     LogSettings {
         dir: data_dir.log(),
@@ -140,8 +141,7 @@ fn open_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<u32, Stored
 
 pub(crate) fn read_state(dir: &Path, log: &Log, scope: Scope) -> Result<(StateStore, BTreeMap<u32, Stored>), StateError> {
     let state = StateStore::open(dir)?;
-    let groups: Vec<u32> = log.groups().into_iter().filter(|group| *group < GroupId::RESERVED).collect();
-    let stored = state.load_all(&groups, scope)?;
+    let stored = state.load_all(&raft_groups(log), scope)?;
 
     for (&group, found) in &stored {
         tracing::debug!(group, index = found.index, hash = %found.hash, "verified the stored state");
@@ -155,7 +155,6 @@ pub(crate) fn read_state(dir: &Path, log: &Log, scope: Scope) -> Result<(StateSt
 /// The directory is in use, or its database is corrupt, or the disk fails. No record is lost then.
 pub fn rewrite_state(dir: &Path) -> Result<(), OpenError> {
     let _locked = DataDir::inspect(dir)?;
-    formats::refuse_newer(dir)?;
 
     state::rewrite(dir).map_err(|error| match error {
         StateError::Io { path, what, source } => OpenError::Io { what, path, source },

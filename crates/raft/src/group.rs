@@ -122,12 +122,6 @@ impl Group {
     }
 }
 
-impl std::fmt::Debug for Group {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.debug_struct("Group").field("id", &self.0.group).field("node", &self.0.node).finish()
-    }
-}
-
 /// The status of a replica. A log index is `None` if there is no such entry yet, such as `purged` before the first purge.
 #[derive(Debug, Clone)]
 pub struct ReplicaStatus {

@@ -11,7 +11,7 @@ use crate::log::Log;
 use crate::open_error::advice;
 use crate::settings::Sizes;
 use crate::state::{Scope, StateHash};
-use crate::{GroupId, NodeId, OpenError, formats};
+use crate::{GroupId, NodeId, OpenError};
 
 /// The log entries and the checkpoint that a node stores for one Raft group.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,12 +42,10 @@ pub struct InspectedEntry {
 /// Fails like [`crate::RaftNode::open`] if the directory is in use, is corrupt, or is not a data directory.
 pub fn inspect(dir: &Path) -> Result<(NodeId, Vec<Inspected>), OpenError> {
     let data_dir = DataDir::inspect(dir)?;
-    formats::refuse_newer(dir)?;
     let log = Log::open(disk::log_settings(Sizes::default(), &data_dir));
     let log = log.map_err(|error| disk::log_error(error, &advice(data_dir.record.alone, "")))?;
     let (state, _) = disk::read_state(dir, &log, Scope::All).map_err(|error| disk::state_error(dir, error))?;
-    let groups = log.groups().into_iter().filter(|group| *group < GroupId::RESERVED);
-    let inspected = groups.map(|group| {
+    let inspected = disk::raft_groups(&log).into_iter().map(|group| {
         let entries = consensus::entries(&log, group, 0, usize::MAX).map_err(|error| disk::unreadable(dir, error.to_string()))?;
         Ok(Inspected { group: GroupId(group), checkpoint: state.summary(group), entries })
     });

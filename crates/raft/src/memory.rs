@@ -1,13 +1,11 @@
 //! Stores a record about each peer in this node's log, including how far the peer has synced its own log. With that record, this
 //! node detects a peer that has lost data across a restart.
 
-use std::pin::Pin;
-
 use prost::Message as _;
 
 use crate::log::{Log, sync_signal};
 use crate::transport::{Memory, Remembered};
-use crate::{GroupId, NodeId, wire};
+use crate::{GroupId, Later, NodeId, wire};
 
 /// The reserved group id under which the log stores a record about each peer, keyed by the peer's id.
 pub(crate) const PEERS: u32 = GroupId::RESERVED;
@@ -21,7 +19,7 @@ impl Memory for PeerMemory {
         Remembered::from_wire(&record)
     }
 
-    fn remember(&self, node: NodeId, peer: Remembered) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
+    fn remember(&self, node: NodeId, peer: Remembered) -> Later<'_, ()> {
         Box::pin(async move {
             let (done, synced) = sync_signal();
             self.0.room().await;

@@ -15,7 +15,7 @@ use tonic::service::Routes;
 use crate::consensus::{
     self, AnswerTimes, GroupGuard, Replicas, Service, SnapshotQueues, SnapshotReceiver, SnapshotShortage, Streams, Turns,
 };
-use crate::disk::{Disk, unreadable};
+use crate::disk::{Disk, raft_groups, unreadable};
 use crate::log::sync_signal;
 use crate::memory::PeerMemory;
 use crate::opaque::Opaque;
@@ -73,35 +73,32 @@ impl RaftNode {
             let disk = disk.map_err(|panic| unreadable(&settings.dir, panic.to_string()))??;
             let replicas = Replicas::default();
             let snapshot_receiver = SnapshotReceiver::new(settings.dir.clone(), disk.log.clone());
-            let failure = watch::Sender::new(None);
             let service = Service { replicas: replicas.clone(), log: disk.log.clone(), snapshots: snapshot_receiver.clone() };
             let memory = Arc::new(PeerMemory(disk.log.clone()));
             let (identity, life) = (settings.identity.clone(), disk.life.clone());
             let transport =
                 Transport::start(listener, identity, life, memory, service, services, TransportLimits::default()).await;
             let transport = Arc::new(transport.map_err(|error| OpenError::Transport(error.to_string()))?);
-            let (id, stop) = (settings.identity.node, CancellationToken::new());
-            let (turns, backup, began) = (Turns::default(), tokio::sync::Mutex::default(), Instant::now());
             let streams = Streams::new(transport.clone());
             let inner = Inner {
-                id,
+                id: settings.identity.node,
                 settings,
                 disk,
                 transport,
                 streams,
                 answer_times: AnswerTimes::default(),
                 replicas,
-                turns,
+                turns: Turns::default(),
                 snapshot_receiver,
                 snapshot_queues: SnapshotQueues::default(),
-                backup,
+                backup: tokio::sync::Mutex::default(),
                 backup_progress: ProgressCounter::default(),
-                failure,
-                began,
+                failure: watch::Sender::new(None),
+                began: Instant::now(),
                 silent_leaders: Mutex::default(),
                 has_forked: Arc::default(),
                 low_scored: Arc::default(),
-                stop,
+                stop: CancellationToken::new(),
             };
             let node = Self(Opaque::new(inner));
             tasks::spawn(consensus::pulse(node.0.clone()));
@@ -217,7 +214,7 @@ impl RaftNode {
 
     /// The groups that have data on this node's disk, whether they run or not.
     pub fn stored_groups(&self) -> Vec<GroupId> {
-        self.0.disk.groups()
+        raft_groups(&self.0.disk.log).into_iter().map(GroupId).collect()
     }
 
     /// Creates a group with these voters, which must include this node. The other voters call [`RaftNode::start`] instead.
@@ -342,12 +339,6 @@ impl RaftNode {
         }
 
         self.0.failure.send_replace(Some(reason));
-    }
-}
-
-impl std::fmt::Debug for RaftNode {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.debug_struct("RaftNode").field("id", &self.0.id).finish()
     }
 }
 

@@ -8,7 +8,7 @@ use crate::data_dir::DataDir;
 use crate::log::Log;
 use crate::state::{StateStore, ValueView};
 use crate::steps::{Frozen, Pair};
-use crate::{GroupId, InspectedEntry, NodeId, OpenError, Sizes, consensus, disk, formats};
+use crate::{GroupId, InspectedEntry, NodeId, OpenError, Sizes, consensus, disk};
 
 /// The maximum total size of the entries that are read from the log at once.
 const PIECE_BYTES: usize = 1024 * 1024;
@@ -51,7 +51,6 @@ impl Stopped {
             return Err(OpenError::Io { what: "find", path: dir.to_owned(), source });
         }
         let data_dir = DataDir::inspect(dir)?;
-        formats::refuse_newer(dir)?;
         let mut faults = Vec::new();
         let log = Log::open(disk::log_settings(Sizes::default(), &data_dir));
         let log = log.map_err(|error| faults.push(format!("{error}; using only its checkpoints"))).ok();

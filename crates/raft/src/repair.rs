@@ -12,7 +12,7 @@ use crate::log::{self, Log, LogError};
 use crate::open_error::advice;
 use crate::settings::Sizes;
 use crate::state::{self, Scope, StateError, StateStore};
-use crate::{GroupId, OpenError, formats, log_jump};
+use crate::{OpenError, log_jump};
 
 /// A report for the operator of the data that a repair discarded.
 #[derive(Debug)]
@@ -43,7 +43,6 @@ impl fmt::Display for Loss {
 /// all the data.
 pub fn accept_loss(dir: &Path) -> Result<Loss, OpenError> {
     let data_dir = DataDir::inspect(dir)?;
-    formats::refuse_newer(dir)?;
     if !data_dir.record.alone {
         let reason = "this node has peers, so accepting data loss is not allowed".to_owned();
         return Err(OpenError::Damaged { file: dir.join("identity"), offset: None, reason, advice: advice(false, "") });
@@ -86,7 +85,7 @@ fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), Op
         }
         Err(error) => return Err(failed(error)),
     };
-    for group in log.groups().into_iter().filter(|group| *group < GroupId::RESERVED) {
+    for group in disk::raft_groups(log) {
         let extent = log.extent(group);
         // A group that has lost its log and its state has no voters. It could neither elect a leader nor be created again. So
         // mark its log as purged. The code below then makes this node the group's only voter.

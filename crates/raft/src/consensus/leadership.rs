@@ -62,12 +62,6 @@ impl LeaderWatch {
     }
 }
 
-impl std::fmt::Debug for LeaderWatch {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.debug_struct("LeaderWatch").field("group", &self.replica.group).field("last", &self.last).finish()
-    }
-}
-
 impl View {
     fn leader(&self) -> Leader {
         match self {

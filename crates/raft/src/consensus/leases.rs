@@ -12,7 +12,7 @@ use super::types::{LogId, Vote};
 use crate::{NodeId, Timing, planted};
 
 /// The leases that one replica has granted as a follower, or received as a leader.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Leases {
     timing: Timing,
     heard: Option<Heard>,
@@ -53,16 +53,7 @@ struct Got {
 
 impl Leases {
     pub fn new(timing: Timing) -> Leases {
-        Leases {
-            timing,
-            heard: None,
-            got: BTreeMap::new(),
-            supported: None,
-            excused: None,
-            is_proving: false,
-            core_asked: None,
-            released: BTreeSet::new(),
-        }
+        Leases { timing, ..Leases::default() }
     }
 
     /// Records that openraft accepted an append that arrived at time `at`. Returns true if the append came from a new leader.

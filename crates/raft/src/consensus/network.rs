@@ -142,10 +142,6 @@ impl Link {
         }
     }
 
-    fn observe(&self, synced: u64) {
-        self.network.transport.observe(self.target, synced);
-    }
-
     fn unreachable(&self, why: &str) -> Unreachable<Types> {
         Unreachable::from_string(format!("node {}, group {}: {why}", self.target, self.network.group))
     }
@@ -167,7 +163,7 @@ impl Link {
             let why = if reply.unknown_group { "the peer does not run this group" } else { &reply.failed };
             return Err(self.unreachable(why).into());
         }
-        self.observe(reply.synced);
+        self.network.transport.observe(self.target, reply.synced);
         codec::read_vote_reply(&reply).map_err(|malformed| self.unreachable(&malformed.to_string()).into())
     }
 }
@@ -208,7 +204,7 @@ impl RaftNetworkV2<Types> for Link {
             let reply = self.network.stop.run_until_cancelled(self.append(message)).await;
             reply.ok_or_else(|| self.unreachable("the group has stopped"))??
         };
-        self.observe(reply.synced);
+        self.network.transport.observe(self.target, reply.synced);
 
         let malformed = |why: &dyn std::fmt::Display| RPCError::from(self.unreachable(&why.to_string()));
         match reply.outcome {

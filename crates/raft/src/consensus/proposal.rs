@@ -35,12 +35,6 @@ pub struct Proposed {
     _weight: OwnedSemaphorePermit,
 }
 
-impl std::fmt::Debug for Proposed {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str("Proposed")
-    }
-}
-
 impl Proposed {
     /// Returns the entry's index once the entry is committed and handed to the application. Fails with `Unknown` after 5 s.
     pub async fn outcome(self) -> Result<u64, NotCommitted> {

@@ -79,10 +79,9 @@ pub(crate) async fn start(
     };
     let leases = Arc::new(std::sync::Mutex::new(Leases::new(node.settings.timing)));
     let lazy = Arc::<LazyFollowers>::default();
-    let (transport, streams) = (node.transport.clone(), node.streams.clone());
     let network = Network {
-        transport,
-        streams,
+        transport: node.transport.clone(),
+        streams: node.streams.clone(),
         leases: leases.clone(),
         lazy: lazy.clone(),
         answer_times: node.answer_times.clone(),

@@ -11,7 +11,7 @@ use conclave_segments::segment::{self, BadHeader, HEADER_BYTES, Header, Segment}
 use super::error::LogError;
 use super::index::{EntryLocation, Index};
 use super::op::Op;
-use super::output::Plan;
+use super::output::{Plan, encode_frame};
 use super::replay::{Loaded, Replay, read_file};
 use super::{FRAME_BYTES_MAX, LogSettings, recovery};
 
@@ -180,11 +180,8 @@ fn rewrite(settings: &LogSettings, index: &Index, first_frame: u64) -> Result<()
 fn copies(index: &Index, first_frame: u64, binding: &Binding) -> Result<Vec<u8>, LogError> {
     let mut frames = Vec::new();
     for (number, run) in (first_frame..).zip(index.runs(FRAME_BYTES_MAX, |_| true)) {
-        let mut buffer = Vec::new();
-        frame::begin(&mut buffer);
-        Op::Copy { group: run.group, first: run.first, entries: run.read()? }.write(&mut buffer);
-        frame::finish(&mut buffer, FrameKind::Changes, number, binding);
-        frames.extend(buffer);
+        let copy = Op::Copy { group: run.group, first: run.first, entries: run.read()? };
+        frames.extend(encode_frame(&[copy], FrameKind::Changes, number, binding));
     }
     Ok(frames)
 }

@@ -160,13 +160,6 @@ impl Log {
         self.shared().lock().groups.get(&group)?.slots.get(&slot).cloned()
     }
 
-    #[cfg(test)]
-    pub fn slots(&self, group: u32) -> Vec<(u64, Bytes)> {
-        let state = self.shared().lock();
-        let slots = state.groups.get(&group).into_iter().flat_map(|group| &group.slots);
-        slots.map(|(slot, value)| (*slot, value.clone())).collect()
-    }
-
     /// Returns the existing entries of a range in order, up to `bytes_max` bytes but at least one entry. Blocks while it reads
     /// and verifies entries that are not cached.
     pub fn read(&self, group: u32, range: Range<u64>, bytes_max: usize) -> Result<Vec<(u64, Bytes)>, LogError> {

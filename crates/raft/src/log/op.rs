@@ -125,10 +125,8 @@ impl Op {
 /// An entry's checksum. It covers the group and index too, so that no other entry can pass for this one.
 pub(super) fn entry_sum(group: u32, index: u64, entry: &[u8]) -> u32 {
     let mut sum = crc32fast::Hasher::new();
-    let mut of = [0; 12];
-    of[..4].copy_from_slice(&group.to_le_bytes());
-    of[4..].copy_from_slice(&index.to_le_bytes());
-    sum.update(&of);
+    sum.update(&group.to_le_bytes());
+    sum.update(&index.to_le_bytes());
     sum.update(entry);
     sum.finalize()
 }

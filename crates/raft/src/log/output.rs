@@ -104,7 +104,8 @@ impl Plan {
 
     /// Like `make`, but also appends `frames`, which holds encoded segment frames.
     pub fn make_with(&self, settings: &LogSettings, frames: Vec<u8>) -> Result<(Segment, u64), LogError> {
-        let mut content = self.start(&Binding::new(&settings.storage, self.number));
+        let binding = Binding::new(&settings.storage, self.number);
+        let mut content = encode_frame(&self.start, FrameKind::Start, self.first_frame, &binding);
         // Count `content` twice, so that the segment's initial ops fill at most half of it.
         let least = HEADER_BYTES as u64 + 2 * content.len() as u64 + frames.len() as u64 + self.room + LAST_BYTES;
         let size = settings.next_segment_bytes().max(least);
@@ -116,12 +117,12 @@ impl Plan {
         let header = Header { number: self.number, first_frame: self.first_frame, size, storage: settings.storage };
         Ok((Segment::create(&settings.dir, &header, &content)?, end))
     }
+}
 
-    fn start(&self, binding: &Binding) -> Vec<u8> {
-        let mut buffer = Vec::new();
-        frame::begin(&mut buffer);
-        self.start.iter().for_each(|op| op.write(&mut buffer));
-        frame::finish(&mut buffer, FrameKind::Start, self.first_frame, binding);
-        buffer
-    }
+pub(super) fn encode_frame(ops: &[Op], kind: FrameKind, number: u64, binding: &Binding) -> Vec<u8> {
+    let mut buffer = Vec::new();
+    frame::begin(&mut buffer);
+    ops.iter().for_each(|op| op.write(&mut buffer));
+    frame::finish(&mut buffer, kind, number, binding);
+    buffer
 }

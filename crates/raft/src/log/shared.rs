@@ -68,18 +68,15 @@ impl Shared {
         let seen =
             |(group, stored): (&u32, &super::index::Stored)| (*group, Group::new(stored.span.clone(), stored.slots.clone()));
         let state = State { groups: index.groups.iter().map(seen).collect(), index, ..State::default() };
-        let (synced, synced_but_notes) = (AtomicU64::new(synced), AtomicU64::new(synced));
-        let (segment_bytes, reserve) = (AtomicU64::new(settings.next_segment_bytes()), AtomicU64::new(0));
-        let (state, work, room) = (Mutex::new(state), Condvar::new(), Notify::new());
         Self {
+            state: Mutex::new(state),
+            work: Condvar::new(),
+            room: Notify::new(),
+            synced: AtomicU64::new(synced),
+            synced_but_notes: AtomicU64::new(synced),
+            segment_bytes: AtomicU64::new(settings.next_segment_bytes()),
+            reserve: AtomicU64::new(0),
             settings,
-            state,
-            work,
-            room,
-            synced,
-            synced_but_notes,
-            segment_bytes,
-            reserve,
             sync_timer: SyncTimer::default(),
             wants_sync: AtomicBool::new(false),
         }

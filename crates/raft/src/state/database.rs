@@ -37,8 +37,8 @@ pub(super) struct Database {
     has_unsynced_batch: AtomicBool,
     /// Our own handle to sled's data file, to sync it: sled's flush does not wait for the disk.
     file: File,
-    /// Watches for write failures until sled has closed.
-    _alarm: Alarm,
+    /// Keeps the watchdog running until sled has closed.
+    _watchdog: Sender<Infallible>,
 }
 
 impl Database {
@@ -47,7 +47,7 @@ impl Database {
         directory::make(path).map_err(StateError::io(path, "create"))?;
         // We flush explicitly, so sled's background flushing is off.
         let settings = sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(None).use_compression(false);
-        let alarm = Alarm::raise(path, settings.clone())?;
+        let watchdog = start_watchdog(path, settings.clone())?;
         let sled = open_sled(path, &settings)?;
         let file = path.join("db");
         let file = File::open(&file).map_err(StateError::io(&file, "open"))?;
@@ -57,7 +57,7 @@ impl Database {
             gate: Gate::default(),
             has_unsynced_batch: AtomicBool::new(false),
             file,
-            _alarm: alarm,
+            _watchdog: watchdog,
         };
         database.sync()?;
         database.sync_names()?;
@@ -223,23 +223,17 @@ fn error(path: &Path, what: &'static str, cause: sled::Error) -> StateError {
 /// can report a more precise error first.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// A watchdog thread that exits the process once sled has recorded a failure. Dropping this value stops the thread.
+/// Starts a thread that exits the process once sled has recorded a failure. Dropping the result stops the thread. Call this before
+/// opening the database, because opening also writes.
 ///
 /// A flush waits for sled's own writer threads. After a failed write (for example, early in a batch), sled does not always wake
 /// the flush. Without the watchdog the node would hang, neither saving checkpoints nor exiting.
-struct Alarm {
-    _raised: Sender<Infallible>,
-}
-
-impl Alarm {
-    /// Starts a thread that watches sled for write failures. Call this before opening the database, because opening also writes.
-    fn raise(path: &Path, settings: sled::Config) -> Result<Self, StateError> {
-        let (raised, end) = mpsc::channel();
-        let watched = path.to_owned();
-        let thread = thread::Builder::new().name("state alarm".to_owned()).spawn(move || watch(&watched, &settings, &end));
-        thread.map_err(StateError::io(path, "start a thread for"))?;
-        Ok(Self { _raised: raised })
-    }
+fn start_watchdog(path: &Path, settings: sled::Config) -> Result<Sender<Infallible>, StateError> {
+    let (watchdog, end) = mpsc::channel();
+    let watched = path.to_owned();
+    let thread = thread::Builder::new().name("state alarm".to_owned()).spawn(move || watch(&watched, &settings, &end));
+    thread.map_err(StateError::io(path, "start a thread for"))?;
+    Ok(watchdog)
 }
 
 fn watch(path: &Path, settings: &sled::Config, end: &Receiver<Infallible>) {

@@ -7,7 +7,7 @@ use super::batch::Batch;
 use super::head::Head;
 use super::record::{First, PairLocation, encode};
 use super::store::Shared;
-use super::{Pair, StateError, StateHash, check_lengths};
+use super::{NOTE_BYTES_MAX, Pair, StateError, StateHash, StateStore, check_length, check_lengths};
 
 /// The new state is written in batches of about this size. A batch exceeds it by at most one key-value pair.
 const BATCH_BYTES: usize = 1024 * 1024;
@@ -15,46 +15,55 @@ const BATCH_BYTES: usize = 1024 * 1024;
 /// Pairs are sorted by their ids in pieces that take this much memory. Ids are hashes, so each piece visits nearly every page.
 const PIECE_BYTES: usize = if cfg!(test) { 2 * BATCH_BYTES } else { 64 * BATCH_BYTES };
 
-/// Replaces a group's whole stored state with `pairs`. Implements [`super::StateStore::replace`].
-pub(super) fn replace(
-    shared: &Shared,
-    group: u32,
-    (index, note): (u64, Bytes),
-    pairs: impl Iterator<Item = Result<Pair, StateError>>,
-) -> Result<StateHash, StateError> {
-    let generation = shared.live("start a generation in", |writer| {
-        shared.queue.drop_group(group);
-        writer.begin(group)
-    })?;
-    let mut head = Head { index, note, ..Head::empty(generation) };
-    if let Err(error) = fill(shared, group, &mut head, pairs) {
-        sweep(shared, group, generation)?;
-        return Err(error);
+impl StateStore {
+    /// Replaces a group's whole state atomically, even across a crash, and discards its queued checkpoint. Blocks until the sync.
+    ///
+    /// # Errors
+    /// An error from `pairs`, an oversized item, or a duplicate key. The old state then remains.
+    pub fn replace(
+        &self,
+        group: u32,
+        index: u64,
+        note: Bytes,
+        pairs: impl Iterator<Item = Result<Pair, StateError>>,
+    ) -> Result<StateHash, StateError> {
+        check_length("note", note.len(), NOTE_BYTES_MAX)?;
+        let shared = &self.shared;
+        let generation = shared.live("start a generation in", |writer| {
+            shared.queue.drop_group(group);
+            writer.begin(group)
+        })?;
+        let mut head = Head { index, note, ..Head::empty(generation) };
+        if let Err(error) = fill(shared, group, &mut head, pairs) {
+            sweep(shared, group, generation)?;
+            return Err(error);
+        }
+        let hash = head.hash;
+        let old = shared.live("replace a group's state in", |writer| {
+            shared.queue.drop_group(group);
+            // Sync the new records before `switch` makes the group's header point to them.
+            writer.sync()?;
+            let old = writer.switch(group, head)?;
+            writer.sync()?;
+            shared.summaries().insert(group, (index, hash));
+            Ok(old)
+        })?;
+        old.map_or(Ok(()), |old| sweep(shared, group, old))?;
+        Ok(hash)
     }
-    let hash = head.hash;
-    let old = shared.live("replace a group's state in", |writer| {
-        shared.queue.drop_group(group);
-        // Sync the new records before `switch` makes the group's header point to them.
-        writer.sync()?;
-        let old = writer.switch(group, head)?;
-        writer.sync()?;
-        shared.summaries().insert(group, (index, hash));
-        Ok(old)
-    })?;
-    old.map_or(Ok(()), |old| sweep(shared, group, old))?;
-    Ok(hash)
-}
 
-/// Deletes a group's stored state. Implements [`super::StateStore::forget`].
-pub(super) fn forget(shared: &Shared, group: u32) -> Result<(), StateError> {
-    let old = shared.live("delete a group from", |writer| {
-        shared.queue.drop_group(group);
-        let old = writer.forget(group)?;
-        writer.sync()?;
-        shared.summaries().remove(&group);
-        Ok(old)
-    })?;
-    old.map_or(Ok(()), |old| sweep(shared, group, old))
+    /// Deletes a group's whole state. Blocks until the deletion is synced to disk.
+    pub fn forget(&self, group: u32) -> Result<(), StateError> {
+        let shared = &self.shared;
+        let old = shared.live("delete a group from", |writer| {
+            shared.queue.drop_group(group);
+            let old = writer.forget(group)?;
+            writer.sync()?;
+            shared.summaries().remove(&group);
+            Ok(old)
+        })?;
+        old.map_or(Ok(()), |old| sweep(shared, group, old))
+    }
 }
 
 fn fill(

@@ -80,20 +80,6 @@ impl SnapshotFile {
         Ok(SnapshotFile::of(path, Arc::new(file), subject, whole))
     }
 
-    #[cfg(test)]
-    pub fn write(dir: &Path, group: u32, index: u64, note: Bytes, pairs: impl Iterator<Item = Pair>) -> io::Result<SnapshotFile> {
-        SnapshotFile::try_write(dir, group, index, note, pairs.map(Ok))
-    }
-
-    /// Opens a received snapshot file and verifies all of it. Dropping the last clone of the result deletes the file.
-    #[cfg(test)]
-    pub fn open(path: &Path) -> Result<SnapshotFile, StateError> {
-        let file = File::open(path).map_err(StateError::io(path, "open"))?;
-        let file = Arc::new(file);
-        let (subject, whole) = verify(path, &file, &ProgressCounter::default())?;
-        Ok(SnapshotFile::of(path.to_owned(), file, subject, whole))
-    }
-
     /// Wraps a file that is known to be complete and valid.
     pub(super) fn of(path: PathBuf, file: Arc<File>, subject: Subject, whole: Whole) -> SnapshotFile {
         let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();

@@ -19,10 +19,7 @@ use super::reader::Reader;
 use super::saves::{self, Saves};
 use super::values::Views;
 use super::writer::Writer;
-use super::{
-    KeyChange, NOTE_BYTES_MAX, Pair, SnapshotFile, StateError, StateHash, check_length, check_lengths, difference, load,
-    replacement,
-};
+use super::{KeyChange, NOTE_BYTES_MAX, SnapshotFile, StateError, StateHash, check_length, check_lengths, difference, load};
 use super::{damage_mark, head};
 use crate::fatal;
 use crate::steps::is_large;
@@ -129,21 +126,6 @@ impl StateStore {
         }
     }
 
-    /// Replaces a group's whole state atomically, even across a crash, and discards its queued checkpoint. Blocks until the sync.
-    ///
-    /// # Errors
-    /// An error from `pairs`, an oversized item, or a duplicate key. The old state then remains.
-    pub fn replace(
-        &self,
-        group: u32,
-        index: u64,
-        note: Bytes,
-        pairs: impl Iterator<Item = Result<Pair, StateError>>,
-    ) -> Result<StateHash, StateError> {
-        check_length("note", note.len(), NOTE_BYTES_MAX)?;
-        replacement::replace(&self.shared, group, (index, note), pairs)
-    }
-
     /// Like [`StateStore::replace`] with the pairs of a snapshot, but writes only the differences if they are few.
     pub fn install(&self, file: &SnapshotFile) -> Result<(), StateError> {
         check_length("note", file.note.len(), NOTE_BYTES_MAX)?;
@@ -151,11 +133,6 @@ impl StateStore {
             self.replace(file.group, file.index, file.note.clone(), file.pairs())?;
         }
         Ok(())
-    }
-
-    /// Deletes a group's whole state. Blocks until the deletion is synced to disk.
-    pub fn forget(&self, group: u32) -> Result<(), StateError> {
-        replacement::forget(&self.shared, group)
     }
 
     /// The log index and the state hash of the group's last synced checkpoint.

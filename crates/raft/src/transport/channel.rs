@@ -2,7 +2,6 @@
 
 use std::error::Error as _;
 use std::fmt;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -16,6 +15,7 @@ use tonic::codegen::http::uri::{Authority, Scheme};
 use tonic::codegen::http::{Request, Response, Uri};
 
 use super::peer::{Link, Peer};
+use crate::Later;
 
 /// A channel to a peer, for the clients that tonic generates. It stays valid across reconnects.
 ///
@@ -81,7 +81,7 @@ impl Channel {
 impl tower::Service<Request<Body>> for Channel {
     type Response = Response<Incoming>;
     type Error = Status;
-    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Status>> + Send>>;
+    type Future = Later<'static, Result<Self::Response, Status>>;
 
     fn poll_ready(&mut self, _context: &mut Context<'_>) -> Poll<Result<(), Status>> {
         Poll::Ready(Ok(()))

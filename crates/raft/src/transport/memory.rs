@@ -1,7 +1,6 @@
 //! Durable records of peers. The handshake uses them to detect that a restarted peer has lost data.
 
 use std::collections::BTreeMap;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -10,10 +9,10 @@ use tokio::time::Instant;
 
 use super::hello::{Expected, check};
 use super::refusal::Refusal;
-use crate::NodeId;
 use crate::node::held;
 use crate::tasks;
 use crate::wire::{self, Hello};
+use crate::{Later, NodeId};
 
 /// The durable record of one peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,7 +57,7 @@ pub(crate) trait Memory: Send + Sync {
     /// The stored record of a peer, if any.
     fn recall(&self, node: NodeId) -> Option<Remembered>;
     /// Stores a peer's record. The future completes once the record is on disk.
-    fn remember(&self, node: NodeId, peer: Remembered) -> Pin<Box<dyn Future<Output = ()> + Send + '_>>;
+    fn remember(&self, node: NodeId, peer: Remembered) -> Later<'_, ()>;
     /// The sequence number of the last synced disk frame in this node's Raft log.
     fn synced(&self) -> u64;
 }

@@ -22,8 +22,7 @@ mod socket;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::net::TcpListener;
@@ -108,7 +107,7 @@ impl Transport {
         limits: TransportLimits,
     ) -> Result<Self, TransportError> {
         let local = Local::new(identity, life, memory, limits)?;
-        let peers = Arc::new(Peers::new(local.clone()));
+        let peers = Arc::new(Peers::default());
         let bytes_max = local.limits.message_bytes_max;
         let raft = RaftServer::new(service).max_decoding_message_size(bytes_max).max_encoding_message_size(bytes_max);
         let listening = CancellationToken::new();
@@ -117,23 +116,9 @@ impl Transport {
         Ok(Self { local, peers, listening, listener: Mutex::new(Some(listener)) })
     }
 
-    /// Replaces the allowed peers and their addresses (`host:port`). This node may be listed. If a peer is no longer listed, its
-    /// connections in both directions are closed at once, and new ones are rejected.
-    ///
-    /// `last` is the highest node id assigned so far, if known. An unlisted node with an id up to `last` must have been removed,
-    /// and is told so when it connects.
-    pub fn set_peers(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
-        self.peers.replace(peers, last);
-    }
-
     /// Replaces the fallback addresses to try while a peer does not answer at its main address.
     pub fn set_hints(&self, node: NodeId, addresses: Vec<String>) {
         self.peers.get(node).inspect(|peer| *held(&peer.hints) = addresses);
-    }
-
-    /// The address of each peer, excluding this node.
-    pub fn peers(&self) -> BTreeMap<NodeId, String> {
-        self.peers.addresses()
     }
 
     /// A client for Raft's calls to a peer; see [`Channel`]. `None` if the node is not a peer.
@@ -208,11 +193,6 @@ impl Transport {
         self.local.strangers.subscribe()
     }
 
-    /// The connection status of each peer.
-    pub fn status(&self) -> Vec<PeerStatus> {
-        self.peers.status()
-    }
-
     /// Closes all connections, then the listener. Peers may then consider this node dead, so stop all its groups first.
     pub async fn stop(&self) {
         self.local.stop.cancel();
@@ -221,7 +201,7 @@ impl Transport {
             tracing::warn!("timed out waiting for peer connections to close");
         }
         self.listening.cancel();
-        let listener = self.listener.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let listener = held(&self.listener).take();
         if let Some(listener) = listener {
             // Do not propagate a panic of the listener task.
             let _ = listener.await;

@@ -3,16 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
-use super::PeerStatus;
 use super::dialler::Dialler;
 use super::hello::Absence;
-use super::local::Local;
 use super::peer::Peer;
+use super::{PeerStatus, Transport};
 use crate::NodeId;
 
 /// The table of all peers. Each peer has a task that keeps this node connected to it.
+#[derive(Default)]
 pub(super) struct Peers {
-    local: Arc<Local>,
     table: RwLock<Table>,
 }
 
@@ -24,10 +23,6 @@ struct Table {
 }
 
 impl Peers {
-    pub fn new(local: Arc<Local>) -> Self {
-        Self { local, table: RwLock::default() }
-    }
-
     pub fn get(&self, node: NodeId) -> Option<Arc<Peer>> {
         self.find(node).ok()
     }
@@ -42,10 +37,19 @@ impl Peers {
         }
     }
 
-    /// Replaces the peer table. Disconnects peers that are no longer listed, and reconnects to those whose address has changed.
-    /// `last` is the highest node id assigned so far.
-    pub fn replace(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
-        let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
+    fn read(&self) -> RwLockReadGuard<'_, Table> {
+        self.table.read().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Transport {
+    /// Replaces the allowed peers and their addresses (`host:port`). This node may be listed. If a peer is no longer listed, its
+    /// connections in both directions are closed at once, and new ones are rejected. A new address causes a reconnect.
+    ///
+    /// `last` is the highest node id assigned so far, if known. An unlisted node with an id up to `last` must have been removed,
+    /// and is told so when it connects.
+    pub fn set_peers(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
+        let mut table = self.peers.table.write().unwrap_or_else(PoisonError::into_inner);
         table.last = last;
         table.peers.retain(|node, peer| {
             let stays = peers.contains_key(node);
@@ -60,27 +64,25 @@ impl Peers {
                 Some(peer) => {
                     peer.address.send_if_modified(|before| std::mem::replace(before, address.clone()) != address);
                 }
-                None => drop(table.peers.insert(node, self.begin(node, address))),
+                None => drop(table.peers.insert(node, self.start_dialling(node, address))),
             }
         }
     }
 
-    fn begin(&self, node: NodeId, address: String) -> Arc<Peer> {
+    fn start_dialling(&self, node: NodeId, address: String) -> Arc<Peer> {
         let (peer, events) = Peer::new(&self.local, node, address);
         let dialler = Dialler::new(self.local.clone(), peer.clone(), events);
         self.local.tasks.spawn_on(dialler.run(), &self.local.runtime);
         peer
     }
 
-    pub fn addresses(&self) -> BTreeMap<NodeId, String> {
-        self.read().peers.iter().map(|(node, peer)| (*node, peer.address.borrow().clone())).collect()
+    /// The address of each peer, excluding this node.
+    pub fn peers(&self) -> BTreeMap<NodeId, String> {
+        self.peers.read().peers.iter().map(|(node, peer)| (*node, peer.address.borrow().clone())).collect()
     }
 
+    /// The connection status of each peer.
     pub fn status(&self) -> Vec<PeerStatus> {
-        self.read().peers.values().map(|peer| peer.status()).collect()
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, Table> {
-        self.table.read().unwrap_or_else(PoisonError::into_inner)
+        self.peers.read().peers.values().map(|peer| peer.status()).collect()
     }
 }

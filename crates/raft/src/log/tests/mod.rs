@@ -82,6 +82,14 @@ fn all(log: &Log, group: u32) -> Vec<(u64, Bytes)> {
     log.read(group, 0..u64::MAX, usize::MAX).unwrap()
 }
 
+impl Log {
+    fn slots(&self, group: u32) -> Vec<(u64, Bytes)> {
+        let state = self.shared().lock();
+        let slots = state.groups.get(&group).into_iter().flat_map(|group| &group.slots);
+        slots.map(|(slot, value)| (*slot, value.clone())).collect()
+    }
+}
+
 fn content(log: &Log) -> Content {
     log.groups().into_iter().map(|group| (group, (log.extent(group), all(log, group), log.slots(group)))).collect()
 }

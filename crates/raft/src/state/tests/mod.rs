@@ -28,6 +28,26 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 type Pairs = BTreeMap<Bytes, Bytes>;
 
+impl SnapshotFile {
+    pub fn write(
+        dir: &Path,
+        group: u32,
+        index: u64,
+        note: Bytes,
+        pairs: impl Iterator<Item = Pair>,
+    ) -> std::io::Result<SnapshotFile> {
+        SnapshotFile::try_write(dir, group, index, note, pairs.map(Ok))
+    }
+
+    /// Opens a received snapshot file and verifies all of it. Dropping the last clone of the result deletes the file.
+    fn open(path: &Path) -> Result<SnapshotFile, StateError> {
+        let file = std::fs::File::open(path).map_err(StateError::io(path, "open"))?;
+        let file = std::sync::Arc::new(file);
+        let (subject, whole) = snapshot::verify(path, &file, &crate::ProgressCounter::default())?;
+        Ok(SnapshotFile::of(path.to_owned(), file, subject, whole))
+    }
+}
+
 fn open(dir: &Path) -> StateStore {
     StateStore::open(dir).unwrap()
 }
