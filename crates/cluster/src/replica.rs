@@ -112,11 +112,6 @@ impl Replica {
         }
     }
 
-    /// The cluster's feature level, according to the replica's current `HomeSettings`.
-    pub(crate) fn feature_level(&self) -> u32 {
-        self.settings.feature_level
-    }
-
     /// Replaces the shard's state with the stored `records`. `index` is the last log entry that was applied to them.
     pub fn restore(&mut self, index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<(), Undecodable> {
         let ledger = self.shard.holdings.ledger().clone();

@@ -60,7 +60,7 @@ pub struct ScoreReport {
 }
 
 /// What one node knows of its links, its disk and the scores of its peers.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Scores {
     me: u32,
     peers: BTreeMap<u32, Peer>,
@@ -90,17 +90,7 @@ struct Peer {
 impl Scores {
     /// The scores as the node `me` sees them.
     pub fn new(me: u32) -> Scores {
-        Scores {
-            me,
-            peers: BTreeMap::new(),
-            first_round: None,
-            last_round: Duration::ZERO,
-            sync_age: Duration::ZERO,
-            stalls_until: Duration::ZERO,
-            lateness: Lateness::default(),
-            saturation: Saturation::default(),
-            verdict: ScoreVerdict::default(),
-        }
+        Scores { me, ..Scores::default() }
     }
 
     /// Sets the other nodes, each with a number that changes when it restarts.

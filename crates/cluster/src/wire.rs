@@ -17,6 +17,8 @@ pub(crate) mod shard;
 
 use std::fmt;
 
+use conclave_xmpp::FullJid;
+
 pub(crate) type Decoded<T> = Result<T, Undecodable>;
 
 /// Bytes that this version cannot decode: a log entry, a stored record, or a peer's message. A replica stops at an undecodable
@@ -44,4 +46,12 @@ impl Undecodable {
     pub(crate) fn garbled(cause: impl fmt::Display) -> Undecodable {
         Undecodable { what: cause.to_string() }
     }
+}
+
+fn full_jid(text: &str) -> Decoded<FullJid> {
+    FullJid::from_stored(text).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))
+}
+
+fn decode_shard(shard: u32) -> Decoded<u16> {
+    u16::try_from(shard).map_err(|_| Undecodable::lacks("a valid shard id"))
 }

@@ -208,12 +208,6 @@ fn overflow() -> String {
 
 fn parse_hash(id: &str) -> Option<BanHash> {
     let mut hash = BanHash::default();
-    if id.len() != 2 * hash.len() || !id.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        return None;
-    }
-
-    for (at, byte) in hash.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(&id[2 * at..2 * at + 2], 16).ok()?;
-    }
+    hex::decode_to_slice(id, &mut hash).ok()?;
     Some(hash)
 }

@@ -42,7 +42,7 @@ use pushes::Pushes;
 use traces::TraceSearch;
 
 /// What a home knows about its accounts beyond the log.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Accounts {
     charges: Charges,
     abuse_reports: AbuseReports,
@@ -68,23 +68,7 @@ pub(super) struct Accounts {
 
 impl Accounts {
     pub fn new() -> Accounts {
-        Accounts {
-            charges: Charges::default(),
-            abuse_reports: AbuseReports::default(),
-            sending: Sending::default(),
-            bookkeeping: Bookkeeping::default(),
-            confirmations: VecDeque::new(),
-            gathering: Gathering::default(),
-            fetches: Fetches::default(),
-            reviews: Deadlines::default(),
-            pushes: Pushes::default(),
-            item_expiries: Deadlines::default(),
-            timer_scan: Scan::default(),
-            deleted_accounts: DeletedAccounts::default(),
-            traces: TraceSearch::default(),
-            disk_reads: 0,
-            file_room: u64::MAX,
-        }
+        Accounts { file_room: u64::MAX, ..Accounts::default() }
     }
 
     pub fn note_file_room(&mut self, bytes: u64) {

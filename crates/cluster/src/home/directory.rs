@@ -8,7 +8,7 @@ use crate::ShardMap;
 use crate::meta::{Meta, OpenDeletions, Teams};
 
 /// The accounts of the service, as one shard sees them.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Directory {
     /// The shard of this replica.
     pub shard: u16,
@@ -41,22 +41,6 @@ impl Directory {
             teams: meta.teams().clone(),
             has_activity_notices: meta.service().get("activity_notices").is_some_and(|value| value == "true"),
             reports_to: meta.reports_to(),
-        }
-    }
-}
-
-/// A service with one shard and no accounts.
-impl Default for Directory {
-    fn default() -> Directory {
-        Directory {
-            shard: 0,
-            map: ShardMap::new(1),
-            accounts: Accounts::default(),
-            being_deleted: OpenDeletions::default(),
-            domains: OwnDomains::default(),
-            teams: Teams::default(),
-            has_activity_notices: false,
-            reports_to: None,
         }
     }
 }

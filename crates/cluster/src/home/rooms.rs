@@ -14,7 +14,7 @@ mod retried_posts;
 mod shared_whispers;
 mod unread_counts;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use conclave_muc::room_pace::RoomPace;
 use conclave_muc::voice_pace::VoicePace;
@@ -24,7 +24,7 @@ use super::context::{Commit, HomeContext};
 use super::deadlines::{Deadlines, NEXT_TICK};
 use super::scan::Scan;
 use crate::shard::entry::ShardChange;
-use grace::Grace;
+use grace::DetachedSeat;
 use member_wakes::MemberWakes;
 use questions::RelayedIqs;
 use shared_whispers::SharedWhispers;
@@ -41,7 +41,8 @@ pub(super) struct Rooms {
     /// When the home next checks the rooms' histories for expired messages, in monotonic milliseconds.
     next_trim: u64,
     trim_scan: Scan,
-    grace: Grace,
+    /// The detached seats, in the order in which their grace periods began.
+    grace: VecDeque<DetachedSeat>,
     endings: Deadlines,
     /// Finds the bans and mutes from before this activation.
     ending_scan: Scan,

@@ -23,7 +23,7 @@ use detached_sessions::DetachedSession;
 use presences::Presences;
 
 /// What a home knows about sessions and their nodes beyond the log.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Sessions {
     presences: Presences,
     /// Bound sessions of nodes that have stopped or were declared dead. They are ordered by the start of their grace period.
@@ -46,16 +46,7 @@ pub(super) struct Sessions {
 
 impl Sessions {
     pub fn new(shard: &Shard) -> Sessions {
-        Sessions {
-            presences: Presences::of(shard),
-            detached_sessions: VecDeque::new(),
-            moving: BTreeMap::new(),
-            ending: BTreeSet::new(),
-            last_heard: BTreeMap::new(),
-            losing: BTreeSet::new(),
-            restarts: BTreeMap::new(),
-            served_since: Timestamp::default(),
-        }
+        Sessions { presences: Presences::of(shard), ..Sessions::default() }
     }
 
     /// Starts the grace period of the sessions that are already detached. `time` is that of the `Activate` entry.

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use super::NewCluster;
 use super::part::{MetaHead, Part, Records, Table};
-use crate::wire;
+use crate::wire::meta::records::{self, API_TOKENS, CONSOLE_LOGINS, INVITATIONS};
 
 pub use account_invitations::{
     AccountInvitation, InvitationDigest, InvitationId, InvitationKind, InvitationUse, PendingInvitation,
@@ -24,10 +24,6 @@ pub use console_admins::ConsoleRequest;
 pub use console_logins::{CheckedLogin, ConsoleLogin, LoginDigest};
 pub use issuers::Issuer;
 pub use lockouts::Lockout;
-
-const API_TOKENS: Table = Table { prefix: b"token/", decode: wire::meta::decode_api_token_record };
-const CONSOLE_LOGINS: Table = Table { prefix: b"console-login/", decode: wire::meta::decode_console_login_record };
-const INVITATIONS: Table = Table { prefix: b"invitation/", decode: wire::meta::decode_invitation_record };
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Access {
@@ -59,13 +55,13 @@ impl Part for Access {
         let Access { api_tokens, console_logins, invitations } = self;
 
         for (name, token) in api_tokens.iter() {
-            out.put(&API_TOKENS, name, wire::meta::encode_api_token_record(name, token));
+            out.put(&API_TOKENS, name, records::encode_api_token(name, token));
         }
         for (digest, login) in console_logins.iter() {
-            out.put(&CONSOLE_LOGINS, digest, wire::meta::encode_console_login_record(digest, login));
+            out.put(&CONSOLE_LOGINS, digest, records::encode_console_login(digest, login));
         }
         for (digest, invitation) in invitations.iter() {
-            out.put(&INVITATIONS, digest, wire::meta::encode_invitation_record(digest, invitation));
+            out.put(&INVITATIONS, digest, records::encode_invitation(digest, invitation));
         }
     }
 

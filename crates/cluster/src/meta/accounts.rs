@@ -12,16 +12,12 @@ use conclave_xmpp::BareJid;
 use super::part::{MetaHead, Part, Records, Table};
 use super::{Meta, NewCluster, UnixSeconds};
 use crate::wire;
+use crate::wire::meta::records::{self, ACCOUNTS, DELETIONS, SECRET, TOKEN_DELETIONS};
 use token_deletions::TokenDeletions;
 
 pub use deleted_accounts::{Deletion, OpenDeletions};
 pub use first_logins::FirstLogin;
 pub use resets::OwnChange;
-
-const SECRET: Table = Table { prefix: b"secret", decode: wire::meta::decode_account_record };
-const ACCOUNTS: Table = Table { prefix: b"account/", decode: wire::meta::decode_account_record };
-const DELETIONS: Table = Table { prefix: b"departed/", decode: wire::meta::decode_deletion_record };
-const TOKEN_DELETIONS: Table = Table { prefix: b"token-deletion/", decode: wire::meta::decode_token_deletion_record };
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct AccountTables {
@@ -72,11 +68,11 @@ impl Part for AccountTables {
         }
 
         for (jid, deletion) in deleted_accounts.iter() {
-            out.put(&DELETIONS, jid.as_str(), wire::meta::encode_deletion_record(jid, deletion));
+            out.put(&DELETIONS, jid.as_str(), records::encode_deletion(jid, deletion));
         }
         for jid in out.keys(token_deletions.accounts(), |changed| &changed.addresses) {
             let Some(time) = token_deletions.get(jid) else { continue };
-            out.put(&TOKEN_DELETIONS, jid.as_str(), wire::meta::encode_token_deletion_record(jid, time));
+            out.put(&TOKEN_DELETIONS, jid.as_str(), records::encode_token_deletion(jid, time));
         }
     }
 

@@ -8,7 +8,7 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use super::decide::Decided;
 use super::part::{MetaHead, Part, Records, Table};
 use super::{Actor, InvitationId, MetaChange, MetaDone, NewCluster};
-use crate::wire;
+use crate::wire::meta::records::{self, AUDIT_ROWS};
 
 /// The number of rows kept for each kind of actor. Every node has them in memory. A setting would let an admin erase them.
 pub(super) const ROWS_MAX: usize = 5_000;
@@ -160,18 +160,16 @@ impl AuditTrail {
     }
 }
 
-const ROWS: Table = Table { prefix: b"audit/", decode: wire::meta::decode_audit_record };
-
 impl Part for AuditTrail {
     fn tables(&self) -> &'static [Table] {
-        &[ROWS]
+        &[AUDIT_ROWS]
     }
 
     fn store(&self, out: &mut Records<'_>) {
         let AuditTrail { rows, numbers_by_nonce: _, numbers_by_kind: _ } = self;
         for number in out.keys(rows.keys(), |changed| &changed.audit_rows) {
             let Some(row) = rows.get(number) else { continue };
-            out.put(&ROWS, number.to_be_bytes(), wire::meta::encode_audit_record(*number, row));
+            out.put(&AUDIT_ROWS, number.to_be_bytes(), records::encode_audit(*number, row));
         }
     }
 

@@ -11,7 +11,7 @@ use rpds::RedBlackTreeSetSync;
 use super::decide::Decided;
 use super::part::{MetaHead, Part, Records, Table};
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster};
-use crate::wire;
+use crate::wire::meta::records::{self, BAN_LISTS};
 
 const SETTING: &str = "ban_lists";
 
@@ -166,11 +166,9 @@ impl BanListCopies {
     }
 }
 
-const LISTS: Table = Table { prefix: b"ban-list/", decode: wire::meta::decode_ban_list_record };
-
 impl Part for BanListCopies {
     fn tables(&self) -> &'static [Table] {
-        &[LISTS]
+        &[BAN_LISTS]
     }
 
     fn store(&self, out: &mut Records<'_>) {
@@ -178,7 +176,7 @@ impl Part for BanListCopies {
         for list in out.keys(by_name.keys(), |changed| &changed.ban_lists) {
             let Some(copy) = by_name.get(list) else { continue };
             for (number, part) in copy.parts(list).iter().enumerate() {
-                out.put(&LISTS, format!("{list} {number}"), wire::meta::encode_ban_list_record(part));
+                out.put(&BAN_LISTS, format!("{list} {number}"), records::encode_ban_list(part));
             }
         }
     }

@@ -9,7 +9,7 @@ use rpds::RedBlackTreeMapSync;
 use super::decide::Decided;
 use super::part::{MetaHead, Part, Records, Table};
 use super::{MetaChange, MetaDone, MetaRefusal, NewCluster, UnixSeconds};
-use crate::wire;
+use crate::wire::meta::records::{self, BANS};
 
 /// The maximum number of bans. Every node keeps all of them in memory.
 const BANS_MAX: u32 = 10_000;
@@ -69,8 +69,6 @@ fn key(jid: &Jid) -> BareJid {
     jid.spelt_like([&*a_labels(jid.domain())]).to_bare()
 }
 
-const BANS: Table = Table { prefix: b"ban/", decode: wire::meta::decode_ban_record };
-
 impl Part for Bans {
     fn tables(&self) -> &'static [Table] {
         &[BANS]
@@ -80,7 +78,7 @@ impl Part for Bans {
         let Bans(bans) = self;
         for jid in out.keys(bans.keys(), |changed| &changed.addresses) {
             let Some(ban) = bans.get(jid) else { continue };
-            out.put(&BANS, jid.as_str(), wire::meta::encode_ban_record(jid, ban));
+            out.put(&BANS, jid.as_str(), records::encode_ban(jid, ban));
         }
     }
 

@@ -64,6 +64,7 @@ pub use restore::{NewCluster, archived_in, for_backup, generation_in, is_account
 pub use service_settings::ServiceSettings;
 pub use stored::StoredMeta;
 pub use teams::{NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams};
+pub(crate) use topology::TopologyHead;
 pub use topology::{
     Absence, AbsenceTimers, Acquaintance, Authority, DiskBytes, DueAbsences, FEATURE_LEVEL, FEATURE_LEVEL_FIRST, Location, Move,
     MovePlan, MoveReason, MoveRetries, MoveStage, NodeCapacity, NodeEntry, NodeRelays, NodeState, Obstacle, OfferedRelays,

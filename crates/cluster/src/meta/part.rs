@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use conclave_xmpp::BareJid;
 
-use super::{Acme, Authority, MetaChange, NewCluster, ServiceSettings, TeamId, UnixSeconds};
+use super::{Acme, NewCluster, ServiceSettings, TeamId, TopologyHead};
 use crate::shard::stored::StoredPair;
-use crate::wire::Decoded;
+pub(super) use crate::wire::meta::records::Table;
 
 /// `store` and `restore` name every field of their part, without `..`. So a new field does not compile until both handle it.
 pub(super) trait Part {
@@ -24,24 +24,10 @@ pub(super) trait Part {
     fn restore(&mut self, new: &NewCluster);
 }
 
-/// One kind of record.
-pub(super) struct Table {
-    pub prefix: &'static [u8],
-    /// Decodes a record as the change that creates it.
-    pub decode: fn(&[u8]) -> Decoded<MetaChange>,
-}
-
 /// The record with the single values of all parts.
 #[derive(Default)]
 pub(crate) struct MetaHead {
-    pub cluster: String,
-    pub shards: u16,
-    pub wait_for: u32,
-    pub authority: Option<Authority>,
-    pub feature_level: u32,
-    pub last_node: u32,
-    pub meta_voters: Vec<u32>,
-    pub last_backup: UnixSeconds,
+    pub topology: TopologyHead,
     pub service: ServiceSettings,
     pub deletions: u64,
     pub team_revision: u64,

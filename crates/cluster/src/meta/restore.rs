@@ -58,7 +58,7 @@ pub fn for_backup(key: &[u8], value: &[u8]) -> Result<Vec<u8>, Undecodable> {
         return Ok(value.to_vec());
     }
     let mut head = wire::meta::decode_head(value)?;
-    head.authority = head.authority.map(|_| Authority { certificate: String::new(), key: String::new() });
+    head.topology.authority = head.topology.authority.map(|_| Authority { certificate: String::new(), key: String::new() });
     head.acme = Default::default();
     Ok(wire::meta::encode_head(head))
 }

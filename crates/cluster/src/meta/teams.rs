@@ -14,7 +14,7 @@ use rpds::RedBlackTreeMapSync;
 
 use super::NewCluster;
 use super::part::{MetaHead, Part, Records, Table};
-use crate::wire;
+use crate::wire::meta::records::{self, NAMES, TEAMS};
 use names::Names;
 
 pub use names::{NameRecord, Renames};
@@ -212,9 +212,6 @@ impl Index {
     }
 }
 
-const TEAMS: Table = Table { prefix: b"team/", decode: wire::meta::decode_team_record };
-const NAMES: Table = Table { prefix: b"name/", decode: wire::meta::decode_name_record };
-
 impl Part for Teams {
     fn tables(&self) -> &'static [Table] {
         &[TEAMS, NAMES]
@@ -226,11 +223,11 @@ impl Part for Teams {
 
         for id in out.keys(by_id.keys(), |changed| &changed.teams) {
             let Some(team) = by_id.get(id) else { continue };
-            out.put(&TEAMS, id.to_be_bytes(), wire::meta::encode_team_record(team));
+            out.put(&TEAMS, id.to_be_bytes(), records::encode_team(team));
         }
         for account in out.keys(names.by_account.keys(), |changed| &changed.addresses) {
             let Some(record) = names.by_account.get(account) else { continue };
-            out.put(&NAMES, account.as_str(), wire::meta::encode_name_record(account, record));
+            out.put(&NAMES, account.as_str(), records::encode_name(account, record));
         }
     }
 

@@ -25,7 +25,7 @@ use super::lives::Lives;
 use super::part::{MetaHead, Part, Records, Table};
 use super::{MetaChange, NewCluster, ServiceSettings, UnixSeconds};
 use crate::incarnation::Incarnation;
-use crate::wire;
+use crate::wire::meta::records::{self, NODES, PLACEMENTS};
 
 pub use absence::{Absence, AbsenceTimers, DueAbsences};
 pub use drain::StopWishes;
@@ -38,28 +38,31 @@ pub use register::{NodeEntry, NodeState};
 pub use relays::{NodeRelays, OfferedRelays};
 pub use zones::{Location, ZONES_MIN, Zones};
 
-const NODES: Table = Table { prefix: b"node/", decode: wire::meta::decode_node_record };
-const PLACEMENTS: Table = Table { prefix: b"place/", decode: wire::meta::decode_place_record };
-
 /// The part of meta that describes the cluster. It knows nothing of accounts.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Topology {
-    cluster: String,
-    shards: u16,
-    wait_for: u32,
-    authority: Option<Authority>,
-    /// 0 if it was never raised.
-    feature_level: u32,
-    last_node: u32,
+    head: TopologyHead,
     nodes: BTreeMap<u32, NodeEntry>,
-    /// The nodes that should vote in the meta group, ascending; empty before the first node is registered.
-    meta_voters: Vec<u32>,
     placements: BTreeMap<u16, Placement>,
-    /// 0 if there was no backup.
-    last_backup: UnixSeconds,
     /// The two service settings that the planner reads.
     replicas_setting: Option<usize>,
     repair_after_seconds: Option<u64>,
+}
+
+/// The topology's single values, which are stored in meta's head.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(crate) struct TopologyHead {
+    pub cluster: String,
+    pub shards: u16,
+    pub wait_for: u32,
+    pub authority: Option<Authority>,
+    /// 0 if it was never raised.
+    pub feature_level: u32,
+    pub last_node: u32,
+    /// The nodes that should vote in the meta group, ascending; empty before the first node is registered.
+    pub meta_voters: Vec<u32>,
+    /// 0 if there was no backup.
+    pub last_backup: UnixSeconds,
 }
 
 /// The cluster's CA, which signs the certificates of nodes. A holder of its key can impersonate any node.
@@ -93,22 +96,22 @@ impl Placement {
 impl Topology {
     /// Whether the cluster has been created.
     pub fn has_begun(&self) -> bool {
-        !self.cluster.is_empty()
+        !self.head.cluster.is_empty()
     }
 
     /// The cluster's name, a DNS label. Certificates name node 3 as `node-3.<cluster>`.
     pub fn cluster(&self) -> &str {
-        &self.cluster
+        &self.head.cluster
     }
 
     /// How many shards there are.
     pub fn shards(&self) -> u16 {
-        self.shards
+        self.head.shards
     }
 
     /// The cluster's CA; `None` before the cluster is created.
     pub fn authority(&self) -> Option<&Authority> {
-        self.authority.as_ref()
+        self.head.authority.as_ref()
     }
 
     /// All nodes of the cluster, by id.
@@ -118,7 +121,7 @@ impl Topology {
 
     /// The highest node id ever assigned. Ids are never reused.
     pub fn last_node(&self) -> u32 {
-        self.last_node
+        self.head.last_node
     }
 
     /// Whether an incarnation lives: it is registered, and has not ended.
@@ -130,17 +133,17 @@ impl Topology {
     /// The newest incarnation of each node, and whether it is alive. Homes use this view of meta.
     pub fn incarnations(&self) -> Lives {
         let newest = self.nodes.iter().map(|(node, entry)| Incarnation { node: *node, number: entry.incarnation });
-        Lives::new(newest.map(|incarnation| (incarnation, self.is_current(incarnation))), self.last_node)
+        Lives::new(newest.map(|incarnation| (incarnation, self.is_current(incarnation))), self.head.last_node)
     }
 
     /// Whether `other` has the same nodes, meta voters and placements. Leaders of Raft groups need only these parts of meta.
     pub fn has_places_of(&self, other: &Topology) -> bool {
-        (&self.nodes, &self.meta_voters, &self.placements) == (&other.nodes, &other.meta_voters, &other.placements)
+        (&self.nodes, &self.head.meta_voters, &self.placements) == (&other.nodes, &other.head.meta_voters, &other.placements)
     }
 
     /// When the last backup was made; `None` if there was none.
     pub fn last_backup(&self) -> Option<UnixSeconds> {
-        Some(self.last_backup).filter(|seconds| seconds.0 != 0)
+        Some(self.head.last_backup).filter(|seconds| seconds.0 != 0)
     }
 
     /// The placement of a shard; `None` until it is placed.
@@ -157,22 +160,22 @@ impl Topology {
     pub(super) fn apply(&mut self, change: &MetaChange) {
         match change {
             MetaChange::Begin { cluster, shards, wait_for, authority } => {
-                (self.cluster, self.shards, self.wait_for) = (cluster.clone(), *shards, *wait_for);
-                self.authority = Some(authority.clone());
+                (self.head.cluster, self.head.shards, self.head.wait_for) = (cluster.clone(), *shards, *wait_for);
+                self.head.authority = Some(authority.clone());
             }
             MetaChange::Node(node, entry) => {
-                self.last_node = self.last_node.max(*node);
+                self.head.last_node = self.head.last_node.max(*node);
                 self.nodes.insert(*node, entry.clone());
             }
             MetaChange::Forget(node) => {
                 self.nodes.remove(node);
             }
-            MetaChange::MetaVoters(voters) => self.meta_voters = voters.clone(),
+            MetaChange::MetaVoters(voters) => self.head.meta_voters = voters.clone(),
             MetaChange::Place(shard, placement) => {
                 self.placements.insert(*shard, placement.clone());
             }
-            MetaChange::FeatureLevel(level) => self.feature_level = *level,
-            MetaChange::BackedUp(time) => self.last_backup = *time,
+            MetaChange::FeatureLevel(level) => self.head.feature_level = *level,
+            MetaChange::BackedUp(time) => self.head.last_backup = *time,
             MetaChange::Service(changed) => self.read_settings(changed),
             _ => {}
         }
@@ -194,69 +197,44 @@ impl Part for Topology {
     }
 
     fn store(&self, out: &mut Records<'_>) {
-        let Topology {
-            cluster,
-            shards,
-            wait_for,
-            authority,
-            feature_level,
-            last_node,
-            nodes,
-            meta_voters,
-            placements,
-            last_backup,
-            // The service settings store these.
-            replicas_setting: _,
-            repair_after_seconds: _,
-        } = self;
-
-        out.head.cluster.clone_from(cluster);
-        out.head.shards = *shards;
-        out.head.wait_for = *wait_for;
-        out.head.authority.clone_from(authority);
-        out.head.feature_level = *feature_level;
-        out.head.last_node = *last_node;
-        out.head.meta_voters.clone_from(meta_voters);
-        out.head.last_backup = *last_backup;
+        // The service settings store the two that the planner reads.
+        let Topology { head, nodes, placements, replicas_setting: _, repair_after_seconds: _ } = self;
+        out.head.topology.clone_from(head);
 
         for (node, entry) in nodes {
-            out.put(&NODES, node.to_be_bytes(), wire::meta::encode_node_record(*node, entry));
+            out.put(&NODES, node.to_be_bytes(), records::encode_node(*node, entry));
         }
         for (shard, placement) in placements {
-            out.put(&PLACEMENTS, shard.to_be_bytes(), wire::meta::encode_place_record(*shard, placement));
+            out.put(&PLACEMENTS, shard.to_be_bytes(), records::encode_place(*shard, placement));
         }
     }
 
     fn load(&mut self, head: &MetaHead) {
-        self.cluster.clone_from(&head.cluster);
-        self.shards = head.shards;
-        self.wait_for = head.wait_for;
-        self.authority.clone_from(&head.authority);
-        self.feature_level = head.feature_level;
-        self.last_node = head.last_node;
-        self.meta_voters.clone_from(&head.meta_voters);
-        self.last_backup = head.last_backup;
+        self.head.clone_from(&head.topology);
         self.read_settings(&head.service);
     }
 
     /// The new cluster has only the node `new.last_node`.
     fn restore(&mut self, new: &NewCluster) {
         let node = new.last_node;
-        debug_assert!(node > self.last_node, "an id is never reused");
+        debug_assert!(node > self.head.last_node, "an id is never reused");
         let here = Placement { target: vec![node], voters: vec![node], maker: None };
 
-        *self = Topology {
+        let head = TopologyHead {
             cluster: new.name.clone(),
-            shards: self.shards,
+            shards: self.head.shards,
             // Meta waits for only one node to register before it places the shards that the backup lacks.
             wait_for: 1,
             authority: Some(new.authority.clone()),
-            feature_level: self.feature_level,
+            feature_level: self.head.feature_level,
             last_node: node,
-            nodes: [(node, NodeEntry::invited(new.peer.clone()))].into(),
             meta_voters: vec![node],
-            placements: new.shards.iter().map(|shard| (*shard, here.clone())).collect(),
             last_backup: if self.has(Feature::BackupTimes) { new.backed_up } else { UnixSeconds(0) },
+        };
+        *self = Topology {
+            head,
+            nodes: [(node, NodeEntry::invited(new.peer.clone()))].into(),
+            placements: new.shards.iter().map(|shard| (*shard, here.clone())).collect(),
             replicas_setting: self.replicas_setting,
             repair_after_seconds: self.repair_after_seconds,
         };

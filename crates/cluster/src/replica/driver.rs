@@ -288,7 +288,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// Replaces the settings. A higher feature level ends the current activation. That forces a new `Activate` entry, which
     /// upgrades the existing rooms.
     pub fn set(&mut self, settings: HomeSettings, service: Arc<Service>) {
-        if settings.feature_level > self.replica.feature_level() && self.leadership.is_some() {
+        if settings.feature_level > self.replica.settings.feature_level && self.leadership.is_some() {
             self.resign();
         }
         self.replica.set(settings);

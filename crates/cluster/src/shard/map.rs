@@ -9,6 +9,12 @@ pub struct ShardMap {
     shards: u16,
 }
 
+impl Default for ShardMap {
+    fn default() -> ShardMap {
+        ShardMap::new(1)
+    }
+}
+
 impl ShardMap {
     /// A map for this many shards; 0 is treated as 1.
     pub fn new(shards: u16) -> ShardMap {

@@ -14,7 +14,7 @@ use conclave_accounts::{AccountStep, Content, Delivery, Envelope, SessionState};
 use conclave_xmpp::{BareJid, Encoded, Fragment, FullJid, Jid, Session, StanzaName, Timestamp};
 use prost::Message;
 
-use crate::wire::{Decoded, Undecodable, file_records, sessions};
+use crate::wire::{Decoded, Undecodable, decode_shard, file_records, sessions};
 use proto::Nothing;
 pub(crate) use records::identity;
 use records::{decode_record, decode_serial, encode_record, encode_serial};
@@ -124,10 +124,6 @@ fn decode_step(step: proto::Step, stanzas: &[Encoded]) -> Decoded<AccountStep> {
 
 fn at(stanzas: &[Encoded], position: u32) -> Decoded<Encoded> {
     stanzas.get(position as usize).cloned().ok_or_else(|| Undecodable::lacks("the stanza of a step"))
-}
-
-pub(super) fn decode_shard(shard: u32) -> Decoded<u16> {
-    u16::try_from(shard).map_err(|_| Undecodable::lacks("a valid shard id"))
 }
 
 pub(super) fn encode_envelopes(from: u16, envelopes: &[Envelope]) -> proto::Batch {

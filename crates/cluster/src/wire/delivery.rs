@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use conclave_accounts::Profile;
 use conclave_accounts::features::pending::Taken;
-use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session, Stanza, StanzaName, Timestamp};
+use conclave_xmpp::{Attachment, BareJid, Fragment, Session, Stanza, StanzaName, Timestamp};
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint};
 
@@ -22,7 +22,7 @@ use crate::delivery::frame::Direct;
 use crate::delivery::request::Request;
 use crate::delivery::{EncodedFrame, RoomEvent, SharedFrame};
 use crate::incarnation::Incarnation;
-use crate::wire::Undecodable;
+use crate::wire::{Decoded, Undecodable, decode_shard, full_jid};
 use answers::{decode_answer, encode_answer};
 use parts::{decode_event, encode_event};
 use requests::{decode_request, encode_request};
@@ -31,8 +31,6 @@ use requests::{decode_request, encode_request};
 mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.delivery.v1.rs"));
 }
-
-type Decoded<T> = Result<T, Undecodable>;
 
 /// A message from an edge to a replica.
 #[derive(Clone, PartialEq, Debug)]
@@ -114,8 +112,7 @@ impl Announcement {
     /// Decodes a message.
     pub fn decode(bytes: &[u8]) -> Decoded<Announcement> {
         let proto::Announcement { shard, epoch } = proto::Announcement::decode(bytes).map_err(Undecodable::garbled)?;
-        let shard = u16::try_from(shard).map_err(|_| Undecodable::lacks("a valid shard id"))?;
-        Ok(Announcement { shard, epoch })
+        Ok(Announcement { shard: decode_shard(shard)?, epoch })
     }
 
     /// Encodes the answer to an announcement.
@@ -148,26 +145,21 @@ impl ToHome {
     /// Decodes a message.
     pub fn decode(bytes: &[u8]) -> Decoded<ToHome> {
         use proto::to_home::What;
-        Ok(
-            match proto::ToHome::decode(bytes)
-                .map_err(Undecodable::garbled)?
-                .what
-                .ok_or_else(|| Undecodable::lacks("a message type"))?
-            {
-                What::Attend(subscribe) => ToHome::Subscribe(Subscribe {
-                    shard: u16::try_from(subscribe.shard).map_err(|_| Undecodable::lacks("a valid shard id"))?,
-                    incarnation: subscribe.incarnation,
-                    lives: subscribe.lives,
-                    after: subscribe.after,
-                    away_from_home: subscribe.away_from_home,
-                    asked_others: subscribe.asked_others,
-                    astray: subscribe.astray,
-                }),
-                What::Request(request) => ToHome::Request(Box::new(decode_request(request)?)),
-                What::Acknowledge(index) => ToHome::Acknowledge(index),
-                What::Taken(reports) => ToHome::Taken(accounts::decode_taken(reports)?),
-            },
-        )
+        let said = proto::ToHome::decode(bytes).map_err(Undecodable::garbled)?;
+        Ok(match said.what.ok_or_else(|| Undecodable::lacks("a message type"))? {
+            What::Attend(subscribe) => ToHome::Subscribe(Subscribe {
+                shard: decode_shard(subscribe.shard)?,
+                incarnation: subscribe.incarnation,
+                lives: subscribe.lives,
+                after: subscribe.after,
+                away_from_home: subscribe.away_from_home,
+                asked_others: subscribe.asked_others,
+                astray: subscribe.astray,
+            }),
+            What::Request(request) => ToHome::Request(Box::new(decode_request(request)?)),
+            What::Acknowledge(index) => ToHome::Acknowledge(index),
+            What::Taken(reports) => ToHome::Taken(accounts::decode_taken(reports)?),
+        })
     }
 }
 
@@ -317,10 +309,6 @@ fn session(session: &Session) -> proto::Session {
 fn read_session(session: Option<proto::Session>) -> Decoded<Session> {
     let session = session.ok_or_else(|| Undecodable::lacks("a session"))?;
     Ok(Session { jid: full_jid(&session.jid)?, id: session.id })
-}
-
-fn full_jid(text: &str) -> Decoded<FullJid> {
-    FullJid::from_stored(text).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))
 }
 
 fn card(vcard: Option<&Fragment>) -> proto::Card {

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use conclave_xmpp::backlog::{Excerpt, Outgoing};
-use conclave_xmpp::{Encoded, FullJid, StanzaName, Timestamp};
+use conclave_xmpp::{Encoded, StanzaName, Timestamp};
 use prost::Message;
 
 use crate::journal::fetch::Given;
 use crate::journal::{Batch, Handled, Journal, SessionSnapshot, SessionUpdate, SnapshotHeader};
-use crate::wire::{Decoded, Undecodable, sessions};
+use crate::wire::{Decoded, Undecodable, decode_shard, full_jid, sessions};
 use v1 as proto;
 
 /// The code generated from `journal.proto`. It must be named `v1`, because the code generated from `delivery.proto` uses that
@@ -141,7 +141,7 @@ fn encode_header(header: &SnapshotHeader) -> Box<proto::Cover> {
 
 fn decode_header(header: proto::Cover) -> Decoded<SnapshotHeader> {
     Ok(SnapshotHeader {
-        jid: FullJid::from_stored(&header.jid).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))?,
+        jid: full_jid(&header.jid)?,
         moves: header.moves,
         generation: header.generation,
         resets: header.resets,
@@ -155,8 +155,7 @@ fn decode_header(header: proto::Cover) -> Decoded<SnapshotHeader> {
 }
 
 fn by_shard<T>(all: BTreeMap<u32, u64>, read: impl Fn(u64) -> T) -> Decoded<BTreeMap<u16, T>> {
-    let shard = |shard| u16::try_from(shard).map_err(|_| Undecodable::lacks("a valid shard id"));
-    all.into_iter().map(|(number, index)| Ok((shard(number)?, read(index)))).collect()
+    all.into_iter().map(|(number, index)| Ok((decode_shard(number)?, read(index)))).collect()
 }
 
 pub(super) fn encode_stanza(stanza: &Outgoing) -> proto::Stanza {

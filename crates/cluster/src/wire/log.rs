@@ -7,13 +7,13 @@ mod items;
 mod looks;
 
 use conclave_muc::{Change, ClockTime, Origin};
-use conclave_xmpp::{Attachment, BareJid, Feature, FullJid, Session, Timestamp};
+use conclave_xmpp::{Attachment, BareJid, Feature, Session, Timestamp};
 use prost::Message;
 
 use crate::incarnation::Incarnation;
 use crate::meta::FEATURE_LEVEL;
 use crate::shard::entry::{ShardChange, ShardEntry};
-use crate::wire::{Decoded, Undecodable, account_steps, events, sessions};
+use crate::wire::{Decoded, Undecodable, account_steps, events, full_jid, sessions};
 use change::{decode_change, encode_change};
 pub(super) use configuration::{decode_config, encode_config};
 pub(super) use invitations::{decode_invited, decode_token, encode_invited, encode_token};
@@ -164,8 +164,4 @@ fn session(session: &Session) -> proto::Session {
 fn read_session(session: Option<proto::Session>) -> Decoded<Session> {
     let session = session.ok_or_else(|| lacks("a session"))?;
     Ok(Session { jid: full_jid(&session.jid)?, id: session.id })
-}
-
-fn full_jid(text: &str) -> Decoded<FullJid> {
-    FullJid::from_stored(text).ok_or_else(|| lacks("the resource of a full JID"))
 }

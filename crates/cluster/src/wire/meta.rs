@@ -6,6 +6,7 @@ mod ban_lists;
 mod bans;
 mod console;
 mod logins;
+pub(crate) mod records;
 mod relays;
 mod requests;
 mod teams;
@@ -15,19 +16,11 @@ use prost::Message;
 
 use crate::meta::{
     Absence, ApiRight, ApiToken, Authority, Deletion, Location, MetaChange, MetaHead, NodeEntry, NodeState, Placement,
-    ServiceSettings, TeamChange, UnixSeconds,
+    ServiceSettings, TeamChange, TopologyHead, UnixSeconds,
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
-pub(crate) use audit::{decode_audit_record, encode_audit_record};
-pub(crate) use ban_lists::{decode_ban_list_record, encode_ban_list_record};
-pub(crate) use bans::{decode_ban_record, encode_ban_record};
-pub(crate) use console::{decode_console_login_record, encode_console_login_record};
-pub(crate) use logins::{
-    decode_invitation_record, decode_token_deletion_record, encode_invitation_record, encode_token_deletion_record,
-};
 pub use requests::{decode_outcome, decode_request, encode_outcome, encode_request};
-pub(crate) use teams::{decode_name_record, decode_team_record, encode_name_record, encode_team_record};
 
 #[allow(missing_docs, clippy::all)]
 mod proto {
@@ -214,22 +207,6 @@ fn decode_place(place: proto::Place) -> Decoded<(u16, Placement)> {
     Ok((shard(place.shard)?, Placement { target: place.target, voters: place.voters, maker: place.maker }))
 }
 
-pub(crate) fn encode_node_record(node: u32, entry: &NodeEntry) -> Vec<u8> {
-    encode_node(node, entry).encode_to_vec()
-}
-
-pub(crate) fn decode_node_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    decode_record(bytes, proto::change::Change::Node)
-}
-
-pub(crate) fn encode_place_record(shard: u16, placement: &Placement) -> Vec<u8> {
-    encode_place(shard, placement).encode_to_vec()
-}
-
-pub(crate) fn decode_place_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    decode_record(bytes, proto::change::Change::Place)
-}
-
 fn encode_deletion(account: &BareJid, deletion: &Deletion) -> proto::Departed {
     let shards = deletion.shards.iter().copied().map(u32::from).collect();
     proto::Departed { account: account.to_string(), shards, number: deletion.number }
@@ -238,14 +215,6 @@ fn encode_deletion(account: &BareJid, deletion: &Deletion) -> proto::Departed {
 fn decode_deletion(deleted: proto::Departed) -> Decoded<(BareJid, Deletion)> {
     let shards = deleted.shards.into_iter().map(shard).collect::<Decoded<_>>()?;
     Ok((BareJid::from_stored(&deleted.account), Deletion { number: deleted.number, shards }))
-}
-
-pub(crate) fn encode_deletion_record(account: &BareJid, deletion: &Deletion) -> Vec<u8> {
-    encode_deletion(account, deletion).encode_to_vec()
-}
-
-pub(crate) fn decode_deletion_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    decode_record(bytes, proto::change::Change::Departed)
 }
 
 fn encode_api_token(name: &str, token: &ApiToken) -> proto::ApiToken {
@@ -285,51 +254,18 @@ fn encode_right(right: ApiRight) -> proto::ApiRight {
 }
 
 fn decode_right(right: i32) -> Decoded<ApiRight> {
-    match proto::ApiRight::try_from(right) {
-        Ok(proto::ApiRight::Rooms) => Ok(ApiRight::Rooms),
-        Ok(proto::ApiRight::Messages) => Ok(ApiRight::Messages),
-        Ok(proto::ApiRight::Accounts) => Ok(ApiRight::Accounts),
-        Ok(proto::ApiRight::Cluster) => Ok(ApiRight::Cluster),
-        Ok(proto::ApiRight::Archive) => Ok(ApiRight::Archive),
-        Ok(proto::ApiRight::Moderate) => Ok(ApiRight::Moderate),
-        Ok(proto::ApiRight::Events) => Ok(ApiRight::Events),
-        Ok(proto::ApiRight::Groups) => Ok(ApiRight::Groups),
-        Ok(proto::ApiRight::Operate) => Ok(ApiRight::Operate),
-        Ok(proto::ApiRight::Settings) => Ok(ApiRight::Settings),
-        Ok(proto::ApiRight::Announce) => Ok(ApiRight::Announce),
-        Ok(proto::ApiRight::Names) => Ok(ApiRight::Names),
-        Ok(proto::ApiRight::Audit) => Ok(ApiRight::Audit),
-        Ok(proto::ApiRight::Bans) => Ok(ApiRight::Bans),
-        Ok(proto::ApiRight::Reports) => Ok(ApiRight::Reports),
-        Ok(proto::ApiRight::Files) => Ok(ApiRight::Files),
-        Ok(proto::ApiRight::Unspecified) | Err(_) => Err(Undecodable::lacks("a known right")),
-    }
-}
-
-pub(crate) fn encode_api_token_record(name: &str, token: &ApiToken) -> Vec<u8> {
-    encode_api_token(name, token).encode_to_vec()
-}
-
-pub(crate) fn decode_api_token_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    decode_record(bytes, proto::change::Change::ApiToken)
-}
-
-pub(crate) fn decode_account_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    accounts::decode_change(bytes).map(MetaChange::Account).map_err(Undecodable::garbled)
-}
-
-/// A record has the message of the change that creates it.
-fn decode_record<M: Message + Default>(bytes: &[u8], change: fn(M) -> proto::change::Change) -> Decoded<MetaChange> {
-    decode_change(change(M::decode(bytes).map_err(Undecodable::garbled)?))
+    let mut rights = ApiRight::ALL.into_iter().map(|(_, known)| known);
+    rights.find(|known| i32::from(encode_right(*known)) == right).ok_or_else(|| Undecodable::lacks("a known right"))
 }
 
 pub(crate) fn encode_head(head: MetaHead) -> Vec<u8> {
+    let TopologyHead { cluster, shards, wait_for, authority, feature_level, last_node, meta_voters, last_backup } = head.topology;
     let head = proto::Head {
-        begin: head.authority.map(|authority| encode_begin(&head.cluster, head.shards, head.wait_for, &authority)),
-        feature_level: head.feature_level,
-        last_node: head.last_node,
-        meta_voters: head.meta_voters,
-        last_backup: head.last_backup.0,
+        begin: authority.map(|authority| encode_begin(&cluster, shards, wait_for, &authority)),
+        feature_level,
+        last_node,
+        meta_voters,
+        last_backup: last_backup.0,
         service: encode_service(&head.service),
         deletions: head.deletions,
         team_revision: head.team_revision,
@@ -345,7 +281,7 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<MetaHead> {
         None => Default::default(),
     };
 
-    Ok(MetaHead {
+    let topology = TopologyHead {
         cluster,
         shards,
         wait_for,
@@ -354,6 +290,9 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<MetaHead> {
         last_node: head.last_node,
         meta_voters: head.meta_voters,
         last_backup: UnixSeconds(head.last_backup),
+    };
+    Ok(MetaHead {
+        topology,
         service: decode_service(head.service),
         deletions: head.deletions,
         team_revision: head.team_revision,

@@ -10,11 +10,11 @@ use conclave_muc::{
     Actor, Affiliate, Affiliation, ClockTime, Expiry, Granted, Hat, KeptArchive, Moderated, Muted, Occupant, PostId, Role,
     RoomState, RoomTombstone, Seat, SlowedSender, Subject, VCard,
 };
-use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Nick, Session, Timestamp};
+use conclave_xmpp::{Attachment, BareJid, Fragment, Nick, Session, Timestamp};
 use prost::Message;
 
 use crate::wire::log::{self, decode_config, decode_token, encode_config, encode_token};
-use crate::wire::{Decoded, Undecodable, packed};
+use crate::wire::{Decoded, Undecodable, full_jid, packed};
 
 #[allow(missing_docs)]
 mod proto {
@@ -312,7 +312,7 @@ fn read_moderated(moderated: proto::Moderated) -> Decoded<Moderated> {
     let role = moderated.role.as_deref().and_then(Role::parse).map(Granted::Role);
     let affiliation = moderated.affiliation.as_deref().and_then(Affiliation::parse).map(Granted::Affiliation);
     let nick = |nick: Option<String>| nick.as_deref().map(Nick::from_stored);
-    let jid = FullJid::from_stored(&moderated.by).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))?;
+    let jid = full_jid(&moderated.by)?;
     Ok(Moderated {
         number: moderated.number,
         time: Timestamp(moderated.time_ms),
@@ -446,7 +446,7 @@ fn wire_seat(seat: &Seat) -> proto::Seat {
 }
 
 fn read_seat(seat: proto::Seat) -> Decoded<Seat> {
-    let jid = FullJid::from_stored(&seat.jid).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))?;
+    let jid = full_jid(&seat.jid)?;
     Ok(Seat {
         session: Session { jid, id: seat.session },
         attachment: Attachment(seat.attachment),

@@ -1,17 +1,15 @@
 //! Bound sessions and their changes as bytes (`proto/sessions.proto`). The generated types never leave this file.
 
 use conclave_accounts::{BoundSession, Replaced, Resumption, SessionChange};
-use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session};
+use conclave_xmpp::{Attachment, BareJid, Fragment, Session};
 use prost::Message;
 
-use crate::wire::{Undecodable, account_steps};
+use crate::wire::{Decoded, Undecodable, account_steps, full_jid};
 
 #[allow(missing_docs)]
 mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.sessions.v1.rs"));
 }
-
-type Decoded<T> = Result<T, Undecodable>;
 
 pub fn encode_change(change: &SessionChange) -> Vec<u8> {
     use proto::change::Change as To;
@@ -131,7 +129,7 @@ fn from_session(session: &Session) -> proto::Session {
 
 fn to_session(session: Option<proto::Session>) -> Decoded<Session> {
     let session = session.ok_or_else(|| Undecodable::lacks("a session"))?;
-    let jid = FullJid::from_stored(&session.jid).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))?;
+    let jid = full_jid(&session.jid)?;
     Ok(Session { jid, id: session.id })
 }
 
@@ -145,6 +143,7 @@ pub(super) fn to_priority(priority: Option<i32>) -> Decoded<Option<i8>> {
 
 #[cfg(test)]
 mod tests {
+    use conclave_xmpp::FullJid;
     use expect_test::expect;
 
     use super::*;

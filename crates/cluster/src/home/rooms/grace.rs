@@ -1,19 +1,11 @@
 //! The grace period: the time for which a detached session keeps its seat. Its client may return through any node.
 
-use std::collections::VecDeque;
-
 use conclave_muc::{Change, Room};
 use conclave_xmpp::{BareJid, Session};
 
 use super::Rooms;
 use crate::home::context::HomeContext;
 use crate::planted::{self, Bug};
-
-/// The detached seats, in the order in which their grace periods began. Times are the home's monotonic milliseconds.
-#[derive(Debug, Default)]
-pub struct Grace {
-    running: VecDeque<DetachedSeat>,
-}
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DetachedSeat {
@@ -44,15 +36,17 @@ impl Rooms {
             for detached in room.detached().filter(|detached| detached.since >= from) {
                 let at = home.shard.seating.get(jid).and_then(|seats| seats.get(&detached.session));
                 at.into_iter().for_each(|at| home.shared.absent.gone(at.node()));
-                self.grace.begin(DetachedSeat { until, room: jid.clone(), session: detached.session, since: detached.since });
+                self.grace.push_back(DetachedSeat { until, room: jid.clone(), session: detached.session, since: detached.since });
             }
         }
     }
 
-    /// Removes the seats whose grace period has expired.
+    /// Removes the seats whose grace period has expired. They expire in queue order, because all periods are equally long. If the
+    /// operator shortens the period, a new seat may expire late, because it waits behind older seats.
     pub(super) fn expire_seats(&mut self, home: &mut HomeContext, now: u64) {
         while home.has_capacity()
-            && let Some(seat) = self.grace.over(now)
+            && self.grace.front().is_some_and(|seat| seat.until <= now)
+            && let Some(seat) = self.grace.pop_front()
         {
             let still = |room: &Room| room.seat(&seat.session).is_some_and(|now| now.detached == Some(seat.since));
             if home.shard.rooms.get(&seat.room).is_some_and(still) || planted::is(Bug::ExpireStale) {
@@ -60,25 +54,5 @@ impl Rooms {
                 self.change_room(home, &seat.room, None, change);
             }
         }
-    }
-}
-
-impl Grace {
-    /// Starts the grace period of a seat. Seats expire in queue order, because all periods are equally long. If the operator
-    /// shortens the period, a new seat may expire late, because it waits behind older seats.
-    pub fn begin(&mut self, seat: DetachedSeat) {
-        self.running.push_back(seat);
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.running.is_empty()
-    }
-
-    /// Takes the next seat whose grace period has expired.
-    pub fn over(&mut self, now: u64) -> Option<DetachedSeat> {
-        if self.running.front()?.until > now {
-            return None;
-        }
-        self.running.pop_front()
     }
 }

@@ -44,21 +44,14 @@ impl Sessions {
             if let Some(Direct::Stanza { session, bytes, .. }) = frame.direct.first()
                 && !frame.direct.iter().any(to_others)
             {
-                home.out.push(HomeOutput::Notice(Notice::Bounce(Bounce {
-                    session: session.clone(),
-                    stanza: bytes.clone(),
-                    why: Undelivered::Gone,
-                })));
+                let bounce = Bounce { session: session.clone(), stanza: bytes.clone(), why: Undelivered::Gone };
+                home.out.push(HomeOutput::Notice(Notice::Bounce(bounce)));
             }
 
             for spliced in frame.spliced() {
                 let ended = spliced.to.iter().filter(|(session, to)| *to == node && !goes_on(session));
-                home.out.extend(
-                    ended
-                        .filter_map(|(session, _)| Bounce::of_unread(session, &spliced.for_session(session)))
-                        .map(Notice::Bounce)
-                        .map(HomeOutput::Notice),
-                );
+                let bounces = ended.filter_map(|(session, _)| Bounce::of_unread(session, &spliced.for_session(session)));
+                home.out.extend(bounces.map(Notice::Bounce).map(HomeOutput::Notice));
             }
 
             let is_over = |at: &Attachment| *at == attachment || home.shared.living.has_ended(Incarnation::of(*at));

@@ -24,7 +24,7 @@ use crate::shard::entry::ShardChange;
 const UNASKED: u64 = 0;
 
 /// Tracks which sessions have become available or unavailable, and queues the presences that announce this.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Presences {
     /// The bound sessions as of the previous entry. The home compares them with the new state, to find changes of availability.
     before: BoundSessions,

@@ -19,7 +19,7 @@ pub const FEATURE_LEVEL: u32 = 21;
 impl Topology {
     /// The cluster's feature level. All nodes support it, and none writes a record that needs a higher level.
     pub fn feature_level(&self) -> u32 {
-        self.feature_level.max(FEATURE_LEVEL_FIRST)
+        self.head.feature_level.max(FEATURE_LEVEL_FIRST)
     }
 
     /// Whether the cluster's feature level has `feature`.

@@ -23,19 +23,19 @@ impl Topology {
     /// Returns the addresses of new nodes, which peers know but this copy of meta does not. `by` holds the peers' current
     /// reports, and `told` holds the addresses from earlier reports.
     ///
-    /// A node is new if its id is above `self.last_node`. It is left out if any peer reports it as removed. The result has at
+    /// A node is new if its id is above `self.last_node()`. It is left out if any peer reports it as removed. The result has at
     /// most `INVITED_MAX` nodes.
     pub fn introduced(&self, told: &BTreeMap<u32, String>, by: &[Acquaintance]) -> BTreeMap<u32, String> {
         let gone = |node: &u32| by.iter().any(|other| is_gone(*node, &other.nodes, other.last_node));
         let all = told.iter().chain(by.iter().flat_map(|other| &other.nodes));
-        let new = all.filter(|(node, _)| **node > self.last_node && !gone(node));
+        let new = all.filter(|(node, _)| **node > self.head.last_node && !gone(node));
         let new: BTreeMap<u32, String> = new.map(|(node, peer)| (*node, peer.clone())).collect();
         new.into_iter().take(INVITED_MAX).collect()
     }
 
     /// Whether this copy of meta knows that a node was removed: its id was assigned, but it has no entry.
     pub fn is_gone(&self, node: u32) -> bool {
-        is_gone(node, &self.nodes, self.last_node)
+        is_gone(node, &self.nodes, self.head.last_node)
     }
 }
 

@@ -23,7 +23,7 @@ impl Topology {
         if open >= INVITED_MAX {
             return Err(MetaRefusal::TooManyInvited { max: INVITED_MAX as u32 });
         }
-        let node = self.last_node.checked_add(1).ok_or(MetaRefusal::NoNumberLeft)?;
+        let node = self.head.last_node.checked_add(1).ok_or(MetaRefusal::NoNumberLeft)?;
         let succeeds = self.down_at(peer);
         let invited = MetaChange::Node(node, NodeEntry { runs_out: true, succeeds, ..NodeEntry::invited(peer.to_owned()) });
         Ok((vec![invited], MetaDone::Invited(node)))

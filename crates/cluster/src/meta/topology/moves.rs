@@ -25,7 +25,8 @@ impl Topology {
             Planner { topology: self, targets: Targets::of(self), disks: Disks::new(self, reports), moves: Vec::new() };
 
         // Large shards come first, because small ones fit into what they leave.
-        let mut shards: Vec<(u16, &Placement)> = self.placements.range(..self.shards).map(|(shard, at)| (*shard, at)).collect();
+        let mut shards: Vec<(u16, &Placement)> =
+            self.placements.range(..self.head.shards).map(|(shard, at)| (*shard, at)).collect();
         shards.sort_by_cached_key(|(shard, _)| Reverse(planner.disks.size(*shard).map(DiskBytes::stored)));
 
         shards.iter().for_each(|(shard, at)| planner.count_fetching_voters(*shard, at));
@@ -133,7 +134,7 @@ impl Planner<'_> {
     /// Evens out the shares with the shards that have no other move.
     fn even_out(&mut self) {
         let is_created =
-            (0..self.topology.shards).all(|shard| self.topology.placement(shard).is_some_and(|at| at.maker.is_none()));
+            (0..self.topology.head.shards).all(|shard| self.topology.placement(shard).is_some_and(|at| at.maker.is_none()));
         if !is_created || !self.all_serve() || self.targets.zones.is_partial() {
             return;
         }

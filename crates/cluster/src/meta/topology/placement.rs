@@ -46,8 +46,8 @@ impl Topology {
 
     /// The changes that spread the shards without a placement evenly over the nodes.
     pub(in crate::meta) fn place_new_shards(&self) -> Vec<MetaChange> {
-        let new: BTreeSet<u16> = (0..self.shards).filter(|shard| !self.placements.contains_key(shard)).collect();
-        let awaited = if self.placements.is_empty() { self.wait_for.max(1) } else { 1 };
+        let new: BTreeSet<u16> = (0..self.head.shards).filter(|shard| !self.placements.contains_key(shard)).collect();
+        let awaited = if self.placements.is_empty() { self.head.wait_for.max(1) } else { 1 };
         if new.is_empty() || (self.members().count() as u64) < u64::from(awaited) {
             return Vec::new();
         }
@@ -83,13 +83,13 @@ impl Topology {
     /// A voter keeps its vote while it is down, until it counts as absent.
     pub fn meta_voters(&self) -> Vec<u32> {
         // Old versions of Conclave did not log meta's voters. If none are recorded, compute them from the nodes.
-        if self.meta_voters.is_empty() { self.next_meta_voters() } else { self.meta_voters.clone() }
+        if self.head.meta_voters.is_empty() { self.next_meta_voters() } else { self.head.meta_voters.clone() }
     }
 
     /// The change that updates the meta voters; `None` if they are already right.
     pub(in crate::meta) fn choose_meta_voters(&self) -> Option<MetaChange> {
         let chosen = self.next_meta_voters();
-        (chosen != self.meta_voters).then_some(MetaChange::MetaVoters(chosen))
+        (chosen != self.head.meta_voters).then_some(MetaChange::MetaVoters(chosen))
     }
 
     /// The nodes that will vote in meta once all removals have ended, ascending.
@@ -105,7 +105,7 @@ impl Topology {
 
     /// Chooses meta's voters within the rule of zones. Prefers current voters, then live nodes that stay, then low ids.
     fn best_meta_voters(&self, mut candidates: Vec<(u32, &NodeEntry)>) -> BTreeSet<u32> {
-        let votes = |node: &u32| self.meta_voters.contains(node);
+        let votes = |node: &u32| self.head.meta_voters.contains(node);
         candidates
             .sort_by_key(|(node, entry)| (!votes(node), self.is_absent(*node), !entry.lives, self.is_leaving(*node), *node));
         let all: Vec<u32> = candidates.into_iter().map(|(node, _)| node).collect();
@@ -117,7 +117,7 @@ impl Topology {
         let zones = self.zones();
         let five = zones.choose(&usable, REPLICAS_MAX).filter(|_| self.has(Feature::FiveMetaVoters));
         five.or_else(|| zones.choose(&usable, REPLICAS))
-            .or_else(|| zones.choose(&all, self.meta_voters.len().max(REPLICAS)))
+            .or_else(|| zones.choose(&all, self.head.meta_voters.len().max(REPLICAS)))
             .or_else(|| zones.choose(&all, REPLICAS))
             .unwrap_or_else(|| BTreeSet::from_iter(all))
     }

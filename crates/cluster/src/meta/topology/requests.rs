@@ -63,7 +63,7 @@ impl Topology {
 
     /// Records nothing below the feature level at which all nodes can decode the change.
     pub(in crate::meta) fn backed_up(&self, time: UnixSeconds) -> Vec<MetaChange> {
-        let is_news = self.has(Feature::BackupTimes) && time != self.last_backup;
+        let is_news = self.has(Feature::BackupTimes) && time != self.head.last_backup;
         Vec::from_iter(is_news.then_some(MetaChange::BackedUp(time)))
     }
 }

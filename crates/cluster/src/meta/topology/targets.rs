@@ -29,11 +29,11 @@ impl Targets {
     pub fn of(topology: &Topology) -> Targets {
         let mut targets = Targets {
             zones: topology.zones(),
-            of: vec![BTreeSet::new(); topology.shards.into()],
+            of: vec![BTreeSet::new(); topology.head.shards.into()],
             load: topology.members().map(|(node, _)| (node, 0)).collect(),
             by_weight: topology.members().map(|(node, _)| (node, OnceCell::new())).collect(),
         };
-        for (shard, placement) in topology.placements.range(..topology.shards) {
+        for (shard, placement) in topology.placements.range(..topology.head.shards) {
             targets.set(*shard, placement.target.iter().copied().collect());
         }
         targets

@@ -10,7 +10,7 @@ use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, FullJid, Iq, Jid, Message, Nick, Presence, Stanza};
 
 use super::blocking::{decode_addresses, encode_addresses};
-use super::{Decoded, full_jid, proto, read_session, session, stanza};
+use super::{Decoded, decode_shard, full_jid, proto, read_session, session, stanza};
 use crate::delivery::frame::Spliced;
 use crate::delivery::request::RequestKind;
 use crate::wire::{Undecodable, account_steps};
@@ -137,7 +137,7 @@ pub(super) fn encode_last(last: &[(u16, u64)]) -> proto::LastEnvelopes {
 }
 
 pub(super) fn decode_last(last: proto::LastEnvelopes) -> Decoded<Vec<(u16, u64)>> {
-    last.shards.into_iter().zip(last.numbers).map(|(shard, number)| Ok((account_steps::decode_shard(shard)?, number))).collect()
+    last.shards.into_iter().zip(last.numbers).map(|(shard, number)| Ok((decode_shard(shard)?, number))).collect()
 }
 
 pub(super) fn decode_cursor(text: &str) -> Decoded<ExportCursor> {

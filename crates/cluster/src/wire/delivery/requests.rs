@@ -4,7 +4,7 @@ use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::{BindOptions, RemoteStanza, SessionRequest};
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza};
 
-use super::{Decoded, accounts, card, full_jid, listings, proto, read_session, session, stanza, teams};
+use super::{Decoded, accounts, card, decode_shard, full_jid, listings, proto, read_session, session, stanza, teams};
 use crate::delivery::request::{Request, RequestKind, Resume, Search, UnreadRequest, WhichSessions};
 use crate::delivery::room_list::WhichRooms;
 use crate::wire::sessions::to_priority;
@@ -143,9 +143,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::Listings(_) => RequestKind::LegacyRoomList,
         From::Account(request) => RequestKind::AccountIq(Box::new(accounts::decode_iq(&request)?)),
         From::Accounts(request) => RequestKind::AccountStanza(accounts::decode_stanza(&request)?),
-        From::Envelopes(batch) => {
-            RequestKind::Envelopes(account_steps::decode_shard(batch.from)?, account_steps::decode_envelopes(batch)?)
-        }
+        From::Envelopes(batch) => RequestKind::Envelopes(decode_shard(batch.from)?, account_steps::decode_envelopes(batch)?),
         From::Push(request) => RequestKind::Push(accounts::decode_push(request)?),
         From::Untaken(untaken) => accounts::decode_untaken(untaken),
         From::Unconfirmed(only) => RequestKind::Unconfirmed(accounts::decode_last(only)?),

@@ -1,7 +1,6 @@
 //! The rows of the audit trail.
 
 use conclave_xmpp::Timestamp;
-use prost::Message;
 
 use super::proto;
 use crate::meta::{ActorKind, AuditOutcome, AuditRow, InvitationId, MetaChange};
@@ -44,12 +43,4 @@ pub(super) fn encode_change(number: u64, row: &AuditRow) -> proto::AuditRow {
 
 pub(super) fn decode_change(row: proto::AuditRow) -> Decoded<MetaChange> {
     Ok(MetaChange::AuditRow(row.number, Some(decode_row(row)?)))
-}
-
-pub(crate) fn encode_audit_record(number: u64, row: &AuditRow) -> Vec<u8> {
-    encode_change(number, row).encode_to_vec()
-}
-
-pub(crate) fn decode_audit_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    decode_change(proto::AuditRow::decode(bytes).map_err(Undecodable::garbled)?)
 }

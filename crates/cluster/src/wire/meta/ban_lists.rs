@@ -1,10 +1,9 @@
 //! The edits of shared ban lists.
 
 use conclave_muc::ban_lists::BanHash;
-use prost::Message;
 
 use super::proto;
-use crate::meta::{BanListEdit, MetaChange};
+use crate::meta::BanListEdit;
 use crate::wire::{Decoded, Undecodable};
 
 pub(super) fn encode(edit: &BanListEdit) -> proto::BanListEdit {
@@ -20,12 +19,4 @@ pub(super) fn decode(edit: proto::BanListEdit) -> Decoded<BanListEdit> {
 fn hashes(bytes: &[u8]) -> Decoded<Vec<BanHash>> {
     let (hashes, rest) = bytes.as_chunks();
     if rest.is_empty() { Ok(hashes.to_vec()) } else { Err(Undecodable::lacks("whole hashes")) }
-}
-
-pub(crate) fn encode_ban_list_record(part: &BanListEdit) -> Vec<u8> {
-    encode(part).encode_to_vec()
-}
-
-pub(crate) fn decode_ban_list_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    decode(proto::BanListEdit::decode(bytes).map_err(Undecodable::garbled)?).map(MetaChange::BanList)
 }

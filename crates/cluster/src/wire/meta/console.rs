@@ -2,7 +2,6 @@
 
 use conclave_accounts::Source;
 use conclave_xmpp::BareJid;
-use prost::Message;
 
 use super::logins::{decode_put, encode_put};
 use super::{decode_digest, proto, requests};
@@ -64,12 +63,4 @@ pub(super) fn encode_login(digest: &LoginDigest, login: &ConsoleLogin) -> proto:
 pub(super) fn decode_login(proto::ConsoleLogin { digest, owner, until }: proto::ConsoleLogin) -> Decoded<MetaChange> {
     let login = ConsoleLogin { owner: BareJid::from_stored(&owner), until: UnixSeconds(until) };
     Ok(MetaChange::ConsoleLogin(decode_digest(digest)?, Some(login)))
-}
-
-pub(crate) fn encode_console_login_record(digest: &LoginDigest, login: &ConsoleLogin) -> Vec<u8> {
-    encode_login(digest, login).encode_to_vec()
-}
-
-pub(crate) fn decode_console_login_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    decode_login(proto::ConsoleLogin::decode(bytes).map_err(Undecodable::garbled)?)
 }

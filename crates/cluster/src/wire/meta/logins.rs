@@ -2,7 +2,6 @@
 
 use conclave_accounts::{Account, AccountChange, AccountRequest, FullName, Source};
 use conclave_xmpp::{BareJid, Credentials};
-use prost::Message;
 
 use super::{decode_digest, proto};
 use crate::meta::{
@@ -142,14 +141,6 @@ pub(super) fn decode_invitation(invitation: proto::AccountInvitation) -> Decoded
     ))
 }
 
-pub(crate) fn encode_invitation_record(digest: &InvitationDigest, invitation: &AccountInvitation) -> Vec<u8> {
-    encode_invitation(digest, invitation).encode_to_vec()
-}
-
-pub(crate) fn decode_invitation_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    super::decode_record(bytes, proto::change::Change::AccountInvitation)
-}
-
 pub(super) fn encode_first_login(login: &FirstLogin) -> proto::FirstLogin {
     proto::FirstLogin {
         put: encode_put(&login.account, &login.credentials, &login.source),
@@ -168,12 +159,4 @@ pub(super) fn encode_token_deletion(account: &BareJid, time: Option<UnixSeconds>
 
 pub(super) fn decode_token_deletion(deletion: proto::TokenDeletion) -> MetaChange {
     MetaChange::TokenDeletion(BareJid::from_stored(&deletion.account), deletion.time.map(UnixSeconds))
-}
-
-pub(crate) fn encode_token_deletion_record(account: &BareJid, time: UnixSeconds) -> Vec<u8> {
-    encode_token_deletion(account, Some(time)).encode_to_vec()
-}
-
-pub(crate) fn decode_token_deletion_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    proto::TokenDeletion::decode(bytes).map(decode_token_deletion).map_err(Undecodable::garbled)
 }

@@ -3,27 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_xmpp::{BareJid, Nick, Timestamp};
-use prost::Message;
 
 use super::proto;
-use crate::meta::{FullName, MetaChange, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRequest};
-use crate::wire::Decoded;
-
-pub(crate) fn encode_team_record(team: &Team) -> Vec<u8> {
-    encode_team(team).encode_to_vec()
-}
-
-pub(crate) fn decode_team_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    super::decode_record(bytes, proto::change::Change::Team)
-}
-
-pub(crate) fn encode_name_record(account: &BareJid, record: &NameRecord) -> Vec<u8> {
-    encode_name(account, record).encode_to_vec()
-}
-
-pub(crate) fn decode_name_record(bytes: &[u8]) -> Decoded<MetaChange> {
-    super::decode_record(bytes, proto::change::Change::NameRecord)
-}
+use crate::meta::{FullName, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRequest};
 
 pub(super) fn encode_change(change: &TeamChange) -> proto::change::Change {
     use proto::change::Change as To;
@@ -49,7 +31,7 @@ pub(super) fn encode_request(request: &TeamRequest) -> proto::request::Request {
     }
 }
 
-fn encode_team(team: &Team) -> proto::Team {
+pub(super) fn encode_team(team: &Team) -> proto::Team {
     proto::Team {
         id: team.id,
         name: team.name.clone(),
@@ -98,7 +80,7 @@ pub(super) fn decode_edit(edit: proto::TeamEdit) -> TeamEdit {
     }
 }
 
-fn encode_name(account: &BareJid, record: &NameRecord) -> proto::NameRecord {
+pub(super) fn encode_name(account: &BareJid, record: &NameRecord) -> proto::NameRecord {
     proto::NameRecord {
         account: account.to_string(),
         full_name: record.full_name.as_ref().map(FullName::to_string),
