@@ -112,11 +112,7 @@ impl AccountStore {
             let fits = found.as_ref().map_or(&decoy, |found| &found.credentials).verify_plain(&password);
             found.filter(|_| fits)
         };
-        // Use a blocking thread, because PBKDF2 takes milliseconds of CPU time.
-        match tokio::task::spawn_blocking(fits).await {
-            Ok(found) => found,
-            Err(cause) => std::panic::resume_unwind(cause.into_panic()),
-        }
+        on_blocking_thread(fits).await
     }
 
     /// Creates an account. Like every change of an account, this is not cancel-safe: the caller must await it to the end.
@@ -235,14 +231,11 @@ impl AccountStore {
         Ok(account)
     }
 
-    /// Derives credentials from a password. Uses a blocking thread, because PBKDF2 takes milliseconds of CPU time.
+    /// Derives credentials from a password.
     async fn derive(&self, password: &str) -> Result<Credentials, AccountError> {
         let (password, iterations) = (password.to_owned(), self.iterations);
         let derive = move || Credentials::derive(&password, &seed::fresh()[..SALT_BYTES], iterations);
-        match tokio::task::spawn_blocking(derive).await {
-            Ok(derived) => derived.map_err(AccountError::Password),
-            Err(cause) => std::panic::resume_unwind(cause.into_panic()),
-        }
+        on_blocking_thread(derive).await.map_err(AccountError::Password)
     }
 
     async fn change(&self, request: AccountRequest) -> Result<(), AccountError> {
@@ -260,4 +253,9 @@ impl AccountStore {
             Err(error) => Err(AccountError::Unreachable(error.to_string())),
         }
     }
+}
+
+/// For PBKDF2, which takes milliseconds of CPU time.
+async fn on_blocking_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    tokio::task::spawn_blocking(work).await.unwrap_or_else(|cause| std::panic::resume_unwind(cause.into_panic()))
 }

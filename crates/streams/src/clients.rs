@@ -216,19 +216,14 @@ fn stream_settings(node: &Node, tls: TlsPolicy, plain_without_tls: bool) -> Stre
 
 /// The limits of a stream before and after its authentication.
 pub(crate) fn parser_limits(limits: &Limits) -> (ParserLimits, ParserLimits) {
+    let &Limits { stanza_bytes_max, depth_max, attributes_max, unauthenticated_bytes_max, .. } = limits;
+    let after =
+        ParserLimits { stanza_bytes_max, depth_max, attributes_max, namespaces_max: NAMESPACES_MAX, stream_bytes_max: None };
     let before = ParserLimits {
-        stanza_bytes_max: limits.unauthenticated_bytes_max,
-        depth_max: limits.depth_max.min(DEPTH_BEFORE_LOGIN),
-        attributes_max: limits.attributes_max,
-        namespaces_max: NAMESPACES_MAX,
-        stream_bytes_max: Some(limits.unauthenticated_bytes_max),
-    };
-    let after = ParserLimits {
-        stanza_bytes_max: limits.stanza_bytes_max,
-        depth_max: limits.depth_max,
-        attributes_max: limits.attributes_max,
-        namespaces_max: NAMESPACES_MAX,
-        stream_bytes_max: None,
+        stanza_bytes_max: unauthenticated_bytes_max,
+        depth_max: depth_max.min(DEPTH_BEFORE_LOGIN),
+        stream_bytes_max: Some(unauthenticated_bytes_max),
+        ..after
     };
     (before, after)
 }

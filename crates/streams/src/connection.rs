@@ -30,6 +30,7 @@ use conclave_xmpp::stream_error::{StreamCondition, StreamError};
 use conclave_xmpp::web_socket::{self, Framing};
 use conclave_xmpp::{BareJid, Stanza};
 use futures_util::FutureExt;
+use futures_util::future::OptionFuture;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
@@ -115,7 +116,7 @@ async fn served(tcp: TcpStream, client: &mut RemoteEnd, slot: Option<&mut Connec
         let outcome = connection.run().await;
         if !matches!(outcome, Ok(Done::StartTls)) {
             return match connection.stream.take_refusal() {
-                Some(refusal) => Err(Refused(refusal).into()),
+                Some(refusal) => Err(io::Error::other(Refused(refusal))),
                 None => outcome.map(drop),
             };
         }
@@ -273,23 +274,12 @@ impl Connection {
         };
         let pause = self.meter.pause().filter(|_| !is_held);
         let outflow = self.session.as_ref().map(|session| (&session.outflow, session.handle().outbound()));
-        let outgoing = async {
-            match outflow {
-                Some((outflow, outbound)) => outflow.ready(outbound).await,
-                None => pending().await,
-            }
-        };
+        let outgoing = OptionFuture::from(outflow.map(|(outflow, outbound)| outflow.ready(outbound)));
         let freed = async {
             match (outflow.filter(|_| is_held), paced_until) {
                 (Some(_), Some(until)) => sleep_until(until).await,
                 (Some((_, outbound)), None) => outbound.reservation_ends().await,
                 (None, _) => pending().await,
-            }
-        };
-        let unacknowledged = async {
-            match patience {
-                Some(until) => sleep_until(until).await,
-                None => pending().await,
             }
         };
         let read = async {
@@ -301,12 +291,12 @@ impl Connection {
                 biased;
                 read = read(&mut self.io, &mut self.stream, &mut self.actions) => read.map(Woken::Read),
                 measure = silence => Ok(Woken::Silence(measure)),
-                () = unacknowledged => Ok(Woken::Unacknowledged),
+                Some(()) = OptionFuture::from(patience.map(sleep_until)) => Ok(Woken::Unacknowledged),
             }
         };
         let woken = tokio::select! {
             error = ended => Woken::End(error),
-            is_ready = outgoing => if is_ready { Woken::Outgoing } else { Woken::Claimed },
+            Some(is_ready) = outgoing => if is_ready { Woken::Outgoing } else { Woken::Claimed },
             woken = stream_management::woken(self.managed.as_deref_mut()) => woken,
             woken = read, if reads => woken?,
             () = freed => Woken::Ready,
@@ -440,7 +430,7 @@ impl Connection {
         self.silence.ping = Some(Instant::now());
         if let Some(session) = &self.session {
             let hub = &self.terms.hub;
-            session.requests.reply(Some(silence::ping(&hub.domain, hub.sessions.next_id())));
+            session.requests.reply(Some(silence::ping(&hub.domain, &format!("ping-{:x}", hub.sessions.next_id()))));
         }
     }
 
@@ -464,7 +454,7 @@ impl Connection {
             self.io.write_all(bytes).await?;
             self.io.flush().await
         };
-        timeout(WRITE_MAX, written).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
+        timeout(WRITE_MAX, written).await?
     }
 
     /// Performs the TLS handshake after STARTTLS, and returns the connection with the encrypted socket.

@@ -84,8 +84,3 @@ pub trait Receiver: Send + Sync {
     /// Whether another node may be the gateway by now, as after a freeze. New connections then wait for that node.
     fn may_be_replaced(&self) -> bool;
 }
-
-/// Why there is no stream, and what the operator can do. Not for users: it may name addresses of the node's network.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct ConnectError(String);

@@ -125,8 +125,8 @@ fn binary(header: &[u8]) -> Result<HeaderProgress, NoHeader> {
         return Ok(HeaderProgress::Client(None));
     }
     let client = match family {
-        0x11 => v4(rest).map(Some),
-        0x21 => v6(rest).map(Some),
+        0x11 => source::<4>(rest).map(Some),
+        0x21 => source::<16>(rest).map(Some),
         // The address family is unspecified, or a Unix socket on the load balancer's machine.
         0x00 | 0x31 => Some(None),
         _ => return Err(NoHeader("the transport protocol is not TCP")),
@@ -135,15 +135,13 @@ fn binary(header: &[u8]) -> Result<HeaderProgress, NoHeader> {
 }
 
 /// `rest` has, in this order: the client's address, the load balancer's address, the client's port, the load balancer's port.
-fn v4(rest: &[u8]) -> Option<SocketAddr> {
-    let (address, rest) = rest.split_first_chunk::<4>()?;
-    let (port, _) = rest.get(4..8)?.split_first_chunk::<2>()?;
-    Some(SocketAddr::new(Ipv4Addr::from(*address).into(), u16::from_be_bytes(*port)))
-}
-
-fn v6(rest: &[u8]) -> Option<SocketAddr> {
-    let (address, rest) = rest.split_first_chunk::<16>()?;
-    let (port, _) = rest.get(16..20)?.split_first_chunk::<2>()?;
+/// Each address has `BYTES` bytes.
+fn source<const BYTES: usize>(rest: &[u8]) -> Option<SocketAddr>
+where
+    IpAddr: From<[u8; BYTES]>,
+{
+    let (address, rest) = rest.split_first_chunk::<BYTES>()?;
+    let (port, _) = rest.get(BYTES..BYTES + 4)?.split_first_chunk::<2>()?;
     Some(SocketAddr::new(IpAddr::from(*address).to_canonical(), u16::from_be_bytes(*port)))
 }
 

@@ -1,6 +1,5 @@
 //! Logs why the node has refused a client's stream. Many programs do not show their users the server's error.
 
-use std::io;
 use std::net::IpAddr;
 use std::sync::Mutex;
 
@@ -23,12 +22,6 @@ const LINES_MAX: u32 = 120;
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {}", .0.condition, .0.reason)]
 pub(crate) struct Refused(pub StreamRefusal);
-
-impl From<Refused> for io::Error {
-    fn from(refused: Refused) -> io::Error {
-        io::Error::other(refused)
-    }
-}
 
 pub(crate) struct RefusalLog {
     began: Instant,

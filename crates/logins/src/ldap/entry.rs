@@ -23,13 +23,9 @@ pub(super) struct Query {
 impl Query {
     pub fn new(settings: &Settings) -> Result<Query, String> {
         let attribute = attribute_name("ldap_name_attribute", &settings.ldap_name_attribute)?;
-        let id_attribute =
-            settings.ldap_id_attribute.as_deref().map(|name| attribute_name("ldap_id_attribute", name)).transpose()?;
-        let full_name_attribute = settings
-            .ldap_full_name_attribute
-            .as_deref()
-            .map(|name| attribute_name("ldap_full_name_attribute", name))
-            .transpose()?;
+        let optional = |key, name: &Option<String>| name.as_deref().map(|name| attribute_name(key, name)).transpose();
+        let id_attribute = optional("ldap_id_attribute", &settings.ldap_id_attribute)?;
+        let full_name_attribute = optional("ldap_full_name_attribute", &settings.ldap_full_name_attribute)?;
 
         let condition = settings.ldap_filter.as_deref().unwrap_or_default().trim().to_owned();
         if !condition.is_empty() && (!condition.starts_with('(') || parse_filter(&condition).is_err()) {

@@ -48,12 +48,6 @@ pub struct Verified {
     pub valid_for: Option<Duration>,
 }
 
-/// The outside source that gets a PLAIN password.
-enum Judge<'a> {
-    Directory(&'a Directory),
-    Issuer,
-}
-
 impl OutsideLogins {
     /// Contacts the sources in the background, so that one that is down does not stop the node.
     pub fn start(sources: Sources, accounts: Arc<AccountStore>, metrics: Arc<Metrics>) -> Arc<OutsideLogins> {
@@ -112,11 +106,7 @@ impl OutsideLogins {
         // The futures are large, and every connection would reserve their memory.
         let verdict = match proof {
             Proof::Token { account, token } => Box::pin(self.by_token(account, token)).await,
-            Proof::Password { account, password } => match self.judge(account, password) {
-                Some(Judge::Issuer) => Box::pin(self.by_token(Some(account), password)).await,
-                Some(Judge::Directory(directory)) => Box::pin(self.by_directory(directory, account, password)).await,
-                None => self.by_stored_password(account, password).await,
-            },
+            Proof::Password { account, password } => Box::pin(self.by_password(account, password)).await,
         };
         verdict.inspect_err(|error| self.note(error))
     }
@@ -131,11 +121,11 @@ impl OutsideLogins {
     }
 
     /// A stored password never leaves the node, no password goes to the issuer, and no JWT goes to the directory.
-    fn judge(&self, account: &BareJid, password: &str) -> Option<Judge<'_>> {
-        match (self.accounts.get(account).map(|account| account.source), is_jwt(password)) {
-            (None | Some(Source::Ldap(_)), false) => self.directory().map(Judge::Directory),
-            (None | Some(Source::Token(_)), true) => self.issuer().map(|_| Judge::Issuer),
-            _ => None,
+    async fn by_password(&self, jid: &BareJid, password: &str) -> Result<Verified, LoginError> {
+        match (self.accounts.get(jid).map(|account| account.source), is_jwt(password), self.directory()) {
+            (None | Some(Source::Ldap(_)), false, Some(directory)) => self.by_directory(directory, jid, password).await,
+            (None | Some(Source::Token(_)), true, _) if self.has_tokens() => self.by_token(Some(jid), password).await,
+            _ => self.by_stored_password(jid, password).await,
         }
     }
 

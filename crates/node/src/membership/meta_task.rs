@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use conclave_cluster::meta::{Meta, StoredMeta};
 use conclave_cluster::wire::meta as codec;
-use conclave_raft::{Applied, KeyChange, Pair, Step};
+use conclave_raft::{Applied, Pair, Step};
 use tokio::sync::watch;
 
 /// The values that the task publishes. `applied` counts the log entries applied to `meta`. The task updates `meta` first, so
@@ -52,7 +52,9 @@ impl Apply {
                 }
                 self.count = index + 1;
             }
-            Step::Changes(answer) => answer.give(self.changes()),
+            Step::Changes(answer) => {
+                answer.give(self.meta.changes().into_iter().map(|(key, value)| (key.into(), value.map(Bytes::from))).collect());
+            }
             Step::Freeze(answer) => {
                 let meta = self.meta.meta().clone();
                 let pair = |(key, value)| -> Pair { (Bytes::from(key), Bytes::from(value)) };
@@ -61,10 +63,6 @@ impl Apply {
             }
         }
         Ok(())
-    }
-
-    fn changes(&mut self) -> Vec<KeyChange> {
-        self.meta.changes().into_iter().map(|(key, value)| (key.into(), value.map(Bytes::from))).collect()
     }
 
     fn publish(&self, published: &Published) {

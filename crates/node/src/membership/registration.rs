@@ -1,6 +1,5 @@
 //! How this node registers with meta, and how it invites other nodes to join the cluster.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +12,9 @@ use tracing::{info, warn};
 use super::authority::Authority;
 use super::error::{ClusterError, IdentityError, InviteError, MetaError};
 use super::identity::{NodeRecord, StoredIdentity};
+use super::peers::addresses;
 use super::requests::{ask, decided};
+use super::watches::send_if_new;
 use super::{ASK_MAX, Cluster, Inner, JoinToken, OnWait};
 
 /// The message that a node logs before it exits because it was removed from the cluster.
@@ -112,13 +113,13 @@ pub(super) async fn stay_registered(inner: Arc<Inner>) {
             return inner.fail(REMOVED.to_owned());
         };
         match current(&now, inner.node) {
-            Some(incarnation) => adopt(&inner, incarnation),
+            Some(incarnation) => send_if_new(&inner.me, incarnation),
             // A drained node has ended its own incarnation, and must not register again.
             None if entry.draining => {}
             None => {
                 warn!(name: "taken_for_dead", "the cluster declared this node dead; registering again");
                 match register(&inner, &|_| {}).await {
-                    Ok(incarnation) => adopt(&inner, incarnation),
+                    Ok(incarnation) => send_if_new(&inner.me, incarnation),
                     Err(error) => return inner.fail(error.to_string()),
                 }
                 continue;
@@ -128,10 +129,6 @@ pub(super) async fn stay_registered(inner: Arc<Inner>) {
             return;
         }
     }
-}
-
-fn adopt(inner: &Inner, incarnation: Incarnation) {
-    inner.me.send_if_modified(|me| std::mem::replace(me, incarnation) != incarnation);
 }
 
 /// Invites a new node: allocates its node number, and creates its key and certificate.
@@ -158,13 +155,8 @@ pub(super) fn certify(inner: &Inner, node: u32, address: String) -> Result<JoinT
     let authority = Authority::of(name, &authority.certificate, &authority.key);
     let certified = authority.and_then(|authority| authority.certify(name, node));
     let certified = certified.map_err(IdentityError::Certificate)?;
-    let peers: BTreeMap<u32, String> = meta
-        .topology()
-        .nodes()
-        .iter()
-        .filter(|(other, _)| **other != node)
-        .map(|(other, entry)| (*other, entry.peer.clone()))
-        .collect();
+    let mut peers = addresses(&meta);
+    peers.remove(&node);
     let record = NodeRecord::new(name.clone(), node, None, peers);
     let ca = inner.identity.ca.clone();
     let identity = StoredIdentity { record, ca, certificate: certified.certificate, key: certified.key };

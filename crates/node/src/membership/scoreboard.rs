@@ -7,6 +7,7 @@ use conclave_cluster::scores::{ScoreVerdict, Scores};
 use tokio::sync::watch;
 
 use super::Cluster;
+use super::watches::send_if_new;
 use crate::planted::{self, Bug};
 
 pub(crate) struct Scoreboard {
@@ -41,10 +42,6 @@ impl Scoreboard {
         send_if_new(&self.last_choices, verdict.last_choices());
         send_if_new(&self.verdict, verdict);
     }
-}
-
-fn send_if_new<T: PartialEq>(sender: &watch::Sender<T>, value: T) {
-    sender.send_if_modified(|last| std::mem::replace(last, value) != *last);
 }
 
 impl Cluster {

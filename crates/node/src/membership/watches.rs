@@ -43,3 +43,8 @@ fn narrowed(
     });
     receiver
 }
+
+/// Wakes the receivers only if `value` differs from the last one.
+pub(super) fn send_if_new<T: PartialEq>(sender: &watch::Sender<T>, value: T) {
+    sender.send_if_modified(|last| std::mem::replace(last, value) != *last);
+}

@@ -1,7 +1,7 @@
 //! One task per shard on every node. It executes the outputs of the shard's edge driver.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::{pending, poll_fn};
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -16,6 +16,7 @@ use conclave_cluster::scores::ScoreVerdict;
 use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
 use conclave_cluster::{Incarnation, ShardMap};
 use conclave_raft::{Leader, LeaderWatch, RaftNode};
+use futures_util::future::OptionFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
@@ -128,7 +129,9 @@ impl EdgeTask {
                     }
                     None => return,
                 },
-                leader = changed(&mut self.leader) => self.at_one_moment(&journal, |task| task.note_leader(leader)),
+                Some(leader) = OptionFuture::from(self.leader.as_mut().map(LeaderWatch::changed)) => {
+                    self.at_one_moment(&journal, |task| task.note_leader(leader));
+                }
                 Ok(()) = announced.changed() => {
                     let home = *announced.borrow_and_update();
                     self.at_one_moment(&journal, |task| task.driver.note_home(home, ticks::now()));
@@ -348,12 +351,5 @@ fn poll(stream: &mut Stream, context: &mut Context<'_>) -> Poll<Option<ToEdge>> 
     match stream {
         Stream::Open(subscribing) => subscribing.poll_next(context),
         Stream::Opening(_) => Poll::Pending,
-    }
-}
-
-async fn changed(leader: &mut Option<LeaderWatch>) -> Option<Leader> {
-    match leader {
-        Some(leader) => leader.changed().await,
-        None => pending().await,
     }
 }

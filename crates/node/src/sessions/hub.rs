@@ -24,7 +24,7 @@ use conclave_cluster::delivery::request::{Request, RequestKind, Search, WhichSes
 use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::edge::{Bounce, PATIENCE_MS};
 use conclave_muc::{RoomPage, RoomQuery, Service};
-use conclave_xmpp::{BareJid, Feature, FullJid, Session};
+use conclave_xmpp::{BareJid, Feature, FullJid, Jid, Session};
 use futures_util::future::join_all;
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tokio::time::timeout;
@@ -355,6 +355,11 @@ impl Hub {
         let mut all = self.ask_all(|| RequestKind::Search(search.clone()), found).await?;
         all.sort_by(|one, other| one.jid.cmp(&other.jid));
         Ok(all)
+    }
+
+    /// All bound sessions of an account, or the one of a full JID.
+    pub(crate) async fn sessions_of(&self, jid: Jid) -> Result<Vec<BoundAt>, Vec<u16>> {
+        self.bound_sessions(&WhichSessions { of: Some(jid), after: None, max: u32::MAX }).await
     }
 
     /// The bound sessions, sorted by account and resource. `Err` lists the shards that gave no result: their homes are

@@ -51,12 +51,8 @@ impl Outbound {
     }
 
     /// Queues a stanza that was sent at `time`. `shard` is `None` for a stanza from this node. Never blocks.
-    pub fn push(&self, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) -> Result<(), Full> {
-        self.push_in_steps(shard, outgoing, time).map(drop)
-    }
-
-    /// Queues a stanza, like `push`. Returns true if it is time to check the account's queues against their shared memory limit.
-    pub(crate) fn push_in_steps(&self, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) -> Result<bool, Full> {
+    /// Returns true if it is time to check the account's queues against their shared memory limit.
+    pub fn push(&self, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) -> Result<bool, Full> {
         self.change(|queue| queue.push(shard, outgoing, time, ticks::elapsed))
     }
 
@@ -234,7 +230,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_queue_is_full_when_nothing_moves_or_when_it_is_far_too_much() {
-        let push = |outbound: &Outbound, bytes| outbound.push(None, whole(&" ".repeat(bytes)), TIME);
+        let push = |outbound: &Outbound, bytes| outbound.push(None, whole(&" ".repeat(bytes)), TIME).map(drop);
         let [stalled, reading] = [(); 2].map(|()| Outbound::new(LIMITS, 3));
         tokio::time::advance(Duration::from_secs(60)).await;
         for outbound in [&stalled, &reading] {

@@ -11,7 +11,6 @@ use std::time::Duration;
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::features::registration::Registration;
-use conclave_cluster::delivery::request::WhichSessions;
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Condition, Element, Iq, Session, Stanza, StanzaError};
 use tokio::time::{Instant, sleep, timeout};
@@ -113,10 +112,9 @@ pub async fn lock_out_devices(hub: &Arc<Hub>, account: &BareJid, asker: Option<&
 
 /// Whoever knew the old password may have a session. The request to end one is not logged, so this repeats it until all are gone.
 async fn end_other_sessions(hub: Arc<Hub>, account: BareJid, asker: Option<Session>) {
-    let which = WhichSessions { of: Some(account.into()), after: None, max: u32::MAX };
     let (until, mut left) = (Instant::now() + ENDING_MAX, None::<Vec<Session>>);
     while Instant::now() < until {
-        if let Ok(bound) = hub.bound_sessions(&which).await {
+        if let Ok(bound) = hub.sessions_of(account.clone().into()).await {
             let is_old = |session: &Session| left.as_ref().map_or(Some(session) != asker.as_ref(), |left| left.contains(session));
             let old: Vec<Session> = bound.into_iter().map(|bound| bound.session).filter(is_old).collect();
             if old.is_empty() {

@@ -10,7 +10,6 @@ mod streams;
 mod teams;
 
 use std::collections::VecDeque;
-use std::future::{Future, pending};
 use std::ops::ControlFlow;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -25,6 +24,7 @@ use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver};
 use conclave_cluster::wire::delivery::ToHome;
 use conclave_raft::{Applied, Group, Leader, Leadership, RaftNode, Step};
 use conclave_xmpp::{BareJid, Timestamp};
+use futures_util::future::OptionFuture;
 use tokio::sync::{Mutex, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
@@ -209,7 +209,7 @@ impl ShardTask {
                 leadership = self.proposals.submit_until_refused() => Event::Refused(leadership),
                 step = applied.next() => step.map_or(Event::Stopped, Event::Step),
                 change = leader.changed() => change.map_or(Event::Stopped, Event::Leader),
-                (round, passed) = round(&mut self.barrier) => Event::Barrier(round, passed),
+                Some((round, passed)) = OptionFuture::from(self.barrier.as_mut()) => Event::Barrier(round, passed),
                 Ok(()) = meta.changed() => Event::Meta,
                 Ok(()) = terms.changed() => Event::Terms,
                 Ok(()) = me.changed() => Event::Me,
@@ -408,12 +408,5 @@ fn known(leader: Leader) -> driver::KnownLeader<Leadership> {
         Leader::Us(leadership) => driver::KnownLeader::Us(leadership),
         Leader::Other(node) => u32::try_from(node.0).map_or(driver::KnownLeader::Nobody, driver::KnownLeader::Other),
         Leader::Nobody => driver::KnownLeader::Nobody,
-    }
-}
-
-async fn round(barrier: &mut Option<BarrierRound>) -> (u64, bool) {
-    match barrier {
-        Some(round) => round.await,
-        None => pending().await,
     }
 }

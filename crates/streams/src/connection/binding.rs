@@ -9,7 +9,7 @@ use conclave_xmpp::sasl::LoginSource;
 use conclave_xmpp::{BareJid, Condition, FullJid, StanzaError, management, ns};
 use tracing::debug;
 
-use super::refusals::{SUSPENDED, resource_refused, why_not_bound};
+use super::refusals::{SUSPENDED, resource_refused};
 use super::{Connection, Terms};
 
 impl Connection {
@@ -72,15 +72,7 @@ impl Connection {
         while matches!(bound, Err(NotBound::TooMany)) && Box::pin(parking.evict(&account)).await {
             bound = OpenSession::bind(hub, &account, self.generation, (resource, options), shutdown).await;
         }
-        let result = match bound {
-            Ok(session) => Ok(self.hold(&account, session)),
-            Err(cause) => {
-                if let Some(why) = why_not_bound(&cause) {
-                    self.terms.hub.metrics.refused.count(why);
-                }
-                Err(resource_refused(cause))
-            }
-        };
+        let result = bound.map_err(|cause| resource_refused(cause, &hub.metrics)).map(|session| self.hold(&account, session));
         self.answer(|stream, out| stream.bound(result, out));
     }
 

@@ -118,8 +118,7 @@ impl Connection {
         self.answer(|stream, out| stream.fail(error, out));
         self.acknowledge_last();
         let patience = if self.terms.shutdown.is_cancelled() { FAREWELL_MAX } else { SLOW_FAREWELL_MAX };
-        let said = timeout(patience, self.carry_out()).await;
-        said.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?.map(|_| Done::Closed)
+        timeout(patience, self.carry_out()).await?.map(|_| Done::Closed)
     }
 
     /// Writes the session's queued stanzas to the client, batch by batch. If the session has ended, stops early once a batch has

@@ -267,5 +267,5 @@ async fn skip_blanks(tcp: &mut TcpStream) -> io::Result<()> {
 }
 
 fn refused(handshake: &'static str, reason: &str) -> io::Error {
-    Refused(StreamRefusal::new(handshake, reason)).into()
+    io::Error::other(Refused(StreamRefusal::new(handshake, reason)))
 }

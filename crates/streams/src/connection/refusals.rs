@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use conclave_node::sessions::session::NotBound;
 use conclave_node::sessions::session::handle::{EndCause, SessionHandle};
-use conclave_node::telemetry::metrics::Refused;
+use conclave_node::telemetry::metrics::{Metrics, Refused};
 use conclave_xmpp::stream_error::{StreamCondition, StreamError};
 use conclave_xmpp::{Condition, StanzaError};
 use tokio::time::{Instant, sleep_until};
@@ -62,22 +62,16 @@ pub(super) fn ping_unanswered() -> StreamError {
     stream_error(StreamCondition::ConnectionTimeout, "the ping timed out (`ping_answer_seconds_max`); reconnect")
 }
 
-/// The metric label for a refused resource binding. `None` if the resource is malformed: that is the client's own mistake.
-pub(super) fn why_not_bound(cause: &NotBound) -> Option<Refused> {
-    match cause {
-        NotBound::Resource(_) => None,
-        NotBound::TooMany => Some(Refused::Full),
-        NotBound::Behind(_) | NotBound::Unreachable => Some(Refused::NoHome),
-    }
-}
-
-pub(super) fn resource_refused(cause: NotBound) -> StanzaError {
+/// Counts the refusal too, unless the resource is malformed: that is the client's own mistake.
+pub(super) fn resource_refused(cause: NotBound, metrics: &Metrics) -> StanzaError {
     match cause {
         NotBound::Resource(error) => StanzaError::new(Condition::BadRequest).text(error.to_string()),
         NotBound::TooMany => {
+            metrics.refused.count(Refused::Full);
             StanzaError::wait("this account has reached its maximum number of sessions (`sessions_per_account_max`); close one")
         }
         NotBound::Behind(_) | NotBound::Unreachable => {
+            metrics.refused.count(Refused::NoHome);
             StanzaError::wait("the nodes that store this account cannot be reached at the moment; try again")
         }
     }

@@ -80,11 +80,11 @@ impl Silence {
     }
 }
 
-/// A ping from the server to a client (XEP-0199 §4.1).
-pub(super) fn ping(domain: &BareJid, number: u64) -> Encoded {
+/// A ping from the server to a client or a peer (XEP-0199 §4.1, §4.3).
+pub(crate) fn ping(domain: &BareJid, id: &str) -> Encoded {
     StanzaWriter::new(StanzaName::Iq)
         .attribute("from", domain.as_str())
-        .attribute("id", &format!("ping-{number:x}"))
+        .attribute("id", id)
         .attribute("type", "get")
         .element(&Element::new("ping", ns::PING))
         .finish()

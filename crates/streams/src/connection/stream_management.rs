@@ -13,6 +13,7 @@ use conclave_node::ticks;
 use conclave_xmpp::management::{self, Miscount};
 use conclave_xmpp::stream::{Action, Managing, count_too_high};
 use conclave_xmpp::stream_error::StreamError;
+use futures_util::future::OptionFuture;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::backpressure::Ahead;
@@ -96,15 +97,8 @@ pub(super) async fn woken(managed: Option<&mut Managed>) -> Woken {
         }
     };
     tokio::select! {
-        () = is_claimed(ticket.as_mut()) => Woken::Claimed,
+        Some(()) = OptionFuture::from(ticket.as_mut().map(Ticket::is_claimed)) => Woken::Claimed,
         () = is_due => Woken::Acknowledgement,
-    }
-}
-
-pub(super) async fn is_claimed(ticket: Option<&mut Ticket>) {
-    match ticket {
-        Some(ticket) => ticket.is_claimed().await,
-        None => pending().await,
     }
 }
 

@@ -15,6 +15,7 @@ use conclave_xmpp::stream::{Action, Stream};
 use conclave_xmpp::stream_error::StreamError;
 use conclave_xmpp::web_socket::Framing;
 use futures_util::FutureExt;
+use futures_util::future::OptionFuture;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -22,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use super::Io;
 use super::close::{FAREWELL_MAX, SLOW_FAREWELL_MAX};
 use super::refusals::session_ended;
-use super::stream_management::{Managed, is_claimed};
+use super::stream_management::Managed;
 
 /// The maximum number of bytes in one read. The buffer is on the stack, so that an idle connection holds no buffer.
 const READ_BYTES_MAX: usize = 16 * 1024;
@@ -51,11 +52,11 @@ pub(super) async fn write_outgoing(
         biased;
         written = timeout(WRITE_STALL_MAX, batch.write(io)) => {
             handle.outbound().written();
-            written.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
+            written??;
             return Ok(None);
         }
         // The client has abandoned this connection, and is resuming the session on another one.
-        () = is_claimed(managed.and_then(|managed| managed.ticket.as_mut())) => {
+        Some(()) = OptionFuture::from(managed.and_then(|managed| Some(managed.ticket.as_mut()?.is_claimed()))) => {
             handle.outbound().written();
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
@@ -63,7 +64,7 @@ pub(super) async fn write_outgoing(
     };
     // Finish writing the batch, because the stream error must not start in the middle of a stanza.
     let patience = if shutdown.is_cancelled() { FAREWELL_MAX } else { SLOW_FAREWELL_MAX };
-    timeout(patience, batch.write(io)).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
+    timeout(patience, batch.write(io)).await??;
     Ok(Some(error))
 }
 

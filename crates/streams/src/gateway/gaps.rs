@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::gateway::domain_session;
 use conclave_cluster::gateway::gaps::{Preparation, Report};
 use conclave_node::locks::Locked;
@@ -37,7 +36,7 @@ impl Gateway {
                     }
                 }
                 Preparation::Clear(request) => {
-                    if self.ask_own_home(*request).await {
+                    if self.hub.ask_as_gateway(&self.own, *request).await {
                         self.gaps.locked().cleared();
                     }
                 }
@@ -106,7 +105,7 @@ impl Gateway {
 
         let mark = self.gaps.locked().mark(&self.own.session);
         if let Some(request) = mark {
-            self.ask_own_home(request).await;
+            self.hub.ask_as_gateway(&self.own, request).await;
         }
     }
 
@@ -131,10 +130,5 @@ impl Gateway {
                 return;
             }
         }
-    }
-
-    /// Returns whether the request is done.
-    async fn ask_own_home(&self, request: RequestKind) -> bool {
-        self.hub.ask_as_gateway(&self.own, request).await == Some(Verdict::Done)
     }
 }

@@ -215,11 +215,7 @@ impl RemoteSession {
         guard.is_some() && remote.to.domain() != self.gateway.domains.rooms.as_str() && can_bounce(&remote.stanza)
     }
 
-    fn refuse(&self, sender: &Jid, stanza: &Stanza, text: &str, guard: AckGuard) {
-        self.refuse_with(sender, stanza, &StanzaError::wait(text), guard);
-    }
-
-    fn refuse_with(&self, sender: &Jid, stanza: &Stanza, error: &StanzaError, guard: AckGuard) {
+    fn refuse(&self, sender: &Jid, stanza: &Stanza, error: &StanzaError, guard: AckGuard) {
         if let Some(error) = stanza.error_reply(error) {
             self.address.link.refuse(&error.for_receiver(sender.as_str()), guard);
         }
@@ -228,7 +224,7 @@ impl RemoteSession {
     async fn route(&self, session: &mut OpenSession, meter: &mut Meter, Inbound { mut remote, guard, .. }: Inbound) {
         // A spammer's inbox is full of stanzas from before the ban.
         if let Err(error) = self.gateway.enforce_bans(&mut remote) {
-            return self.refuse_with(&remote.from, &remote.stanza, &error, guard);
+            return self.refuse(&remote.from, &remote.stanza, &error, guard);
         }
 
         session.requests.routed = guard.as_ref().map(Arc::downgrade).unwrap_or_default();
@@ -236,12 +232,8 @@ impl RemoteSession {
         if remote.to.domain() != self.gateway.domains.rooms.as_str() {
             let is_query = matches!(remote.stanza, Stanza::Iq(_)) && remote.to.resource().is_none();
             if is_query && !session.handle().outbound().has_room_for_queries() {
-                return self.refuse(
-                    &remote.from,
-                    &remote.stanza,
-                    "your server reads too slowly (`outbound_queue_*_max`); try again later",
-                    guard,
-                );
+                let error = StanzaError::wait("your server reads too slowly (`outbound_queue_*_max`); try again later");
+                return self.refuse(&remote.from, &remote.stanza, &error, guard);
             }
             let kind = self.gateway.transport.kind_of(remote.from.domain());
             return router::route_remote(&session.requests, remote, kind).await;
@@ -263,7 +255,7 @@ impl RemoteSession {
                 }
                 _ => "the other nodes cannot be reached at the moment; try again",
             };
-            return self.refuse(&from, &stanza, text, guard);
+            return self.refuse(&from, &stanza, &StanzaError::wait(text), guard);
         }
 
         if matches!(&stanza, Stanza::Message(message) if matches!(message.kind, MessageKind::Normal | MessageKind::Error)) {

@@ -13,10 +13,7 @@ use tracing::debug;
 use super::connection::{Accepted, LAST_READ_MAX, Permits, RemoteConnection, SETTLE_MAX};
 use super::ends::{Direction, EndReport};
 use super::quotas::Quotas;
-use super::{
-    AckGuard, ConnectError, Listener, Receiver, RemoteKind, RemoteStream, Route, Transport, components, from_server, host,
-    to_server,
-};
+use super::{AckGuard, Listener, Receiver, RemoteKind, RemoteStream, Route, Transport, components, from_server, host, to_server};
 
 pub struct Streams {
     pub(super) transport: Arc<Transport>,
@@ -71,9 +68,10 @@ impl Streams {
     }
 
     /// Makes one attempt to open and authenticate a stream to the host or to another server. Cancel-safe.
-    pub async fn connect(&self, route: &Route) -> Result<RemoteStream, ConnectError> {
+    /// The error tells the operator what to do. It is not for users, because it may name addresses of the node's network.
+    pub async fn connect(&self, route: &Route) -> Result<RemoteStream, String> {
         let connected = self.closing.run_until_cancelled(Box::pin(self.open(route))).await;
-        connected.unwrap_or_else(|| Err("this node is no longer the gateway".to_owned())).map_err(ConnectError)
+        connected.unwrap_or_else(|| Err("this node is no longer the gateway".to_owned()))
     }
 
     /// Drops all connections. Nothing more reaches the receiver, except for a call that another thread is just making.

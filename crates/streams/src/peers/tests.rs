@@ -99,13 +99,13 @@ impl Site {
         address
     }
 
-    async fn connect(&self, remote: &str) -> Result<RemoteStream, ConnectError> {
+    async fn connect(&self, remote: &str) -> Result<RemoteStream, String> {
         let route = Route { local: self.streams.transport.settings.domain.clone(), remote: BareJid::parse(remote).unwrap() };
         soon(self.streams.connect(&route)).await
     }
 
     async fn fails(&self, remote: &str, words: &str) {
-        let error = self.connect(remote).await.map(drop).expect_err(words).to_string();
+        let error = self.connect(remote).await.map(drop).expect_err(words);
         assert!(error.contains(words), "{error}");
     }
 

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use conclave_cluster::delivery::answer::BoundAt;
-use conclave_cluster::delivery::request::WhichSessions;
 use conclave_xmpp::Jid;
 use tokio::time::{Instant, sleep};
 
@@ -18,7 +17,7 @@ const LOOK_AGAIN: Duration = Duration::from_millis(100);
 impl Hub {
     /// Closes the sessions that exist now, and returns their number. Sessions opened meanwhile are not affected.
     pub async fn close_sessions(&self, jid: &Jid) -> Result<u64, String> {
-        let first = self.sessions_of(jid).await?;
+        let first = self.list_sessions(jid).await?;
         let until = Instant::now() + END_MAX;
 
         let mut left = first.clone();
@@ -32,15 +31,14 @@ impl Hub {
             // The request is lost if the connection to the session's node breaks, so retry until the session is gone.
             self.end_sessions(left.into_iter().map(|bound| bound.session).collect()).await;
             sleep(LOOK_AGAIN).await;
-            left = self.sessions_of(jid).await?;
+            left = self.list_sessions(jid).await?;
             left.retain(|bound| first.iter().any(|first| first.session == bound.session));
         }
         Ok(first.len() as u64)
     }
 
-    async fn sessions_of(&self, jid: &Jid) -> Result<Vec<BoundAt>, String> {
-        let which = WhichSessions { of: Some(jid.clone()), after: None, max: u32::MAX };
-        let bound = self.bound_sessions(&which).await;
+    async fn list_sessions(&self, jid: &Jid) -> Result<Vec<BoundAt>, String> {
+        let bound = self.sessions_of(jid.clone()).await;
         bound.map_err(|_| format!("cannot list the sessions of {jid}: its home is not responding; retry"))
     }
 }

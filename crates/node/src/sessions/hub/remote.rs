@@ -44,9 +44,9 @@ impl Hub {
         self.ask_own(report.shard, report.request(ticks::now())).await.ok()?
     }
 
-    /// Asks the home of the gateway's session, which ignores a node that has lost it. `None` if the home does not answer.
-    pub async fn ask_as_gateway(&self, own: &SessionHandle, request: RequestKind) -> Option<Verdict> {
-        self.ask(own, self.shard_of(&own.session.jid.to_bare()), request, Turn::default()).await.ok()?
+    /// Asks the home of the gateway's session, which ignores a node that has lost it. Returns whether the request is done.
+    pub async fn ask_as_gateway(&self, own: &SessionHandle, request: RequestKind) -> bool {
+        self.ask(own, self.shard_of(&own.session.jid.to_bare()), request, Turn::default()).await == Ok(Some(Verdict::Done))
     }
 
     /// Asks one of `targets` to take the gateway's session. Returns false if none answers.

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use conclave_accounts::{BindOptions, SessionRequest};
 use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::{RequestKind, WhichSessions};
+use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::stream::Installation;
-use conclave_xmpp::{BareJid, Feature, Jid};
+use conclave_xmpp::{BareJid, Feature};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -69,9 +69,9 @@ pub async fn end_earlier(
     if hub.has_long_been_without_home(hub.shard_of(account)) {
         return;
     }
-    let which = WhichSessions { of: Some(Jid::from(account.clone())), after: None, max: u32::MAX };
+
     // An error is ignored: if the home does not answer, the bind that follows fails and reports that to the client.
-    let bound = hub.bound_sessions(&which).await.unwrap_or_default();
+    let bound = hub.sessions_of(account.clone().into()).await.unwrap_or_default();
     let held = bound.iter().filter_map(|bound| bound.session.jid.resource());
     for earlier in held.filter(|held| *held != resource && installation.owns(held)) {
         if let Ok(successor) = OpenSession::bind(hub, account, generation, (earlier, BindOptions::default()), shutdown).await {

@@ -115,7 +115,7 @@ impl SessionHandle {
 
     /// Queues a stanza for the client as `push` does, but records `time` as the time at which it was sent.
     pub(crate) fn push_at(self: &Arc<Self>, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) {
-        match (self.outbound.push_in_steps(shard, outgoing, time), self.budget.get()) {
+        match (self.outbound.push(shard, outgoing, time), self.budget.get()) {
             (Err(Full), _) => self.end(EndCause::SlowReader),
             (Ok(true), Some(budget)) => budget.limit_queues(),
             (Ok(_), _) => {}

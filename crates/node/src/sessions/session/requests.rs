@@ -24,6 +24,7 @@ use conclave_cluster::routing::bounce;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Element, Encoded, IqKind, Jid, Presence, Stanza, StanzaError};
+use futures_util::future::join_all;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::timeout;
 
@@ -93,25 +94,21 @@ impl Requests {
     }
 
     async fn turn(&self) -> Turn {
-        self.turn_of_weight(1).await
-    }
-
-    async fn turn_of_weight(&self, weight: u32) -> Turn {
-        debug_assert!(weight as usize <= UNANSWERED_MAX, "the request would wait for ever");
-
-        // Acquiring cannot fail, because the semaphore is never closed.
-        let permit = self.handle.unanswered.clone().acquire_many_owned(weight).await.ok();
-        let stanza = self.routed.upgrade();
-        Turn { permit, reply: None, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza, beat: None }
+        self.turn_for(false, 1).await
     }
 
     /// Like `turn`, and reserves a part of the account's memory for a long reply.
     async fn turn_for(&self, has_long_reply: bool, weight: u32) -> Turn {
+        debug_assert!(weight as usize <= UNANSWERED_MAX, "the request would wait for ever");
+
         let reply = match self.handle.budget.get().filter(|_| has_long_reply) {
             Some(budget) => budget.reserve_reply().await,
             None => None,
         };
-        Turn { reply, ..self.turn_of_weight(weight).await }
+        // Acquiring cannot fail, because the semaphore is never closed.
+        let permit = self.handle.unanswered.clone().acquire_many_owned(weight).await.ok();
+        let stanza = self.routed.upgrade();
+        Turn { permit, reply, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza, beat: None }
     }
 
     /// Sends a stanza to a room or its occupants. The home's answer, if any, arrives in the session's queue. A join is refused if
@@ -234,12 +231,8 @@ impl Requests {
         // This presence needs two requests: the first sets the priority, and the second broadcasts the presence. Homes detect
         // duplicates by number, and a stanza has only one number. The first request is idempotent, so it goes without. The home
         // answers in order, so only the second request is awaited.
-        drop(self.hub.ask(
-            &self.handle,
-            shard,
-            RequestKind::Session(SessionRequest::Presence { session, priority }),
-            Turn::default(),
-        ));
+        let set_priority = RequestKind::Session(SessionRequest::Presence { session, priority });
+        drop(self.hub.ask(&self.handle, shard, set_priority, Turn::default()));
         // The result is ignored, because the edge sends the client an error if the request fails.
         let _ =
             self.hub.ask(&self.handle, shard, RequestKind::DirectStanza(account.into(), Stanza::Presence(presence)), turn).await;
@@ -298,14 +291,9 @@ impl Requests {
         let leave = |shard| {
             self.hub.ask(&self.handle, shard, RequestKind::LeaveRooms(presence.to_vec()), Turn { numbered, ..Turn::default() })
         };
-        let answers: Vec<HomeDecision> = std::mem::take(&mut self.shards).into_iter().map(leave).collect();
-        let all = async {
-            for answer in answers {
-                // Ignore the error: awaiting the home's answer fails only if the process is exiting.
-                let _ = answer.await;
-            }
-        };
-        let _ = timeout(LEAVE_MAX, all).await;
+        let answers = join_all(std::mem::take(&mut self.shards).into_iter().map(leave));
+        // Ignore the errors: awaiting a home's answer fails only if the process is exiting.
+        let _ = timeout(LEAVE_MAX, answers).await;
     }
 
     pub fn reply(&self, stanza: Option<Encoded>) {

@@ -27,6 +27,7 @@ pub(crate) fn mark_restored(dir: &Path) -> io::Result<()> {
     replace_file(dir, "")
 }
 
+#[derive(Default)]
 pub(super) struct Ceiling {
     dir: PathBuf,
     /// `archive_bytes_max`; 0 for no limit, and until the node knows it.

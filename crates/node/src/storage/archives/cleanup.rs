@@ -39,6 +39,7 @@ pub(super) enum Pending {
     Sync(Box<dyn FnOnce() + Send>),
 }
 
+#[derive(Default)]
 pub(super) struct Freeing {
     /// The queued jobs, each with its shard. The queue cannot outgrow the Raft log: purging the log needs a checkpoint, and a
     /// checkpoint waits for its shard's jobs.
@@ -63,18 +64,7 @@ pub(super) struct Freeing {
 impl Freeing {
     /// `dir` holds the archives of all shards.
     pub fn new(dir: &Path) -> Freeing {
-        Freeing {
-            pending: VecDeque::new(),
-            bytes: BTreeMap::new(),
-            total: Arc::default(),
-            unopened: BTreeMap::new(),
-            copied: BTreeSet::new(),
-            ceiling: Ceiling::read(dir),
-            awaits_moves: true,
-            goal: None,
-            retry_above: 0,
-            has_evicted: false,
-        }
+        Freeing { ceiling: Ceiling::read(dir), awaits_moves: true, ..Freeing::default() }
     }
 
     pub fn room(&self) -> u64 {
@@ -88,10 +78,6 @@ impl Freeing {
             self.copied.insert(shard);
             self.ceiling.raise_for(self.size().saturating_add(bytes));
         }
-    }
-
-    pub fn count_appended(&mut self, shard: u16, records: &[Record]) {
-        self.count_added(shard, bytes_of(records));
     }
 
     pub fn count_added(&mut self, shard: u16, bytes: u64) {
@@ -140,7 +126,7 @@ fn less_slack(bytes: u64) -> u64 {
     bytes - bytes / SLACK_PARTS
 }
 
-fn bytes_of(records: &[Record]) -> u64 {
+pub(super) fn bytes_of(records: &[Record]) -> u64 {
     records.iter().map(|record| RECORD_BYTES + record.body.len() as u64).sum()
 }
 

@@ -13,7 +13,7 @@ use conclave_raft::fatal::stop;
 use conclave_xmpp::Timestamp;
 use tracing::{error, info, warn};
 
-use super::cleanup::{Freeing, Pending};
+use super::cleanup::{Freeing, Pending, bytes_of};
 use super::listing::first_of;
 use super::names::{Named, OwnerNames};
 use super::records::Wipe;
@@ -31,6 +31,7 @@ pub(super) struct MergeJob {
     pub keep_free: u64,
 }
 
+#[derive(Default)]
 pub(super) struct Files {
     pub dir: PathBuf,
     pub shards: BTreeMap<u16, Archive>,
@@ -48,16 +49,7 @@ pub(super) struct Files {
 
 impl Files {
     pub fn new(dir: PathBuf) -> Files {
-        Files {
-            freeing: Freeing::new(&dir),
-            dir,
-            shards: BTreeMap::new(),
-            sync_timer: SyncTimer::default(),
-            names: BTreeMap::new(),
-            wipes: BTreeMap::new(),
-            tombstones: BTreeMap::new(),
-            repeat_from: BTreeMap::new(),
-        }
+        Files { freeing: Freeing::new(&dir), dir, ..Files::default() }
     }
 
     /// Records a gap if the archive ends before `archived`, the log index of the newest message that it should have. That happens
@@ -83,7 +75,7 @@ impl Files {
         timer.time(|| archive.append_all(records)).unwrap_or_else(|cause| stop(dir, "write an archive in", &cause));
         records.iter().filter_map(Wipe::of).for_each(|wipe| self.wipes.entry(shard).or_default().push(wipe));
         self.tombstones.entry(shard).or_default().note(records);
-        self.freeing.count_appended(shard, records);
+        self.freeing.count_added(shard, bytes_of(records));
         self.names.entry(shard).or_insert_with(|| OwnerNames::read(&self.dir.join(shard.to_string()))).note(names);
     }
 

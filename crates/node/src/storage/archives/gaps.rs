@@ -109,19 +109,13 @@ impl Gaps {
         Some(Lack::of(&self.reader(shard)?)).filter(|lack| !lack.is_empty())
     }
 
-    pub fn lacking_shards(&self) -> Vec<u16> {
-        let shards: Vec<u16> = self.readers.locked().keys().copied().collect();
-        shards.into_iter().filter(|shard| self.lack(*shard).is_some()).collect()
+    pub fn shards(&self) -> Vec<u16> {
+        self.readers.locked().keys().copied().collect()
     }
 
     /// How often the archive has asked for a comparison; 0 while its repair has to come first.
     pub fn uncompared(&self, shard: u16) -> u64 {
         self.reader(shard).filter(|reader| Lack::of(reader).is_empty()).map_or(0, |reader| reader.uncompared())
-    }
-
-    pub fn uncompared_shards(&self) -> Vec<u16> {
-        let shards: Vec<u16> = self.readers.locked().keys().copied().collect();
-        shards.into_iter().filter(|shard| self.uncompared(*shard) > 0).collect()
     }
 
     pub fn is_paused(&self, shard: u16) -> bool {

@@ -18,6 +18,7 @@ use super::replica::{Replica, why};
 use super::{Archives, Lack};
 use crate::locks::Locked;
 use crate::membership::{Cluster, raft_id};
+use crate::storage::scrub;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::vital;
 
@@ -69,14 +70,14 @@ impl Archives {
         loop {
             sleep(LOOK).await;
 
-            for shard in self.gaps.lacking_shards() {
+            for shard in self.gaps.shards().into_iter().filter(|shard| self.gaps.lack(*shard).is_some()) {
                 if let Entry::Vacant(entry) = self.gaps.repairs.locked().entry(shard) {
                     entry.insert(Repair::default());
                     vital::spawn("the repair of an archive", self.clone().repair(cluster.clone(), shard));
                 }
             }
-            for shard in self.gaps.uncompared_shards() {
-                if self.gaps.comparing.locked().insert(shard) {
+            for shard in self.gaps.shards() {
+                if self.gaps.uncompared(shard) > 0 && self.gaps.comparing.locked().insert(shard) {
                     vital::spawn("the comparison of an archive", self.clone().compare_with_voters(cluster.clone(), shard));
                 }
             }
@@ -280,9 +281,7 @@ impl Archives {
 }
 
 fn other_voters(cluster: &Cluster, shard: u16) -> Vec<NodeId> {
-    let voters =
-        cluster.meta().borrow().topology().placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
-    voters.into_iter().map(raft_id).filter(|node| *node != cluster.raft().id()).collect()
+    scrub::other_voters(cluster, shard).into_iter().map(raft_id).collect()
 }
 
 /// Sleeps for `pause`, or until the state that a retry would meet has changed.

@@ -64,7 +64,14 @@ impl FilesService {
     /// Whether the shard's files allow the removal of its voter `old`. A starting node cannot tell yet.
     pub(crate) async fn allows_removal(&self, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
         let Some(files) = self.0.get() else { return false };
-        files.may_go(shard, old, staying).await
+        let has_files = files.cluster.meta().borrow().has(Feature::Files);
+        let Some(old) = number_of(old).filter(|_| has_files) else { return true };
+        let staying: Vec<u32> = staying.iter().copied().filter_map(number_of).collect();
+        if old == files.me {
+            return files.is_dispensable(shard, &staying).await;
+        }
+        let Ok(mut client) = files.client(old) else { return true };
+        answer(old, TURN_MAX, client.may_go(wire::MayGoRequest { shard: shard.into(), staying })).await.is_ok()
     }
 
     /// What each replica on this node lacks. A starting node has no replicas yet.
@@ -168,17 +175,6 @@ impl Files {
             // After a failure, the next reader finds the damage again.
             let _ = answer(node, time_for(blob), client.verify(wire::Blobs { names: vec![blob.to_string()] })).await;
         }
-    }
-
-    async fn may_go(self: &Arc<Self>, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
-        let has_files = self.cluster.meta().borrow().has(Feature::Files);
-        let Some(old) = number_of(old).filter(|_| has_files) else { return true };
-        let staying: Vec<u32> = staying.iter().copied().filter_map(number_of).collect();
-        if old == self.me {
-            return self.is_dispensable(shard, &staying).await;
-        }
-        let Ok(mut client) = self.client(old) else { return true };
-        answer(old, TURN_MAX, client.may_go(wire::MayGoRequest { shard: shard.into(), staying })).await.is_ok()
     }
 
     fn client(&self, node: u32) -> io::Result<FilesClient<Channel>> {

@@ -219,7 +219,7 @@ async fn attempt(gateway: &Gateway, link: &Link, pause: Duration) -> Result<Remo
         let may_connect =
             if link.kind == RemoteKind::Host { gateway.renew_lease().await == Renewal::Confirmed } else { gateway.has_lease() };
         match open.filter(|_| may_connect) {
-            Some(open) => return open.connect(&link.route).await.map_err(|cause| cause.to_string()),
+            Some(open) => return open.connect(&link.route).await,
             None => sleep(gateway.renewal_interval()).await,
         }
     }

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use conclave_cluster::delivery::request::WhichSessions;
 use conclave_xmpp::BareJid;
 use tracing::warn;
 
@@ -18,8 +17,7 @@ impl Parking {
             return true;
         }
 
-        let which = WhichSessions { of: Some(account.clone().into()), after: None, max: u32::MAX };
-        let bound = self.hub.bound_sessions(&which).await.unwrap_or_default();
+        let bound = self.hub.sessions_of(account.clone().into()).await.unwrap_or_default();
         let me = self.hub.peers.me.borrow().node;
         let resumable = bound.iter().filter(|at| at.moves.is_some() && !at.is_detached && at.node != me);
         let holders: BTreeSet<u32> = resumable.map(|at| at.node).collect();

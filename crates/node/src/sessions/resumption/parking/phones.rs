@@ -43,8 +43,7 @@ impl Parking {
                 else {
                     return false;
                 };
-                let is_parked = self.holders.locked().get(id).is_some_and(|holder| holder.parked.is_some());
-                phone.ask_if_due(&self.hub, &handle, is_parked, now);
+                phone.ask_if_due(&self.hub, &handle, self.is_parked(*id), now);
                 true
             });
             self.limit_memory();

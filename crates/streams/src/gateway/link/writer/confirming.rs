@@ -7,9 +7,10 @@ use conclave_node::locks::Locked;
 use conclave_node::ticks;
 use conclave_xmpp::management::{self, Miscount};
 use conclave_xmpp::stream::count_too_high;
-use conclave_xmpp::{Element, StanzaName, StanzaWriter, StreamCondition, StreamError, ns};
+use conclave_xmpp::{StreamCondition, StreamError};
 
 use super::Writer;
+use crate::connection::silence;
 use crate::gateway::link::Outlet;
 use crate::gateway::link::task::LinkTask;
 use crate::peers::{PeerAcks, RemoteKind, RemoteStream};
@@ -55,12 +56,8 @@ impl Writer<'_> {
         }
 
         let link = &self.task.link;
-        let ping = StanzaWriter::new(StanzaName::Iq)
-            .attribute("from", link.route.local.as_str())
-            .attribute("id", &format!("{}{number}", link.ping_prefix))
-            .attribute("type", "get")
-            .element(&Element::new("ping", ns::PING));
-        self.append(&ping.finish().for_receiver(link.route.remote.as_str()));
+        let ping = silence::ping(&link.route.local, &format!("{}{number}", link.ping_prefix));
+        self.append(&ping.for_receiver(link.route.remote.as_str()));
     }
 
     /// A server sends no stanzas on our stream, but Prosody probes a quiet one with an `<r/>`.
