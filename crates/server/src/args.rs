@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use conclave_config::{DIRECTORY_DEFAULT, SettingFlags, Settings, SettingsError, check_directives, variable_of};
 
 /// The settings file that the package's systemd unit names.
@@ -104,6 +104,24 @@ impl WhichNode {
             (None, None) => Ok(std::env::var_os(variable_of("dir")).unwrap_or_else(|| DIRECTORY_DEFAULT.into()).into()),
         }
     }
+}
+
+/// A command with subcommands, and the node that they concern.
+#[derive(Args, Debug)]
+pub struct NodeArgs<C: Subcommand> {
+    #[command(subcommand)]
+    pub command: C,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+/// A request, and the node that takes it.
+#[derive(Args, Debug)]
+pub struct WithNode<T: Args> {
+    #[command(flatten)]
+    pub request: T,
+    #[command(flatten)]
+    pub node: WhichNode,
 }
 
 #[derive(Args, Clone, Debug)]

@@ -27,16 +27,17 @@ pub mod token;
 pub mod user;
 
 use std::error::Error;
+use std::io::Write;
 
 use tokio::runtime::Runtime;
 
-use crate::admin::call::obey;
+use crate::admin::call::{CliError, obey};
 use crate::admin::operations::upkeep::Reload;
 use crate::dev::{self, demo};
 use args::Command;
 use program::serve_node;
 
-fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Box<dyn Error>> {
+fn run_command(command: Command, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
     match command {
         Command::Serve(serve) => serve_node(&serve)?,
         Command::Dev { dev, log } => Runtime::new()?.block_on(dev::run(dev, log))?,
@@ -44,27 +45,31 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
         Command::Prepare(asked) => prepare::run(&asked, out)?,
         Command::Setup(asked) => setup::run(&asked, out)?,
         Command::Cluster(asked) => cluster::run(&asked, out)?,
-        Command::Settings(asked) => settings::run(&asked, out)?,
+        Command::Settings(asked) => print(&settings::run(&asked)?, out)?,
         Command::Room(asked) => room::run(&asked, out)?,
         Command::User(asked) => user::run(&asked, out)?,
-        Command::File(asked) => file::run(asked, out)?,
-        Command::Group(asked) => group::run(&asked, out)?,
-        Command::Session(asked) => session::run(&asked, out)?,
-        Command::Announce(asked) => announce::run(asked, out)?,
+        Command::File(asked) => print(&file::run(&asked)?, out)?,
+        Command::Group(asked) => print(&group::run(&asked)?, out)?,
+        Command::Session(asked) => print(&session::run(&asked)?, out)?,
+        Command::Announce(asked) => print(&announce::run(asked)?, out)?,
         Command::Events(asked) => events::run(&asked, out)?,
-        Command::Ban(asked) => ban::run(&asked, out)?,
-        Command::Token(asked) => token::run(&asked, out)?,
-        Command::Reports(asked) => reports::run(&asked, out)?,
-        Command::Audit(asked) => audit::run(&asked, out)?,
+        Command::Ban(asked) => print(&ban::run(&asked)?, out)?,
+        Command::Token(asked) => print(&token::run(&asked)?, out)?,
+        Command::Reports(asked) => print(&reports::run(&asked)?, out)?,
+        Command::Audit(asked) => print(&audit::run(&asked)?, out)?,
         Command::Backup(asked) => backup::run(&asked, out)?,
         Command::Import(asked) => moving::import::run(&asked, out)?,
         Command::Export(asked) => moving::export::run(&asked, out)?,
-        Command::Disk(asked) => disk::run(&asked, out)?,
+        Command::Disk(asked) => print(&disk::run(&asked)?, out)?,
         Command::Certificate(asked) => certificate::run(&asked, out)?,
-        Command::Reload { node } => obey(&node, &Reload {}, out)?,
-        Command::Log { request, node } => obey(&node, &request, out)?,
-        Command::Health { node } => health::run(&node)?,
+        Command::Reload(node) => obey(&node, &Reload {}, out)?,
+        Command::Log(asked) => obey(&asked.node, &asked.request, out)?,
+        Command::Health(node) => health::run(&node)?,
         Command::Generate { dir } => generate::run(&dir)?,
     }
     Ok(())
+}
+
+fn print(text: &str, out: &mut impl Write) -> Result<(), CliError> {
+    out.write_all(text.as_bytes()).map_err(CliError::Output)
 }

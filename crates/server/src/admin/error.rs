@@ -17,6 +17,14 @@ impl AdminError {
         AdminError { reason: Reason::Invalid, text: text.into() }
     }
 
+    pub fn absent(text: impl Into<String>) -> AdminError {
+        AdminError { reason: Reason::Absent, text: text.into() }
+    }
+
+    pub fn conflict(text: impl Into<String>) -> AdminError {
+        AdminError { reason: Reason::Exists, text: text.into() }
+    }
+
     pub fn unavailable(text: impl Into<String>) -> AdminError {
         AdminError { reason: Reason::Unavailable, text: text.into() }
     }

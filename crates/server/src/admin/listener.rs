@@ -137,14 +137,10 @@ pub(super) async fn answer<O: Operation + SocketRequest>(operation: O, target: &
     let result = changes::run(operation, &AdminContext::of_socket(target)).await;
 
     if let Some(change) = change.filter(|_| !result.as_ref().is_ok_and(O::will_be_repeated)) {
-        log_change(&change, result.as_ref().err());
+        let outcome = result.as_ref().err().map_or("done", |error| &error.text);
+        info!("admin request: {}: {}", terminal::escaped(&change), terminal::escaped(outcome));
     }
     result.map_or_else(AdminError::encode, O::encode_output)
-}
-
-fn log_change(change: &str, error: Option<&AdminError>) {
-    let outcome = error.map_or("done", |error| &error.text);
-    info!("admin request: {}: {}", terminal::escaped(change), terminal::escaped(outcome));
 }
 
 /// Reads the next line, without its line feed. `None`: the peer has closed the connection.

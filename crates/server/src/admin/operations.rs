@@ -110,7 +110,7 @@ protocol::requests! {
     "remove": cluster::RemoveNode => Accepted as "decided";
     "remove_accepting_loss": cluster::RemoveAcceptingLoss => Accepted as "decided";
     "plan_removal": cluster::PlanRemoval => removal::RemovalPlan as "removal";
-    "cancel_removal": cluster::CancelRemoval => Obeyed as "obeyed";
+    "cancel_removal": removal::CancelRemoval => Obeyed as "obeyed";
     "upgrade": cluster::Upgrade => Upgraded as "upgraded";
     "repair_time": cluster::RepairTime => Obeyed as "obeyed";
     "verify": verify::Verify => verify::Scrubs as "scrubs";

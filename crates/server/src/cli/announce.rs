@@ -1,22 +1,10 @@
 //! `conclave announce`: sends a message from the server to many accounts.
 
-use std::io::Write;
-
-use clap::Args;
-
 use crate::admin::call::{CliError, connect};
 use crate::admin::operations::announcements::{AnnouncementReport, SendAnnouncement};
-use crate::args::WhichNode;
+use crate::args::WithNode;
 
-#[derive(Args, Debug)]
-pub struct AnnounceArgs {
-    #[command(flatten)]
-    pub request: SendAnnouncement,
-    #[command(flatten)]
-    pub node: WhichNode,
-}
-
-pub fn run(AnnounceArgs { request, node }: AnnounceArgs, out: &mut impl Write) -> Result<(), CliError> {
+pub fn run(WithNode { request, node }: WithNode<SendAnnouncement>) -> Result<String, CliError> {
     // The command chooses the id, so that it can name it even if the node dies.
     let id = request.id_or_random();
     let incomplete = |why: String| CliError::NotNow(format!("{why}; to reach the rest, repeat the command with --id {id:?}"));
@@ -31,5 +19,5 @@ pub fn run(AnnounceArgs { request, node }: AnnounceArgs, out: &mut impl Write) -
     if taken < recipients {
         return Err(incomplete(report));
     }
-    writeln!(out, "{report}").map_err(CliError::Output)
+    Ok(report + "\n")
 }

@@ -5,14 +5,19 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 
 use super::backup::Backup;
-use super::cluster::ClusterArgs;
-use super::room::RoomArgs;
-use super::session::SessionArgs;
-use super::settings::SettingsArgs;
-use super::token::TokenArgs;
-use super::user::User;
+use super::ban::BanCommand;
+use super::certificate::CertificateCommand;
+use super::cluster::ClusterCommand;
+use super::file::FileCommand;
+use super::room::RoomCommand;
+use super::session::SessionCommand;
+use super::settings::SettingsCommand;
+use super::token::TokenCommand;
+use super::user::UserCommand;
+use crate::admin::operations::announcements::SendAnnouncement;
+use crate::admin::operations::audit::AuditList;
 use crate::admin::operations::upkeep::SetLogLevel;
-use crate::args::{DevArgs, Serve, WhichNode, log_directives};
+use crate::args::{DevArgs, NodeArgs, Serve, WhichNode, WithJson, WithNode, log_directives};
 
 /// A clustered group-chat (MUC) server for XMPP.
 #[derive(Parser, Debug)]
@@ -46,40 +51,40 @@ pub enum Command {
     Setup(super::setup::SetupArgs),
     /// Create a cluster, show its status, and add, drain, upgrade or remove nodes.
     #[command(after_help = CLUSTER_HELP)]
-    Cluster(ClusterArgs),
+    Cluster(NodeArgs<ClusterCommand>),
     /// List and change the cluster-wide settings of a running cluster.
     #[command(after_help = SETTINGS_HELP)]
-    Settings(SettingsArgs),
+    Settings(NodeArgs<SettingsCommand>),
     /// List, create, configure, moderate and destroy rooms, and send messages and invitations.
     #[command(after_help = NODE_HELP)]
-    Room(RoomArgs),
+    Room(NodeArgs<RoomCommand>),
     /// Create, list and delete accounts, change and check passwords, and list an account's rooms.
     #[command(after_help = USER_HELP)]
-    User(User),
+    User(NodeArgs<UserCommand>),
     /// Manage groups of accounts, whose members share contacts and rooms.
     #[command(after_help = NODE_HELP)]
     Group(super::group::GroupArgs),
     /// List and close client sessions.
     #[command(after_help = NODE_HELP)]
-    Session(SessionArgs),
+    Session(NodeArgs<SessionCommand>),
     /// Send a message from the server to the accounts that are online, or to all.
     #[command(after_help = NODE_HELP)]
-    Announce(super::announce::AnnounceArgs),
+    Announce(WithNode<SendAnnouncement>),
     /// Delete uploaded files.
     #[command(after_help = NODE_HELP)]
-    File(super::file::FileArgs),
+    File(NodeArgs<FileCommand>),
     /// Print the events of all rooms as they happen, or forward them as webhooks. The setting `events` chooses their types.
     #[command(after_help = NODE_HELP)]
     Events(super::events::EventsArgs),
     /// Ban users of other servers from all rooms and accounts.
     #[command(after_help = NODE_HELP)]
-    Ban(super::ban::BanArgs),
+    Ban(NodeArgs<BanCommand>),
     /// Create, list and delete HTTP API tokens.
     #[command(after_help = NODE_HELP)]
-    Token(TokenArgs),
+    Token(NodeArgs<TokenCommand>),
     /// Print what admins, commands and API tokens have done, oldest first.
     #[command(after_help = NODE_HELP)]
-    Audit(super::audit::AuditArgs),
+    Audit(WithNode<WithJson<AuditList>>),
     /// List users' reports of spam and abuse, oldest first. Needs the setting `reports_to`
     Reports(super::reports::ReportsArgs),
     /// Create and verify backups, and restore a backup into a new cluster.
@@ -92,24 +97,13 @@ pub enum Command {
     Disk(crate::cli::disk::DiskArgs),
     /// Show or renew the certificate that the cluster gets by ACME.
     #[command(after_help = NODE_HELP)]
-    Certificate(super::certificate::CertificateArgs),
+    Certificate(NodeArgs<CertificateCommand>),
     /// Reload the certificate of a running node, as SIGHUP does. Exits with 1 if the node refuses the new one.
-    Reload {
-        #[command(flatten)]
-        node: WhichNode,
-    },
+    Reload(WhichNode),
     /// Change the log level of a running node.
-    Log {
-        #[command(flatten)]
-        request: SetLogLevel,
-        #[command(flatten)]
-        node: WhichNode,
-    },
+    Log(WithNode<SetLogLevel>),
     /// Check that the local node is alive, for process supervisors. Exits with 0 if it is, otherwise with 1.
-    Health {
-        #[command(flatten)]
-        node: WhichNode,
-    },
+    Health(WhichNode),
     /// Write man pages and shell completions to a directory, for packaging.
     #[command(hide = true)]
     Generate {

@@ -1,32 +1,19 @@
 //! `conclave audit`: prints the audit trail.
 
-use std::io::Write;
-
-use clap::Args;
 use conclave_xmpp::Timestamp;
 
 use crate::admin::call::CliError;
 use crate::admin::operations::audit::{AuditLine, AuditList};
-use crate::args::{AsJson, WhichNode};
+use crate::args::{WithJson, WithNode};
 use crate::cli::listing;
 
-#[derive(Args, Debug)]
-pub struct AuditArgs {
-    #[command(flatten)]
-    pub filter: AuditList,
-    #[command(flatten)]
-    pub form: AsJson,
-    #[command(flatten)]
-    pub node: WhichNode,
-}
-
-pub fn run(AuditArgs { filter, form, node }: &AuditArgs, out: &mut impl Write) -> Result<(), CliError> {
+pub fn run(WithNode { request, node }: &WithNode<WithJson<AuditList>>) -> Result<String, CliError> {
+    let WithJson { request: filter, form } = request;
     let mut lines: Vec<AuditLine> = listing::all(node, |after| AuditList { after, ..filter.clone() })?;
     // A terminal shows the end of a long output.
     lines.reverse();
 
-    let text = listing::print(&lines, form, "the audit trail has no such rows", for_people)?;
-    out.write_all(text.as_bytes()).map_err(CliError::Output)
+    listing::print(&lines, form, "the audit trail has no such rows", for_people)
 }
 
 fn for_people(line: &AuditLine) -> String {

@@ -1,24 +1,14 @@
 //! `conclave ban`: bans remote addresses from the whole service.
 
-use std::io::Write;
-
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 use conclave_xmpp::Timestamp;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::bans::{BanAdd, BanDel, BanLine, BanShow, BanShown, ListBans};
-use crate::admin::{Done, SocketRequest};
-use crate::args::{AsJson, WhichNode, WithJson};
+use crate::args::{AsJson, NodeArgs, WhichNode, WithJson};
 use crate::cli::listing;
+use crate::cli::user::change;
 use crate::terminal;
-
-#[derive(Args, Debug)]
-pub struct BanArgs {
-    #[command(subcommand)]
-    pub command: BanCommand,
-    #[command(flatten)]
-    pub node: WhichNode,
-}
 
 #[derive(Subcommand, Debug)]
 pub enum BanCommand {
@@ -32,26 +22,20 @@ pub enum BanCommand {
     Show(WithJson<BanShow>),
 }
 
-pub fn run(BanArgs { command, node }: &BanArgs, out: &mut impl Write) -> Result<(), CliError> {
-    let text = match command {
-        BanCommand::Add(request) => change(node, request, "is banned")?,
-        BanCommand::Del(request) => change(node, &BanDel(request.clone()), "is not banned")?,
-        BanCommand::List(form) => listing::print(&all(node)?, form, "no address is banned", describe)?,
+pub fn run(NodeArgs { command, node }: &NodeArgs<BanCommand>) -> Result<String, CliError> {
+    match command {
+        BanCommand::Add(request) => change(request, "is banned", node),
+        BanCommand::Del(request) => change(&BanDel(request.clone()), "is not banned", node),
+        BanCommand::List(form) => listing::print(&all(node)?, form, "no address is banned", describe),
         BanCommand::Show(WithJson { request, form }) => {
             let shown = obtain(node, request)?;
-            if form.json { listing::json(&shown)? } else { for_people(&shown) }
+            if form.json { listing::json(&shown) } else { Ok(for_people(&shown)) }
         }
-    };
-    out.write_all(text.as_bytes()).map_err(CliError::Output)
+    }
 }
 
 pub(super) fn all(node: &WhichNode) -> Result<Vec<BanLine>, CliError> {
     listing::all(node, |after| ListBans { after })
-}
-
-fn change(node: &WhichNode, request: &impl SocketRequest<Output = Done>, outcome: &str) -> Result<String, CliError> {
-    let Done { account } = obtain(node, request)?;
-    Ok(terminal::line(&format!("{account} {outcome}")))
 }
 
 fn describe(ban: &BanLine) -> String {

@@ -2,13 +2,13 @@
 
 use std::io::Write;
 
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 use conclave_node::ticks;
 
 use crate::admin::call::{self, CliError};
 use crate::admin::operations::certificate::{CertificateRenew, CertificateStatus, GetCertificate, time};
 use crate::admin::operations::upkeep::GetStatus;
-use crate::args::{AsJson, WhichNode};
+use crate::args::{AsJson, NodeArgs, WhichNode};
 use crate::cli::cluster::polling::{Pending, Timeout, poll};
 use crate::cli::listing;
 use crate::terminal;
@@ -22,14 +22,6 @@ const ATTEMPT_SECONDS_MAX: u64 = 300;
 /// The command also waits for a retry that is this near. The pauses double, so a CA that stays busy ends the wait.
 const PAUSE_SECONDS_MAX: u64 = 20;
 
-#[derive(Args, Debug)]
-pub struct CertificateArgs {
-    #[command(subcommand)]
-    pub command: CertificateCommand,
-    #[command(flatten)]
-    pub node: WhichNode,
-}
-
 #[derive(Subcommand, Debug)]
 pub enum CertificateCommand {
     /// Show the certificate's names, its expiry, its renewal, the account at the CA, and the CA's last error
@@ -38,7 +30,7 @@ pub enum CertificateCommand {
     Renew(CertificateRenew),
 }
 
-pub fn run(CertificateArgs { command, node }: &CertificateArgs, out: &mut impl Write) -> Result<(), CliError> {
+pub fn run(NodeArgs { command, node }: &NodeArgs<CertificateCommand>, out: &mut impl Write) -> Result<(), CliError> {
     match command {
         CertificateCommand::Renew(request) => renew(request, node, out),
         CertificateCommand::Status(form) => {
@@ -51,7 +43,7 @@ pub fn run(CertificateArgs { command, node }: &CertificateArgs, out: &mut impl W
 
 /// Waits for a starting node, and then for a valid certificate with the required names. Warns of missing optional ones.
 pub fn obtain(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    poll(Timeout::of(Some(START_SECONDS_MAX)), out, || call::obtain(node, &GetStatus {}).map_err(pending))?;
+    poll(Timeout::of(Some(START_SECONDS_MAX)), out, || call::obtain(node, &GetStatus {}).map_err(Pending::because))?;
     renew(&CertificateRenew { new_keys: false, if_missing: true }, node, out)
 }
 
@@ -59,7 +51,7 @@ fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> 
     call::obtain(node, request)?;
 
     let status = poll(Timeout::of(Some(ATTEMPT_SECONDS_MAX)), out, || {
-        let status = call::obtain(node, &GetCertificate {}).map_err(pending)?;
+        let status = call::obtain(node, &GetCertificate {}).map_err(Pending::because)?;
         let is_complete = request.if_missing && status.serves_clients() && status.missing_names.is_empty();
         let retries_soon = status.retries_at.is_some_and(|time| time <= ticks::unix_seconds().0 + PAUSE_SECONDS_MAX);
         let is_pending = status.is_ordering || retries_soon && !suffices(&status, request);
@@ -68,7 +60,7 @@ fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> 
         }
 
         let advice = vec!["only the leader of meta orders, so check that every node has `acme_directory`".to_owned()];
-        Err(Pending { advice, ..pending(format!("ordering a certificate from {}", status.directory)) })
+        Err(Pending { advice, ..Pending::because(format!("ordering a certificate from {}", status.directory)) })
     })?;
 
     match status.failure().filter(|_| !suffices(&status, request)) {
@@ -80,10 +72,6 @@ fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> 
 /// Whether the command succeeds although the last order has failed.
 fn suffices(status: &CertificateStatus, request: &CertificateRenew) -> bool {
     status.serves_clients() && (request.if_missing || status.is_renewal_due == Some(false))
-}
-
-fn pending(why: impl ToString) -> Pending {
-    Pending { why: why.to_string(), ..Pending::default() }
 }
 
 fn for_people(status: &CertificateStatus) -> String {

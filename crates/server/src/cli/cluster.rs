@@ -28,17 +28,9 @@ use crate::admin::call::{CliError, obey, obtain};
 use crate::admin::cluster::{ClusterHealth, Upgraded};
 use crate::admin::operations::cluster::{Invite, RepairTime, Upgrade};
 use crate::admin::operations::undrain::Undrain;
-use crate::args::{AsJson, WhichNode};
+use crate::args::{AsJson, NodeArgs, WhichNode};
 use crate::cli::{first_line, listing};
 use crate::terminal;
-
-#[derive(Args, Debug)]
-pub struct ClusterArgs {
-    #[command(subcommand)]
-    pub command: ClusterCommand,
-    #[command(flatten)]
-    pub node: WhichNode,
-}
 
 #[derive(Subcommand, Debug)]
 pub enum ClusterCommand {
@@ -117,12 +109,12 @@ pub struct ClusterJoin {
     pub token_file: Option<PathBuf>,
 }
 
-pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), CliError> {
-    let node = &cluster.node;
-    match &cluster.command {
+pub fn run(NodeArgs { command, node }: &NodeArgs<ClusterCommand>, out: &mut impl Write) -> Result<(), CliError> {
+    match command {
         ClusterCommand::Init(init) => make(init, node, out),
         ClusterCommand::Join(join) => enter(join, node, out),
-        ClusterCommand::Invite(request) => invite(request, node, out),
+        // Print nothing but the token, because the output is meant for a file or a pipe.
+        ClusterCommand::Invite(request) => writeln!(out, "{}", obtain(node, request)?.token).map_err(CliError::Output),
         ClusterCommand::Status(form) => status(form, node, out),
         ClusterCommand::Drain(drain) => drain::drain(drain, node, out),
         ClusterCommand::Undrain { request, timeout } => drain::undrain(request, *timeout, node, out),
@@ -206,11 +198,6 @@ fn refused_loss(error: OpenError) -> CliError {
         OpenError::InUse { dir } => format!("{}: another process uses this directory; stop the node first", dir.display()),
         other => other.to_string(),
     })
-}
-
-/// Prints nothing but the token, because the output is meant for a file or a pipe.
-fn invite(request: &Invite, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    writeln!(out, "{}", obtain(node, request)?.token).map_err(CliError::Output)
 }
 
 fn status(form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {

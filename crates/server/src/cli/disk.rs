@@ -1,6 +1,5 @@
 //! `conclave disk`: what uses the disk of a node, and the rewrite of its state store.
 
-use std::io::Write;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
@@ -30,16 +29,15 @@ pub struct DiskArgs {
     pub node: WhichNode,
 }
 
-/// Prints how much disk space each part of the node's data uses.
-pub fn run(asked: &DiskArgs, out: &mut impl Write) -> Result<(), CliError> {
+/// Says how much disk space each part of the node's data uses.
+pub fn run(asked: &DiskArgs) -> Result<String, CliError> {
     let dir = asked.node.directory()?;
     if asked.compact {
         compact(&dir)?;
     }
 
     let usage = DiskUsage::of(&dir, asked.rooms).map_err(|cause| unreadable(&dir, &cause))?;
-    let text = if asked.form.json { listing::json(&usage)? } else { for_people(&usage) };
-    out.write_all(text.as_bytes()).map_err(CliError::Output)
+    if asked.form.json { listing::json(&usage) } else { Ok(for_people(&usage)) }
 }
 
 fn unreadable(dir: &Path, cause: &std::io::Error) -> CliError {

@@ -1,20 +1,10 @@
 //! `conclave file`: deletes uploaded files.
 
-use std::io::Write;
-
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::files::FileDelete;
-use crate::args::WhichNode;
-
-#[derive(Args, Debug)]
-pub struct FileArgs {
-    #[command(subcommand)]
-    pub command: FileCommand,
-    #[command(flatten)]
-    pub node: WhichNode,
-}
+use crate::args::NodeArgs;
 
 #[derive(Subcommand, Debug)]
 pub enum FileCommand {
@@ -22,7 +12,7 @@ pub enum FileCommand {
     Delete(FileDelete),
 }
 
-pub fn run(asked: FileArgs, out: &mut impl Write) -> Result<(), CliError> {
-    let FileCommand::Delete(request) = asked.command;
-    writeln!(out, "{}", obtain(&asked.node, &request)?.text).map_err(CliError::Output)
+pub fn run(NodeArgs { command, node }: &NodeArgs<FileCommand>) -> Result<String, CliError> {
+    let FileCommand::Delete(request) = command;
+    Ok(obtain(node, request)?.text + "\n")
 }

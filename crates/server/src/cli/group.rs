@@ -1,7 +1,5 @@
 //! `conclave group`: groups of accounts, which share contacts and rooms.
 
-use std::io::Write;
-
 use clap::{Args, Subcommand};
 
 use crate::admin::SocketRequest;
@@ -48,8 +46,8 @@ pub enum GroupCommand {
     Del(GroupShow),
 }
 
-pub fn run(args: &GroupArgs, out: &mut impl Write) -> Result<(), CliError> {
-    let text = match args.command.clone() {
+pub fn run(args: &GroupArgs) -> Result<String, CliError> {
+    match args.command.clone() {
         GroupCommand::List(request) => list(&request, args),
         GroupCommand::Create(request) => ask(&request, args),
         GroupCommand::Show(request) => ask(&request, args),
@@ -59,8 +57,7 @@ pub fn run(args: &GroupArgs, out: &mut impl Write) -> Result<(), CliError> {
         GroupCommand::Attach(request) => ask(&request, args),
         GroupCommand::Detach(request) => ask(&GroupDetach(request), args),
         GroupCommand::Del(request) => ask(&GroupDelete(request), args),
-    }?;
-    out.write_all(text.as_bytes()).map_err(CliError::Output)
+    }
 }
 
 fn list(request: &GroupList, args: &GroupArgs) -> Result<String, CliError> {

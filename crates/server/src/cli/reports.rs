@@ -1,7 +1,5 @@
 //! `conclave reports`: prints users' reports of spam.
 
-use std::io::Write;
-
 use clap::Args;
 
 use crate::admin::call::{CliError, obtain};
@@ -20,9 +18,8 @@ pub struct ReportsArgs {
     pub node: WhichNode,
 }
 
-pub fn run(ReportsArgs { after, form, node }: &ReportsArgs, out: &mut impl Write) -> Result<(), CliError> {
-    let text = listing::print(&fetch_all(after.clone(), node)?, form, "there are no reports", for_people)?;
-    out.write_all(text.as_bytes()).map_err(CliError::Output)
+pub fn run(ReportsArgs { after, form, node }: &ReportsArgs) -> Result<String, CliError> {
+    listing::print(&fetch_all(after.clone(), node)?, form, "there are no reports", for_people)
 }
 
 fn fetch_all(mut after: Option<String>, node: &WhichNode) -> Result<Vec<ReportLine>, CliError> {

@@ -9,7 +9,7 @@ mod tests;
 
 use std::io::Write;
 
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::affiliations::{RoomAffiliate, RoomAffiliations, RoomModerations};
@@ -20,17 +20,9 @@ use crate::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
 use crate::admin::operations::rooms::{OptionValues, RoomCreate, RoomDestroy, RoomIdle, RoomSet, RoomShow};
 use crate::admin::rooms::{RoomRow, RoomShown};
 use crate::admin::{RoomChanged, SocketRequest};
-use crate::args::{AsJson, ListArgs, WhichNode, WithJson};
+use crate::args::{AsJson, ListArgs, NodeArgs, WhichNode, WithJson};
 use crate::cli::listing::json;
 use crate::terminal;
-
-#[derive(Args, Debug)]
-pub struct RoomArgs {
-    #[command(subcommand)]
-    pub command: RoomCommand,
-    #[command(flatten)]
-    pub node: WhichNode,
-}
 
 #[derive(Subcommand, Clone, Debug)]
 pub enum RoomCommand {
@@ -124,7 +116,7 @@ fn last_pair(text: &str) -> Result<(String, String), String> {
     Ok((jid.to_owned(), affiliation.to_owned()))
 }
 
-pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Result<(), CliError> {
+pub fn run(NodeArgs { command, node }: &NodeArgs<RoomCommand>, out: &mut impl Write) -> Result<(), CliError> {
     let text = match command.clone() {
         RoomCommand::List(asked) => lists::rooms(node, &asked),
         RoomCommand::Show(WithJson { request, form }) => show(request, node, &form),

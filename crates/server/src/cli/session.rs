@@ -1,22 +1,12 @@
 //! `conclave session`: lists and closes client sessions.
 
-use std::io::Write;
-
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::node_states::parked::remark;
 use crate::admin::operations::sessions::{SessionEnd, SessionList, SessionsEnded};
-use crate::args::{AsJson, WhichNode};
+use crate::args::{AsJson, NodeArgs};
 use crate::cli::listing;
-
-#[derive(Args, Debug)]
-pub struct SessionArgs {
-    #[command(subcommand)]
-    pub command: SessionCommand,
-    #[command(flatten)]
-    pub node: WhichNode,
-}
 
 #[derive(Subcommand, Debug)]
 pub enum SessionCommand {
@@ -35,20 +25,19 @@ pub enum SessionCommand {
     End(SessionEnd),
 }
 
-pub fn run(asked: &SessionArgs, out: &mut impl Write) -> Result<(), CliError> {
-    let text = match &asked.command {
+pub fn run(NodeArgs { command, node }: &NodeArgs<SessionCommand>) -> Result<String, CliError> {
+    Ok(match command {
         SessionCommand::List { account, parked, form } => {
             let request = |after| SessionList { after, account: account.clone(), parked: *parked };
-            let sessions = listing::all(&asked.node, request)?;
+            let sessions = listing::all(node, request)?;
             listing::print(&sessions, form, "there are no sessions", |line| {
                 format!("{} on node {}{}", line.jid, line.node, remark(line.parked))
             })?
         }
         SessionCommand::End(request) => {
-            let SessionsEnded { sessions } = obtain(&asked.node, request)?;
+            let SessionsEnded { sessions } = obtain(node, request)?;
             let plural = if sessions == 1 { "" } else { "s" };
             format!("{sessions} session{plural} closed\n")
         }
-    };
-    out.write_all(text.as_bytes()).map_err(CliError::Output)
+    })
 }

@@ -1,24 +1,14 @@
 //! `conclave settings`: lists and changes the cluster-wide settings.
 
-use std::io::Write;
-
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::remote_settings::CompareAndSet;
 use crate::admin::operations::settings::{ListSettings, SetSetting, SettingChanged, SettingLines};
-use crate::args::{AsJson, WhichNode};
+use crate::args::{AsJson, NodeArgs};
 use crate::cli::listing;
 use crate::complaint::complain;
 use crate::terminal;
-
-#[derive(Args, Debug)]
-pub struct SettingsArgs {
-    #[command(subcommand)]
-    pub command: SettingsCommand,
-    #[command(flatten)]
-    pub node: WhichNode,
-}
 
 #[derive(Subcommand, Debug)]
 pub enum SettingsCommand {
@@ -37,8 +27,8 @@ pub enum SettingsCommand {
     },
 }
 
-pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) -> Result<(), CliError> {
-    let text = match command {
+pub fn run(NodeArgs { command, node }: &NodeArgs<SettingsCommand>) -> Result<String, CliError> {
+    Ok(match command {
         SettingsCommand::List(form) => {
             let SettingLines { settings } = obtain(node, &ListSettings {})?;
             if form.json {
@@ -64,6 +54,5 @@ pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) 
                 format!("`{key}` is {to:?} now; it was {from:?}\n")
             }
         }
-    };
-    out.write_all(text.as_bytes()).map_err(CliError::Output)
+    })
 }

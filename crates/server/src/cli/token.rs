@@ -1,16 +1,14 @@
 //! `conclave token`: creates, lists and deletes the tokens of the HTTP API.
 
-use std::io::Write;
-
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 use conclave_node::ticks;
-use conclave_xmpp::Timestamp;
 use serde::Serialize;
 
 use crate::admin::NewToken;
 use crate::admin::call::{CliError, obtain};
+use crate::admin::cluster::day;
 use crate::admin::operations::tokens::{TokenAdd, TokenDel, TokenDeleted, TokenLine, TokenLines, TokenList};
-use crate::args::{AsJson, WhichNode};
+use crate::args::{AsJson, NodeArgs};
 use crate::cli::listing;
 use crate::terminal;
 
@@ -20,14 +18,6 @@ struct Listed<'a> {
     #[serde(flatten)]
     line: &'a TokenLine,
     has_run_out: bool,
-}
-
-#[derive(Args, Debug)]
-pub struct TokenArgs {
-    #[command(subcommand)]
-    pub command: TokenCommand,
-    #[command(flatten)]
-    pub node: WhichNode,
 }
 
 #[derive(Subcommand, Debug)]
@@ -40,8 +30,8 @@ pub enum TokenCommand {
     Del(TokenDel),
 }
 
-pub fn run(TokenArgs { command, node }: &TokenArgs, out: &mut impl Write) -> Result<(), CliError> {
-    let text = match command {
+pub fn run(NodeArgs { command, node }: &NodeArgs<TokenCommand>) -> Result<String, CliError> {
+    Ok(match command {
         TokenCommand::Add(request) => {
             let may = request.may.iter().map(|right| right.trim().to_owned()).collect();
             let ask = TokenAdd { may, ..request.clone() };
@@ -58,8 +48,7 @@ pub fn run(TokenArgs { command, node }: &TokenArgs, out: &mut impl Write) -> Res
             let TokenDeleted { name } = obtain(node, request)?;
             terminal::line(&format!("{name} deleted"))
         }
-    };
-    out.write_all(text.as_bytes()).map_err(CliError::Output)
+    })
 }
 
 fn json(tokens: &[TokenLine], now: u64) -> Result<String, CliError> {
@@ -70,10 +59,8 @@ fn json(tokens: &[TokenLine], now: u64) -> Result<String, CliError> {
 /// Formats one line per token, as in `billing: rooms, accounts; expires on 2027-03-23`.
 fn for_people(tokens: &[TokenLine], now: u64) -> String {
     let line = |line: &TokenLine| {
-        let end = Timestamp(line.until.saturating_mul(1000)).to_string();
-        let day = end.split('T').next().unwrap_or_default();
         let holds = if now >= line.until { "expired on" } else { "expires on" };
-        terminal::line(&format!("{}: {}; {holds} {day}", line.name, line.may.join(", ")))
+        terminal::line(&format!("{}: {}; {holds} {}", line.name, line.may.join(", "), day(line.until)))
     };
     tokens.iter().map(line).collect()
 }

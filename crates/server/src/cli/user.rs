@@ -29,20 +29,12 @@ use crate::admin::operations::names::UserNames;
 use crate::admin::operations::resets::UserReset;
 use crate::admin::operations::suspensions::{UserLines, UserSuspend, UserSuspension, UserUnsuspend};
 use crate::admin::{Done, Exported, Page, SocketRequest};
-use crate::args::{AsJson, ListArgs, WhichNode, WithJson};
+use crate::args::{AsJson, ListArgs, NodeArgs, WhichNode, WithJson};
 use crate::cli::moving::user_import::{self, UserImport};
 use crate::cli::{first_line, listing};
 use crate::terminal::escaped;
 
 const PASSWORD_VARIABLE: &str = "CONCLAVE_PASSWORD";
-
-#[derive(Args, Debug)]
-pub struct User {
-    #[command(subcommand)]
-    pub command: UserCommand,
-    #[command(flatten)]
-    pub node: WhichNode,
-}
 
 #[derive(Subcommand, Debug)]
 pub enum UserCommand {
@@ -108,7 +100,7 @@ pub struct WithPassword {
     pub password_file: Option<PathBuf>,
 }
 
-pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), CliError> {
+pub fn run(NodeArgs { command, node }: &NodeArgs<UserCommand>, out: &mut impl Write) -> Result<(), CliError> {
     // Resolve the data directory now, so that later connections need not read the settings file again.
     let node = &WhichNode { dir: Some(node.directory()?), config: None };
     // Test the connection before prompting for a password, so that the command fails at once if no node runs. Do not keep the
@@ -146,7 +138,7 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
     out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
 
-fn change(request: &impl SocketRequest<Output = Done>, done: &str, node: &WhichNode) -> Result<String, CliError> {
+pub(super) fn change(request: &impl SocketRequest<Output = Done>, done: &str, node: &WhichNode) -> Result<String, CliError> {
     let Done { account } = obtain(node, request)?;
     Ok(format!("{} {done}\n", escaped(&account)))
 }

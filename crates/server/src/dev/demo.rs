@@ -9,10 +9,11 @@ mod tests;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use conclave_config::Need;
+use conclave_node::locks::Locked;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -108,7 +109,7 @@ async fn show(dir: &Path) -> Result<(), DemoError> {
             .map_err(|cause| DemoError::Unexpected(cause.to_string()))?
             .map_err(|(nick, failure)| DemoError::Client(nick, failure))?;
     }
-    let verdict = locked(&ledger).verdict();
+    let verdict = ledger.locked().verdict();
     drop(speakers);
     nodes.end().await.map_err(DemoError::Nodes)?;
     say(&verdict.to_string());
@@ -162,7 +163,7 @@ fn kill(nodes: &Nodes, node: usize) -> Result<(), DemoError> {
 /// Waits until the client `nick` has rejoined the room after losing its connection. Returns how long that took.
 async fn await_return(ledger: &Mutex<DemoLog>, nick: &'static str, since: Instant) -> Result<Duration, DemoError> {
     while since.elapsed() < SOON {
-        if let Some(back) = locked(ledger).entered_after(nick, since) {
+        if let Some(back) = ledger.locked().entered_after(nick, since) {
             return Ok(back);
         }
         sleep(LOOK_AGAIN).await;
@@ -173,7 +174,7 @@ async fn await_return(ledger: &Mutex<DemoLog>, nick: &'static str, since: Instan
 /// Waits until the demo clients have received all messages, but no longer than [`SOON`].
 async fn await_silence(ledger: &Mutex<DemoLog>) {
     let start = Instant::now();
-    while start.elapsed() < SOON && !locked(ledger).verdict().lost.is_empty() {
+    while start.elapsed() < SOON && !ledger.locked().verdict().lost.is_empty() {
         sleep(LOOK_AGAIN).await;
     }
 }
@@ -181,8 +182,4 @@ async fn await_silence(ledger: &Mutex<DemoLog>) {
 /// Prints a line. Write errors are ignored, because the user may have closed standard output on purpose.
 fn say(text: &str) {
     let _ = std::io::Write::write_all(&mut std::io::stdout(), format!("{text}\n").as_bytes());
-}
-
-fn locked(ledger: &Mutex<DemoLog>) -> std::sync::MutexGuard<'_, DemoLog> {
-    ledger.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,7 +4,7 @@ use conclave_cluster::scores::ScoreVerdict;
 use conclave_node::telemetry::alarms::Alarm;
 use serde::{Deserialize, Serialize};
 
-use super::{ClusterStatus, NodeFigures, NodeStands};
+use super::{ClusterStatus, NodeStands};
 
 const ALARMS: [Alarm; 3] = [Alarm::DiskStalled, Alarm::LinkDown, Alarm::LinkUnsteady];
 
@@ -80,12 +80,8 @@ impl ClusterStatus {
         warnings
     }
 
-    fn figures_of(&self, node: u32) -> Option<&NodeFigures> {
-        self.nodes.iter().find(|line| line.node == node)?.figures.as_ref()
-    }
-
     fn score_of(&self, node: u32) -> Option<&ScoreFigures> {
-        self.figures_of(node)?.score.as_ref()
+        self.nodes.iter().find(|line| line.node == node)?.figures.as_ref()?.score.as_ref()
     }
 
     fn scores(&self) -> impl Iterator<Item = &ScoreFigures> {
@@ -97,6 +93,7 @@ impl ClusterStatus {
 mod tests {
     use super::super::NodeStands::{self, Serving, Silent};
     use super::*;
+    use crate::admin::cluster::NodeFigures;
 
     /// A cluster in which node 1 reports an alarm and bad links.
     fn status(stands: &[NodeStands], alarm: Alarm, bad_links: &[u32]) -> ClusterStatus {

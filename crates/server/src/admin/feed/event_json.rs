@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use conclave_cluster::feed::{FeedContent, FeedItem, ShardCursor};
-use conclave_muc::events::{Event, EventConfig, EventData, EventOccupant, SentMessage};
+use conclave_muc::events::{Event, EventData, EventOccupant, SentMessage};
 use conclave_muc::message_view::MessageView;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -134,7 +134,7 @@ impl Data {
             EventData::AffiliationChanged { jid, affiliation, nick } => {
                 Data::Affiliation { jid: jid.to_string(), affiliation: affiliation.as_str(), nick: text(nick) }
             }
-            EventData::RoomCreated(config) | EventData::RoomChanged(config) => Data::room(config),
+            EventData::RoomCreated(config) | EventData::RoomChanged(config) => Data::Room { options: config.options() },
             EventData::RoomDestroyed => Data::Destroyed {},
         }
     }
@@ -154,10 +154,6 @@ impl Data {
             affiliation: occupant.affiliation.as_str(),
             previous_nick,
         }
-    }
-
-    fn room(config: &EventConfig) -> Data {
-        Data::Room { options: config.options() }
     }
 }
 

@@ -73,7 +73,7 @@ impl Operation for ImportAccount {
         // The file's password may be that of another person with the same name.
         if differs && account.is_admin {
             let text = "the account is a console admin, which no file replaces; run `conclave user admin --revoke` first";
-            return Err(AdminError { reason: Reason::Exists, text: text.to_owned() });
+            return Err(AdminError::conflict(text));
         }
         let mut overwrites = false;
         if let Some(present) = present.as_ref().filter(|_| differs) {
@@ -176,7 +176,7 @@ async fn check_unused(node: &Node, jid: &BareJid, present: &Account) -> Result<(
         return Ok(());
     };
     let text = format!("the account exists, differs from its file, and {why}; --replace-accounts overwrites it");
-    Err(AdminError { reason: Reason::Exists, text })
+    Err(AdminError::conflict(text))
 }
 
 /// An import can wait only before it stores the login. Afterwards a client could log in, and find the account without its data.

@@ -180,8 +180,7 @@ impl Operation for UserExport {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Exported> {
         let node = context.node();
         let account = node.accounts.find(&self.name)?;
-        let invalid =
-            || AdminError { reason: Reason::Invalid, text: "`page` must be the `next` of the previous page".to_owned() };
+        let invalid = || AdminError::invalid("`page` must be the `next` of the previous page");
         let generation_now = || node.accounts.get(&account).map(|found| found.generation.to_string());
         let (cursor, generation) = match self.page.as_deref().and_then(|page| page.split_once('.')) {
             Some((cursor, generation)) => (Some(cursor), generation.to_owned()),
@@ -194,7 +193,7 @@ impl Operation for UserExport {
         let page = in_time(async { node.hub.export(&account, cursor).await.ok_or_else(failed) }).await?;
         // The empty pages of a deleted account, or those of the next account of its name, must not pass for its data.
         if generation_now().as_ref() != Some(&generation) {
-            return Err(AdminError { reason: Reason::Absent, text: format!("{account} was deleted during the export") });
+            return Err(AdminError::absent(format!("{account} was deleted during the export")));
         }
         info!(name: "account_exported", %account, page = %cursor, "account data exported");
         Ok(Exported { xml: page.xml, next: page.next.map(|next| format!("{next}.{generation}")) })
@@ -249,32 +248,27 @@ pub(crate) fn calls() -> Vec<Call> {
     });
     vec![
         Call::of::<UserLines>(Verb::Get, "/accounts", ApiRight::Accounts)
-            .gives_as(AccountPage::of, page)
             .named("list_accounts", "user list", "List accounts, sorted by JID")
+            .gives_as(AccountPage::of, page)
             .fails(&[422]),
         Call::of::<UserAdd>(Verb::Post, "/accounts", ApiRight::Accounts)
-            .creates(json!({"account": "romeo@example.org"}), |created| &created.account)
-            .named("add_account", "user add", "Create an account"),
+            .named("add_account", "user add", "Create an account")
+            .creates(json!({"account": "romeo@example.org"}), |created| &created.account),
         Call::of::<UserPasswd>(Verb::Put, "/accounts/{account}/password", ApiRight::Accounts)
-            .gives_nothing()
             .named("set_password", "user passwd", "Change the password of an account; its sessions stay open")
-            .rename("name", "account"),
+            .gives_nothing(),
         Call::of::<UserDel>(Verb::Delete, "/accounts/{account}", ApiRight::Accounts)
-            .gives_nothing()
             .named("delete_account", "user del", "Delete an account and close its sessions")
-            .rename("name", "account"),
+            .gives_nothing(),
         // The password check answers `fits: false` for an unknown account. It answers 404 only if `{account}` is empty.
         Call::of::<UserCheck>(Verb::Post, "/accounts/{account}/check", ApiRight::Accounts)
-            .gives(json!({"fits": true}))
             .named("check_password", "user check", "Check the password of an account")
-            .rename("name", "account"),
+            .gives(json!({"fits": true})),
         Call::of::<UserExport>(Verb::Get, "/accounts/{account}/export", ApiRight::Accounts)
-            .gives(json!({"xml": "</archive></user></host></server-data>", "next": null}))
             .named("export_account", "user export", "Export the data of an account as XEP-0227, page by page")
-            .rename("name", "account"),
+            .gives(json!({"xml": "</archive></user></host></server-data>", "next": null})),
         Call::of::<UserRooms>(Verb::Get, "/accounts/{account}/rooms", ApiRight::Accounts)
-            .lists(json!({"room": "garden@conference.example.org", "affiliation": "owner", "nicks": ["Romeo"]}))
             .named("list_rooms_of_account", "user rooms", "List the rooms that an account has joined or is affiliated with")
-            .rename("name", "account"),
+            .lists(json!({"room": "garden@conference.example.org", "affiliation": "owner", "nicks": ["Romeo"]})),
     ]
 }

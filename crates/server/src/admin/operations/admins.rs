@@ -50,8 +50,7 @@ impl Operation for GrantAdmin {
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Grant> {
         let node = context.node();
-        let checked = node.cluster.meta().borrow().check_level_of_console();
-        checked.map_err(|refusal| AdminError::invalid(refusal.to_string()))?;
+        node.cluster.meta().borrow().check_level_of_console()?;
 
         let account = node.accounts.account(&self.name)?;
         let found = node.accounts.get(&account);

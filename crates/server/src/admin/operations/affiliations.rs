@@ -130,25 +130,25 @@ fn moderation(ListedModeration { id, time, by, given }: ListedModeration) -> Mod
 pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::of::<RoomAffiliations>(Verb::Get, "/rooms/{room}/affiliations", ApiRight::Rooms)
-            .lists(json!({"jid": "romeo@example.org", "affiliation": "owner", "nick": null, "reason": null, "until": null}))
-            .named("list_affiliations", "room affiliations", "List the affiliations of a room, sorted by JID"),
+            .named("list_affiliations", "room affiliations", "List the affiliations of a room, sorted by JID")
+            .lists(json!({"jid": "romeo@example.org", "affiliation": "owner", "nick": null, "reason": null, "until": null})),
         Call::of::<RoomAffiliate>(Verb::Put, "/rooms/{room}/affiliations/{jid}", ApiRight::Rooms)
-            .gives_nothing()
             .named(
                 "set_affiliation",
                 "room affiliate",
                 "Set a user's affiliation with a room; `none` removes it, `outcast` is a ban",
             )
+            .gives_nothing()
             .fails(&[404, 409, 422]),
         Call::of::<RoomModerations>(Verb::Get, "/rooms/{room}/moderations", ApiRight::Rooms)
-            .lists(json!({
-                "id": "000000000000002a", "time": 1793239200, "by": "romeo@example.org", "jid": "tybalt@example.org",
-                "affiliation": "outcast", "reason": "brawling", "until": 1793246400,
-            }))
             .named(
                 "list_moderations",
                 "room audit",
                 "List the moderation log of a room: the last 200 role and affiliation changes, oldest first",
-            ),
+            )
+            .lists(json!({
+                "id": "000000000000002a", "time": 1793239200, "by": "romeo@example.org", "jid": "tybalt@example.org",
+                "affiliation": "outcast", "reason": "brawling", "until": 1793246400,
+            })),
     ]
 }

@@ -66,8 +66,8 @@ impl SendAnnouncement {
 pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::of::<SendAnnouncement>(Verb::Post, "/announcements", ApiRight::Announce)
-            .gives(json!({"id": "closing-2026-12-24", "recipients": 30, "taken": 30}))
             .named("announce", "announce", "Send a message from the server to the accounts that are online, or to all")
+            .gives(json!({"id": "closing-2026-12-24", "recipients": 30, "taken": 30}))
             .fails(&[422]),
     ]
 }

@@ -206,18 +206,14 @@ pub(crate) fn calls() -> Vec<Call> {
     let message = example_message();
     vec![
         Call::of::<RoomMessages>(Verb::Get, "/rooms/{room}/messages", ApiRight::Archive)
-            .gives(json!({"messages": [message], "next": null}))
             .named("list_messages", "room messages", "List or search the archived messages of a room")
+            .gives(json!({"messages": [message], "next": null}))
             .passes_limit(),
-        Call::of::<RoomMessage>(Verb::Get, "/rooms/{room}/messages/{id}", ApiRight::Archive).gives(message).named(
-            "show_message",
-            "room message",
-            "Show one archived message",
-        ),
-        Call::of::<RoomRetract>(Verb::Delete, "/rooms/{room}/messages/{id}", ApiRight::Moderate).gives_nothing().named(
-            "retract_message",
-            "room retract",
-            "Retract a message and its corrections; a retry changes nothing",
-        ),
+        Call::of::<RoomMessage>(Verb::Get, "/rooms/{room}/messages/{id}", ApiRight::Archive)
+            .named("show_message", "room message", "Show one archived message")
+            .gives(message),
+        Call::of::<RoomRetract>(Verb::Delete, "/rooms/{room}/messages/{id}", ApiRight::Moderate)
+            .named("retract_message", "room retract", "Retract a message and its corrections; a retry changes nothing")
+            .gives_nothing(),
     ]
 }

@@ -107,7 +107,7 @@ impl Query for AuditList {
         }
 
         let meta = context.node().cluster.meta().borrow().clone();
-        meta.check_level(Feature::AuditTrail).map_err(|refusal| AdminError::invalid(refusal.to_string()))?;
+        meta.check_level(Feature::AuditTrail)?;
 
         let actor = self.actor.unwrap_or_default().to_lowercase();
         let text = self.contains.unwrap_or_default().to_lowercase();
@@ -132,8 +132,8 @@ pub(crate) fn calls() -> Vec<Call> {
     });
     vec![
         Call::of::<AuditList>(Verb::Get, "/audit", ApiRight::Audit)
-            .lists(line)
             .named("list_audit_trail", "audit", "List what admins, commands and tokens have done, newest first")
+            .lists(line)
             .fails(&[422]),
     ]
 }

@@ -166,20 +166,18 @@ pub(crate) fn calls() -> Vec<Call> {
     let ban = json!({"jid": "tybalt@example.net", "reason": "spam", "actor": "moderation", "time": 1_769_868_309});
     vec![
         Call::of::<ListBans>(Verb::Get, "/bans", ApiRight::Bans)
-            .lists(ban.clone())
             .named("list_bans", "ban list", "List the remote addresses that are banned from this server")
+            .lists(ban.clone())
             .fails(&[]),
         Call::of::<BanShow>(Verb::Get, "/bans/{jid}", ApiRight::Bans)
-            .gives(json!({"jid": "tybalt@example.net", "ban": ban, "lists": []}))
-            .named("show_ban", "ban show", "Show whether an address is banned, and which shared lists have it"),
+            .named("show_ban", "ban show", "Show whether an address is banned, and which shared lists have it")
+            .gives(json!({"jid": "tybalt@example.net", "ban": ban, "lists": []})),
         Call::of::<BanAdd>(Verb::Put, "/bans/{jid}", ApiRight::Bans)
-            .gives_nothing()
             .named("add_ban", "ban add", "Ban a remote address from all rooms and accounts; a retry changes nothing")
+            .gives_nothing()
             .fails(&[404, 409, 422]),
-        Call::of::<BanDel>(Verb::Delete, "/bans/{jid}", ApiRight::Bans).gives_nothing().named(
-            "delete_ban",
-            "ban del",
-            "Lift a ban; a retry changes nothing",
-        ),
+        Call::of::<BanDel>(Verb::Delete, "/bans/{jid}", ApiRight::Bans)
+            .named("delete_ban", "ban del", "Lift a ban; a retry changes nothing")
+            .gives_nothing(),
     ]
 }

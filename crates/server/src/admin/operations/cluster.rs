@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::in_time;
-use super::refusals::{ask_meta, conflict, refused};
+use super::refusals::{ask_meta, refused};
 use super::removal::RemovalPlan;
 use super::undrain::Undrain;
 use crate::admin::cluster::{ClusterStatus, Upgraded};
 use crate::admin::cluster_of_node::cluster_status_now;
-use crate::admin::{Accepted, AdminContext, AdminResult, Audit, NewToken, Obeyed, Operation, Query};
+use crate::admin::{Accepted, AdminContext, AdminError, AdminResult, Audit, NewToken, Obeyed, Operation, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::work::Work;
 
@@ -84,7 +84,7 @@ impl Operation for DrainIfSafe {
         let status = cluster_status_now(local).await;
         let reasons = status.against_stopping_after_trial(local, number).await;
         if !reasons.is_empty() {
-            return Err(conflict(format!("node {number} cannot be drained safely now: {}", reasons.join("; "))));
+            return Err(AdminError::conflict(format!("node {number} cannot be drained safely now: {}", reasons.join("; "))));
         }
 
         ask_meta(local, request).await.map(|_| Accepted {})
@@ -131,19 +131,6 @@ impl Query for PlanRemoval {
     }
 }
 
-#[derive(Serialize, Deserialize)]
-pub struct CancelRemoval(pub RemoveNode);
-
-impl Operation for CancelRemoval {
-    fn audit(&self) -> Audit {
-        Audit::Always(format!("cancel the removal of node {}", self.0.node))
-    }
-
-    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
-        self.0.cancel(context.node()).await
-    }
-}
-
 /// Raises the feature level to the highest that all nodes support.
 #[derive(Serialize, Deserialize)]
 pub struct Upgrade {}
@@ -185,8 +172,9 @@ pub(crate) struct NoFields {}
 
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::new(Verb::Get, "/cluster", ApiRight::Cluster, |NoFields {}| Work::Status)
+        Call::of::<NoFields>(Verb::Get, "/cluster", ApiRight::Cluster)
             .named("show_cluster", "cluster status", "Show the status of the cluster, its nodes and its shards")
+            .does(|_| Work::Status)
             .documents::<ClusterStatus>(json!({
                 "cluster": "conclave-3f9a", "told_by": 1, "feature_level": 1, "health": "healthy",
                 "reasons": [], "warnings": [], "may_stop": [1],
@@ -201,12 +189,12 @@ pub(crate) fn calls() -> Vec<Call> {
             }))
             .fails(&[]),
         Call::of::<DrainIfSafe>(Verb::Put, "/nodes/{node}/drain", ApiRight::Operate)
-            .gives_nothing()
             .named("drain_node", "cluster drain", "Move the homes and clients off a node, if the other nodes can do without it")
+            .gives_nothing()
             .fails(&[404, 409]),
         Call::of::<Undrain>(Verb::Delete, "/nodes/{node}/drain", ApiRight::Operate)
-            .gives_nothing()
             .named("undrain_node", "cluster undrain", "End a drain; the node restarts itself, and serves again")
+            .gives_nothing()
             .fails(&[404, 409]),
     ]
 }

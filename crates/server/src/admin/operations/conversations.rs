@@ -137,9 +137,8 @@ pub(crate) fn calls() -> Vec<Call> {
     let room = json!({"jid": "garden@conference.example.org", "count": 3, "exact": true, "error": null, "last": last});
     vec![
         Call::of::<UserConversations>(Verb::Get, "/accounts/{account}/conversations", ApiRight::Accounts)
-            .gives(json!({"conversations": [room], "next": null}))
             .named("list_conversations", "user conversations", "List the unread counts of an account; needs `archive` too")
-            .rename("name", "account")
+            .gives(json!({"conversations": [room], "next": null}))
             .restricts("account", ApiRight::Archive),
     ]
 }

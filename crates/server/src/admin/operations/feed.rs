@@ -128,8 +128,9 @@ pub(crate) fn calls() -> Vec<Call> {
         "data": {"jid": "romeo@example.org", "nick": "Romeo", "role": "participant", "affiliation": "none"},
     });
     vec![
-        Call::new(Verb::Get, "/events", ApiRight::Events, Work::ListEvents)
+        Call::of::<ListEvents>(Verb::Get, "/events", ApiRight::Events)
             .named("list_events", "events", "Read the events of all rooms, and wait for new ones")
+            .does(Work::ListEvents)
             .documents::<FeedPage>(json!({"events": [event], "next": "AXLNboQixAf7AgAGBQlkAACzdGoUgP98Iw", "unavailable": []}))
             .fails(&[422]),
     ]

@@ -100,10 +100,10 @@ impl FileDelete {
 pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::of::<FileDelete>(Verb::Post, "/files/deletions", ApiRight::Files)
+            .named("delete_file", "file delete", "Delete an uploaded file on all nodes, or show who uploaded it")
             .gives_as(
                 |deleted, _| deleted.file,
                 json!({"name": "rose.png", "size": 52_113, "uploader": "romeo@example.org", "deleted": false}),
-            )
-            .named("delete_file", "file delete", "Delete an uploaded file on all nodes, or show who uploaded it"),
+            ),
     ]
 }

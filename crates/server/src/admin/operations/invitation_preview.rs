@@ -252,8 +252,8 @@ pub(crate) fn calls() -> Vec<Call> {
     });
     vec![
         Call::of::<PreviewInvitations>(Verb::Post, "/invitations/preview", ApiRight::Accounts)
-            .gives(json!({"rows": [row], "warnings": []}))
             .named("preview_invitations", "user invite --from FILE --dry-run", "Check a spreadsheet of people to invite")
+            .gives(json!({"rows": [row], "warnings": []}))
             .restricts("csv", ApiRight::Groups)
             .restricts("csv", ApiRight::Names)
             .fails(&[422]),

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::names;
 use crate::admin::pages::{page, row};
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{After, Invitation};
 
@@ -109,9 +109,8 @@ impl Operation for UserUninvite {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<InvitationWithdrawn> {
-        let absent = || AdminError {
-            reason: Reason::Absent,
-            text: "there is no such invitation; it may have been used. `conclave user invitations` lists the ids".to_owned(),
+        let absent = || {
+            AdminError::absent("there is no such invitation; it may have been used. `conclave user invitations` lists the ids")
         };
         let id = InvitationId::parse(&self.invitation).ok_or_else(absent)?;
 
@@ -130,12 +129,12 @@ pub(crate) fn calls() -> Vec<Call> {
     });
     vec![
         Call::of::<UserInvitations>(Verb::Get, "/invitations", ApiRight::Accounts)
-            .lists(line)
             .named("list_invitations", "user invitations", "List the unused invitations without their links, sorted by id")
+            .lists(line)
             .fails(&[]),
         Call::of::<UserUninvite>(Verb::Delete, "/invitations/{invitation}", ApiRight::Accounts)
-            .gives_nothing()
             .named("withdraw_invitation", "user uninvite", "Withdraw an invitation, so that its link creates no account")
+            .gives_nothing()
             .fails(&[404]),
     ]
 }

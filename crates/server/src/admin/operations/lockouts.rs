@@ -64,8 +64,7 @@ impl Operation for UserLockout {
 pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::of::<UserLockout>(Verb::Post, "/accounts/{account}/lockout", ApiRight::Accounts)
-            .gives(json!({"account": "romeo@example.org", "suspended": false, "reset": resets::example()}))
             .named("lock_out_devices", "user lockout", "End an account's password, sessions and pushes, and create a reset link")
-            .rename("name", "account"),
+            .gives(json!({"account": "romeo@example.org", "suspended": false, "reset": resets::example()})),
     ]
 }

@@ -197,16 +197,14 @@ pub(crate) fn calls() -> Vec<Call> {
     });
     vec![
         Call::of::<UserSource>(Verb::Get, "/accounts/{account}/source", ApiRight::Accounts)
-            .gives(shown.clone())
             .named("show_source", "user source", "Show who verifies the logins of an account")
-            .rename("name", "account"),
+            .gives(shown.clone()),
         Call::of::<UserSetSource>(Verb::Put, "/accounts/{account}/source", ApiRight::Accounts)
-            .gives(shown)
             .named("set_source", "user source", "Set who verifies the logins of an account; ldap and token create it if needed")
-            .rename("name", "account"),
+            .gives(shown),
         Call::of::<UserInvite>(Verb::Post, "/invitations", ApiRight::Accounts)
-            .gives(made)
             .named("invite_user", "user invite", "Create a link with which one person can create an account")
+            .gives(made)
             .restricts("groups", ApiRight::Groups)
             .restricts("full_name", ApiRight::Names)
             .fails(&[404, 409, 422]),

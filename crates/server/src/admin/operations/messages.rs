@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::in_time;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Reason, RoomChanged};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, RoomChanged};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::percent::encoded;
 use crate::http::api::schema::{Address, JsonPayload, MessageId, MessageText, Nick, ReasonText, RoomName, RoomSubject};
@@ -111,7 +111,7 @@ impl Operation for RoomInvite {
         let (room, jid) = (rooms.domains().room(&self.room)?, rooms.domains().account(&self.jid)?);
         let inviter = self.from.map(|from| rooms.domains().account(&from)).transpose()?;
         if let Some(unknown) = inviter.as_ref().filter(|inviter| !rooms.may_exist(inviter)) {
-            return Err(AdminError { reason: Reason::Absent, text: format!("there is no account {unknown} to invite from") });
+            return Err(AdminError::absent(format!("there is no account {unknown} to invite from")));
         }
 
         in_time(invite(rooms, room, jid, inviter, self.reason)).await?
@@ -145,7 +145,7 @@ async fn invite(
     }
     let member = if is_new_member { format!("; {jid} is now a member of {room} and can join it") } else { String::new() };
     let text = format!("{jid} takes no message from this room now, so the invitation was not delivered{member}");
-    Ok(Err(AdminError { reason: Reason::Absent, text }))
+    Ok(Err(AdminError::absent(text)))
 }
 
 fn message_path(posted: RoomChanged) -> Option<String> {
@@ -155,17 +155,15 @@ fn message_path(posted: RoomChanged) -> Option<String> {
 pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::of::<RoomSay>(Verb::Post, "/rooms/{room}/messages", ApiRight::Messages)
-            .locates(message_path)
             .named("say", "room say", "Send a message from the room to all occupants")
+            .locates(message_path)
             .needs_one_of(&["body", "json", "subject"])
             .restricts("from", ApiRight::Rooms)
             .restricts("subject", ApiRight::Moderate)
             .fails(&[404, 409, 422]),
         // Inviting requires `ApiRight::Rooms`, because an invitation can grant access to a members-only room.
-        Call::of::<RoomInvite>(Verb::Post, "/rooms/{room}/invitations", ApiRight::Rooms).gives_nothing().named(
-            "invite",
-            "room invite",
-            "Invite a user to a room; in a members-only room the user becomes a member",
-        ),
+        Call::of::<RoomInvite>(Verb::Post, "/rooms/{room}/invitations", ApiRight::Rooms)
+            .named("invite", "room invite", "Invite a user to a room; in a members-only room the user becomes a member")
+            .gives_nothing(),
     ]
 }

@@ -65,15 +65,11 @@ impl Operation for RoomUnmute {
 
 pub(crate) fn calls() -> Vec<Call> {
     vec![
-        Call::of::<RoomMute>(Verb::Put, "/rooms/{room}/mutes/{jid}", ApiRight::Moderate).gives_nothing().named(
-            "mute",
-            "room mute",
-            "Mute an account for a time, even if it has left the room",
-        ),
-        Call::of::<RoomUnmute>(Verb::Delete, "/rooms/{room}/mutes/{jid}", ApiRight::Moderate).gives_nothing().named(
-            "unmute",
-            "room unmute",
-            "End the timed mute of an account, if it has one",
-        ),
+        Call::of::<RoomMute>(Verb::Put, "/rooms/{room}/mutes/{jid}", ApiRight::Moderate)
+            .named("mute", "room mute", "Mute an account for a time, even if it has left the room")
+            .gives_nothing(),
+        Call::of::<RoomUnmute>(Verb::Delete, "/rooms/{room}/mutes/{jid}", ApiRight::Moderate)
+            .named("unmute", "room unmute", "End the timed mute of an account, if it has one")
+            .gives_nothing(),
     ]
 }

@@ -123,16 +123,14 @@ pub(crate) fn calls() -> Vec<Call> {
     let line = json!({"account": "romeo@example.org", "full_name": "Romeo Montague", "nick": "Romeo Montague"});
     vec![
         Call::of::<UserNames>(Verb::Get, "/names", ApiRight::Names)
-            .lists(line.clone())
             .named("list_names", "user names", "List the accounts that have a full name, sorted by JID")
+            .lists(line.clone())
             .restricts("group", ApiRight::Groups),
         Call::of::<UserName>(Verb::Get, "/accounts/{account}/name", ApiRight::Names)
-            .gives(line.clone())
             .named("show_name", "user name", "Show the full name of an account")
-            .rename("name", "account"),
+            .gives(line.clone()),
         Call::of::<UserSetName>(Verb::Put, "/accounts/{account}/name", ApiRight::Names)
-            .gives(line)
             .named("set_name", "user name", "Set or remove the full name of an account")
-            .rename("name", "account"),
+            .gives(line),
     ]
 }

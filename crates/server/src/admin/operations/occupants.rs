@@ -133,19 +133,15 @@ impl Operation for RoomKick {
 pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::of::<RoomOccupants>(Verb::Get, "/rooms/{room}/occupants", ApiRight::Rooms)
+            .named("list_occupants", "room occupants", "List the occupants of a room, sorted by nick")
             .lists(
                 json!({"nick": "Romeo", "jid": "romeo@example.org", "role": "moderator", "affiliation": "owner", "until": null}),
-            )
-            .named("list_occupants", "room occupants", "List the occupants of a room, sorted by nick"),
-        Call::of::<RoomRole>(Verb::Put, "/rooms/{room}/occupants/{nick}", ApiRight::Rooms).gives_nothing().named(
-            "set_role",
-            "room role",
-            "Set the role of an occupant; a `visitor` has no voice",
-        ),
-        Call::of::<RoomKick>(Verb::Delete, "/rooms/{room}/occupants/{nick}", ApiRight::Rooms).gives_nothing().named(
-            "kick_occupant",
-            "room kick",
-            "Kick an occupant, who can rejoin",
-        ),
+            ),
+        Call::of::<RoomRole>(Verb::Put, "/rooms/{room}/occupants/{nick}", ApiRight::Rooms)
+            .named("set_role", "room role", "Set the role of an occupant; a `visitor` has no voice")
+            .gives_nothing(),
+        Call::of::<RoomKick>(Verb::Delete, "/rooms/{room}/occupants/{nick}", ApiRight::Rooms)
+            .named("kick_occupant", "room kick", "Kick an occupant, who can rejoin")
+            .gives_nothing(),
     ]
 }

@@ -180,16 +180,16 @@ pub(crate) fn calls() -> Vec<Call> {
     let message = example_message();
     vec![
         Call::of::<SenderMessages>(Verb::Get, "/accounts/{account}/messages", ApiRight::Archive)
-            .gives(json!({"messages": [{"room": room, "message": message}], "failures": [], "next": null}))
             .named("list_messages_of_account", "room purge", "List the messages of one sender in all rooms; needs `rooms` too")
+            .gives(json!({"messages": [{"room": room, "message": message}], "failures": [], "next": null}))
             .restricts("account", ApiRight::Rooms),
         Call::of::<Purge>(Verb::Delete, "/accounts/{account}/messages", ApiRight::Moderate)
-            .gives(json!({"retracted": [{"room": room, "id": message["id"]}], "failures": [], "next": null}))
             .named(
                 "purge_messages",
                 "room purge --yes",
                 "Retract up to 20 messages of one sender; needs `rooms` and `archive` too",
             )
+            .gives(json!({"retracted": [{"room": room, "id": message["id"]}], "failures": [], "next": null}))
             .restricts("account", ApiRight::Rooms)
             .restricts("account", ApiRight::Archive),
     ]

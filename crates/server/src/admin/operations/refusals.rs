@@ -23,7 +23,3 @@ pub(super) fn refused(refusal: MetaRefusal) -> AdminError {
     };
     AdminError { reason, text: refusal.to_string() }
 }
-
-pub(super) fn conflict(text: String) -> AdminError {
-    AdminError { reason: Reason::Exists, text }
-}

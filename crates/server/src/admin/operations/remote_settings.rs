@@ -111,12 +111,12 @@ pub(crate) fn calls() -> Vec<Call> {
     }]});
     vec![
         Call::of::<ListSettings>(Verb::Get, "/settings", ApiRight::Settings)
-            .gives_as(|lines, _| SettingList::of(&lines.settings), list)
             .named("list_settings", "settings list", "List the settings that all nodes share")
+            .gives_as(|lines, _| SettingList::of(&lines.settings), list)
             .fails(&[]),
         Call::of::<CompareAndSet>(Verb::Put, "/settings/{key}", ApiRight::Settings)
-            .gives_as(|changed, _| StoredSetting { value: changed.to }, json!({"value": "20000"}))
             .named("set_setting", "settings set", "Change a setting on all nodes, if it still has the value `old`")
+            .gives_as(|changed, _| StoredSetting { value: changed.to }, json!({"value": "20000"}))
             .fails(&[404, 409, 422]),
     ]
 }

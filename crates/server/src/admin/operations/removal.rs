@@ -15,12 +15,12 @@ use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 
 use super::cluster::RemoveNode;
-use super::refusals::{ask_meta, conflict, refused};
+use super::refusals::{ask_meta, refused};
 use crate::admin::cluster::units::bytes;
 use crate::admin::cluster::{ClusterStatus, NodeStands};
 use crate::admin::cluster_of_node::cluster_status_now;
 use crate::admin::node_states::witness;
-use crate::admin::{Accepted, AdminError, AdminResult, Obeyed};
+use crate::admin::{Accepted, AdminContext, AdminError, AdminResult, Audit, Obeyed, Operation};
 
 /// What the removal of a node would do, or has yet to do. All strings are for people.
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug, Default)]
@@ -56,7 +56,7 @@ impl RemoveNode {
     pub(crate) async fn begin(self, local: &Node, accepts_loss: bool) -> AdminResult<Accepted> {
         let plan = self.plan(local).await?;
         if let Some(refusal) = plan.refusal(self.node, accepts_loss) {
-            return Err(conflict(refusal));
+            return Err(AdminError::conflict(refusal));
         }
 
         // A repeated request would cut the node's drain short. Only an older leader may need it to go on.
@@ -94,9 +94,18 @@ impl RemoveNode {
         }
         Ok(plan)
     }
+}
 
-    pub(crate) async fn cancel(self, local: &Node) -> AdminResult<Obeyed> {
-        let node = self.node;
+#[derive(Serialize, Deserialize)]
+pub struct CancelRemoval(pub RemoveNode);
+
+impl Operation for CancelRemoval {
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("cancel the removal of node {}", self.0.node))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
+        let (local, node) = (context.node(), self.0.node);
         let request = MetaRequest::CancelRemoval { node };
 
         // Decide here first, because an older leader cannot read the request.

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::archive::Direction;
 use super::in_time;
-use crate::admin::{AdminContext, AdminError, AdminResult, Query, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, DirectionName};
 
@@ -73,9 +73,8 @@ impl Query for ReportList {
         let node = context.node();
         let cursor = ExportCursor::Reports(self.cursor()?);
         let meta = node.cluster.meta().borrow().clone();
-        let account = meta.reports_to().filter(|account| node.accounts.exists(account)).ok_or_else(|| AdminError {
-            reason: Reason::Absent,
-            text: "no account keeps the reports; create one, and run `conclave settings set reports_to JID`".to_owned(),
+        let account = meta.reports_to().filter(|account| node.accounts.exists(account)).ok_or_else(|| {
+            AdminError::absent("no account keeps the reports; create one, and run `conclave settings set reports_to JID`")
         })?;
         // An older home could not decode the request.
         meta.check_level(Feature::AbuseReports)?;
@@ -130,7 +129,7 @@ pub(crate) fn calls() -> Vec<Call> {
     });
     vec![
         Call::of::<ReportList>(Verb::Get, "/reports", ApiRight::Reports)
-            .gives_as(ReportPage::shortened, json!({"reports": [report], "next": null}))
-            .named("list_reports", "reports", "List users' reports of spam and abuse"),
+            .named("list_reports", "reports", "List users' reports of spam and abuse")
+            .gives_as(ReportPage::shortened, json!({"reports": [report], "next": null})),
     ]
 }

@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::AccountName;
 
@@ -70,7 +70,7 @@ fn refusal(error: AccountError) -> AdminError {
     match error {
         // The request is valid, but conflicts with the account as it exists.
         AccountError::Refused(AccountRefusal::OtherSource(_) | AccountRefusal::Suspended(_)) => {
-            AdminError { reason: Reason::Exists, text: error.to_string() }
+            AdminError::conflict(error.to_string())
         }
         _ => error.into(),
     }
@@ -89,9 +89,8 @@ pub(super) fn example() -> Value {
 pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::of::<UserReset>(Verb::Post, "/accounts/{account}/reset", ApiRight::Accounts)
-            .gives(example())
             .named("reset_password", "user reset", "Create a link with which a person chooses a new password within a day")
-            .rename("name", "account")
+            .gives(example())
             .fails(&[404, 409, 422]),
     ]
 }

@@ -209,8 +209,7 @@ async fn read_imported(node: &Node, room: &BareJid) -> Result<Option<(RoomHead, 
         answer => answer?,
     };
     let text = "the room exists and is in use here; to replace it, turn its `keeparchive` off and run `conclave room destroy`";
-    let mark =
-        answer.first().and_then(ImportMark::read).ok_or_else(|| AdminError { reason: Reason::Exists, text: text.to_owned() })?;
+    let mark = answer.first().and_then(ImportMark::read).ok_or_else(|| AdminError::conflict(text))?;
     let head =
         RoomHead::of(room.clone(), answer.into_iter().flat_map(Element::into_children)).map_err(AdminError::unavailable)?;
     Ok(Some((head, mark)))

@@ -222,37 +222,33 @@ pub(crate) fn calls() -> Vec<Call> {
     const ROOM: &str = "garden@conference.example.org";
     vec![
         Call::of::<ListRooms>(Verb::Get, "/rooms", ApiRight::Rooms)
-            .lists(json!({"room": ROOM, "occupants": 3, "detached": 0, "persistent": true, "traits": []}))
             .named("list_rooms", "room list", "List all rooms or only idle ones, sorted by JID")
+            .lists(json!({"room": ROOM, "occupants": 3, "detached": 0, "persistent": true, "traits": []}))
             .fails(&[422]),
         Call::of::<RoomCreate>(Verb::Post, "/rooms", ApiRight::Rooms)
-            .creates(json!({"room": ROOM}), |created| &created.room)
             .named(
                 "create_room",
                 "room create",
                 "Create a room with its options and affiliations atomically; users can join it immediately",
             )
+            .creates(json!({"room": ROOM}), |created| &created.room)
             .rename("room", "name"),
         Call::of::<DestroyIdle>(Verb::Delete, "/rooms", ApiRight::Rooms)
-            .gives(json!({"destroyed": [ROOM], "next": null}))
             .named("destroy_idle_rooms", "room idle", "Destroy idle rooms")
+            .gives(json!({"destroyed": [ROOM], "next": null}))
             .passes_limit()
             .fails(&[422]),
         Call::of::<ShowRoom>(Verb::Get, "/rooms/{room}", ApiRight::Rooms)
+            .named("show_room", "room show", "Show a room, its options and its home")
             .gives(json!({
                 "room": ROOM, "occupants": 3, "detached": 0, "persistent": true, "traits": ["members-only"],
                 "shard": 3, "home": 1, "epoch": 7, "options": {"roomname": ["The garden"], "persistentroom": ["1"]},
-            }))
-            .named("show_room", "room show", "Show a room, its options and its home"),
-        Call::of::<RoomSet>(Verb::Patch, "/rooms/{room}", ApiRight::Rooms).gives_nothing().named(
-            "set_room_options",
-            "room set",
-            "Change options of a room; other options keep their values",
-        ),
-        Call::of::<RoomDestroy>(Verb::Delete, "/rooms/{room}", ApiRight::Rooms).gives_nothing().named(
-            "destroy_room",
-            "room destroy",
-            "Permanently destroy a room and all its data; its occupants are notified",
-        ),
+            })),
+        Call::of::<RoomSet>(Verb::Patch, "/rooms/{room}", ApiRight::Rooms)
+            .named("set_room_options", "room set", "Change options of a room; other options keep their values")
+            .gives_nothing(),
+        Call::of::<RoomDestroy>(Verb::Delete, "/rooms/{room}", ApiRight::Rooms)
+            .named("destroy_room", "room destroy", "Permanently destroy a room and all its data; its occupants are notified")
+            .gives_nothing(),
     ]
 }

@@ -16,7 +16,7 @@ use crate::admin::cluster::ranges;
 use crate::admin::node_states::parked::{self, RowSessions};
 use crate::admin::pages::row;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Page, Query, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, After};
 
@@ -106,7 +106,7 @@ impl Operation for SessionEnd {
         let jid = node.domains().sessions(&self.jid)?;
         jid.check_at(node.hub.service().feature_level).map_err(|cause| AdminError::invalid(cause.to_string()))?;
         match in_time(node.hub.close_sessions(&jid)).await? {
-            0 => Err(AdminError { reason: Reason::Absent, text: format!("{jid} is not online") }),
+            0 => Err(AdminError::absent(format!("{jid} is not online"))),
             sessions => Ok(SessionsEnded { sessions }),
         }
     }
@@ -122,12 +122,12 @@ async fn bound(node: &Node, which: WhichSessions) -> Result<Vec<BoundAt>, String
 pub(crate) fn calls() -> Vec<Call> {
     vec![
         Call::of::<SessionList>(Verb::Get, "/sessions", ApiRight::Accounts)
-            .lists(json!({"jid": "romeo@example.org/phone", "node": 2}))
             .named("list_sessions", "session list", "List the client sessions on all nodes, sorted by JID")
+            .lists(json!({"jid": "romeo@example.org/phone", "node": 2}))
             .fails(&[422]),
         Call::of::<SessionEnd>(Verb::Delete, "/sessions/{session}", ApiRight::Accounts)
-            .gives(json!({"sessions": 1}))
             .named("end_sessions", "session end", "Close a session, or all sessions of an account")
+            .gives(json!({"sessions": 1}))
             .rename("jid", "session"),
     ]
 }

@@ -118,16 +118,13 @@ pub(crate) fn calls() -> Vec<Call> {
     const PATH: &str = "/accounts/{account}/suspension";
     vec![
         Call::of::<UserSuspension>(Verb::Get, PATH, ApiRight::Accounts)
-            .gives(json!({"account": "romeo@example.org", "source": "password", "suspended": true}))
             .named("show_suspension", "user list", "Show whether an account is suspended")
-            .rename("name", "account"),
+            .gives(json!({"account": "romeo@example.org", "source": "password", "suspended": true})),
         Call::of::<UserSuspend>(Verb::Put, PATH, ApiRight::Accounts)
-            .gives_nothing()
             .named("suspend_account", "user suspend", "Close the sessions of an account and refuse its logins; its data stays")
-            .rename("name", "account"),
+            .gives_nothing(),
         Call::of::<UserUnsuspend>(Verb::Delete, PATH, ApiRight::Accounts)
-            .gives_nothing()
             .named("unsuspend_account", "user unsuspend", "Let a suspended account log in again")
-            .rename("name", "account"),
+            .gives_nothing(),
     ]
 }

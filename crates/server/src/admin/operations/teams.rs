@@ -20,7 +20,7 @@ use crate::admin::pages::page;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query, Reason};
 use crate::http::api::schema::{AccountName, After, GroupId, GroupName, RoomName};
-use change::{absent, edit, local_meta, report};
+use change::{edit, local_meta, report};
 use replies::{GroupLine, GroupShown};
 
 pub(crate) use calls::calls;
@@ -108,7 +108,8 @@ impl Operation for GroupCreate {
         let nonce = team.nonce;
         let meta = node.accounts.change_teams(TeamRequest::Create(team)).await?;
         let created = meta.teams().iter().find(|team| team.nonce == nonce);
-        let created = created.ok_or_else(|| absent(format!("another admin has deleted the new group {:?}", self.name)))?;
+        let created =
+            created.ok_or_else(|| AdminError::absent(format!("another admin has deleted the new group {:?}", self.name)))?;
         Ok(report(node, &meta, created, TeamQuery::default()).await)
     }
 }
@@ -248,7 +249,7 @@ impl Operation for GroupRemove {
         let account = node.accounts.account(&self.account)?;
         let team = self.group.confirmed(node).await?;
         if !team.members.contains(&account) {
-            return Err(absent(format!("{account} is not a member of group {:?}", team.name)));
+            return Err(AdminError::absent(format!("{account} is not a member of group {:?}", team.name)));
         }
 
         let query = remaining(team.rooms.keys(), [&account]);
@@ -303,7 +304,7 @@ impl Operation for GroupDetach {
         let room = node.domains().room(&self.0.room)?;
         let team = self.0.group.confirmed(node).await?;
         if !team.rooms.contains_key(&room) {
-            return Err(absent(format!("{room} is not a room of group {:?}", team.name)));
+            return Err(AdminError::absent(format!("{room} is not a room of group {:?}", team.name)));
         }
 
         let query = remaining([&room], &team.members);

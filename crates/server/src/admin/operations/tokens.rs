@@ -52,8 +52,7 @@ impl Operation for TokenAdd {
             .map_err(AdminError::invalid)?;
 
         // An older leader could not decode the request.
-        let checked = context.node().cluster.meta().borrow().check_level_of_rights(&token);
-        checked.map_err(|refusal| AdminError::invalid(refusal.to_string()))?;
+        context.node().cluster.meta().borrow().check_level_of_rights(&token)?;
 
         in_time(ask(context.node(), MetaRequest::AddApiToken { name: name.clone(), token })).await?;
         info!(token = name, may = may.join(","), days, "API token created");

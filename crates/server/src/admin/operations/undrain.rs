@@ -7,7 +7,7 @@ use conclave_node::Node;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::refusals::{conflict, refused};
+use super::refusals::refused;
 use crate::admin::cluster_of_node::cluster_status_now;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, node_states};
 use crate::restart;
@@ -39,35 +39,34 @@ impl Operation for Undrain {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Undrains> {
-        Ok(Undrains { ending: undrain(self.node, self.force, context.node()).await? })
+        let Undrain { node: number, force } = self;
+        let node = context.node();
+        let entry = node.cluster.meta().borrow().topology().nodes().get(&number).cloned();
+        let entry = entry.ok_or_else(|| refused(MetaRefusal::NoSuchNode(number)))?;
+        if !node.cluster.meta().borrow().topology().may_serve_again(number) {
+            return Err(AdminError::conflict(format!(
+                "node {number} is being removed, which cannot be undone; add a new node instead"
+            )));
+        }
+        if !entry.runs() {
+            return Err(AdminError::conflict(format!("node {number} is not running; start it, which also ends a drain")));
+        }
+        if !entry.draining {
+            return Ok(Undrains { ending: None });
+        }
+        if !force && let Some(groups) = cluster_status_now(node).await.paused_by_restart(number) {
+            return Err(AdminError::conflict(format!(
+                "node {number} has to restart, and {groups} would have no quorum until it is back; start the missing nodes \
+                 first, or accept the pause with --force"
+            )));
+        }
+        if node.cluster.me().borrow().node == number {
+            obey(node, entry.incarnation).map_err(AdminError::unavailable)?;
+        } else {
+            node_states::undrain(node.cluster.raft(), number, entry.incarnation).await.map_err(AdminError::unavailable)?;
+        }
+        Ok(Undrains { ending: Some(entry.incarnation) })
     }
-}
-
-/// Restarts a drained node. Returns the node's incarnation number from before the restart, or `None` if the node is not drained.
-async fn undrain(number: u32, force: bool, node: &Node) -> Result<Option<u32>, AdminError> {
-    let entry = node.cluster.meta().borrow().topology().nodes().get(&number).cloned();
-    let entry = entry.ok_or_else(|| refused(MetaRefusal::NoSuchNode(number)))?;
-    if !node.cluster.meta().borrow().topology().may_serve_again(number) {
-        return Err(conflict(format!("node {number} is being removed, which cannot be undone; add a new node instead")));
-    }
-    if !entry.runs() {
-        return Err(conflict(format!("node {number} is not running; start it, which also ends a drain")));
-    }
-    if !entry.draining {
-        return Ok(None);
-    }
-    if !force && let Some(groups) = cluster_status_now(node).await.paused_by_restart(number) {
-        return Err(conflict(format!(
-            "node {number} has to restart, and {groups} would have no quorum until it is back; start the missing nodes first, \
-             or accept the pause with --force"
-        )));
-    }
-    if node.cluster.me().borrow().node == number {
-        obey(node, entry.incarnation).map_err(AdminError::unavailable)?;
-    } else {
-        node_states::undrain(node.cluster.raft(), number, entry.incarnation).await.map_err(AdminError::unavailable)?;
-    }
-    Ok(Some(entry.incarnation))
 }
 
 /// Restarts this node, unless its incarnation is already newer than `incarnation`.

@@ -46,6 +46,10 @@ pub(crate) struct Pending {
 }
 
 impl Pending {
+    pub fn because(why: impl ToString) -> Pending {
+        Pending { why: why.to_string(), ..Pending::default() }
+    }
+
     pub fn new(why: String, status: &ClusterStatus) -> Pending {
         let advice = status.faults().into_iter().filter(|fault| !why.contains(fault)).collect();
         Pending { why, advice, progress: status.progress() }

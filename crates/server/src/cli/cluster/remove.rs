@@ -12,8 +12,8 @@ use super::wait::settled;
 use crate::admin::call::{CliError, connect, obey, obtain};
 use crate::admin::cluster::ClusterStatus;
 use crate::admin::cluster::units::bytes;
-use crate::admin::operations::cluster::{CancelRemoval, PlanRemoval, RemoveAcceptingLoss, RemoveNode};
-use crate::admin::operations::removal::{LastCopies, RemovalPlan};
+use crate::admin::operations::cluster::{PlanRemoval, RemoveAcceptingLoss, RemoveNode};
+use crate::admin::operations::removal::{CancelRemoval, LastCopies, RemovalPlan};
 use crate::admin::{Reason, Refusal, identity};
 use crate::args::WhichNode;
 

@@ -120,11 +120,9 @@ pub(super) fn settled(which: &WhichNode, is_so: impl Fn(&ClusterStatus) -> Resul
 /// Asks the local node for the cluster's status. Any error becomes `Pending` (try again), because the node may be restarting.
 pub(super) fn look(which: &WhichNode) -> Result<ClusterStatus, Pending> {
     status(which).map_err(|error| match &error {
-        CliError::Client(ClientError::NoNode(path) | ClientError::NoAnswer(path, _)) => Pending {
-            why: format!("no node answers at {} yet", path.display()),
-            advice: vec![error.to_string()],
-            progress: Vec::new(),
-        },
-        _ => Pending { why: error.to_string(), ..Pending::default() },
+        CliError::Client(ClientError::NoNode(path) | ClientError::NoAnswer(path, _)) => {
+            Pending { advice: vec![error.to_string()], ..Pending::because(format!("no node answers at {} yet", path.display())) }
+        }
+        _ => Pending::because(error),
     })
 }

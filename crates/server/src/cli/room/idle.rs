@@ -2,9 +2,8 @@
 
 use std::io::Write;
 
-use conclave_xmpp::Timestamp;
-
 use crate::admin::call::{CliError, connect};
+use crate::admin::cluster::day;
 use crate::admin::operations::rooms::{RoomDestroy, RoomIdle};
 use crate::admin::rooms::IdleRoomLine;
 use crate::admin::{Reason, Refusal, RoomChanged};
@@ -15,8 +14,7 @@ use crate::terminal;
 /// Lists the idle rooms, as in `garden@conference.example.org: last used on 2026-01-31`.
 pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     listing::print(&rooms(days, node)?, form, "no room has been idle that long", |line| {
-        let time = Timestamp(line.used.saturating_mul(1000)).to_string();
-        format!("{}: last used on {}", line.room, time.split('T').next().unwrap_or_default())
+        format!("{}: last used on {}", line.room, day(line.used))
     })
 }
 

@@ -117,7 +117,7 @@ impl Machine<'_> {
 
         if let Some(relay) = &self.relay {
             relay::check_replacement(relay, self.site)?;
-            relay::name_in(&mut wanted, relay, self.site);
+            amend::replace_items(&mut wanted, "turn_urls", &relay::former_urls(self.site), &relay.urls());
         }
         if self.site.web_chat_dir.is_some() {
             amend::copy(&mut wanted, new, &["web_chat_dir"]);

@@ -8,12 +8,11 @@ use std::path::{Path, PathBuf, absolute};
 use conclave_xmpp::external_services::IceServer;
 use futures_util::future::join_all;
 use tokio::runtime::Runtime;
-use toml::Table;
 
 use super::args::DIR_DEFAULT;
 use super::files::{self, NewFile};
 use super::machine::systemctl;
-use super::{Outcome, SetupArgs, amend, network, say, visit};
+use super::{Outcome, SetupArgs, network, say, visit};
 use crate::coturn::{self, Relay};
 use crate::stun::{self, Reached};
 
@@ -50,11 +49,6 @@ fn config_path(dir: &Path) -> PathBuf {
 /// The URLs of the relay that an earlier run has configured on this machine.
 pub(super) fn former_urls(site: &SetupArgs) -> Vec<String> {
     files::read_text(&config_path(&site.dir)).map(|config| Relay::of_config(&config).urls()).unwrap_or_default()
-}
-
-/// Lets the node's `settings` name the relay, in place of this machine's former one.
-pub(super) fn name_in(settings: &mut Table, relay: &Relay, site: &SetupArgs) {
-    amend::replace_items(settings, "turn_urls", &former_urls(site), &relay.urls());
 }
 
 /// Writes coturn's files with the domain and the secret of the node's settings, and restarts it. Only `group` may read the secret.

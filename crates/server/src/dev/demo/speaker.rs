@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use conclave_node::locks::Locked;
 use conclave_xmpp::{Element, ns};
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use super::client::{ClientFailure, DemoClient};
 use super::ledger::DemoLog;
-use super::locked;
 
 /// The interval between messages, across all demo clients.
 const EVERY: Duration = Duration::from_millis(50);
@@ -86,7 +86,7 @@ impl DemoSpeaker {
         loop {
             tokio::select! {
                 _ = turns.tick() => if *self.talking.borrow() {
-                    let id = locked(&self.ledger).say(self.nick);
+                    let id = self.ledger.locked().say(self.nick);
                     client.send(&self.message(&id)).await?;
                 },
                 stanza = client.next() => self.hear(&stanza?),
@@ -112,7 +112,7 @@ impl DemoSpeaker {
                 let is_self = statuses(&stanza).any(|code| code == SELF);
                 self.hear(&stanza);
                 if stanza.name() == "presence" && is_self {
-                    locked(&self.ledger).enter(self.nick, Instant::now());
+                    self.ledger.locked().enter(self.nick, Instant::now());
                     return Ok(client);
                 }
             }
@@ -121,7 +121,7 @@ impl DemoSpeaker {
 
     fn hear(&self, stanza: &Element) {
         let from = stanza.attribute("from").and_then(|from| from.split_once('/')).map(|(_, nick)| nick);
-        let mut ledger = locked(&self.ledger);
+        let mut ledger = self.ledger.locked();
         match (stanza.name(), stanza.attribute("type"), stanza.attribute("id")) {
             ("message", Some("groupchat"), Some(id)) if stanza.child("body", ns::CLIENT).is_some() => {
                 ledger.hear(self.nick, id, Instant::now());

@@ -14,14 +14,14 @@ async fn the_three_chat() {
     let mut speakers = start_speakers(&doors, &ledger, &talking).await.unwrap();
     talk.send_replace(true);
     let chatted = async {
-        while locked(&ledger).verdict().messages < 10 {
+        while ledger.locked().verdict().messages < 10 {
             sleep(LOOK_AGAIN).await;
         }
         talk.send_replace(false);
         await_silence(&ledger).await;
     };
     timeout(SOON, chatted).await.unwrap();
-    let verdict = locked(&ledger).verdict();
+    let verdict = ledger.locked().verdict();
     assert!(verdict.holds() && verdict.broken.is_empty(), "{verdict}");
     assert!(speakers.try_join_next().is_none());
     speakers.shutdown().await;

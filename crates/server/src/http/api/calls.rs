@@ -2,6 +2,7 @@
 //!
 //! Each endpoint is listed beside its operation, in `admin/operations`.
 
+use std::marker::PhantomData;
 use std::sync::LazyLock;
 
 use conclave_cluster::meta::ApiRight;
@@ -118,40 +119,53 @@ impl Verb {
     }
 }
 
-impl Call {
-    /// Creates an endpoint whose arguments are the fields of `T`. It responds with 204, 404 or 422, unless the builder methods
-    /// below set other responses.
-    pub fn new<T: JsonSchema + DeserializeOwned>(
-        verb: Verb,
-        path: &'static str,
-        access: impl Into<Access>,
-        work: impl Fn(T) -> Work + Send + Sync + 'static,
-    ) -> Call {
+/// An endpoint whose arguments are the fields of `T`, and which has yet to say what it does.
+pub(crate) struct Route<T> {
+    verb: Verb,
+    pub(super) path: &'static str,
+    access: Access,
+    id: &'static str,
+    command: &'static str,
+    summary: &'static str,
+    request: PhantomData<T>,
+}
+
+impl<T: JsonSchema + DeserializeOwned> Route<T> {
+    pub fn named(self, id: &'static str, command: &'static str, summary: &'static str) -> Route<T> {
+        Route { id, command, summary, ..self }
+    }
+
+    /// Creates the endpoint. It responds with 204, 404 or 422, unless the builder methods of [`Call`] set other responses.
+    pub fn does(self, work: impl Fn(T) -> Work + Send + Sync + 'static) -> Call {
         let mut fields = fields_of::<T>();
         if let Some(after) = fields.iter().position(|field| field.name == "after") {
             fields.insert(after + 1, limit_field());
         }
-        let work = Box::new(move |fields| serde_json::from_value(fields).map(&work));
-        Call {
-            verb,
-            path,
-            access: access.into(),
+
+        let call = Call {
+            id: self.id,
+            verb: self.verb,
+            path: self.path,
+            summary: self.summary,
+            command: self.command,
+            access: self.access,
             restricted: Vec::new(),
             alternatives: &[],
-            work,
             fields,
             passes_limit: false,
             gives: Gives::Nothing,
             may_be_pending: false,
             fails: &[404, 422],
-            id: "",
-            command: "",
-            summary: "",
-        }
+            work: Box::new(move |fields| serde_json::from_value(fields).map(&work)),
+        };
+        // The requests about an account have it in their field `name`.
+        if self.path.starts_with("/accounts/{account}") { call.rename("name", "account") } else { call }
     }
+}
 
-    pub fn named(self, id: &'static str, command: &'static str, summary: &'static str) -> Call {
-        Call { id, command, summary, ..self }
+impl Call {
+    pub(crate) fn of<T>(verb: Verb, path: &'static str, access: impl Into<Access>) -> Route<T> {
+        Route { verb, path, access: access.into(), id: "", command: "", summary: "", request: PhantomData }
     }
 
     /// Exposes the admin socket's field `key` as `name` in the HTTP API.

@@ -213,25 +213,27 @@ pub(crate) fn calls() -> Vec<Call> {
         "rooms_domain": "conference.example.org",
     });
     vec![
-        Call::new(Verb::Get, "/login", Access::AnyToken, |_: NoFields| Work::Login(LoginCall::Show))
+        Call::of::<NoFields>(Verb::Get, "/login", Access::AnyToken)
             .named("show_login", "token list", "Show the name, the permissions and the expiry of the caller's token")
+            .does(|_| Work::Login(LoginCall::Show))
             .documents::<LoginShown>(shown)
             .fails(&[]),
-        Call::new(Verb::Post, "/login", Access::Public, |request: LogIn| Work::Login(LoginCall::LogIn(request)))
+        Call::of::<LogIn>(Verb::Post, "/login", Access::Public)
             .named("log_in", "token add", "Exchange the password of a console admin for a token")
+            .does(|request| Work::Login(LoginCall::LogIn(request)))
             .documents::<LoggedIn>(json!({"token": "conclave_TOKEN", "account": "romeo@example.org", "expires": 1_800_000_000}))
             .fails(&[]),
-        Call::new(Verb::Delete, "/login", Access::AnyToken, |_: NoFields| Work::Login(LoginCall::LogOut))
+        Call::of::<NoFields>(Verb::Delete, "/login", Access::AnyToken)
             .named("log_out", "token del", "End the login of the calling console admin")
+            .does(|_| Work::Login(LoginCall::LogOut))
             .fails(&[422]),
-        Call::new(Verb::Put, "/login/password", Access::AnyToken, |request: ChangePassword| {
-            Work::Login(LoginCall::ChangePassword(request))
-        })
-        .named(
-            "change_own_password",
-            "user passwd",
-            "Change the password of the calling console admin, and end its other sessions",
-        )
-        .fails(&[422]),
+        Call::of::<ChangePassword>(Verb::Put, "/login/password", Access::AnyToken)
+            .named(
+                "change_own_password",
+                "user passwd",
+                "Change the password of the calling console admin, and end its other sessions",
+            )
+            .does(|request| Work::Login(LoginCall::ChangePassword(request)))
+            .fails(&[422]),
     ]
 }

@@ -3,6 +3,8 @@
 
 use std::borrow::Cow;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
 use super::problem::{Problem, Wrong};
 
 /// The parameters in a URL's path, as pairs of name and value.
@@ -34,31 +36,17 @@ fn parameter(name: &str, wrong: &str) -> Problem {
 
 /// Decodes %-sequences (RFC 3986 §2.1).
 fn decoded(raw: &str) -> Result<String, &'static str> {
-    let (mut bytes, mut rest) = (Vec::new(), raw.as_bytes());
-    while let [first, others @ ..] = rest {
-        rest = others;
-        if *first != b'%' {
-            bytes.push(*first);
-            continue;
-        }
-        let digit = |at: usize| others.get(at).and_then(|digit| char::from(*digit).to_digit(16));
-        let (Some(high), Some(low)) = (digit(0), digit(1)) else {
-            return Err("contains a % that is not followed by two hexadecimal digits");
-        };
-        bytes.push((high * 16 + low) as u8);
-        rest = &others[2..];
+    let begins_with_byte = |rest: &str| rest.as_bytes().get(..2).is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
+    if !raw.split('%').skip(1).all(begins_with_byte) {
+        return Err("contains a % that is not followed by two hexadecimal digits");
     }
-    String::from_utf8(bytes).map_err(|_| "is not UTF-8")
+    percent_decode_str(raw).decode_utf8().map(Cow::into_owned).map_err(|_| "is not UTF-8")
 }
 
 /// Percent-encodes a string as one path segment.
 pub fn encoded(text: &str) -> Cow<'_, str> {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~@".contains(&byte);
-    if text.bytes().all(is_plain) {
-        return text.into();
-    }
-    let encode = |byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
-    text.bytes().map(encode).collect::<String>().into()
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'@');
+    utf8_percent_encode(text, RESERVED).into()
 }
 
 #[cfg(test)]

@@ -57,18 +57,6 @@ impl Problem {
         Problem { errors, ..Problem::new(StatusCode::BAD_REQUEST, detail) }
     }
 
-    pub fn refused(reason: Reason, text: String) -> Problem {
-        let status = match reason {
-            Reason::Malformed => StatusCode::BAD_REQUEST,
-            Reason::Invalid => StatusCode::UNPROCESSABLE_ENTITY,
-            Reason::Exists => StatusCode::CONFLICT,
-            Reason::Forbidden => StatusCode::FORBIDDEN,
-            Reason::Absent => StatusCode::NOT_FOUND,
-            Reason::Unavailable => return Problem::later(text),
-        };
-        Problem::new(status, text)
-    }
-
     /// A temporary error: a retry may succeed.
     pub fn later(text: String) -> Problem {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, text).with("retry-after", RETRY_SECONDS.to_string())
@@ -86,8 +74,16 @@ impl Problem {
 }
 
 impl From<AdminError> for Problem {
-    fn from(refusal: AdminError) -> Problem {
-        Problem::refused(refusal.reason, refusal.text)
+    fn from(AdminError { reason, text }: AdminError) -> Problem {
+        let status = match reason {
+            Reason::Malformed => StatusCode::BAD_REQUEST,
+            Reason::Invalid => StatusCode::UNPROCESSABLE_ENTITY,
+            Reason::Exists => StatusCode::CONFLICT,
+            Reason::Forbidden => StatusCode::FORBIDDEN,
+            Reason::Absent => StatusCode::NOT_FOUND,
+            Reason::Unavailable => return Problem::later(text),
+        };
+        Problem::new(status, text)
     }
 }
 

@@ -1,6 +1,5 @@
 //! Connects an endpoint to its operation. The response and its schema both come from the operation's output.
 
-use std::marker::PhantomData;
 use std::sync::Arc;
 
 use conclave_cluster::meta::Actor;
@@ -12,7 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::calls::{Access, Call, Gives, Verb};
+use super::calls::{Call, Gives, Route};
 use super::login::LoginCall;
 use super::percent::encoded;
 use super::reply::{Cursor, Reply};
@@ -45,20 +44,6 @@ pub struct Invocation {
     pub limit: usize,
 }
 
-/// An endpoint of the operation `O`, which has yet to say how it responds.
-pub(crate) struct Route<O> {
-    verb: Verb,
-    path: &'static str,
-    access: Access,
-    operation: PhantomData<O>,
-}
-
-impl Call {
-    pub(crate) fn of<O>(verb: Verb, path: &'static str, access: impl Into<Access>) -> Route<O> {
-        Route { verb, path, access: access.into(), operation: PhantomData }
-    }
-}
-
 impl<O: Operation + JsonSchema + DeserializeOwned> Route<O> {
     pub fn gives_nothing(self) -> Call {
         self.replies(Gives::Nothing, |_, _| Reply::nothing())
@@ -85,7 +70,7 @@ impl<O: Operation + JsonSchema + DeserializeOwned> Route<O> {
             Work::Operation(Task { is_logged, run: Box::new(move |invocation| Box::pin(run(operation, invocation))) })
         };
 
-        let mut call = Call::new(self.verb, self.path, self.access, work);
+        let mut call = self.does(work);
         call.gives = gives;
         call
     }

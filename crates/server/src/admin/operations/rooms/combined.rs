@@ -95,7 +95,7 @@ impl Query for ShowRoom {
         let RoomShown { room, shard, home, epoch, exists, home_answered } = self.0.clone().read(context).await?;
         let Some(row) = exists else {
             return Err(if home_answered {
-                AdminError { reason: Reason::Absent, text: format!("there is no room {room}") }
+                AdminError::absent(format!("there is no room {room}"))
             } else {
                 AdminError::unavailable(format!("cannot tell whether {room} exists: its home is not responding; retry"))
             });

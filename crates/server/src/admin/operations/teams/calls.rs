@@ -13,40 +13,38 @@ pub(crate) fn calls() -> Vec<Call> {
     let example = example();
     let is_pending = GroupShown::is_pending;
     vec![
-        Call::of::<GroupList>(Verb::Get, "/groups", ApiRight::Groups).lists(json!(example.line)).named(
-            "list_groups",
-            "group list",
-            "List all groups or those of an account, sorted by name",
-        ),
+        Call::of::<GroupList>(Verb::Get, "/groups", ApiRight::Groups)
+            .named("list_groups", "group list", "List all groups or those of an account, sorted by name")
+            .lists(json!(example.line)),
         Call::of::<GroupShow>(Verb::Get, "/groups/{group}", ApiRight::Groups)
-            .gives(json!(example))
             .named("show_group", "group show", "Show a group, the shards that lag, and what did not fit")
+            .gives(json!(example))
             .fails(&[404]),
         Call::of::<GroupCreate>(Verb::Post, "/groups", ApiRight::Groups)
-            .gives_or_accepts(json!(example), is_pending)
             .named("create_group", "group create", "Create a group, with its first members and rooms")
+            .gives_or_accepts(json!(example), is_pending)
             .restricts("rooms", ApiRight::Rooms)
             .fails(&[404, 409, 422]),
         Call::of::<GroupSet>(Verb::Patch, "/groups/{group}", ApiRight::Groups)
-            .gives_or_accepts(json!(example), is_pending)
             .named("set_group", "group set", "Change the name or options of a group; the others keep their values")
+            .gives_or_accepts(json!(example), is_pending)
             .fails(&[404, 409, 422]),
         Call::of::<GroupDelete>(Verb::Delete, "/groups/{group}", ApiRight::Groups)
-            .gives_or_accepts(json!(example), is_pending)
-            .named("delete_group", "group del", "Delete a group; its accounts and rooms stay"),
+            .named("delete_group", "group del", "Delete a group; its accounts and rooms stay")
+            .gives_or_accepts(json!(example), is_pending),
         Call::of::<GroupAdd>(Verb::Post, "/groups/{group}/members", ApiRight::Groups)
-            .gives_or_accepts(json!(example), is_pending)
-            .named("add_group_members", "group add", "Add accounts to a group: all of them, or none"),
+            .named("add_group_members", "group add", "Add accounts to a group: all of them, or none")
+            .gives_or_accepts(json!(example), is_pending),
         Call::of::<GroupRemove>(Verb::Delete, "/groups/{group}/members/{account}", ApiRight::Groups)
-            .gives_or_accepts(json!(example), is_pending)
-            .named("remove_group_member", "group remove", "Remove a member, who loses what the group gave"),
+            .named("remove_group_member", "group remove", "Remove a member, who loses what the group gave")
+            .gives_or_accepts(json!(example), is_pending),
         Call::of::<GroupAttach>(Verb::Put, "/groups/{group}/rooms/{room}", ApiRight::Groups)
-            .gives_or_accepts(json!(example), is_pending)
             .named("attach_group_room", "group attach", "Give the members a room; requires the permission `rooms` too")
+            .gives_or_accepts(json!(example), is_pending)
             .restricts("room", ApiRight::Rooms),
         Call::of::<GroupDetach>(Verb::Delete, "/groups/{group}/rooms/{room}", ApiRight::Groups)
-            .gives_or_accepts(json!(example), is_pending)
-            .named("detach_group_room", "group detach", "Take a room from the members; the room stays"),
+            .named("detach_group_room", "group detach", "Take a room from the members; the room stays")
+            .gives_or_accepts(json!(example), is_pending),
     ]
 }
 

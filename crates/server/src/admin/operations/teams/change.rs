@@ -38,7 +38,7 @@ impl WhichGroup {
                 named.id, other.name
             ))),
             (Some(team), _) | (_, Some(team)) => Ok(team),
-            (None, None) => Err(absent(format!("there is no group {self}; `conclave group list` shows all groups"))),
+            (None, None) => Err(AdminError::absent(format!("there is no group {self}; `conclave group list` shows all groups"))),
         }
     }
 
@@ -90,10 +90,6 @@ pub(super) async fn report(node: &Node, meta: &Meta, team: &Team, query: TeamQue
     let query = TeamQuery { team: Some(team.id), ..query };
     let report = node.hub.wait_for_teams(meta.teams().revision(), &query, HOMES_WAIT_MAX).await;
     GroupShown::new(team, report)
-}
-
-pub(super) fn absent(text: String) -> AdminError {
-    AdminError { reason: Reason::Absent, text }
 }
 
 impl From<TeamRefusal> for AdminError {

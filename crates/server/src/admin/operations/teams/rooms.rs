@@ -74,7 +74,7 @@ async fn check_unused(rooms: &dyn Rooms, room: &BareJid) -> Result<(), AdminErro
     let (_, answer) = rooms.send(room.as_str(), ServiceRequest::CheckForTeam).await?;
     if answer.is_none_or(|answer| answer.attribute("unused").is_none()) {
         let text = format!("{room} already exists and is in use; choose another name, or create the group and then attach it");
-        return Err(AdminError { reason: Reason::Exists, text });
+        return Err(AdminError::conflict(text));
     }
     Ok(())
 }
@@ -85,7 +85,7 @@ fn check_unattached(teams: &Teams, room: &BareJid, created: Option<Timestamp>) -
 
     let text =
         format!("{room} belongs to the group {:?}; choose another name, or create the group and then attach it", team.name);
-    Err(AdminError { reason: Reason::Exists, text })
+    Err(AdminError::conflict(text))
 }
 
 /// A new room would inherit the kept archive of a destroyed one. The home refuses to read the head of such an address.
