@@ -27,12 +27,25 @@ impl Archive {
         let dir = dir.to_owned();
         let mut archive =
             Self { dir, segment_bytes_max, shared, tail: None, last: None, synced, is_unfinished: false, layout: 0 };
+
+        // Only its index knows the length of a closed segment. Without it, only other replicas can show a cut between two records.
+        if archive.lacks_an_index()? {
+            archive.mark_uncompared()?;
+        }
+
         archive.load()?;
         archive.load_missing()?;
         archive.load_uncompared();
         archive.finish_adopting()?;
         archive.shared.floor.store(floor_in(&archive.dir)?, Ordering::Relaxed);
         Ok(archive)
+    }
+
+    fn lacks_an_index(&self) -> io::Result<bool> {
+        let mut closed = names::list(&self.dir, names::SEGMENT)?;
+        closed.pop_last();
+
+        Ok(closed.into_iter().any(|first| Stored::open(&names::path(&self.dir, first, names::INDEX)).is_err()))
     }
 
     /// Loads all segments from the directory. If any `ArchiveReader` exists, the caller must hold the `files` lock.

@@ -169,6 +169,19 @@ fn a_rebuilt_index_hides_no_cut_between_two_records() {
 }
 
 #[test]
+fn a_segment_that_has_lost_its_index_is_compared_with_other_replicas() {
+    let (original, archive) = example(COUNT);
+    let index = Path::new(&archive.segments()[1].name).with_extension(names::INDEX);
+    assert_eq!(open(copy_dir(original.path()).path()).reader().uncompared(), 0);
+
+    let dir = copy_dir(original.path());
+    flip(&dir.path().join(&index), 9);
+
+    assert_eq!(open(dir.path()).reader().uncompared(), 1);
+    assert_eq!(open(dir.path()).reader().uncompared(), 1, "the request outlasts the rebuilt index");
+}
+
+#[test]
 fn each_byte_of_the_mark() {
     let (dir, _archive) = example(COUNT);
     damage_every(1, "synced", dir.path(), |dir, _, what| {
