@@ -28,7 +28,7 @@ impl Archive {
         let mut archive =
             Self { dir, segment_bytes_max, shared, tail: None, last: None, synced, is_unfinished: false, layout: 0 };
 
-        // Only its index knows the length of a closed segment. Without it, only other replicas can show a cut between two records.
+        // Only its index knows a closed segment's length. Without it, only other replicas can show a cut between two records.
         if archive.lacks_an_index()? {
             archive.mark_uncompared()?;
         }

@@ -43,7 +43,7 @@ pub(crate) fn decide(sent: &RoomMessage, invites: &[&Element]) -> Result<Outcome
     let hides_bans = authority(&inviter.jid) < Affiliation::Admin;
     let is_withheld = |invitation: &Invitation| hides_bans && authority(&invitation.to.to_bare()) == Affiliation::Outcast;
     let passed: Vec<&Invitation> = invitations.iter().filter(|invitation| !is_withheld(invitation)).collect();
-    let memberships = memberships(sent, &passed)?;
+    let memberships = memberships(sent, existing, inviter, &passed)?;
     let invitees = passed.iter().map(|invitation| invitation.to.to_bare()).collect();
     let first = inviters::decide(existing, inviter, invitees, memberships, context);
     let waits = context.service.has(Feature::OfflineInvitations);
@@ -99,9 +99,13 @@ fn read<'a>(invite: &'a Element, request: &RoomRequest, context: &Context) -> Re
 
 /// Grants membership to invitees who could not join otherwise; `None` if no invitee needs it. The returned change is committed
 /// before the invitations are sent.
-fn memberships(sent: &RoomMessage, invitations: &[&Invitation]) -> Result<Option<Moderation>, Refusal> {
+fn memberships(
+    sent: &RoomMessage,
+    existing: &Existing,
+    inviter: &Occupant,
+    invitations: &[&Invitation],
+) -> Result<Option<Moderation>, Refusal> {
     let RoomMessage { room, request, context, .. } = *sent;
-    let (existing, inviter) = room.must_be_occupant(&request.session)?;
     let membership = |invitation: &Invitation| invitation::membership(existing, &invitation.to.to_bare(), &context.service);
     let items = invitations.iter().filter_map(|invitation| membership(invitation).transpose());
     let items = items.collect::<Result<Vec<Element>, _>>()?;

@@ -31,7 +31,7 @@ pub(crate) fn decide(sent: &RoomMessage, x: &Element) -> Result<Outcome, Refusal
     check_role(&form)?;
     match form.get(ALLOW_VAR)? {
         None => ask(sent, existing, sender),
-        Some(allow) => approve(sent, &form, allow.boolean()?),
+        Some(allow) => approve(sent, existing, sender, &form, allow.boolean()?),
     }
 }
 
@@ -78,9 +78,14 @@ fn approval_form(nick: &Nick, jid: &FullJid) -> DataForm {
     form
 }
 
-fn approve(sent: &RoomMessage, form: &DataForm, allows: bool) -> Result<Outcome, Refusal> {
+fn approve(
+    sent: &RoomMessage,
+    existing: &Existing,
+    moderator: &Occupant,
+    form: &DataForm,
+    allows: bool,
+) -> Result<Outcome, Refusal> {
     let RoomMessage { room, request, context, .. } = *sent;
-    let (existing, moderator) = room.must_be_occupant(&request.session)?;
     if moderator.role != Role::Moderator {
         return Err(Refusal::forbidden("§8.6: only moderators may give voice"));
     }

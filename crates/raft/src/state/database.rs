@@ -223,8 +223,8 @@ fn error(path: &Path, what: &'static str, cause: sled::Error) -> StateError {
 /// can report a more precise error first.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// Starts a thread that exits the process once sled has recorded a failure. Dropping the result stops the thread. Call this before
-/// opening the database, because opening also writes.
+/// Starts a thread that exits the process once sled has recorded a failure. Dropping the result stops the thread. Call this
+/// before opening the database, because opening also writes.
 ///
 /// A flush waits for sled's own writer threads. After a failed write (for example, early in a batch), sled does not always wake
 /// the flush. Without the watchdog the node would hang, neither saving checkpoints nor exiting.

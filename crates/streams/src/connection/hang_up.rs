@@ -21,7 +21,7 @@ const REMAINING_INPUT_MAX: Duration = Duration::from_secs(60);
 
 enum Routed {
     All,
-    UntilSessionEnded,
+    UntilUnheard,
 }
 
 pub(super) fn is_hang_up(error: &io::Error) -> bool {
@@ -37,7 +37,7 @@ impl Connection {
             biased;
             routed = self.route_to_end() => match routed {
                 Routed::All => return,
-                Routed::UntilSessionEnded => "its session has ended",
+                Routed::UntilUnheard => "its session has ended, or the node is stopping",
             },
             _ = session_ended(handle.clone()) => "its session has ended",
             () = sleep(REMAINING_INPUT_MAX) => "it was far ahead of its rate limit",
@@ -65,6 +65,6 @@ impl Connection {
                 }
             }
         }
-        Routed::UntilSessionEnded
+        Routed::UntilUnheard
     }
 }

@@ -48,6 +48,7 @@ pub(super) async fn write_outgoing(
         handle.outbound().written();
         return written.map(|()| None);
     }
+    let ticket = managed.and_then(|managed| managed.ticket.as_mut());
     let error = tokio::select! {
         biased;
         written = timeout(WRITE_STALL_MAX, batch.write(io)) => {
@@ -56,7 +57,7 @@ pub(super) async fn write_outgoing(
             return Ok(None);
         }
         // The client has abandoned this connection, and is resuming the session on another one.
-        Some(()) = OptionFuture::from(managed.and_then(|managed| Some(managed.ticket.as_mut()?.is_claimed()))) => {
+        Some(()) = OptionFuture::from(ticket.map(|ticket| ticket.is_claimed())) => {
             handle.outbound().written();
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
