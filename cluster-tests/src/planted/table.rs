@@ -313,6 +313,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("groups_survive_failovers_old_meta_and_restores", 0, "I37")],
     },
     Planted {
+        name: "other-device-replaced",
+        what: "A joining device takes over the detached seat of another device of its user.",
+        proofs: &[simulated("a_second_device_that_joins_during_a_fault_costs_the_first_no_seat", 0, "I15")],
+    },
+    Planted {
         name: "page-torn",
         what: "Queries do not wait for room in the queue, and a crowded session is refused the messages of a page one by one.",
         proofs: &[

@@ -1,6 +1,6 @@
 //! A client of the simulation: one session, the stanzas that it was sent, and its view of the rooms.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -27,6 +27,8 @@ pub struct SimulatedClient {
     pub oddities: Vec<String>,
     pub(crate) inbox: Rc<RefCell<Vec<Vec<u8>>>>,
     pub(crate) replaced: Rc<RefCell<bool>>,
+    /// Whether its node has ended the session, because it has lost a seat.
+    pub is_reset: Rc<Cell<bool>>,
     pub(crate) next_number: u64,
     /// The numbers of its unanswered requests.
     pub pending: BTreeSet<u64>,
@@ -64,6 +66,7 @@ impl SimulatedClient {
             oddities: Vec::new(),
             inbox: Rc::default(),
             replaced: Rc::default(),
+            is_reset: Rc::default(),
             next_number: 1,
             pending: BTreeSet::new(),
             relayed: BTreeSet::new(),

@@ -31,6 +31,8 @@ pub trait Receiver {
 
     fn replaced(&self);
 
+    fn lost_seat(&self) {}
+
     fn mark(&self, _index: u64) {}
 
     fn progress(&self) -> Progress {
@@ -57,6 +59,8 @@ pub struct Bound {
     pub inbox: Rc<RefCell<Vec<Vec<u8>>>>,
     /// Whether its full JID has a newer holder.
     pub replaced: Rc<RefCell<bool>>,
+    /// Whether the node has ended it, because it has lost a seat.
+    pub is_reset: Rc<Cell<bool>>,
     /// The last mark. The client takes each stanza at once.
     pub taken: Cell<u64>,
 }
@@ -75,7 +79,13 @@ impl Receiver for Bound {
     }
 
     fn push(&self, stanza: Outgoing) {
-        self.inbox.borrow_mut().push(bytes_for(&self.session, &stanza));
+        if !self.is_reset.get() {
+            self.inbox.borrow_mut().push(bytes_for(&self.session, &stanza));
+        }
+    }
+
+    fn lost_seat(&self) {
+        self.is_reset.set(true);
     }
 
     fn mark(&self, index: u64) {
@@ -126,6 +136,10 @@ impl Sessions for SimulatedSessions {
 
     fn replaced(&self, session: &Self::Handle) {
         session.replaced();
+    }
+
+    fn lost_seat(&self, session: &Self::Handle) {
+        session.lost_seat();
     }
 
     fn moved(&self, session: &Self::Handle, moves: u32) {

@@ -64,6 +64,7 @@ trials! {
     sessions_survive_a_stop_and_the_crash_of_the_target
     clients_resume_long_after_the_grace_period
     clients_that_log_in_anew_after_an_adoption_are_not_seen_leaving
+    a_second_device_that_joins_during_a_fault_costs_the_first_no_seat
     a_resumed_stream_has_no_gap_whatever_goes_wrong
     a_backend_reads_and_guards_while_everything_goes_wrong
     a_list_silences_and_changes_no_room
@@ -81,6 +82,7 @@ trials! {
     people_presence
     people_reconnect_storm
     people_whispers
+    people_two_devices
     people_mixed
 }
 

@@ -1,6 +1,6 @@
 //! The kinds of traffic that a run can have.
 
-use super::cast::{Cast, Habit};
+use super::cast::{Cast, Habit, Persona};
 use super::kind::TrafficKind;
 
 /// A kind of traffic.
@@ -34,10 +34,12 @@ pub enum Profile {
     Phones,
     /// A little talk, so that many runs fit side by side.
     Light,
+    /// Each user has two devices under one nick. One stays, and the other keeps coming and going.
+    TwoDevices,
 }
 
 impl Profile {
-    pub const ALL: [Profile; 14] = [
+    pub const ALL: [Profile; 15] = [
         Profile::Chat,
         Profile::Churn,
         Profile::Moderation,
@@ -52,6 +54,7 @@ impl Profile {
         Profile::Contacts,
         Profile::Phones,
         Profile::Light,
+        Profile::TwoDevices,
     ];
 
     /// The profiles from which a seed chooses. A longer list would give every known seed another traffic.
@@ -74,6 +77,7 @@ impl Profile {
             Profile::Contacts => "contacts",
             Profile::Phones => "phones",
             Profile::Light => "light",
+            Profile::TwoDevices => "two_devices",
         }
     }
 
@@ -97,7 +101,7 @@ impl Profile {
             Profile::BusyReaders => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I21", "I24"],
             Profile::Contacts => &["I1", "I3", "I21", "I25", "I26", "I27", "I28", "I29"],
             Profile::Phones => &["I1", "I3", "I21", "I30", "I31", "I32"],
-            Profile::Light => &["I1", "I2", "I3", "I4", "I5", "I8", "I13", "I15", "I21"],
+            Profile::Light | Profile::TwoDevices => &["I1", "I2", "I3", "I4", "I5", "I8", "I13", "I15", "I21"],
             Profile::ReconnectStorm => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I14", "I15", "I21"],
             Profile::Whispers => &["I1", "I3", "I4", "I5", "I13", "I16", "I19", "I21"],
             Profile::Mixed => {
@@ -139,6 +143,7 @@ impl Profile {
             Profile::Phones => Cast::new(3, Steady, &[("aside1", Talk), ("aside2", Talk)]),
             Profile::Contacts | Profile::Light => Cast::new(8, Steady, &[("aside1", Talk), ("aside2", Talk)]),
             Profile::ReconnectStorm => Cast::new(18, Stormy, &[("storm1", Talk), ("storm2", Talk), ("storm3", Talk)]),
+            Profile::TwoDevices => Cast::new(6, Steady, &[("pairs1", Talk), ("pairs2", Talk)]).with_second_devices(),
             Profile::Whispers => Cast::new(10, Steady, &[("masks1", Whispers), ("masks2", Whispers)]),
             Profile::Mixed => {
                 let rooms = [
@@ -157,6 +162,13 @@ impl Profile {
 }
 
 impl Cast {
+    fn with_second_devices(mut self) -> Cast {
+        let second = |first: &Persona| Persona { resource: "second".to_owned(), habit: Habit::Restless, ..first.clone() };
+        let seconds: Vec<Persona> = self.parts.iter().map(second).collect();
+        self.parts.extend(seconds);
+        self
+    }
+
     /// In rooms of the kind moderation, the account after the owner is an admin. In rooms of the kind nicks, all people are
     /// members, because only members may register a nick.
     fn with_ranks(mut self) -> Cast {

@@ -9,6 +9,7 @@ use cluster_tests::arena::faults::Class;
 use cluster_tests::arena::operator::{Operator, Plan};
 use cluster_tests::arena::runner::{Order, Programs, Regression, regressions, run_and_judge, upgrade_and_judge};
 use cluster_tests::released::build_tested;
+use cluster_tests::traffic::Profile;
 
 use crate::PROGRAM;
 
@@ -55,6 +56,15 @@ fn an_aged_cluster_loses_nothing_with_a_disk() {
     let programs = Programs::only(Path::new(PROGRAM));
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
     assert!(run_and_judge(&Order::aged(26), &programs, &dir), "all that is known of it is in {}", dir.display());
+}
+
+#[test]
+fn users_with_two_devices_stay_in_their_rooms_when_a_node_freezes_or_dies() {
+    let faults = vec![Class::Freeze, Class::KillHome];
+    let order = Order { traffic: Profile::TwoDevices, faults, nodes: 3, ..Order::of(1) };
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos").join(order.traffic.name());
+    let passed = run_and_judge(&order, &Programs::only(Path::new(PROGRAM)), &dir);
+    assert!(passed, "all that is known of it is in {}", dir.display());
 }
 
 /// `chaos operate --runs 100` plays many more seeds.

@@ -55,6 +55,7 @@ bugs! {
     ended_archive_read: "ended-archive-read"
     epoch_check_off: "epoch-check-off"
     expire_stale: "expire-stale"
+    other_device_replaced: "other-device-replaced"
     frame_dropped: "frame-dropped"
     gap_pull_off: "gap-pull-off"
     home_clung_to: "home-clung-to"

@@ -14,7 +14,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use conclave_accounts::Delivery;
 use conclave_muc::{Audience, Effect, SeatChange, View, What};
-use conclave_xmpp::{BareJid, Encoded, Jid, Nick, StanzaName, Timestamp};
+use conclave_xmpp::{BareJid, Encoded, Jid, Nick, Session, StanzaName, Timestamp};
 
 use crate::delivery::answer::Answer;
 use crate::delivery::frame::{Direct, Frame, Routed};
@@ -38,6 +38,8 @@ pub struct EncodedFrame {
     /// Set if this frame's entry removes all seats of one node incarnation. The home does that when the node's edge has
     /// permanently missed frames.
     pub unseated: Option<Incarnation>,
+    /// See [`Frame::seats_lost`].
+    pub seats_lost: Vec<Session>,
 }
 
 /// A frame for several edges. It is encoded once if all edges get the same bytes.
@@ -59,14 +61,21 @@ impl SharedFrame {
     /// limit.
     pub fn narrowed_to(self: &Arc<Self>, node: u32) -> Arc<SharedFrame> {
         let is_foreign = |part: &RoomEvent| matches!(part, RoomEvent::Send { only: Some(only), .. } if *only != node);
-        let EncodedFrame { index, time, sections, direct, answers, unseated } = &self.encoded;
+        let EncodedFrame { index, time, sections, direct, answers, unseated, seats_lost } = &self.encoded;
         if !sections.iter().any(|(_, parts)| parts.iter().any(is_foreign)) {
             return self.clone();
         }
         let own = |parts: &[RoomEvent]| parts.iter().filter(|part| !is_foreign(part)).cloned().collect();
         let sections = sections.iter().map(|(room, parts)| (room.clone(), own(parts))).collect();
-        let (index, time, unseated) = (*index, *time, *unseated);
-        SharedFrame::new(EncodedFrame { index, time, sections, direct: direct.clone(), answers: answers.clone(), unseated })
+        SharedFrame::new(EncodedFrame {
+            index: *index,
+            time: *time,
+            sections,
+            direct: direct.clone(),
+            answers: answers.clone(),
+            unseated: *unseated,
+            seats_lost: seats_lost.clone(),
+        })
     }
 
     /// The encoded frame for the edge on `node`.
@@ -151,6 +160,7 @@ impl EncodedFrame {
             direct: frame.direct.clone(),
             answers: frame.answers.clone(),
             unseated: frame.unseated,
+            seats_lost: frame.seats_lost.clone(),
         }
     }
 
@@ -205,7 +215,7 @@ fn events(effects: &[Routed]) -> Vec<RoomEvent> {
 
 #[cfg(test)]
 mod tests {
-    use conclave_xmpp::{FullJid, Session, StanzaWriter};
+    use conclave_xmpp::{FullJid, StanzaWriter};
 
     use super::frame::Spliced;
     use super::*;

@@ -271,6 +271,10 @@ impl<H: Clone> Edge<H> {
             sessions.seated(&handle, &room, None);
         }
 
+        for handle in frame.seats_lost.iter().filter_map(|session| sessions.find(session)) {
+            sessions.lost_seat(&handle);
+        }
+
         let unseated = self.hears_that_it_is_unseated(frame);
         let reply = self.judge_reply(frame, sessions);
         let unwanted = reply.filter(|reply| !reply.is_wanted);
@@ -360,6 +364,7 @@ impl<H: Clone> Edge<H> {
         for (session, handle, farewell) in self.astray.take().into_iter().flat_map(Astray::untold) {
             // Send the removal presence only if the session still exists.
             if sessions.find(&session).is_some() {
+                sessions.lost_seat(&handle);
                 sessions.send(&handle, &farewell);
             }
         }

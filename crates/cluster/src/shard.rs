@@ -327,6 +327,7 @@ impl Shard {
         if let Some(before) = &before {
             self.directory.note(jid, room.listing());
             self.note_holdings(before, &room, &entry.change, &effects);
+            frame.seats_lost.extend(resumption::seats_lost(before, &room, &entry.change));
         }
         self.occupants = self.occupants + room.occupant_count() - occupants;
         self.may_lack_time_of_use |= room.lacks_time_of_use();

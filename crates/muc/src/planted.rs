@@ -15,6 +15,8 @@ switch::bugs! {
         RetractionUnwiped = "retraction-unwiped",
         /// Planted bug: the end of the grace period removes a session that has come back in the meantime.
         ExpireStale = "expire-stale",
+        /// Planted bug: a joining device takes over the detached seat of another device of its user.
+        OtherDeviceReplaced = "other-device-replaced",
         /// Planted bug: a room without affiliations counts as unused, so a new group gets its messages.
         TeamTakesUsedRoom = "team-takes-used-room",
         /// Planted bug: any yes of the backend lets a join create the room.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::i17_resumed::must_outlast_outage;
 use crate::judge::evidence::{Evidence, Gone, Order, Room, Seat, Session, Stay, goodbyes};
-use crate::judge::{Breach, Findings, HistoryLine, InvariantVerdict, Phase};
+use crate::judge::{Breach, Deed, Findings, HistoryLine, InvariantVerdict, Phase};
 
 /// By the times of its entries, a grace may be short by this much, in milliseconds: a node does not read the clock for an entry
 /// at the moment from which its timer runs.
@@ -42,8 +42,26 @@ fn of_room(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
     findings.breaches.extend(cut_short(evidence, room));
     findings.breaches.extend(told_without_cause(evidence, room));
     findings.breaches.extend(told_while_it_sits(evidence, room));
+    findings.breaches.extend(left_outside(evidence, room));
     findings.breaches.extend(lost_in_outage(evidence, room));
     findings
+}
+
+/// Finds sessions that get status 333 after a single fault. Most clients would stay outside. A session whose full JID has a newer
+/// one is over anyway.
+fn left_outside(evidence: &Evidence<'_>, room: &Room<'_>) -> Vec<Breach> {
+    let reach = evidence.run.plan.grace_ms * 1000 + TOLD_WITHIN;
+    let removal = |(session, stay): (&Session<'_>, &Stay<'_>)| {
+        let (line, _) = stay.told.as_ref().filter(|(_, presence)| presence.is_failure())?;
+        let faults = evidence.troubles.iter().filter(|trouble| trouble.touches(line.at.saturating_sub(reach), line.at));
+
+        let end = stay.entry.and_then(|(first, _)| room.seating.end_of(session.jid, first));
+        let is_over = end.is_some_and(|(entry, _)| matches!(&entry.deed, Deed::Join { jid, .. } if jid == session.jid));
+
+        let what = || format!("{} gets status 333 after a single fault", session.name);
+        (faults.count() == 1 && !is_over).then(|| Breach::new(what(), &[line]))
+    };
+    room.stays().filter_map(removal).collect()
 }
 
 /// Finds late clients that lose a seat. They resume within the announced time, or rejoin within the grace period.
@@ -292,6 +310,13 @@ mod tests {
             let codes = codes.replace(',', ", ");
             assert_eq!(breach(&sits), format!("B is told [{codes}], that it is out, and sits"));
         }
+    }
+
+    #[test]
+    fn a_single_fault_brings_no_status_333() {
+        let lost = format!("= detach 1\n@ 31\n= expire B\nB misses bob none 333,110\nB left removed\nA misses bob\n{SAID}");
+        assert_eq!(breach(&format!("{BOTH}{BROKEN}{lost}")), "B gets status 333 after a single fault");
+        assert!(judged(&format!("{BOTH}{BROKEN}- fault 2 freeze begun 2\n{lost}")).passed());
     }
 
     #[test]

@@ -38,7 +38,11 @@ pub struct RoomView {
 
 impl Phone {
     pub fn new(name: &str, id: u64) -> Phone {
-        let session = Session { jid: account(name).with_resource("r").expect("it is a resource"), id };
+        Phone::with_resource(name, "r", id)
+    }
+
+    pub fn with_resource(name: &str, resource: &str, id: u64) -> Phone {
+        let session = Session { jid: account(name).with_resource(resource).expect("it is a resource"), id };
         let stream = ClientStream::new(Login { session: session.clone(), options: BindOptions::default(), is_resumable: true });
         Phone { session, nick: format!("P{id}"), stream, others: Vec::new(), rooms: Default::default() }
     }
@@ -54,7 +58,7 @@ impl Phone {
     }
 
     pub fn say(&mut self, shard: u16) {
-        let id = format!("{}-{}", self.nick, self.stream.sent());
+        let id = format!("P{}-{}", self.session.id, self.stream.sent());
         self.stream.send(stanzas::say(ROOMS[usize::from(shard)], &id));
         self.rooms[usize::from(shard)].said.push(id);
     }
@@ -81,6 +85,8 @@ impl Phone {
             (_, Some("error")) => _ = view.errors.insert(id, stanzas::error_text(stanza)),
             ("presence", None) => _ = view.statuses.insert(nick, text("status").unwrap_or_default()),
             ("presence", _) => {
+                let is_own_failure = [110, 333].iter().all(|code| stanzas::codes(stanza).contains(code));
+                assert!(!is_own_failure, "I15: {} gets status 333, and would not rejoin", self.session.jid);
                 view.statuses.remove(&nick);
                 view.left.push(nick);
             }

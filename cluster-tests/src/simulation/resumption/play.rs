@@ -128,6 +128,20 @@ impl Play {
         self.settle();
     }
 
+    /// Each user whose client is away logs in with a second device, and joins its first room under the same nick.
+    pub fn join_with_second_devices(&mut self) {
+        for (at, name) in PHONES.into_iter().enumerate() {
+            let first = &self.phones[at];
+            let Some(process) = self.cluster.pick_serving().filter(|_| first.stream.state == State::Away) else { continue };
+
+            let id = first.session.id + PHONES.len() as u64;
+            let mut second = Phone { nick: first.nick.clone(), ..Phone::with_resource(name, "second", id) };
+            second.join(shard_of_account(&second.session));
+            second.stream.connect(&process);
+            self.phones.push(second);
+        }
+    }
+
     pub(super) fn has_recovered(&self) -> bool {
         let mut shards = self.cluster.shards.iter().map(|world| world.borrow());
         Rc::strong_count(&self.faults) == 1 && shards.all(|world| world.is_register_known() && world.is_quiet())

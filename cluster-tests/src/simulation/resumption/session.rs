@@ -172,6 +172,10 @@ impl Receiver for FromShard {
         self.1.end(End::Replaced);
     }
 
+    fn lost_seat(&self) {
+        self.1.end(End::Lost);
+    }
+
     fn moved(&self, moves: u32) {
         if self.1.moves() < moves {
             self.1.end(End::Moved);

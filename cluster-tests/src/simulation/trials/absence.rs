@@ -44,8 +44,8 @@ pub fn an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen(seed: u64) 
     }
 }
 
-/// I15: the clients of a node that ends are back before any other node knows that it has ended. They have another resource, so
-/// only the room can tell that they are the same people.
+/// I15: the clients of a node that ends are back before any other node knows that it has ended. They have another resource, and
+/// share their nicks with the detached seats until those expire.
 pub fn a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen(seed: u64) {
     let settings = WorldSettings { grace_ms: 8000, ..WorldSettings::default() };
     let (mut world, crowd) = World::with_crowd(seed, settings, 3);
@@ -73,9 +73,9 @@ pub fn a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unsee
         let seen = world.clients[watcher].count(|stanza| leaves(stanza, &nick));
         assert_eq!(seen, 0, "I15: times that {} sees it leave", world.clients[watcher].label());
     }
-    // The owner is shown the other resource, too.
+    // After the first join, one presence tells of the second seat, and one of the end of the first.
     let came = world.clients[watcher].count(|stanza| comes(stanza, &nick));
-    assert_eq!(came, 1, "I15: times that {} sees it come", world.clients[watcher].label());
+    assert_eq!(came, 3, "I15: times that {} sees its presence", world.clients[watcher].label());
 }
 
 /// Tests the invariant I15.

@@ -98,6 +98,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(resuming::sessions_survive_a_stop_and_the_crash_of_the_target, 15),
     trial!(resuming::clients_resume_long_after_the_grace_period, 5),
     trial!(resuming::clients_that_log_in_anew_after_an_adoption_are_not_seen_leaving, 6),
+    trial!(resuming::a_second_device_that_joins_during_a_fault_costs_the_first_no_seat, 15),
     trial!(resuming::a_resumed_stream_has_no_gap_whatever_goes_wrong, 15),
     trial!(backend::a_backend_reads_and_guards_while_everything_goes_wrong, 4),
     trial!(ban_lists::a_list_silences_and_changes_no_room, 4),
@@ -115,6 +116,7 @@ pub const TRIALS: &[Trial] = &[
     Trial { name: "people_presence", seeds: 5, play: |seed| people(Profile::Presence, seed) },
     Trial { name: "people_reconnect_storm", seeds: 5, play: |seed| people(Profile::ReconnectStorm, seed) },
     Trial { name: "people_whispers", seeds: 5, play: |seed| people(Profile::Whispers, seed) },
+    Trial { name: "people_two_devices", seeds: 5, play: |seed| people(Profile::TwoDevices, seed) },
     Trial { name: "people_mixed", seeds: 5, play: |seed| people(Profile::Mixed, seed) },
 ];
 

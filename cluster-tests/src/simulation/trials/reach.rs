@@ -71,7 +71,7 @@ pub fn what_a_new_home_lacks_comes_from_another_replica(seed: u64) {
     nobody_has_left(&world);
 }
 
-/// I15: the sessions of an edge that has missed frames for good are told that they are out.
+/// I15: the sessions of an edge that has missed frames for good end, so that their clients log in anew.
 pub fn an_edge_that_missed_frames_for_good_is_told_so(seed: u64) {
     told_when_all_is_forgotten(seed, 60_000, false);
 }
@@ -108,9 +108,9 @@ fn told_when_all_is_forgotten(seed: u64, grace_ms: u64, taken_for_dead: bool) {
     }
     world.settle_and_check();
     for member in deaf {
-        let told = world.clients[member].count(|stanza| codes(stanza).contains(&333) && codes(stanza).contains(&110));
-        assert_eq!(told, 1, "I15: {} is told once", world.clients[member].label());
-        assert!(!world.clients[member].is_in(ROOM), "I15: {} does not sit", world.clients[member].label());
+        let client = &world.clients[member];
+        assert!(client.is_reset.get(), "I15: {} is not told to log in anew", client.label());
+        assert_eq!(client.count(|stanza| codes(stanza).contains(&333)), 0, "I15: {} would not rejoin", client.label());
     }
 }
 

@@ -65,6 +65,22 @@ pub fn clients_that_log_in_anew_after_an_adoption_are_not_seen_leaving(seed: u64
     play.check_nobody_is_lost();
 }
 
+/// The second devices join while the seats of the first ones are detached, or before or after that.
+pub fn a_second_device_that_joins_during_a_fault_costs_the_first_no_seat(seed: u64) {
+    let mut play = Play::start(seed);
+    (play.talk, play.stay_away) = (Talk::Messages, true);
+    play.run(500);
+    match seed % 3 {
+        0 | 1 => play.crash(),
+        _ => play.stop(),
+    }
+
+    play.run(1500);
+    play.join_with_second_devices();
+    play.run(1000);
+    play.check_nobody_is_lost();
+}
+
 /// Faults overlap here, so the server may refuse to resume.
 pub fn a_resumed_stream_has_no_gap_whatever_goes_wrong(seed: u64) {
     let mut play = Play::start(seed);

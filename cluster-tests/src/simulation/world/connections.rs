@@ -42,8 +42,13 @@ impl World {
         let id = former.map_or(next, |former| next + former.saturating_sub(next).next_multiple_of(ID_STEP));
         let session = Session { jid, id };
         let client = SimulatedClient::new(name, node, session.clone());
-        let bound =
-            Bound { session: session.clone(), inbox: client.inbox.clone(), replaced: client.replaced.clone(), taken: 0.into() };
+        let bound = Bound {
+            session: session.clone(),
+            inbox: client.inbox.clone(),
+            replaced: client.replaced.clone(),
+            is_reset: client.is_reset.clone(),
+            taken: 0.into(),
+        };
         if let Some(node) = self.nodes.get_mut(&node) {
             assert!(node.alive, "a client connects to a node that is dead");
             node.next_session = id + ID_STEP;
@@ -185,6 +190,10 @@ impl World {
                     Some(Verdict::Replaced) if client.rebinds.contains(number) => *client.replaced.borrow_mut() = true,
                     _ => {}
                 }
+            }
+
+            if self.clients[at].is_reset.get() {
+                self.disconnect(at);
             }
         }
     }

@@ -94,11 +94,10 @@ async fn move_away(cluster: &ProcessCluster, leaving: u32, drained_first: bool) 
     }
 }
 
-/// An occupant that sees real JIDs may be shown that a client has another resource now.
+/// A client with another resource shares its nick with its former seat, so the occupants get its presence again.
 fn nothing_was_seen_by(observer: &mut ClusterClient, why: &str) {
-    let sees_jids = observer.jid().starts_with("admin@");
     let has_another = |stanza: &Element| [READY, CHANGES].iter().any(|nick| is_presence_of(stanza, ROOM, nick));
-    let may_be_seen = |stanza: &Element| sees_jids && has_another(stanza) && !is_unavailable(stanza);
+    let may_be_seen = |stanza: &Element| has_another(stanza) && !is_unavailable(stanza);
     let passed = observer.passed();
     let of_moving = |stanza: &&Element| MOVING.iter().any(|(_, _, nick)| is_presence_of(stanza, ROOM, nick));
     let seen = passed.iter().filter(of_moving).find(|stanza| !may_be_seen(stanza));

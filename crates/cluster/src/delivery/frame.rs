@@ -28,6 +28,8 @@ pub struct Frame {
     /// The node that loses all its seats with this entry, if any. This happens when its edge has missed frames that no replica
     /// has any more. The edge then starts over without seats.
     pub unseated: Option<Incarnation>,
+    /// The sessions that lose a seat by a failure of the cluster: their grace period has ended, or their edge has missed frames.
+    pub seats_lost: Vec<Session>,
     /// The attachments of the sessions that receive a private message.
     pub whispered: Vec<Attachment>,
     /// The nodes whose edges need this frame, ascending.

@@ -58,6 +58,10 @@ pub trait Sessions {
     /// Notes that a session has taken a seat in a room, or has lost it (`None`). The edge may report the same change twice.
     fn seated(&self, _session: &Self::Handle, _room: &BareJid, _nick: Option<&Nick>) {}
 
+    /// Ends a client's session that has lost a seat by a failure of the cluster, and writes nothing more to it. Most clients do
+    /// not rejoin after status 333, but all join their rooms after a new login. A remote session stays, and gets that status.
+    fn lost_seat(&self, _session: &Self::Handle) {}
+
     /// Notes that the home has relayed an IQ of a session to another occupant.
     fn asked(&self, _session: &Self::Handle, _number: u64, _iq: &Stanza) {}
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_accounts::SessionChange;
-use conclave_muc::{Audience, Change, Effect, Entry, SeatChange, Seated, Seats, View};
+use conclave_muc::{Audience, Change, Effect, Entry, Room, SeatChange, Seated, Seats, View};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{Attachment, BareJid, Session, TieBreaker};
 
@@ -67,17 +67,23 @@ impl Shard {
     }
 
     /// Rebuilds from the ring the stanzas that `session` was sent after log index `after`, on any node. Each stanza gets a
-    /// `<delay/>` with the time of its entry. Returns `None` if the ring does not reach back to `after`, or if the stanzas
-    /// are too many.
+    /// `<delay/>` with the time of its entry. Returns `None` if the ring does not reach back to `after`, if the stanzas are too
+    /// many, or if the session has lost a seat meanwhile.
     pub fn said_to(&self, session: &Session, after: u64) -> Option<Vec<Outgoing>> {
         Some(self.replay(session, after, true)?.into_iter().map(|replayed| replayed.stanza).collect())
     }
 
-    pub(crate) fn replay(&self, session: &Session, after: u64, is_dated: bool) -> Option<Vec<Replayed>> {
+    /// Like `said_to`. A session without a client is the gateway's. It gets status 333 for a lost seat. Its stanzas get no
+    /// `<delay/>`: bots ignore a delayed message as history, and a takeover lasts only seconds.
+    pub(crate) fn replay(&self, session: &Session, after: u64, has_client: bool) -> Option<Vec<Replayed>> {
         if !self.ring.covers(session, after) {
             return None;
         }
         let mut frames: Vec<&Frame> = self.ring.of_receiver(&session.jid, after).collect();
+        if has_client && frames.iter().any(|frame| frame.seats_lost.contains(session)) {
+            return None;
+        }
+
         let mut own: BTreeSet<&BareJid> = self.rooms_by_session.get(&session.jid).into_iter().flatten().collect();
         let named = frames.iter().flat_map(|frame| &frame.sections);
         own.extend(
@@ -113,7 +119,7 @@ impl Shard {
                 _ => None,
             }));
             for Replayed { stanza, .. } in &mut said[earlier..] {
-                if is_dated && let Some(delayed) = stanza.delayed(session.jid.domain(), ties.stamp(frame.time)) {
+                if has_client && let Some(delayed) = stanza.delayed(session.jid.domain(), ties.stamp(frame.time)) {
                     *stanza = delayed;
                 }
                 bytes_left = bytes_left.checked_sub(stanza.len_with(0))?;
@@ -121,6 +127,18 @@ impl Shard {
         }
         Some(said)
     }
+}
+
+/// The sessions that `change` has removed from a room without anybody's wish. `before` and `after` are the room's states.
+pub(super) fn seats_lost(before: &Room, after: &Room, change: &Change) -> Vec<Session> {
+    let mut sessions = match change {
+        Change::Expire { session, .. } => vec![session.clone()],
+        Change::Lost { .. } => before.seats().map(|(_, seat)| seat.session.clone()).collect(),
+        _ => Vec::new(),
+    };
+
+    sessions.retain(|session| before.seat(session).is_some() && after.seat(session).is_none());
+    sessions
 }
 
 /// The changes to an account's bound sessions when `session` is resumed on another node.

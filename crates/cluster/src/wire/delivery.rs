@@ -222,6 +222,7 @@ pub(crate) fn encode_frame(frame: &EncodedFrame, node: Option<u32>) -> Vec<u8> {
         direct: frame.direct.iter().map(|direct| encode_direct(direct, &mut previous)).collect(),
         answers: frame.answers.iter().map(encode_answer).collect(),
         unseated: frame.unseated.map(|edge| edge.attachment().0),
+        seats_lost: frame.seats_lost.iter().map(session).collect(),
     }
     .encode_to_vec()
 }
@@ -239,6 +240,7 @@ fn decode_frame(frame: proto::Frame) -> Decoded<EncodedFrame> {
         direct: frame.direct.into_iter().map(|direct| decode_direct(direct, &mut previous)).collect::<Decoded<_>>()?,
         answers: frame.answers.into_iter().map(decode_answer).collect(),
         unseated: frame.unseated.map(|edge| Incarnation::of(Attachment(edge))),
+        seats_lost: frame.seats_lost.into_iter().map(Some).map(read_session).collect::<Decoded<_>>()?,
     })
 }
 

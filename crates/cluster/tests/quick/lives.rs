@@ -11,7 +11,7 @@ use conclave_cluster::home::HomeOutput;
 use conclave_cluster::replica::Subscription;
 use conclave_cluster::wire::delivery::Subscribe;
 use conclave_muc::{Audience, SeatChange};
-use conclave_xmpp::{Attachment, BareJid, FullJid, Nick, Session, StanzaName, StanzaWriter};
+use conclave_xmpp::{Attachment, BareJid, Nick, Session, StanzaName, StanzaWriter};
 
 use crate::bench;
 use crate::bench::table::RecordedSessions;
@@ -67,7 +67,7 @@ fn a_client_of_a_stopping_edge_rejoins_into_its_own_seat() {
     bench.put_by(FIRST, session("node"), RequestKind::EdgeEnds);
     bench.commit_all();
     assert_eq!(seat_of_bob(&bench), Some((FIRST.attachment(), true)));
-    let other = Session { jid: FullJid::parse("bob@h/other").unwrap(), id: 9 };
+    let other = Session { id: session("bob").id + 9000, ..session("bob") };
     bench.put_by(bench::HERE, other.clone(), to_room(join("Bob")));
     bench.commit_all();
     let seats = bench.replica.shard().room(&bench.room).unwrap().seats().map(|(_, seat)| seat.session.clone());
@@ -231,6 +231,7 @@ fn a_removed_session_gets_nothing_before_the_notice_of_its_removal() {
     assert!(sent[1].contains("cid@h") && sent[1].contains("after"), "{}", sent[1]);
     assert!(sent[2].contains("bob@h") && sent[2].contains("333") && sent[2].contains("110"), "{}", sent[2]);
     assert_eq!(table.seats.take(), ["bob@h/1 true", "bob@h/1 false", "cid@h/1 true"], "a lost seat counts against no limit");
+    assert_eq!(table.reset.take(), [session("bob")]);
     assert!(!edge.is_astray());
 }
 

@@ -216,6 +216,22 @@ fn a_message_to_a_detached_session_bounces_unless_it_resumes() {
 }
 
 #[test]
+fn a_client_whose_seat_has_expired_must_log_in_anew_at_any_node() {
+    let mut bench = with_a_session_whose_node_has_restarted();
+    let (after, bob) = (bench.index, session("bob"));
+    bench.frames.clear();
+    bench.after_grace();
+    bench.commit_all();
+
+    let (table, mut edge) = (RecordedSessions::default(), Edge::new(THERE.node));
+    bench.frames.iter().for_each(|frame| edge.deliver(0, frame, &table, &mut Vec::new()).unwrap());
+    assert_eq!(table.reset.take(), std::slice::from_ref(&bob), "its node was only cut off");
+
+    assert_eq!(bench.replica.shard().said_to(&bob, after), None, "it resumes elsewhere");
+    assert!(bench.replica.shard().said_to(&session("ann"), after).is_some());
+}
+
+#[test]
 fn an_administrator_ends_a_session_that_waits_for_its_client() {
     let mut bench = with_a_session_whose_node_has_restarted();
     bench.put("node", RequestKind::EndSessions(vec![session("bob")]));

@@ -50,7 +50,7 @@ pub(crate) fn reattach(room: &mut Room, session: &Session, attachment: Attachmen
 }
 
 /// Removes a session whose grace period has ended. Other occupants see an ordinary leave. The session itself is sent status 333,
-/// in case it is still reachable.
+/// in case it is still reachable. Only a remote session gets to read that: an edge ends the session of its own client instead.
 pub(crate) fn expire(room: &mut Room, session: &Session, since: u64) -> Vec<Effect> {
     let occupant = room.occupant_of(session).map(|(_, occupant)| occupant.clone());
     let waits = |occupant: &Arc<Occupant>| {
@@ -85,20 +85,20 @@ fn with_seats_at(existing: &Existing, attachment: Attachment) -> Vec<Arc<Occupan
     existing.occupants.values().filter(sits_there).cloned().collect()
 }
 
-/// The full JID of the seat under `nick` that a joining session takes over, if any:
-/// - If the session's own full JID has a seat: that seat, provided it is detached or belongs to an earlier session.
-/// - Otherwise: the seat that has been detached the longest.
+/// The full JID of the seat under `nick` that a joining session takes over: its own, if that seat is detached or belongs to an
+/// earlier session. The detached seat of another device stays, because that device may still resume.
 pub(crate) fn comes_back(existing: &Existing, session: &Session, nick: &Nick) -> Option<FullJid> {
     let occupant = existing.occupants.get(nick)?;
     let seat = match occupant.seat(&session.jid) {
         Some(own) => Some(own).filter(|own| own.detached.is_some() || own.session.id != session.id),
-        None => occupant.seats.iter().filter(|seat| seat.detached.is_some()).min_by_key(|seat| seat.detached),
+        None if planted::is(Bug::OtherDeviceReplaced) => occupant.seats.iter().find(|seat| seat.detached.is_some()),
+        None => None,
     }?;
     Some(seat.session.jid.clone())
 }
 
-/// Tells a session that the joining session has taken over its seat. The two may be on different devices, or have the same full
-/// JID. No other occupant is notified.
+/// Tells a session that the joining session has taken over its seat. No other occupant is notified. The two have the same full
+/// JID, except in entries that a home of 0.21.0 or earlier has decided.
 pub(crate) fn give_way(room: &BareJid, existing: &mut Existing, occupant: &Arc<Occupant>, join: &Join) -> Vec<Effect> {
     let replaced = join.replaces.as_ref().and_then(|jid| occupant.seat(jid));
     let Some(seat) = replaced.filter(|seat| seat.session != join.seat.session) else { return Vec::new() };

@@ -94,56 +94,33 @@ fn what_a_client_says_of_itself_when_it_comes_back_is_shown() {
 }
 
 #[test]
-fn another_resource_is_news_for_those_who_see_real_jids() {
+fn another_device_leaves_a_detached_seat_to_its_session() {
     let mut stage = with_detached_ann();
-    stage.play(&join("ann/new", "Ann")).assert_is(expect![[r#"
-        ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/><status code='110'/></x></presence>
-        ann/new < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
-        ann/new < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-        owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/new'/></x></presence>
-        ann/new < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/new'/><status code='110'/></x></presence>
-        ann/new < <message from='r@c' type='groupchat'><subject/></message>
-    "#]]);
-    assert_eq!(stage.play("ann: EXPIRED"), "");
-    // The session that was replaced is no longer in the room.
-    assert!(stage.play("ann: <message to='r@c' type='groupchat'><body>?</body></message>").contains("not-acceptable"));
-    let mut stage = Stage::opened();
-    stage.play(&configure(&[("muc#roomconfig_whois", "anyone")]));
-    stage.play(&(join("bob", "Bob") + &join("ann", "Ann") + "ann: DETACHED"));
-    let seen = stage.play(&join("ann/new", "Ann"));
-    assert!(
-        seen.contains("bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/new'/>"),
-        "{seen}"
-    );
+
+    let seen = stage.play(&format!("ann/phone: ELSEWHERE\n{}", join("ann/phone", "Ann")));
+    assert!(!seen.contains("unavailable"), "{seen}");
+    assert_eq!((stage.room.seats().count(), stage.room.detached().count()), (4, 1));
+
+    stage.play("ann: REATTACHED");
+    let seen = stage.play("bob: <message to='r@c' type='groupchat'><body>both</body></message>");
+    assert!(seen.contains("ann < ") && seen.contains("ann/phone < "), "{seen}");
 }
 
 #[test]
-fn one_detached_session_is_replaced_the_own_one_or_the_oldest() {
+fn a_session_replaces_only_the_detached_seat_of_its_own_full_jid() {
     let mut stage = Stage::opened();
-    stage.play(&join("bob", "Bob"));
-    for who in ["ann/a", "ann/b", "ann/c"] {
+    for who in ["ann/a", "ann/b"] {
+        stage.play(&format!("{who}: ELSEWHERE\n{}{who}: DETACHED", join(who, "Ann")));
+    }
+
+    for who in ["ann/c", "ann/b"] {
         stage.play(&format!("{who}: ELSEWHERE\n{}", join(who, "Ann")));
     }
-    stage.play("ann/b: DETACHED\nann/a: DETACHED");
-    let resources =
-        |stage: &Stage| stage.room.seats().map(|(_, seat)| seat.session.jid.to_string()).collect::<Vec<_>>().join(" ");
-    expect!["ann@h/a ann@h/b ann@h/c bob@h/1 owner@h/1"].assert_eq(&resources(&stage));
-    // The others see the presence of the session that spoke last. That session never left.
-    stage.play(&format!("ann/d: ELSEWHERE\n{}", join("ann/d", "Ann"))).assert_is(expect![[r#"
-        ann/b < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/b'/><status code='110'/></x></presence>
-        ann/d < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
-        ann/d < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-        owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/a'/><item affiliation='none' role='participant' jid='ann@h/d'/><item affiliation='none' role='participant' jid='ann@h/c'/></x></presence>
-        ann/a < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/a'/><item affiliation='none' role='participant' jid='ann@h/d'/><item affiliation='none' role='participant' jid='ann@h/c'/><status code='110'/></x></presence>
-        ann/d < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/a'/><item affiliation='none' role='participant' jid='ann@h/d'/><item affiliation='none' role='participant' jid='ann@h/c'/><status code='110'/></x></presence>
-        ann/c < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/a'/><item affiliation='none' role='participant' jid='ann@h/d'/><item affiliation='none' role='participant' jid='ann@h/c'/><status code='110'/></x></presence>
-        ann/d < <message from='r@c' type='groupchat'><subject/></message>
-    "#]]);
-    expect!["ann@h/a ann@h/d ann@h/c bob@h/1 owner@h/1"].assert_eq(&resources(&stage));
-    stage.play(&format!("ann/a: ELSEWHERE\n{}", join("ann/a", "Ann")));
-    assert_eq!(stage.room.detached().count(), 0);
-    stage.play(&format!("ann/e: ELSEWHERE\n{}", join("ann/e", "Ann")));
-    expect!["ann@h/a ann@h/d ann@h/c ann@h/e bob@h/1 owner@h/1"].assert_eq(&resources(&stage));
+
+    let seats: Vec<String> = stage.room.seats().map(|(_, seat)| seat.session.jid.to_string()).collect();
+    let detached: Vec<String> = stage.room.detached().map(|seat| seat.session.jid.to_string()).collect();
+    assert_eq!(seats, ["ann@h/a", "ann@h/b", "ann@h/c", "owner@h/1"]);
+    assert_eq!(detached, ["ann@h/a"]);
 }
 
 #[test]

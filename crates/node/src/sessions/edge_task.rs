@@ -25,7 +25,6 @@ use crate::sessions::homes::Homes;
 use crate::sessions::letters;
 use crate::sessions::resumption::JournalWriter;
 use crate::sessions::session::ack_counter::Turn;
-use crate::sessions::session::handle::EndCause;
 use crate::sessions::session::table::{SessionTable, ShardSessions};
 use crate::shards::delivery::edge_end::HomeStream;
 use crate::shards::letters::Posted;
@@ -267,7 +266,7 @@ impl EdgeTask {
                 && map.shard_of(&handle.session.jid.to_bare()) == self.shard
                 && handle.standing().bound
             {
-                handle.end(EndCause::MissedStanzas);
+                handle.reset();
             }
         }
     }

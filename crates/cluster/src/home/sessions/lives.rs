@@ -48,8 +48,8 @@ impl Sessions {
         home.shared.acknowledged.retain(|node, _| kept.contains(node));
     }
 
-    /// Detaches the seats of a stopping node's edge. This must happen before the node disconnects its clients. Otherwise a client
-    /// could rejoin through another node while its old seat is attached, and be in the room twice.
+    /// Detaches the seats of a stopping node's edge. This must happen before the node disconnects its clients. Otherwise private
+    /// messages to a client that has rejoined through another node could still go to its old seat.
     ///
     /// Sessions on that edge may still join rooms after this call. Their seats are detached when meta ends the node's
     /// incarnation.

@@ -109,7 +109,7 @@ impl Sessions {
 /// Builds the answer to [`RequestKind::Resume`]. It holds the stanzas sent to the session after log index `after`. The home calls
 /// this once it has proof that it still leads.
 pub(in crate::home) fn caught_up(shard: &Shard, session: &Session, after: u64, domains: &OwnDomains) -> Verdict {
-    // Bots ignore a delayed message as history, and a takeover lasts only seconds.
-    let is_dated = !domains.is_remote(&session.jid) && !gateway::is_own(&session.jid);
-    shard.replay(session, after, is_dated).map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto: shard.applied(), stanzas })
+    let has_client = !domains.is_remote(&session.jid) && !gateway::is_own(&session.jid);
+    let stanzas = shard.replay(session, after, has_client);
+    stanzas.map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto: shard.applied(), stanzas })
 }

@@ -12,6 +12,8 @@ pub struct RecordedSessions {
     pub sent: RefCell<Vec<(Session, Outgoing)>>,
     /// Each seat that the edge has reported: the session's JID, and whether it sits.
     pub seats: RefCell<Vec<String>>,
+    /// The sessions that the edge has ended for a lost seat.
+    pub reset: RefCell<Vec<Session>>,
     /// The node has no session.
     pub is_empty: bool,
     /// The sessions take no stanzas of other users.
@@ -49,6 +51,10 @@ impl Sessions for RecordedSessions {
 
     fn seated(&self, session: &Session, _: &BareJid, nick: Option<&conclave_xmpp::Nick>) {
         self.seats.borrow_mut().push(format!("{} {}", session.jid, nick.is_some()));
+    }
+
+    fn lost_seat(&self, session: &Session) {
+        self.reset.borrow_mut().push(session.clone());
     }
 
     fn replaced(&self, _: &Session) {}

@@ -226,7 +226,7 @@ fn an_account_with_a_seat_joins_unasked_with_its_nick_and_role() {
         ("", "ann/2", 2),
         ("ann: BOUND ANEW", "ann", 1),
         ("ann: DETACHED\nann: ELSEWHERE", "ann", 1),
-        ("ann: DETACHED", "ann/2", 1),
+        ("ann: DETACHED", "ann/2", 2),
     ] {
         let mut stage = guarded();
         stage.verdict = yes(Some("Given"), Some("visitor"));

@@ -138,6 +138,7 @@ async fn check(hub: &Hub, Paused { handle, copy, .. }: &Paused) {
     match timeout(PAUSE_MAX, locate(hub, &account, handle.session.id)).await {
         Ok(Ok(Some(at))) if at.moves > handle.moves() => handle.end(EndCause::Moved),
         _ if handle.why_ended() == Some(EndCause::Moved) => {}
+        _ if handle.why_ended() == Some(EndCause::MissedStanzas) => return,
         _ => return handle.outbound().set_paused(false),
     }
 

@@ -72,7 +72,7 @@ pub enum EndCause {
     /// Another connection tried to resume the session, and acknowledged more stanzas than were sent (XEP-0198 §4).
     Miscounted,
     SlowReader,
-    /// This node was cut off from the account's shard for so long that stanzas to the session are lost.
+    /// This node was cut off from a shard for so long that stanzas to the session, or its seats, are lost.
     MissedStanzas,
     AccountDeleted,
     AccountSuspended,
@@ -179,6 +179,12 @@ impl SessionHandle {
         if self.end.set(end).is_ok() {
             self.ended.notify_waiters();
         }
+    }
+
+    /// Ends a client's session that has missed stanzas. The client gets no later stanza, because it catches up from the last one.
+    pub(crate) fn reset(&self) {
+        self.outbound.set_paused(true);
+        self.end(EndCause::MissedStanzas);
     }
 
     /// Why the server ended the session; `None` if it has not done so.

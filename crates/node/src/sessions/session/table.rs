@@ -260,6 +260,12 @@ impl conclave_cluster::Sessions for ShardSessions {
         session.rooms().note(room, nick);
     }
 
+    fn lost_seat(&self, session: &Arc<SessionHandle>) {
+        if !session.is_of_gateway() {
+            session.reset();
+        }
+    }
+
     fn asked(&self, session: &Arc<SessionHandle>, number: u64, iq: &Stanza) {
         session.change_questions(|questions| questions.ask(number, iq));
     }
