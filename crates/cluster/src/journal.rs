@@ -21,6 +21,7 @@ pub mod push_watch;
 pub mod questions;
 pub mod queue;
 pub mod standby;
+pub mod window;
 
 use std::collections::BTreeMap;
 

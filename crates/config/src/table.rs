@@ -225,8 +225,8 @@ settings! {
     // With 16, a dozen nodes share the work evenly, and a small machine can still keep all shards.
     pub shards: u16 = 16, number(1..=1_024, "shards"), Creation, Forming;
     /// How long the clients of a dead or stopped node keep their seats in rooms. If a client resumes or rejoins in time, through
-    /// any node, other occupants never see it leave. Another node adopts the resumable sessions within this time, and keeps them
-    /// for `resume_seconds_max`
+    /// any node, other occupants never see it leave. Another node adopts the resumable sessions, and keeps them for
+    /// `resume_seconds_max`. The time is extended while that adoption advances
     // The default gives a client time to reconnect, and a standby time to adopt thousands of sessions.
     pub detach_grace_ms: u64 = 30_000, number(0..=3_600_000, "milliseconds"), Service, Failover + 1;
     /// How long a node may send no heartbeat before it is declared dead; only 1000 ms if its process is known to have exited. A
@@ -478,7 +478,8 @@ settings! {
     /// space keeps fewer.
     log_entries_kept: u64 = 1_000, number(0..=10_000_000, "entries"), Node, Failover + 1;
     /// Memory for the recent deliveries of each shard with a replica on this node. The clients of a crashed node resume from them.
-    /// Allow 1 KiB for each short message that a shard gets until their sessions are adopted, within about 20 s.
+    /// Allow 1 KiB for each short message that a shard gets until their sessions are adopted: about 20 s, or longer with
+    /// many thousands of sessions.
     resume_buffer_bytes: usize = 8_388_608, number(8_388_608..=1_073_741_824, "bytes"), Node, Failover + 1;
     /// How long a session can be resumed after its connection breaks (XEP-0198); 0 turns XEP-0198 off. Meanwhile the session
     /// stays in its rooms, and its stanzas are queued up to the queue limits. If its node dies or stops, another node
@@ -528,8 +529,8 @@ settings! {
     /// How long stanzas may wait for the host, a component or another server that confirms nothing. After it, that peer's users
     /// lose their seats, and messages to them bounce.
     remote_patience_seconds: u32 = 60, number(1..=3_600, "seconds"), Node, Remote;
-    /// Maximum number of sessions of remote users, those of the host included. When the gateway fails, all must move within
-    /// `detach_grace_ms`, so raise both together.
+    /// Maximum number of sessions of remote users, those of the host included. When the gateway fails, all must move to its
+    /// successor, so more sessions make a takeover longer.
     remote_sessions_max: usize = 5_000, number(1..=1_000_000, "sessions"), Node, Remote;
     /// Maximum number of sessions of one remote domain. The host's domain and components are exempt.
     remote_sessions_per_domain_max: usize = 1_000, number(1..=1_000_000, "sessions"), Node, Remote;

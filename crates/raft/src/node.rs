@@ -149,6 +149,11 @@ impl RaftNode {
         *held(&self.0.low_scored) = peers;
     }
 
+    /// How long the slowest connected peer takes to store an append: a round trip and a sync. Zero if this node has sent none.
+    pub fn answer_time(&self) -> Duration {
+        self.0.answer_times.longest(|peer| self.0.transport.is_connected(peer))
+    }
+
     /// The connection status of each peer.
     pub fn peers(&self) -> Vec<PeerStatus> {
         self.0.transport.status()

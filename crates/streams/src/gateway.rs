@@ -41,7 +41,7 @@ use tracing::{info, warn};
 use crate::peers::{LAST_READ_MAX, SETTLE_MAX, Streams, Transport};
 use addresses::Addresses;
 use link::{Link, LinkKey};
-use takeover::{Moves, SharedLeftovers};
+use takeover::SharedLeftovers;
 
 /// A stopping gateway waits this long for its last stanzas, and again for the answers of the homes.
 const LAST_WORDS_MAX: Duration = Duration::from_secs(1);
@@ -94,7 +94,8 @@ struct Gateway {
     links: Mutex<HashMap<LinkKey, Arc<Link>>>,
     gaps: Mutex<Gaps>,
     subscriptions: Mutex<ban_lists::Subscriptions>,
-    moves: Moves,
+    /// Has a token for each inherited session until it has arrived or is lost.
+    moves: TaskTracker,
     leftovers: Arc<SharedLeftovers>,
     /// Cancelled when the links must close their streams.
     closing: CancellationToken,
@@ -124,7 +125,7 @@ impl Gateway {
             links: Mutex::default(),
             gaps: Mutex::default(),
             subscriptions: Mutex::default(),
-            moves: Moves::default(),
+            moves: TaskTracker::new(),
             leftovers: leftovers.clone(),
             closing: CancellationToken::new(),
             link_tasks: TaskTracker::new(),
@@ -245,7 +246,7 @@ impl Gateway {
 
         // The successor may be stopping too. The standby then keeps the sessions for the next gateway.
         if self.hand_over(own, &successors).await {
-            until(|| self.session_tasks.is_empty() && self.leftovers.sweep()).await;
+            until(|| self.session_tasks.is_empty() && self.leftovers.sweep(&self.hub)).await;
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::time::Duration;
 
 use conclave_cluster::delivery::answer::BoundAt;
 use conclave_cluster::delivery::request::RequestKind;
@@ -130,7 +131,7 @@ impl Process {
 
     async fn offer_all(self: &Rc<Self>) {
         let bytes = |held: &Rc<HeldSession>| migration::bytes(&held.queue.borrow().backlog);
-        let (mut offers, from) = (Offers::new(self.journal.mirrored(), bytes, self.successors()), self.node);
+        let (mut offers, from) = (Offers::new(self.journal.mirrored(), bytes, self.successors(), Duration::ZERO), self.node);
         while let Some((target, share)) = offers.current() {
             let sessions: Vec<Session> = share.iter().map(|held| held.session.clone()).collect();
             let adopt_all = async move |target: Rc<Process>| {

@@ -16,6 +16,9 @@ use crate::{Incarnation, Lives};
 /// when meta notices the holder's failure. The margin covers that delay.
 pub const KEPT_BEYOND_GRACE: Duration = Duration::from_secs(60);
 
+/// The standby keeps a journal still longer, until no node has fetched a session from it for this long.
+pub const FETCHES_STALL_AFTER: Duration = Duration::from_secs(10);
+
 /// The journals of the nodes for which this node is the standby. The key identifies the holder's process.
 #[derive(Debug, Default)]
 pub struct Journals(BTreeMap<u64, Held>);
@@ -121,6 +124,11 @@ impl Journals {
         }
     }
 
+    /// How many sessions the nodes have fetched from the journal that has the batch `last`.
+    pub fn fetched(&self, last: BatchId) -> usize {
+        self.0.get(&last.process).map_or(0, |held| held.given.len() + held.adopted.len())
+    }
+
     /// Removes and returns the journal of a holder's process, unless it has a later batch than `last`.
     pub fn take(&mut self, last: BatchId) -> Option<Held> {
         self.0.get(&last.process).filter(|held| held.journal.number() <= last.number)?;
@@ -182,6 +190,8 @@ mod tests {
             journals.give(&wanted(5), ME);
             journals.give(&wanted(6), ME);
             journals.adoption_failed(&wanted(6));
+            assert_eq!(journals.fetched(last), 1);
+
             let unread = journals.take(last).unwrap().into_unread(&Lives::new([(HOLDER, does_holder_live)], 2), me);
             assert_eq!(unread.iter().map(|(session, _)| session.id).collect::<Vec<_>>(), expected);
         }

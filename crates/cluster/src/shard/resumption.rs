@@ -59,11 +59,16 @@ impl Shard {
         }
     }
 
-    /// The id of the node that has `session`, according to the session's seats or its binding in this shard.
+    /// The id of the node that has `session`.
     pub(crate) fn node_of(&self, session: &Session) -> Option<u32> {
+        self.attachment_of(session).map(Attachment::node)
+    }
+
+    /// The incarnation that has `session`, according to the session's seats or its binding in this shard.
+    pub(crate) fn attachment_of(&self, session: &Session) -> Option<Attachment> {
         let mut rooms = self.rooms_by_session.get(&session.jid).into_iter().flatten();
         let seat = rooms.find_map(|room| self.seating.get(room)?.get(session).copied());
-        seat.or_else(|| Some(self.sessions.get(session)?.attachment)).map(Attachment::node)
+        seat.or_else(|| Some(self.sessions.get(session)?.attachment))
     }
 
     /// Rebuilds from the ring the stanzas that `session` was sent after log index `after`, on any node. Each stanza gets a

@@ -148,7 +148,7 @@ fn a_former_gateway_keeps_a_session_until_it_is_taken_or_expires() {
         let mut leftovers = Leftovers::default();
         leftovers.put(7, state, 100);
 
-        assert_eq!(leftovers.sweep(|state| *state, now), is_done, "{state:?} at {now}");
+        assert_eq!(leftovers.sweep(|state| *state, now, 300), is_done, "{state:?} at {now}");
         assert_eq!(leftovers.remove(7).is_some(), is_kept, "{state:?} at {now}");
     }
 }

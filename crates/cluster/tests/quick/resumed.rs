@@ -6,7 +6,7 @@ use conclave_accounts::SessionRequest;
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::{Request, RequestKind, Resume};
+use conclave_cluster::delivery::request::{Request, RequestKind, Resume, WhichSessions};
 use conclave_cluster::edge::Edge;
 use conclave_cluster::home::{HomeOutput, Notice};
 use conclave_cluster::replica::Subscription;
@@ -17,7 +17,7 @@ use proptest::prelude::*;
 
 use crate::bench;
 use crate::bench::table::RecordedSessions;
-use crate::bench::{Bench, HERE, admin, configure, join, open, say, session};
+use crate::bench::{Bench, GRACE_MS, HERE, admin, configure, join, open, say, session};
 
 const THERE: Incarnation = Incarnation { node: 2, number: 1 };
 const PEOPLE: [&str; 3] = ["ann", "bob", "dora"];
@@ -229,6 +229,39 @@ fn a_client_whose_seat_has_expired_must_log_in_anew_at_any_node() {
 
     assert_eq!(bench.replica.shard().said_to(&bob, after), None, "it resumes elsewhere");
     assert!(bench.replica.shard().said_to(&session("ann"), after).is_some());
+}
+
+#[test]
+fn no_session_or_seat_of_a_dead_node_expires_while_its_other_sessions_keep_moving() {
+    let mut bench = with_an_open_room();
+    for (who, nick) in [("bob", "B"), ("dora", "C")] {
+        let bind = SessionRequest::Bind { session: session(who), attachment: Attachment::default(), options: None };
+        for asked in [bind, SessionRequest::Resumable { session: session(who), moves: 0, shards: 1 }] {
+            bench.put_by(THERE, session(who), RequestKind::Session(asked));
+            bench.commit_all();
+        }
+        bench.ask_by(THERE, who, "r@c", join(nick));
+    }
+    bench.living(&[(1, 1), (2, 2)]);
+    bench.commit_all();
+
+    let waits_at = |bench: &mut Bench, now: u64| {
+        let time = bench.context.now;
+        bench.run(|replica, out| replica.tick(now, time, out));
+        bench.commit_all();
+
+        let shard = bench.replica.shard();
+        let which = WhichSessions { of: Some(Jid::from(session("dora").jid)), after: None, max: 1 };
+        [!shard.bound(&which).is_empty(), shard.room(&bench.room).unwrap().seat(&session("dora")).is_some()]
+    };
+    assert_eq!(waits_at(&mut bench, GRACE_MS - 1), [true; 2]);
+
+    bench.put("bob", RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 1 }));
+    bench.commit_all();
+
+    let stalled_at = GRACE_MS + GRACE_MS / 3;
+    let waits = [GRACE_MS, stalled_at - 1, stalled_at].map(|now| waits_at(&mut bench, now));
+    assert_eq!(waits, [[true; 2], [true; 2], [false; 2]]);
 }
 
 #[test]

@@ -36,6 +36,7 @@ use crate::sessions::homes::Homes;
 use crate::sessions::resumption::fetch::Peers;
 use crate::sessions::resumption::final_counts::EndedSessions;
 use crate::sessions::resumption::standby::Standby;
+use crate::sessions::resumption::window::MoveWindow;
 use crate::sessions::resumption::{JournalWriter, absence, replication};
 use crate::sessions::session::ack_counter::{Numbered, Turn};
 use crate::sessions::session::binding::Rebindings;
@@ -65,6 +66,7 @@ pub struct Hub {
     /// The journal of this node's resumable sessions, which lets clients resume them at other nodes.
     pub journal: Arc<JournalWriter>,
     pub peers: Peers,
+    pub moves: MoveWindow,
     pub gateway: GatewayState,
     pub terms: watch::Receiver<HomeTerms>,
     map: ShardMap,
@@ -111,6 +113,7 @@ impl Hub {
             service_domain,
             sessions,
             ended: EndedSessions::default(),
+            moves: MoveWindow::new(shared.raft.clone()),
             gateway: GatewayState::default(),
             metrics,
             journal,

@@ -14,6 +14,7 @@ pub(crate) mod replication;
 pub mod standby;
 #[cfg(test)]
 mod tests;
+pub mod window;
 
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};

@@ -164,7 +164,7 @@ impl Addresses {
         }
         self.by_jid.insert(jid, address.clone());
 
-        let takeover = inherited.map(|inherited| Takeover { inherited, open: gateway.moves.open.token() });
+        let takeover = inherited.map(|inherited| Takeover { inherited, open: gateway.moves.token() });
         let task = remote_session::run(gateway.clone(), address.clone(), takeover);
         let ending = address.clone();
         gateway.session_tasks.spawn(task.map(move |()| ending.state.locked().has_task_ended = true));

@@ -34,7 +34,7 @@ pub(super) async fn win(node: &Node, transport: &Transport, leftovers: &SharedLe
     let mut own = None;
     loop {
         let Some(output) = driver.next_output() else {
-            leftovers.sweep();
+            leftovers.sweep(hub);
             driver.begin_round(hub.service().has_gateway(), hub.peers.successors(), ticks::now());
             continue;
         };

@@ -260,7 +260,7 @@ impl RemoteSession {
 
         if matches!(&stanza, Stanza::Message(message) if matches!(message.kind, MessageKind::Normal | MessageKind::Error)) {
             // Rooms do not log declines, requests for voice and errors, so a session that has not moved here yet would miss them.
-            let _ = timeout(TAKEOVER_WAIT, self.gateway.moves.open.wait()).await;
+            let _ = timeout(TAKEOVER_WAIT, self.gateway.moves.wait()).await;
         }
 
         let is_metered = match &stanza {

@@ -10,35 +10,18 @@ use conclave_cluster::gateway::leftovers::{self, LeftoverState, Leftovers};
 use conclave_cluster::gateway::takeover::{Inherited, Round};
 use conclave_node::locks::Locked;
 use conclave_node::sessions::hub::Hub;
-use conclave_node::sessions::resumption::migration::MOVES_MAX;
 use conclave_node::sessions::session::OpenSession;
 use conclave_node::sessions::session::arrival::{NotResumed, arrive, locate};
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::ticks;
 use conclave_xmpp::Session;
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
-use tokio_util::task::TaskTracker;
 use tracing::info;
 
 use super::Gateway;
 use super::addresses::Address;
 
 const AGAIN_AFTER: Duration = Duration::from_millis(50);
-
-/// Bounds the moves that are under way. Sessions for which a stanza waits have permits of their own, and so go first.
-pub(super) struct Moves {
-    permits: Semaphore,
-    urgent_permits: Semaphore,
-    /// Has a token for each listed session until it has arrived or is lost.
-    pub open: TaskTracker,
-}
-
-impl Default for Moves {
-    fn default() -> Moves {
-        Moves { permits: Semaphore::new(MOVES_MAX), urgent_permits: Semaphore::new(MOVES_MAX / 4), open: TaskTracker::new() }
-    }
-}
 
 /// The [`Leftovers`] of this node. They outlast each period in which it is the gateway.
 #[derive(Default)]
@@ -53,13 +36,13 @@ impl SharedLeftovers {
     }
 
     /// See [`Leftovers::sweep`].
-    pub fn sweep(&self) -> bool {
+    pub fn sweep(&self, hub: &Hub) -> bool {
         let state_of = |session: &OpenSession| match session.handle().why_ended() {
             None => LeftoverState::Movable,
             Some(EndCause::Moved | EndCause::Replaced) => LeftoverState::Taken,
             Some(_) => LeftoverState::Ended,
         };
-        self.0.locked().sweep(state_of, ticks::now())
+        self.0.locked().sweep(state_of, ticks::now(), hub.grace().as_millis() as u64)
     }
 
     /// Takes a session back, unless it has been at another node since.
@@ -104,9 +87,9 @@ impl Gateway {
 
     pub(super) async fn finish_takeover(self: &Arc<Self>) {
         let began = Instant::now();
-        let sessions = self.moves.open.len();
-        self.moves.open.close();
-        self.moves.open.wait().await;
+        let sessions = self.moves.len();
+        self.moves.close();
+        self.moves.wait().await;
 
         self.report(false);
         if sessions > 0 {
@@ -116,19 +99,20 @@ impl Gateway {
         // The former gateway retries a bind for this long.
         sleep(Duration::from_millis(PATIENCE_MS)).await;
         while self.inherit_sessions(Round::Later).await > 0 {
-            self.moves.open.wait().await;
+            self.moves.wait().await;
         }
     }
 
     /// Moves a session here. `at` saves the first question for its holder. `None` if it is lost, or if this node resigns.
     pub(super) async fn fetch(&self, address: &Address, session: &Session, mut at: Option<BoundAt>) -> Option<OpenSession> {
+        // A session for which a stanza waits goes first.
         let urgent = async {
             address.wait_for_work().await;
-            self.moves.urgent_permits.acquire().await
+            self.hub.moves.admit_urgent().await
         };
-        let _permit = tokio::select! {
-            permit = self.moves.permits.acquire() => permit,
-            permit = urgent => permit,
+        let _permits = tokio::select! {
+            permits = self.hub.moves.admit_unclaimed() => permits,
+            permit = urgent => [permit, None],
         };
 
         while !self.resigned.is_cancelled() {

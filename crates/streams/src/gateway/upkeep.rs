@@ -30,7 +30,7 @@ impl Gateway {
         let mut excess = HashMap::new();
         while self.hub.service().domains == self.domains {
             ticks.tick().await;
-            self.leftovers.sweep();
+            self.leftovers.sweep(&self.hub);
 
             let all = {
                 let mut addresses = self.addresses.locked();
@@ -42,7 +42,7 @@ impl Gateway {
 
             self.end_denied_sessions(&all);
             excess = self.limit_queues(&all, &excess);
-            self.report(!self.moves.open.is_empty());
+            self.report(!self.moves.is_empty());
         }
     }
 

@@ -1,6 +1,6 @@
 //! The grace period: the time for which a detached session keeps its seat. Its client may return through any node.
 
-use conclave_muc::{Change, Room};
+use conclave_muc::Change;
 use conclave_xmpp::{BareJid, Session};
 
 use super::Rooms;
@@ -43,16 +43,26 @@ impl Rooms {
 
     /// Removes the seats whose grace period has expired. They expire in queue order, because all periods are equally long. If the
     /// operator shortens the period, a new seat may expire late, because it waits behind older seats.
+    ///
+    /// The seats of a node whose adoption advances keep their places in the queue.
     pub(super) fn expire_seats(&mut self, home: &mut HomeContext, now: u64) {
+        let mut postponed = Vec::new();
+
         while home.has_capacity()
             && self.grace.front().is_some_and(|seat| seat.until <= now)
             && let Some(seat) = self.grace.pop_front()
         {
-            let still = |room: &Room| room.seat(&seat.session).is_some_and(|now| now.detached == Some(seat.since));
-            if home.shard.rooms.get(&seat.room).is_some_and(still) || planted::is(Bug::ExpireStale) {
+            let present = home.shard.rooms.get(&seat.room).and_then(|room| room.seat(&seat.session));
+            let waiting = present.filter(|present| present.detached == Some(seat.since));
+
+            if waiting.is_some_and(|waiting| home.shared.absent.is_being_adopted(waiting.attachment.node(), now)) {
+                postponed.push(seat);
+            } else if waiting.is_some() || planted::is(Bug::ExpireStale) {
                 let change = Change::Expire { session: seat.session, since: seat.since };
                 self.change_room(home, &seat.room, None, change);
             }
         }
+
+        postponed.into_iter().rev().for_each(|seat| self.grace.push_front(seat));
     }
 }

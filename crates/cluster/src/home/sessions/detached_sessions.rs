@@ -60,7 +60,9 @@ impl Sessions {
         let session = &bound.session;
         let moves = bound.resumption.map(|resumption| resumption.moves);
         let Incarnation { node, number } = Incarnation::of(bound.attachment);
-        let is_over = *until <= now || (bound.is_orphaned() && self.restarts.get(&node).is_some_and(|first| number < *first));
+        let may_be_adopted = moves.is_some() && home.shared.absent.is_being_adopted(node, now);
+        let is_forgotten = bound.is_orphaned() && self.restarts.get(&node).is_some_and(|first| number < *first);
+        let is_over = is_forgotten || (*until <= now && !may_be_adopted);
         let is_same = |present: &BoundSession| {
             present.is_detached() && (present.attachment, present.resumption) == (bound.attachment, bound.resumption)
         };

@@ -13,6 +13,7 @@ use crate::home::answers::Asking;
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
 use crate::home::rooms::Rooms;
+use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
 use crate::shard::entry::ShardChange;
 use crate::shard::repeats::Holder;
@@ -72,6 +73,11 @@ impl Sessions {
 
     fn propose_move(&mut self, home: &mut HomeContext, Asking { request, at }: Asking<'_>, next: Holder) {
         let session = &request.session;
+        let former = home.shard.attachment_of(session).map(Incarnation::of);
+        if let Some(former) = former.filter(|former| home.shared.living.has_ended(*former)) {
+            home.shared.absent.session_moves(former.node);
+        }
+
         home.propose(
             ShardChange::Resumed { session: session.clone(), attachment: at, moves: next.moves, is_lasting: true },
             None,

@@ -18,6 +18,8 @@ use conclave_muc::archive::{self, ArchivedMessage, InMemory};
 use conclave_muc::{ClockTime, Context, Effect, Letter, Service, View};
 use conclave_xmpp::{BareJid, Element, FullJid, Session, Stanza, Timestamp, ns};
 
+pub const GRACE_MS: u64 = 1000;
+
 pub const HERE: Incarnation = Incarnation { node: 1, number: 1 };
 
 /// A replica that is the home, and its log.
@@ -63,7 +65,7 @@ impl Bench {
             rooms_full: false,
             disk_full: false,
         };
-        let replica = Replica::new(HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level });
+        let replica = Replica::new(HomeSettings { grace_ms: GRACE_MS, sessions_per_account_max: 10, feature_level });
         let room = BareJid::parse("r@c").unwrap();
         let mut bench = Bench {
             replica,

@@ -97,6 +97,9 @@ fn a_failover_and_a_second_device_make_no_event_but_an_expired_seat_does() {
     bench.commit_all();
     assert_eq!(now(&mut bench), cursor);
 
+    // The home notes the time of a move at its next tick.
+    let time = bench.context.now;
+    bench.run(|replica, out| replica.tick(0, time, out));
     bench.after_grace();
     bench.commit_all();
     assert_eq!(read_on(&mut bench, &mut cursor), ["occupant.left eve@h eve none none"]);

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-pub use conclave_cluster::journal::migration::MOVES_MAX;
 use conclave_cluster::journal::migration::{self, LAST_BATCH_MAX, MIGRATION_CALL_MAX, MIGRATION_MAX, Offers};
 use tokio::time::{Instant, timeout};
 use tracing::warn;
@@ -31,11 +30,11 @@ pub(crate) async fn migrate(hub: &Hub) {
     }
 }
 
-/// Offers all resumable sessions to the other nodes, `MOVES_MAX` at a time. Returns false if no node is left to accept them.
+/// Offers all resumable sessions to the other nodes, a share at a time. Returns false if no node is left to accept them.
 async fn move_to_targets(hub: &Hub) -> bool {
     let all = hub.sessions.all();
     let kept: Vec<_> = all.into_iter().filter(|handle| handle.is_mirrored()).collect();
-    let mut offers = Offers::new(kept, |handle| bytes(handle), hub.peers.successors());
+    let mut offers = Offers::new(kept, |handle| bytes(handle), hub.peers.successors(), hub.peers.raft.answer_time());
     while let Some((target, share)) = offers.current() {
         let is_accepted = offer(&hub.peers, target, share).await.is_some();
         offers.answered(is_accepted);
@@ -49,7 +48,7 @@ pub(crate) async fn offer(peers: &Peers, target: u32, share: &[Arc<SessionHandle
     // This call is only a ping, to measure the round trip. Any answer, even an error, shows that the target node is alive.
     let _ = timeout(MIGRATION_CALL_MAX, client.count(wire::Ended::default())).await.ok()?;
     let left = || share.iter().filter(|handle| !handle.is_ended());
-    let patience = migration::patience(asked.elapsed(), left().map(|handle| bytes(handle)).sum());
+    let patience = migration::patience(asked.elapsed(), left().count(), left().map(|handle| bytes(handle)).sum());
     let sessions = left().map(|handle| (&handle.session).into()).collect();
     timeout(patience, client.inherit(wire::Bequest { sessions })).await.ok()?.ok().map(drop)
 }

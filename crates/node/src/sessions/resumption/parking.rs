@@ -20,12 +20,11 @@ use std::time::Duration;
 use conclave_config::Settings;
 use conclave_xmpp::management;
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use super::migration::MOVES_MAX;
 use crate::locks::Locked;
 use crate::sessions::hub::Hub;
 use crate::sessions::pace::{Meter, Pace};
@@ -50,8 +49,6 @@ pub struct Parking {
     pace: Pace,
     hub: Arc<Hub>,
     shutdown: CancellationToken,
-    /// Limits how many sessions can be moving here from other nodes at once. Each holds a permit while it moves.
-    moves: Semaphore,
     holders: Mutex<HashMap<u64, Holder>>,
 }
 
@@ -107,7 +104,6 @@ impl Parking {
             pace: Pace::of(&settings.limits),
             hub,
             shutdown,
-            moves: Semaphore::new(MOVES_MAX),
             holders: Mutex::default(),
         });
         parking.hub.peers.standby.evict_from(&parking);

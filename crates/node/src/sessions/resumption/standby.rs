@@ -8,7 +8,7 @@ use std::time::Duration;
 use conclave_cluster::Incarnation;
 use conclave_cluster::journal::adoption::{self, Adoptions};
 use conclave_cluster::journal::fetch::{Given, Wanted};
-use conclave_cluster::journal::standby::{BatchId, Held, HolderId, Journals, KEPT_BEYOND_GRACE, Refusal};
+use conclave_cluster::journal::standby::{BatchId, FETCHES_STALL_AFTER, Held, HolderId, Journals, KEPT_BEYOND_GRACE, Refusal};
 use conclave_cluster::wire::journal::{decode, encode_snapshot};
 use conclave_xmpp::{BareJid, Feature, FullJid, Session};
 use futures_util::{Stream, StreamExt};
@@ -136,12 +136,22 @@ impl Standby {
     }
 
     /// Waits for the grace period plus `KEPT_BEYOND_GRACE`, then drops a holder's journal. Keeps the journal if a batch numbered
-    /// above `last` has arrived meanwhile.
+    /// above `last` has arrived meanwhile, and while its adoption advances.
     ///
     /// If the holder is dead, the dropped journal's undelivered stanzas bounce to the users who sent them.
     async fn expire(self, last: BatchId) {
         let Ok(grace) = self.hub().map(|hub| hub.grace()) else { return };
-        sleep(grace + KEPT_BEYOND_GRACE).await;
+        sleep(grace + KEPT_BEYOND_GRACE - FETCHES_STALL_AFTER).await;
+
+        let fetched = || self.0.journals.locked().fetched(last);
+        loop {
+            let before = fetched();
+            sleep(FETCHES_STALL_AFTER).await;
+            if fetched() <= before {
+                break;
+            }
+        }
+
         let Some((held, hub)) = self.take(last).zip(self.hub().ok()) else { return };
         let (lives, me) = (hub.peers.meta.borrow().topology().incarnations(), *hub.peers.me.borrow());
         for (session, unread) in held.into_unread(&lives, me) {

@@ -84,6 +84,10 @@ pub(crate) async fn arrive_from(
     if !pause.is_zero() {
         sleep(pause).await;
     }
+
+    let bytes = snapshot.backlog.stanzas.iter().map(|stanza| stanza.len_with(0)).sum();
+    let _permit = hub.moves.admit_bytes(bytes).await;
+
     let (SessionSnapshot { handled, backlog, questions, .. }, header) = (*snapshot, driver.header());
     let adopted = Adopted::of(&wanted, header, ticks::elapsed());
     let handle = hub.sessions.make(wanted.session, header.generation);

@@ -30,6 +30,12 @@ impl AnswerTimes {
         *time = took.min(*time + took.saturating_sub(*time) / RISE_PARTS);
     }
 
+    /// The longest time among the peers for which `counts` is true.
+    pub fn longest(&self, counts: impl Fn(NodeId) -> bool) -> Duration {
+        let times = held(&self.0).clone();
+        times.into_iter().filter(|(peer, _)| counts(*peer)).map(|(_, time)| time).max().unwrap_or_default()
+    }
+
     /// The `sound` followers that a majority of `voters` can do without: the slowest, and among equals the last in cyclic order
     /// after `leader`. The first in that order is usually the leader's standby, so that appends and journal share packets.
     pub(super) fn spare(&self, leader: NodeId, voters: usize, mut sound: Vec<NodeId>) -> BTreeSet<NodeId> {

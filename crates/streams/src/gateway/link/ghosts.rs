@@ -44,7 +44,7 @@ impl Gateway {
         // Leaves can be lost while there is no gateway. The seats are known once the sessions have arrived.
         let inherited = self.addresses.locked().all();
         inherited.into_iter().for_each(|address| address.link.ghosts.search.locked().suspect_all());
-        self.moves.open.wait().await;
+        self.moves.wait().await;
 
         let mut ticks = ticks::every(Duration::from_millis(TICK_MS));
         loop {

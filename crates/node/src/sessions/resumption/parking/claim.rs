@@ -91,8 +91,9 @@ impl Parking {
         if self.hub.service().domains.is_remote(&session.jid) {
             return;
         }
-        // The semaphore is never closed.
-        let (at, _permit) = (locate(&self.hub, &session.jid.to_bare(), session.id).await, self.moves.acquire().await);
+
+        let _permits = self.hub.moves.admit_unclaimed().await;
+        let at = locate(&self.hub, &session.jid.to_bare(), session.id).await;
         let Some(at) = at.ok().flatten().filter(|at| at.node == from) else { return };
         let Some(place) = self.first_place(session.id) else { return };
         if let Ok(arrived) = arrive(&self.hub, at, None, &self.shutdown).await {
@@ -152,8 +153,7 @@ impl Parking {
             }
             drop(parked.end());
         }
-        // The semaphore is never closed.
-        let _permit = self.moves.acquire().await;
+        let _permit = self.hub.moves.admit().await;
         arrive(&self.hub, at.ok_or(NotResumed::Lost)?, Some(claim), &self.shutdown).await.map(Some)
     }
 

@@ -4,16 +4,14 @@ use std::sync::Arc;
 
 use conclave_cluster::journal::adoption::{self, Adoptions};
 use conclave_cluster::journal::fetch::Wanted;
+use conclave_cluster::journal::window::MOVES_MAX;
 use futures_util::{StreamExt, stream};
 use tokio::time::sleep_until;
 use tracing::info;
 
-use super::{MOVES_MAX, Parking};
+use super::Parking;
 use crate::sessions::session::arrival::{NotResumed, arrive, locate};
 use crate::ticks;
-
-/// The other moves are left to clients that resume.
-const ADOPTIONS_MAX: usize = MOVES_MAX / 2;
 
 impl Parking {
     /// Runs until this node stops.
@@ -33,7 +31,7 @@ impl Parking {
 
     async fn adopt_all(self: &Arc<Self>, orphans: Vec<Wanted>, adoptions: &mut Adoptions) {
         let attempt = |orphan| async move { (self.adopt_orphan(&orphan).await, orphan) };
-        let mut attempts = stream::iter(orphans).map(attempt).buffer_unordered(ADOPTIONS_MAX);
+        let mut attempts = stream::iter(orphans).map(attempt).buffer_unordered(MOVES_MAX);
         let mut sessions = 0;
 
         while let Some((outcome, orphan)) = attempts.next().await {
@@ -47,14 +45,14 @@ impl Parking {
     }
 
     async fn adopt_orphan(self: &Arc<Self>, orphan: &Wanted) -> Result<(), NotResumed> {
+        let _permits = self.hub.moves.admit_unclaimed().await;
+
         let session = &orphan.session;
         let at = adoption::confirm(orphan, locate(&self.hub, &session.jid.to_bare(), session.id).await?)?;
         if self.shutdown.is_cancelled() {
             return Err(NotResumed::NotNow);
         }
 
-        // The semaphore is never closed.
-        let _permit = self.moves.acquire().await;
         let place = self.first_place(session.id).ok_or(NotResumed::NotNow)?;
         let arrived = arrive(&self.hub, at, None, &self.shutdown).await;
         if matches!(arrived, Err(NotResumed::NotNow)) {

@@ -39,8 +39,7 @@ impl Parking {
         }
 
         let wanted = copy.wanted(locate(&self.hub, &session.jid.to_bare(), session.id).await?)?;
-        // The semaphore is never closed.
-        let _permit = self.moves.acquire().await;
+        let _permit = self.hub.moves.admit().await;
 
         // A move without a full replay would end the session, and drop the adopter's queue.
         if former.has_missed_frames() || self.shutdown.is_cancelled() {
