@@ -57,8 +57,8 @@ struct Arguments {
     /// The output directory for logs, volumes and client histories, with a subdirectory for each play
     #[arg(long, value_name = "DIR", default_value = "target/play")]
     dir: PathBuf,
-    /// How many seconds DNS keeps returning stale addresses
-    #[arg(long, value_name = "SECONDS", default_value_t = 1)]
+    /// How many seconds DNS keeps returning stale addresses; the default is that of kubeadm's CoreDNS
+    #[arg(long, value_name = "SECONDS", default_value_t = 30)]
     names_lag: u64,
     #[arg(long, hide = true)]
     outside: Option<String>,

@@ -21,6 +21,8 @@ pub struct PlayFigures {
     pub pause_of_one: Duration,
     /// Messages that were refused, or whose sender does not know what became of them.
     pub unanswered: usize,
+    /// Those of them that were refused.
+    pub refused: usize,
 }
 
 impl PlayFigures {
@@ -37,7 +39,11 @@ impl PlayFigures {
                     account.pause_of_room = account.pause_of_room.max(since(last.values().max().copied()));
                     account.pause_of_one = account.pause_of_one.max(since(last.insert(talker, line.at)));
                 }
-                Event::Refused { .. } | Event::Unknown { .. } => account.unanswered += 1,
+                Event::Refused { .. } => {
+                    account.unanswered += 1;
+                    account.refused += 1;
+                }
+                Event::Unknown { .. } => account.unanswered += 1,
                 _ => {}
             }
         }

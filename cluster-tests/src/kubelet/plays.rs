@@ -108,7 +108,7 @@ pub fn table(rows: &[PlayResult]) -> String {
     for PlayResult { name, took, outcome, findings } in rows {
         let took = took.as_secs_f32();
         lines.push(match outcome {
-            Ok(PlayFigures { messages, pause_of_room, pause_of_one, unanswered }) => {
+            Ok(PlayFigures { messages, pause_of_room, pause_of_one, unanswered, .. }) => {
                 let [room, one] = [pause_of_room, pause_of_one].map(Duration::as_secs_f32);
                 format!("{name:<18} {took:>5.0} s {messages:>9} {room:>10.1} s {one:>10.1} s {unanswered:>11}")
             }

@@ -163,6 +163,18 @@ impl Site {
         Ok(container::exec(pid, &environment, words).output().await)
     }
 
+    /// The name of a pod whose log has `text`, in any of its lives.
+    pub fn who_logged(&self, text: &str) -> Result<Option<String>, String> {
+        for pod in self.all_pods() {
+            let path = self.dir.join(format!("{}.log", pod.name));
+            let log = std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
+            if log.contains(text) {
+                return Ok(Some(pod.name.clone()));
+            }
+        }
+        Ok(None)
+    }
+
     pub fn pod_name(&self, ordinal: u32) -> String {
         format!("{}-{ordinal}", self.manifests.set.metadata.name)
     }

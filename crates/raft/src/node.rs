@@ -1,6 +1,7 @@
 //! One node: its directory, its log, its connections, and the groups that run on it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -141,6 +142,18 @@ impl RaftNode {
     /// authenticate at these addresses too.
     pub fn set_hints(&self, peer: NodeId, addresses: Vec<String>) {
         self.0.transport.set_hints(peer, addresses);
+    }
+
+    /// Tries `address` for a peer whose host name may be stale, because another node is connected to it there. The peer must
+    /// authenticate as usual.
+    pub fn suggest_address(&self, peer: NodeId, address: IpAddr) {
+        self.0.transport.suggest_address(peer, address);
+    }
+
+    /// Sets the nodes that run. After its start, this node is offered no leadership until it has links to all of them, or for ten
+    /// seconds at most. It can still win an election.
+    pub fn set_running(&self, nodes: BTreeSet<NodeId>) {
+        self.0.transport.set_running(nodes);
     }
 
     /// Sets the peers whose links or disk are worse than this node's. A leader that leaves its group hands over to none of them,

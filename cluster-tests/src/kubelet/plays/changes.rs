@@ -18,13 +18,22 @@ const WATCHED: Duration = Duration::from_secs(20);
 /// The next secret of the cluster.
 const NEXT_SECRET: &str = "0f1e2d3c4b5a69788796a5b4c3d2e1f00f1e2d3c4b5a69788796a5b4c3d2e1f0";
 
+/// The pods find each other although DNS is stale, so no message is refused and no link counts as down.
 pub async fn update(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
     let began = Instant::now();
     stage.site.want(|wanted| wanted.revision += 1);
     stage.healthy().await?;
     stage.findings.push(format!("the update took {:.1} s", began.elapsed().as_secs_f32()));
-    stage.finish().await
+
+    let figures = stage.finish().await?;
+    if let Some(pod) = stage.site.who_logged("link_down")? {
+        return Err(format!("{pod} has raised the alarm `link_down`"));
+    }
+    if figures.refused > 0 {
+        return Err(format!("{} messages were refused", figures.refused));
+    }
+    Ok(figures)
 }
 
 /// The controller deletes the last pod although the first one is down. Its preStop has to wait for the first one.

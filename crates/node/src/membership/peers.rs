@@ -49,6 +49,8 @@ pub(super) async fn follow(inner: Arc<Inner>) {
         let leaving = gone.iter().map(|(node, (address, _))| (*node, address.clone()));
         let peers = known.clone().into_iter().chain(leaving).map(|(node, address)| (raft_id(node), address)).collect();
         inner.raft.set_peers(peers, Some(raft_id(register.topology().last_node())));
+        inner.raft.set_running(register.topology().incarnations().nodes().map(raft_id).collect());
+
         let next = gone.values().map(|(_, until)| *until).min();
         tokio::select! {
             changed = meta.changed() => if changed.is_err() { return },

@@ -1,5 +1,6 @@
 //! Each node asks all others once a second for their time, disks and scores: see `proto/probe.proto`.
 
+mod addresses;
 mod room_counts;
 mod scoring;
 mod time;
@@ -268,8 +269,9 @@ fn client(cluster: &Cluster, node: u32) -> Option<ProbeClient<conclave_raft::Cha
 }
 
 async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
+    let request = wire::ReportRequest { unreached: addresses::unreached(cluster.raft()) };
     let sent = ticks::monotonic_ms();
-    let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(wire::ReportRequest {}).await.ok() }).await;
+    let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(request).await.ok() }).await;
     let round_trip = ticks::monotonic_ms() - sent;
     trace!(peer = node, round_trip_ms = round_trip, "a probe has ended");
     // Discard a reply that took longer than `ANSWER_MAX`. `timeout` alone is not enough: after this process was suspended, it can
@@ -277,11 +279,12 @@ async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
     let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
 
     let mut scores = cluster.scoreboard().scores.locked();
-    let Some(wire::ReportReply { time_ms, disk_full, commits_slowly, score }) = reply.map(Response::into_inner) else {
+    let Some(wire::ReportReply { time_ms, disk_full, commits_slowly, score, addresses }) = reply.map(Response::into_inner) else {
         scores.unanswered(node, ticks::elapsed());
         return (node, None);
     };
     scores.answered(node, Duration::from_millis(round_trip.unsigned_abs()), score.map(scoring::from_wire), ticks::elapsed());
+    addresses::suggest(cluster.raft(), addresses);
 
     let offset = time_ms.saturating_sub(sent + round_trip / 2);
     (node, Some(Report { offset, disk_full, commits_slowly, slow: u32::from(round_trip > ROUND_TRIP_MAX_MS) }))
@@ -293,7 +296,9 @@ impl wire::probe_server::Probe for Probes {
         let score = request.extensions().get::<Caller>().and_then(|caller| self.score_for(number_of(caller.node)?));
         let disk_full = self.0.alarms.is_raised(Alarm::DiskFull);
         let commits_slowly = self.0.commits_slowly.load(Ordering::Relaxed);
-        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full, commits_slowly, score }))
+        let addresses =
+            self.cluster().map(|cluster| addresses::of(cluster.raft(), &request.get_ref().unreached)).unwrap_or_default();
+        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full, commits_slowly, score, addresses }))
     }
 
     async fn try_disk(&self, _: Request<wire::TryDiskRequest>) -> Result<Response<wire::TryDiskReply>, Status> {

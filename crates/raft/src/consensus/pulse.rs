@@ -187,7 +187,9 @@ async fn hear(peer: NodeId, named: Named, asked: Instant, answer: oneshot::Recei
 /// The groups of a pulse in which this node could not serve as leader yet, even if its log is complete.
 pub(super) fn applying(replicas: &Replicas, pulse: &wire::Pulse) -> Vec<u32> {
     let is_applying = |led: &&wire::Led| {
-        let executed = replicas.get(GroupId(led.group)).and_then(|replica| replica.executed.index());
+        // A leader that lacks a link cannot serve the clients of the node at its other end.
+        let linked = replicas.get(GroupId(led.group)).filter(|replica| !replica.transport.is_linking());
+        let executed = linked.and_then(|replica| replica.executed.index());
         let committed = led.committed.map_or(0, |id| id.index);
         executed.is_none_or(|executed| executed + UNEXECUTED_MAX < committed)
     };

@@ -114,7 +114,7 @@ impl Dialler {
         let connection = connection::open(&self.local, &self.peer, address).await?;
         self.reached = Some((address, connection.met.life));
         tracing::info!(node = %self.peer.node, %address, incarnation = connection.met.incarnation, "connected");
-        self.peer.reached(connection.met.clone(), connection.sender.clone());
+        self.peer.reached(connection.met.clone(), connection.sender.clone(), address.ip());
         Ok(connection)
     }
 

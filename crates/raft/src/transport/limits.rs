@@ -53,6 +53,9 @@ pub(crate) struct TransportLimits {
     pub remember_interval: Duration,
     /// The minimum time before the same warning about the same peer is logged again.
     pub complaint_interval: Duration,
+    /// For how long a starting node waits for its links to the running nodes, before it may lead without them. By then the
+    /// leaders have judged its links for themselves.
+    pub linking_max: Duration,
     /// How long [`super::Transport::stop`] waits for connections to close.
     pub stop_max: Duration,
 }
@@ -78,6 +81,7 @@ impl Default for TransportLimits {
             retry_max: Duration::from_secs(1),
             remember_interval: Duration::from_secs(1),
             complaint_interval: Duration::from_secs(60),
+            linking_max: Duration::from_secs(10),
             stop_max: Duration::from_secs(1),
         }
     }

@@ -22,8 +22,10 @@ mod socket;
 #[cfg(test)]
 pub(crate) mod tests;
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, broadcast, watch};
@@ -89,6 +91,9 @@ pub(crate) struct Transport {
     peers: Arc<Peers>,
     listening: CancellationToken,
     listener: Mutex<Option<JoinHandle<()>>>,
+    started: Instant,
+    /// The nodes that the caller knows to be running.
+    running: Mutex<BTreeSet<NodeId>>,
 }
 
 impl Transport {
@@ -113,12 +118,34 @@ impl Transport {
         let listening = CancellationToken::new();
         let listener = Listener { local: local.clone(), peers: peers.clone(), tcp: listener };
         let listener = tasks::spawn(listener.run(more.add_service(raft), listening.clone()));
-        Ok(Self { local, peers, listening, listener: Mutex::new(Some(listener)) })
+        Ok(Self {
+            local,
+            peers,
+            listening,
+            listener: Mutex::new(Some(listener)),
+            started: Instant::now(),
+            running: Mutex::default(),
+        })
     }
 
     /// Replaces the fallback addresses to try while a peer does not answer at its main address.
     pub fn set_hints(&self, node: NodeId, addresses: Vec<String>) {
         self.peers.get(node).inspect(|peer| *held(&peer.hints) = addresses);
+    }
+
+    /// Notes that another node is connected to the peer `node` at `address`.
+    pub fn suggest_address(&self, node: NodeId, address: IpAddr) {
+        self.peers.get(node).inspect(|peer| peer.is_reached_at(address));
+    }
+
+    pub fn set_running(&self, nodes: BTreeSet<NodeId>) {
+        *held(&self.running) = nodes;
+    }
+
+    /// Whether this node has just started, and lacks a connection to or from a running node.
+    pub fn is_linking(&self) -> bool {
+        let lacks_link = |node: &NodeId| self.peers.get(*node).is_some_and(|peer| !peer.is_linked() && !peer.is_dead());
+        self.started.elapsed() < self.local.limits.linking_max && held(&self.running).iter().any(lacks_link)
     }
 
     /// A client for Raft's calls to a peer; see [`Channel`]. `None` if the node is not a peer.

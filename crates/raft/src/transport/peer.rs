@@ -21,7 +21,7 @@ const EVENTS_MAX: usize = 16;
 /// A notification from this node's listener to the task that maintains the outgoing connection to a peer.
 #[derive(Debug)]
 pub(super) enum Event {
-    /// The peer has connected to us, so it is probably reachable.
+    /// The peer has connected to us or to another node, so it is probably reachable.
     Arrived,
     /// The peer's connection to us was closed or reset from the peer's side. `life` identifies the peer's process.
     Broke { life: [u8; 16] },
@@ -47,8 +47,11 @@ pub(super) struct PeerCondition {
     pub dead: Option<Instant>,
     /// What the peer reported about itself in its latest accepted handshake.
     pub met: Option<Remembered>,
-    /// The source address of the peer's latest incoming connection; cleared when dialling that address fails.
+    /// The source address of the peer's latest incoming connection, or else the address at which another node reaches it.
+    /// Cleared when dialling that address fails.
     pub came_from: Option<IpAddr>,
+    /// The address of our latest connection to the peer.
+    pub reached_at: Option<IpAddr>,
 }
 
 /// A peer. It exists for as long as the peer table lists the node.
@@ -78,7 +81,13 @@ impl Peer {
             revoked: local.stop.child_token(),
             address: watch::Sender::new(address),
             hints: Mutex::default(),
-            standing: watch::Sender::new(PeerCondition { link: Link::Connecting, dead: None, met: None, came_from: None }),
+            standing: watch::Sender::new(PeerCondition {
+                link: Link::Connecting,
+                dead: None,
+                met: None,
+                came_from: None,
+                reached_at: None,
+            }),
             calls: Arc::new(Semaphore::new(local.limits.calls_max)),
             long_bytes: Arc::new(Semaphore::new(local.limits.long_bytes_max)),
             events,
@@ -92,9 +101,10 @@ impl Peer {
     }
 
     /// Records a successful outgoing connection.
-    pub fn reached(&self, met: Remembered, sender: SendRequest<Body>) {
+    pub fn reached(&self, met: Remembered, sender: SendRequest<Body>, at: IpAddr) {
         self.standing.send_modify(|standing| {
             (standing.link, standing.dead, standing.met) = (Link::Up(sender), None, Some(met));
+            standing.reached_at = Some(at);
         });
     }
 
@@ -113,6 +123,22 @@ impl Peer {
             before.cancel();
         }
         self.tell(Event::Arrived);
+    }
+
+    /// Notes that another node reaches the peer at `address`, and dials it. Only a host name can be stale, so a peer that is
+    /// listed by its IP address keeps that.
+    pub fn is_reached_at(&self, address: IpAddr) {
+        if self.is_connected() || self.address.borrow().parse::<SocketAddr>().is_ok() {
+            return;
+        }
+
+        self.standing.send_modify(|standing| _ = standing.came_from.get_or_insert(address));
+        self.tell(Event::Arrived);
+    }
+
+    /// Whether we are connected to the peer, and it has connected to this process.
+    pub fn is_linked(&self) -> bool {
+        self.is_connected() && self.inbound.lock().unwrap_or_else(PoisonError::into_inner).is_some()
     }
 
     pub fn tell(&self, event: Event) {
@@ -199,7 +225,8 @@ impl Peer {
             Link::Unreachable(reason) => PeerState::Unreachable(reason.clone()),
         };
         let incarnation = standing.met.as_ref().map(|met| met.incarnation);
-        PeerStatus { node: self.node, address: self.address.borrow().clone(), state, incarnation }
+        let connected_at = standing.reached_at.filter(|_| state == PeerState::Connected);
+        PeerStatus { node: self.node, address: self.address.borrow().clone(), connected_at, state, incarnation }
     }
 }
 
@@ -210,6 +237,8 @@ pub struct PeerStatus {
     pub node: NodeId,
     /// The peer's configured address, as `host:port`.
     pub address: String,
+    /// The IP address to which our connection leads; `None` while it is not up.
+    pub connected_at: Option<IpAddr>,
     /// The state of our connection to the peer.
     pub state: PeerState,
     /// The incarnation in the peer's latest accepted handshake. `None` if there was none since this node started.

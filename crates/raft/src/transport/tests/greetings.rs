@@ -1,11 +1,12 @@
 //! Nodes that may not talk to each other, and say why.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use super::authority::TrialCa;
 use super::proxy::Proxy;
 use super::warnings::CapturedWarnings;
-use super::{CLUSTER, House, ONE, THREE, TWO, houses, open_both, pair, until};
+use super::{CLUSTER, House, LIMIT, ONE, THREE, TWO, houses, open_both, pair, until};
 use crate::transport::peer::Link;
 
 #[tokio::test]
@@ -74,6 +75,40 @@ async fn a_new_address_is_used_at_once() {
     until("a connection to the new address", || elsewhere.accepted.load(Ordering::Relaxed) != 0).await;
     assert_eq!(first.ask(TWO).await.unwrap(), "1.1");
     assert_eq!(first.transport.peers()[&TWO], elsewhere.address.to_string());
+}
+
+#[tokio::test]
+async fn a_suggested_address_replaces_a_stale_name() {
+    let (mut one, mut two) = houses();
+    let (first, second) = (one.open().await, two.open().await);
+    second.meets(&[(ONE, ([127, 0, 0, 1], 1).into())]);
+    first.transport.set_peers([(TWO, format!("localhost:{}", two.address.port()))].into(), None);
+    first.stands(TWO, "unreachable", |standing| matches!(standing.link, Link::Unreachable(_))).await;
+    assert_eq!(first.transport.status()[0].connected_at, None);
+
+    first.transport.suggest_address(TWO, two.address.ip());
+
+    first.connected(TWO).await;
+    assert_eq!(first.transport.status()[0].connected_at, Some(two.address.ip()));
+}
+
+#[tokio::test]
+async fn a_starting_node_is_linking_until_it_has_both_connections_with_each_running_node() {
+    let (mut one, mut two) = houses();
+    one.limits.linking_max = 2 * LIMIT;
+    two.limits.linking_max = Duration::ZERO;
+    let (first, second) = (one.open().await, two.open().await);
+    second.meets(&[(ONE, ([127, 0, 0, 1], 1).into())]);
+    first.meets(&[(TWO, two.address)]);
+    first.connected(TWO).await;
+    assert!(!first.transport.is_linking(), "no other node runs");
+
+    [&first, &second].iter().for_each(|node| node.transport.set_running([ONE, TWO].into()));
+    assert!(first.transport.is_linking(), "the second node cannot call it");
+    assert!(!second.transport.is_linking(), "it has waited long enough");
+
+    second.meets(&[(ONE, one.address)]);
+    until("both connections", || !first.transport.is_linking()).await;
 }
 
 #[tokio::test]
