@@ -52,4 +52,4 @@ if old := os.environ.get("CONCLAVE_OLD"):
 
 # What `.ci/run --full` has time for.
 SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "moving/ejabberd", "moving/prosody", "dev", "components"]
-SELECTION += ["haproxy", "judge", "spam/prosody-s2s", "spam/ejabberd-component", "programs"]
+SELECTION += ["haproxy", "judge", "spam/prosody-s2s", "spam/ejabberd-component", "programs", "s2s/remote-talk"]

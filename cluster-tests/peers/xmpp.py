@@ -106,10 +106,6 @@ class Client(Stream):
         self.send(f"<presence to='{room}/{nick}'>{JOIN}</presence>")
         await self.expect(f"the own presence in {room}", lambda got: got.get("from") == f"{room}/{nick}" and "110" in codes(got))
 
-    async def rejoin_after_gap(self, room: str, nick: str) -> None:
-        await self.expect("the notice of a gap", lambda got: got.get("from") == f"{room}/{nick}" and "333" in codes(got))
-        await self.join(room, nick)
-
     def say(self, to: str, text: str, kind: str = "groupchat") -> None:
         self.send(f"<message to='{to}' type='{kind}' id='m{next(IDS)}'><body>{text}</body></message>")
 

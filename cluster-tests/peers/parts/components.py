@@ -19,9 +19,12 @@ from ..lab import (
 from ..network import PEER, address
 from ..sites import OUR_DOMAINS, PING_SECONDS_MAX
 from ..xmpp import Client
+from .numbered import numbered_talk
 
 BRIDGE, BOTS = f"irc.{DOMAIN}", f"bots.{DOMAIN}"
 CHANNEL = f"#hall%{PEER}@{BRIDGE}"
+# ngircd slows down a user who sends more.
+IRC_LINES_PER_SECOND = 2
 
 
 class IrcUser:
@@ -75,12 +78,12 @@ async def run(lab: Lab) -> None:
     await ann.join(CHANNEL, "ann")
     await converse(ann, ivy, room, "before")
     assert await cluster.gateway() == gateway
-    await cluster.stop(gateway)
-    ann.say(room, "echo meanwhile")
-    await ann.hear("meanwhile")
+    async with numbered_talk(lambda text: ivy.send(f"PRIVMSG #hall :{text}"), [ann], IRC_LINES_PER_SECOND):
+        await cluster.stop(gateway)
+        ann.say(room, "echo meanwhile")
+        for text in "echo meanwhile", "meanwhile":
+            await ann.hear(text)
     await connected(ann)
-    await ivy.hear("PART #hall")
-    await ann.rejoin_after_gap(CHANNEL, "ann")
     await converse(ann, ivy, room, "after")
     assert not any(stanza.get("type") == "unavailable" for stanza in ann.unread), "somebody left"
     ann.close()

@@ -13,6 +13,8 @@ from ..servers import OWN_ROOMS, Server
 from ..sites import PING_SECONDS_MAX, USUAL, WAYS, Setup, Side, Site
 from ..stream import shown
 from ..xmpp import Client
+from .losses.rounds import RETRY_SECONDS_MAX
+from .numbered import numbered_talk
 
 
 async def meet(lab: Lab, server: Server, ours: Side = USUAL, theirs: Side = USUAL) -> tuple[Site, Client, Client]:
@@ -96,7 +98,7 @@ async def bystander_of_rooms(cluster: Cluster, gateway: int) -> int:
 
 
 async def remote_room(is_at_gateway: bool, server: str, lab: Lab) -> None:
-    """The node of two local users dies. One resumes and misses nothing, or is told of a gap. The other leaves the peer's room."""
+    """The node of two local users dies. One resumes and misses nothing. The other leaves the peer's room."""
     site = await Setup(server, "s2s").start(lab, server=Server(server, has_room_archives=True))
     room = f"hall@{OWN_ROOMS}"
     cluster, remote = site.cluster, await site.server.log_in("user", "desk")
@@ -114,19 +116,32 @@ async def remote_room(is_at_gateway: bool, server: str, lab: Lab) -> None:
         remote.say(room, text)
     await remote.hear(texts[-1])
     ann = await ann.resume(address(cluster.bystander))
-    if is_at_gateway:
-        await remote.expect("Ann's leave", lambda got: got.get("type") == "unavailable" and got.get("from") == f"{room}/ann")
-        await ann.rejoin_after_gap(room, "ann")
-        assert await ann.archive(room) == texts
-    else:
-        ann.say(room, "back")
-        await ann.hear("back")
-        assert ann.texts() == texts, ann.texts()
+    await until("the missed lines", lambda: len(ann.texts()) >= len(texts))
+    ann.say(room, "back")
+    await ann.hear("back")
+    assert ann.texts() == texts, ann.texts()
 
     left = await remote.expect("a leave", lambda got: got.get("type") == "unavailable")
     assert left.get("from") == f"{room}/bob", shown(left)
     ann.say(room, "still here")
     await remote.hear("still here")
+
+
+async def remote_talk(server: str, lab: Lab) -> None:
+    """The gateway dies while the peer's room talks. Local users at both other nodes stay, and get each line once, in order."""
+    peer = Server(server, retry_seconds_max=RETRY_SECONDS_MAX, has_room_archives=True)
+    site = await Setup(server, "s2s").start(lab, server=peer)
+    room, cluster = f"hall@{OWN_ROOMS}", site.cluster
+    remote = await site.server.log_in("user", "desk")
+    await remote.join(room, "remote")
+
+    gateway = await cluster.gateway()
+    listeners = [await cluster.new_user(f"user{node}", node) for node in NODES if node != gateway]
+    for listener in listeners:
+        await listener.join(room, listener.jid.partition("@")[0])
+
+    async with numbered_talk(partial(remote.say, room), listeners):
+        await cluster.stop(gateway)
 
 
 CASES: dict[str, Callable[[str, Lab], Coroutine[None, None, None]]] = {
@@ -139,5 +154,6 @@ CASES: dict[str, Callable[[str, Lab], Coroutine[None, None, None]]] = {
     "expired": partial(refused, "expired", "expired"),
     "slow-reader": slow_reader,
     "remote-room": partial(remote_room, False),
+    "remote-talk": remote_talk,
     "remote-room-at-gateway": partial(remote_room, True),
 }

@@ -8,6 +8,7 @@ use conclave_xmpp::{
     BareJid, Element, Encoded, Feature, Jid, Session, StanzaError, StanzaName, StanzaWriter, Timestamp, keyed_hash,
 };
 
+use crate::features::remote_rooms::SeatCounts;
 use crate::features::reports::Reports;
 use crate::outbox::NODE_SHIFT;
 use crate::planted::{self, Bug};
@@ -69,6 +70,8 @@ pub struct Decision {
     pub dropped: u64,
     /// The reports of spam that came with a block. The home applies its limits, and posts them.
     pub reports: Reports,
+    /// What the steps do to seats in remote rooms.
+    pub seat_counts: SeatCounts,
     pub(crate) at: Circumstances,
 }
 
@@ -80,7 +83,7 @@ pub fn disk_full() -> StanzaError {
 impl Decision {
     /// Begins a decision on `state`, which includes all entries in flight.
     pub fn new(state: BoundSessions, at: Circumstances) -> Decision {
-        Decision { state, steps: Vec::new(), dropped: 0, reports: Reports::default(), at }
+        Decision { state, steps: Vec::new(), dropped: 0, reports: Reports::default(), seat_counts: SeatCounts::default(), at }
     }
 
     /// Adds a step, and applies it to the decision's state.

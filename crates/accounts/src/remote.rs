@@ -171,7 +171,13 @@ impl Decision {
 
     /// A session gets all that a room sends, or ends. That holds only if it has joined the room: a stranger could otherwise end
     /// the session by flooding it.
-    fn deliver_to_session(&mut self, from: &Jid, to: &Jid, stanza: &Stanza, encoded: &Encoded) -> Result<(), StanzaError> {
+    pub(crate) fn deliver_to_session(
+        &mut self,
+        from: &Jid,
+        to: &Jid,
+        stanza: &Stanza,
+        encoded: &Encoded,
+    ) -> Result<(), StanzaError> {
         let Some(bound) = to.to_full().and_then(|to| self.state.holder(&to)).cloned() else { return undeliverable(stanza) };
         let is_seat = |seat: &Jid| remote_rooms::is_occupant_of(seat, from);
         let has_joined = bound.is(|state| state.directed.iter().any(is_seat));
@@ -183,7 +189,7 @@ impl Decision {
             return Ok(());
         }
         // The session has changed its nick (XEP-0045 §7.6).
-        if has_status(stanza, "303") && has_status(stanza, "110") {
+        if matches!(stanza, Stanza::Presence(_)) && has_status(stanza, "303") && has_status(stanza, "110") {
             let level = self.at.feature_level;
             self.change_session(&bound.session, |state| follow_nick(&mut state.directed, from, stanza, level));
         }

@@ -7,6 +7,7 @@ use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, StanzaName};
 
 use crate::features::messages::FiledMessage;
 use crate::features::pending::PendingChange;
+use crate::features::remote_rooms::SeatChange;
 use crate::files::{FileId, FileRecord};
 use crate::{AccountData, BoundSession, BoundSessions, Content, DataChange, Envelope, Replaced, SessionChange, SessionState};
 
@@ -29,6 +30,8 @@ pub enum AccountStep {
     Session(SessionChange),
     /// Replaces the priority and the state of a session, if it is bound.
     State(Session, Option<i8>, Arc<SessionState>),
+    /// Changes one seat of a session in a remote room, if the session is bound. Since feature level 21.
+    Seat(Session, Box<SeatChange>),
     /// Changes one record of an account.
     Data(BareJid, DataChange),
     /// Stores the payload of a large item under the item's serial. No rule reads it.
@@ -116,6 +119,7 @@ impl AccountStep {
                 ) => probe.bytes() + probe.to.len() * ANSWER_BYTES,
                 AccountStep::Post(_, envelope) => envelope.bytes(),
                 AccountStep::State(.., state) => state.bytes(),
+                AccountStep::Seat(session, change) => session.jid.as_str().len() + change.bytes(),
                 AccountStep::Pending(account, _) => account.as_str().len(),
                 AccountStep::Data(_, DataChange::Push((service, node), Some(push))) => {
                     service.as_str().len() + node.len() + push.options.as_str().len()
@@ -133,6 +137,14 @@ impl BoundSessions {
             AccountStep::State(session, priority, state) => {
                 if let Some(bound) = self.get(session).cloned() {
                     self.put(BoundSession { priority: *priority, state: Some(state.clone()), ..bound });
+                }
+            }
+            AccountStep::Seat(session, change) => {
+                if let Some(mut bound) = self.get(session).cloned()
+                    && let Some(state) = &mut bound.state
+                {
+                    change.apply(Arc::make_mut(state));
+                    self.put(bound);
                 }
             }
             AccountStep::Data(account, change) => self.change_data(account, |data| data.apply(change)),

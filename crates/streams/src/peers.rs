@@ -78,6 +78,9 @@ pub trait Receiver: Send + Sync {
     /// A component has authenticated. Its stanzas follow.
     fn component(&self, domain: BareJid, stream: RemoteStream);
 
+    /// A stream is authenticated, and its stanzas follow.
+    fn opened(&self, remote: &BareJid, direction: Direction);
+
     /// An authenticated stream has ended, and no stanza of it follows.
     fn ended(&self, remote: &BareJid, direction: Direction, end: &End);
 

@@ -269,6 +269,8 @@ features! {
     AcmeNames = 21,
     /// The descriptions in the audit rows of API calls.
     AuditDescriptions = 21,
+    /// The repair of seats in remote rooms.
+    SeatRepairs = 21,
 }
 
 impl Feature {

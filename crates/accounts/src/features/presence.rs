@@ -112,24 +112,29 @@ pub(crate) fn note_directed(decision: &mut Decision, session: &Session, to: &Jid
         .and_then(|bound| bound.state.clone())
         .ok_or_else(|| StanzaError::wait("your session has ended"))?;
 
-    let now = decision.at.clock;
-    decision.change_session(session, |state| remote_rooms::note_sent(state, to, sent, now));
+    let first = decision.steps.len();
+    remote_rooms::note_sent(decision, session, to, sent);
 
-    match (sent.kind, state.directed.iter().any(|other| other.is_same(to))) {
+    let is_taken_back = match (sent.kind, state.directed.iter().any(|other| other.is_same(to))) {
         (PresenceKind::Available, false) => {
             let (remote, local): (Vec<&Jid>, _) =
                 state.directed.iter().chain([to]).partition(|to| decision.at.directory.is_remote(to));
             DIRECTED.check_len(local.len())?;
             DIRECTED_REMOTE.check_len(remote.iter().map(|to| to.as_str().len()).sum())?;
             decision.change_session(session, |state| state.directed.push(to.clone()));
-            Ok(false)
+            false
         }
         (PresenceKind::Unavailable, true) => {
             decision.change_session(session, |state| state.directed.retain(|other| !other.is_same(to)));
-            Ok(true)
+            true
         }
-        _ => Ok(false),
-    }
+        _ => false,
+    };
+
+    // Each of these steps has the whole state, and an entry may have room for only one.
+    let last = decision.steps.len().saturating_sub(1).max(first);
+    decision.steps.drain(first..last);
+    Ok(is_taken_back)
 }
 
 /// Asks the contacts that `which` accepts to send their presences to `session` (§4.3.1).

@@ -1,30 +1,45 @@
-//! The seats of sessions in the rooms of other servers and components, and the notice of a gap. Since feature level 16.
+//! The seats of sessions in the rooms of other servers and components. Since feature level 16.
 //!
-//! If stanzas of a room may be lost, the home leaves the room in the session's name, and tells the client with status 333
-//! (XEP-0045 §11.1). The leave must be real, because some clients rejoin only if their self-ping fails (XEP-0410).
-//!
-//! A client reads the archive from the last message that it has. So it gets no further message until it has rejoined.
+//! If stanzas of a room may be lost, the home repairs the seat (`repair`), because few clients rejoin by themselves. Where it
+//! cannot, and below feature level 21, it removes the session from the room (`removal`).
 
-use std::slice::from_ref;
+mod archive;
+mod change;
+mod cursor;
+mod held_lines;
+mod removal;
+mod repair;
+mod requests;
+mod timers;
+
+use std::fmt;
+use std::sync::Arc;
 
 use conclave_xmpp::jid::is_same_domain;
-use conclave_xmpp::{
-    BareJid, Element, Encoded, Feature, Jid, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaName, StanzaWriter, ns,
-};
+use conclave_xmpp::{BareJid, Element, Feature, Jid, MessageKind, Presence, PresenceKind, Session, Stanza, ns};
 
 use crate::remote::has_status;
-use crate::{Content, Decision, Delivery, SessionState};
+use crate::{Decision, SessionState};
+pub use archive::substitute_for_result;
+pub use change::SeatChange;
+pub use cursor::Cursor;
+pub use held_lines::HeldLine;
+pub use removal::is_leave_after_gap;
+use removal::remove_from_room;
+use repair::Repairing;
+pub use repair::{Repair, RepairStep};
 
-/// The addresses of a session's seats together. Its directed presences to remote rooms have the same limit.
+/// The addresses and passwords of a session's seats together. Its directed presences to remote rooms have the same limit.
 const SEATS_BYTES_MAX: usize = 64 * 1024;
+
+/// With a cursor and a repair for each of this many seats, the session's state still fits into a log entry.
+const SEATS_MAX: usize = 1500;
+
+/// A seat keeps no longer password. Its repair then fails if it needs a join.
+const PASSWORD_BYTES_MAX: usize = 1024;
 
 /// How often a room may change a seat after the client's join or change of nick. Each change logs the session's whole state.
 const CHANGES_MAX: u32 = 8;
-
-/// A room that still talks after this time has missed the leave, or its answer to the new join is lost.
-const ANSWER_MS_MAX: u64 = 30_000;
-
-const LEAVE_ID: &str = "leave-after-gap";
 
 /// A session's seat in a remote room.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -37,14 +52,22 @@ pub struct SeatAbroad {
     pub since: u64,
     /// How often the room has changed this record.
     pub changes: u32,
+    /// The password of the client's join. Since feature level 21.
+    pub password: Option<RoomPassword>,
+    /// How far the client has read. Only a seat that is `Joined` has one. Since feature level 21.
+    pub cursor: Option<Cursor>,
+    /// The repair in progress. Only a seat that is `Joined` has one. Since feature level 21.
+    pub repair: Option<Box<Repair>>,
 }
 
 /// What a client believes of its seat.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SeatStage {
+    /// The client has sent a join with a password. Other joins have no record yet. Since feature level 21.
+    Joining,
     /// The room has confirmed the join.
     Joined,
-    /// The same, and its server repeats what a broken stream has lost. The seat needs no notices.
+    /// The same, and its server repeats what a broken stream has lost. The seat needs no repairs.
     Gapless,
     /// The room has removed or refused the session.
     Left,
@@ -52,6 +75,35 @@ pub enum SeatStage {
     Notified,
     /// The client has sent a join after the notice.
     Rejoining,
+}
+
+/// The password of a remote room. `Debug` hides it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct RoomPassword(pub Arc<str>);
+
+impl fmt::Debug for RoomPassword {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("RoomPassword(..)")
+    }
+}
+
+/// What a decision has done to seats, for the metrics.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct SeatCounts {
+    /// Repairs that have begun.
+    pub repairs: u64,
+    /// Repairs after which the user was told that messages may be missing.
+    pub incomplete_repairs: u64,
+    /// Notices with status 333.
+    pub removals: u64,
+}
+
+impl std::ops::AddAssign for SeatCounts {
+    fn add_assign(&mut self, other: SeatCounts) {
+        self.repairs += other.repairs;
+        self.incomplete_repairs += other.incomplete_repairs;
+        self.removals += other.removals;
+    }
 }
 
 /// Stanzas of a remote may be lost.
@@ -66,10 +118,10 @@ pub struct Gap {
 impl Gap {
     fn concerns(&self, seat: &SeatAbroad, now: u64) -> bool {
         let is_at_risk = match seat.stage {
-            SeatStage::Joined => true,
+            SeatStage::Joined => seat.repair.as_ref().is_none_or(|repair| repair.step != RepairStep::Waiting),
             // The room's answer may be lost. A later join follows the notice of this very gap.
             SeatStage::Rejoining => seat.since.saturating_add(self.age_ms) < now,
-            SeatStage::Gapless | SeatStage::Left | SeatStage::Notified => false,
+            SeatStage::Joining | SeatStage::Gapless | SeatStage::Left | SeatStage::Notified => false,
         };
         is_at_risk && self.domain.as_ref().is_none_or(|domain| is_same_domain(domain.as_str(), seat.occupant.domain()))
     }
@@ -85,11 +137,6 @@ enum Sign {
     Refusal,
 }
 
-/// Whether this is the leave that goes with the notice of a gap. The client's new join is likely to follow.
-pub fn is_leave_after_gap(stanza: &Stanza) -> bool {
-    matches!(stanza, Stanza::Presence(presence) if presence.head.id.as_deref() == Some(LEAVE_ID))
-}
-
 /// Takes a stanza of a server that repeats unacknowledged stanzas. If it confirms a join, it gets a mark for the account's home.
 pub fn mark_gapless(stanza: &mut Stanza) {
     if sign_of(stanza) == Some(Sign::OwnPresence)
@@ -100,19 +147,24 @@ pub fn mark_gapless(stanza: &mut Stanza) {
 }
 
 impl Decision {
-    /// Gives notices until the steps weigh `weight_max`. Returns their number.
-    pub fn notify_of_gap(&mut self, gap: &Gap, weight_max: usize) -> u32 {
+    /// Begins repairs or gives notices, until the steps weigh `weight_max`. Returns the number of those seats.
+    pub fn note_gap(&mut self, gap: &Gap, weight_max: usize) -> u32 {
         let now = self.at.clock;
-        let is_due = |seat: &&SeatAbroad| gap.concerns(seat, now);
+        let is_due = |seat: &SeatAbroad| gap.concerns(seat, now);
 
         let mut count = 0;
         let before = self.state.clone();
         for bound in before.iter() {
-            let Some(state) = bound.state.as_ref().filter(|state| state.seats.iter().any(|seat| is_due(&seat))) else { continue };
+            let Some(state) = bound.state.as_ref().filter(|state| state.seats.iter().any(is_due)) else { continue };
             let mut after = SessionState::clone(state);
 
-            for seat in state.seats.iter().filter(is_due) {
-                remove_from_room(self, &bound.session, &mut after, seat);
+            for (place, seat) in state.seats.iter().enumerate().filter(|(_, seat)| is_due(seat)) {
+                if seat.stage == SeatStage::Joined && self.has(Feature::SeatRepairs) && place < SEATS_MAX {
+                    after.seats[place] = repair::begin(self, &bound.session, seat.clone());
+                } else {
+                    remove_from_room(self, &bound.session, &mut after, seat);
+                }
+
                 count += 1;
                 if self.weight() >= weight_max {
                     break;
@@ -126,39 +178,98 @@ impl Decision {
         }
         count
     }
+
+    fn seat(&self, session: &Session, room: &Jid) -> Option<&SeatAbroad> {
+        self.state.get(session)?.state.as_deref()?.seat(room)
+    }
+}
+
+impl SessionState {
+    fn seat(&self, room: &Jid) -> Option<&SeatAbroad> {
+        self.seats.iter().find(|seat| is_same_room(&seat.occupant, room))
+    }
+
+    fn forget_seat(&mut self, room: &Jid) {
+        self.seats.retain(|seat| !is_same_room(&seat.occupant, room));
+        self.held_lines.retain(|line| !line.is_of(room));
+    }
+}
+
+impl SeatAbroad {
+    /// The part of its size that counts against [`SEATS_BYTES_MAX`].
+    fn limited_bytes(&self) -> usize {
+        self.occupant.as_str().len() + self.password.as_ref().map_or(0, |password| password.0.len())
+    }
+
+    /// The estimated size in the log.
+    pub(crate) fn bytes(&self) -> usize {
+        self.limited_bytes() + self.cursor.as_ref().map_or(0, Cursor::bytes) + self.repair.as_ref().map_or(0, |_| repair::BYTES)
+    }
 }
 
 /// Follows a session's directed presence, before it enters [`SessionState::directed`].
-pub(crate) fn note_sent(state: &mut SessionState, to: &Jid, sent: &Presence, now: u64) {
-    let Some(place) = state.seats.iter().position(|seat| is_same_room(&seat.occupant, to)) else { return };
-    let is_join = sent.payloads.iter().any(|payload| payload.is("x", ns::MUC));
-    let seat = &mut state.seats[place];
+pub(crate) fn note_sent(decision: &mut Decision, session: &Session, to: &Jid, sent: &Presence) {
+    let now = decision.at.clock;
+    let join = sent.payloads.iter().find(|payload| payload.is("x", ns::MUC));
+    decision.change_session(session, |state| follow_client(state, to, sent.kind, join.is_some(), now));
 
-    match (sent.kind, seat.stage) {
+    let is_remote_join = sent.kind == PresenceKind::Available && to.resource().is_some() && decision.at.directory.is_remote(to);
+    let password = join.and_then(|join| join.child("password", ns::MUC)).map(Element::text);
+    let Some(password) = password.filter(|password| (1..=PASSWORD_BYTES_MAX).contains(&password.len())) else { return };
+    if !is_remote_join || !decision.has(Feature::SeatRepairs) {
+        return;
+    }
+
+    let known = decision.seat(session, to).cloned();
+    let seat = known.unwrap_or_else(|| new_seat(decision, to, SeatStage::Joining));
+    store(decision, session, SeatAbroad { password: Some(RoomPassword(password.into())), ..seat });
+}
+
+fn follow_client(state: &mut SessionState, to: &Jid, kind: PresenceKind, is_join: bool, now: u64) {
+    let Some(seat) = state.seats.iter_mut().find(|seat| is_same_room(&seat.occupant, to)) else { return };
+
+    match (kind, seat.stage) {
         (PresenceKind::Available, _) if to.resource().is_none() => {}
         (PresenceKind::Available, SeatStage::Notified | SeatStage::Rejoining) => {
             seat.stage = SeatStage::Rejoining;
             seat.since = now;
         }
-        // A join catches up by itself, so a notice must not undo it. The room's answer brings the record back.
-        (PresenceKind::Available, _) if is_join => drop(state.seats.remove(place)),
+        // A join catches up by itself, so it ends a repair, and no notice may undo it. The room's answer brings the record back.
+        (PresenceKind::Available, _) if is_join => state.forget_seat(to),
         (PresenceKind::Available, _) if !state.directed.contains(to) => seat.changes = 0,
-        (PresenceKind::Unavailable, stage) if stage != SeatStage::Notified => drop(state.seats.remove(place)),
+        (PresenceKind::Unavailable, stage) if stage != SeatStage::Notified => state.forget_seat(to),
         _ => {}
     }
 }
 
 /// Follows a remote stanza to a session. Returns whether the client may get it.
 pub(crate) fn note_received(decision: &mut Decision, from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
-    use SeatStage::{Gapless, Joined, Left, Notified, Rejoining};
+    let session = to.to_full().and_then(|to| decision.state.holder(&to)).map(|bound| bound.session.clone());
+    let Some(session) = session.filter(|_| decision.has(Feature::RemoteRooms)) else { return true };
 
-    let Some(sign) = sign_of(stanza).filter(|_| decision.has(Feature::RemoteRooms)) else { return true };
-    let Some(bound) = to.to_full().and_then(|to| decision.state.holder(&to)).cloned() else { return true };
-    let Some(state) = bound.state.as_deref() else { return true };
-    let session = &bound.session;
+    if Repairing::of(decision, &session, from).is_some_and(|repairing| repairing.takes(from, stanza)) {
+        return false;
+    }
+    if requests::is_late_answer(stanza) {
+        return false;
+    }
+
+    let Some(sign) = sign_of(stanza) else { return true };
+    let is_shown = follow_room(decision, &session, from, stanza, sign);
+    if is_shown && sign == Sign::Talk {
+        cursor::advance(decision, &session, from, stanza);
+    }
+    is_shown
+}
+
+/// Returns whether the client may get the stanza.
+fn follow_room(decision: &mut Decision, session: &Session, from: &Jid, stanza: &Stanza, sign: Sign) -> bool {
+    use SeatStage::{Gapless, Joined, Joining, Left, Notified, Rejoining};
+
+    let Some(state) = decision.state.get(session).and_then(|bound| bound.state.clone()) else { return true };
     let seated = if stanza.payloads().iter().any(|payload| payload.is("repeats", ns::REPEATS)) { Gapless } else { Joined };
 
-    let Some(seat) = state.seats.iter().find(|seat| is_same_room(&seat.occupant, from)) else {
+    let Some(seat) = state.seat(from).filter(|seat| seat.stage != Joining) else {
         let asked = state.directed.iter().rfind(|to| is_occupant_of(to, from));
         match (sign, asked) {
             (Sign::OwnPresence, Some(_)) => record(decision, session, from, seated, 0),
@@ -174,11 +285,7 @@ pub(crate) fn note_received(decision: &mut Decision, from: &Jid, to: &Jid, stanz
     let is_available = matches!(stanza, Stanza::Presence(presence) if presence.kind == PresenceKind::Available);
     match (seat.stage, sign) {
         (Notified | Rejoining, Sign::Talk) => {
-            if decision.at.clock >= seat.since.saturating_add(ANSWER_MS_MAX) {
-                let mut after = state.clone();
-                remove_from_room(decision, session, &mut after, seat);
-                decision.change_session(session, |state| *state = after);
-            }
+            removal::repeat_if_missed(decision, session, seat);
             return false;
         }
         // The room's answer to our leave would look like the end of the new join.
@@ -187,9 +294,12 @@ pub(crate) fn note_received(decision: &mut Decision, from: &Jid, to: &Jid, stanz
         (_, Sign::OwnLeave) if is_leave_after_gap(stanza) => return false,
         (Rejoining, Sign::Refusal) => record(decision, session, &seat.occupant, Left, changes),
         (Rejoining, _) if is_available && state.directed.contains(from) => record(decision, session, from, seated, changes),
-        (Rejoining | Left, Sign::OwnPresence) => record(decision, session, from, seated, changes),
-        (Joined, Sign::OwnPresence) if may_change && seat.occupant != *from => record(decision, session, from, seated, changes),
-        (Joined, Sign::OwnLeave) if may_change => record(decision, session, &seat.occupant, Left, changes),
+        (Rejoining, Sign::OwnPresence) => record(decision, session, from, seated, changes),
+        (Left, Sign::OwnPresence) if may_change => record(decision, session, from, seated, changes),
+        (Joined, Sign::OwnPresence) if may_change && seat.occupant != *from => record(decision, session, from, Joined, changes),
+        (Joined, Sign::OwnLeave) if repair::replaces_removal(decision, session, seat, stanza) => return false,
+        // No limit applies, because a later repair must not undo a kick.
+        (Joined, Sign::OwnLeave) => record(decision, session, &seat.occupant, Left, changes),
         _ => {}
     }
     true
@@ -212,56 +322,43 @@ fn sign_of(stanza: &Stanza) -> Option<Sign> {
     })
 }
 
-/// Replaces the record for the room of `occupant`, if there is space. The records of former seats give way.
+fn new_seat(decision: &Decision, occupant: &Jid, stage: SeatStage) -> SeatAbroad {
+    let cursor = (stage == SeatStage::Joined && decision.has(Feature::SeatRepairs)).then(|| Cursor::at(decision.at.now));
+    SeatAbroad { occupant: occupant.clone(), stage, since: decision.at.clock, changes: 0, password: None, cursor, repair: None }
+}
+
+/// Records what the room has said of the seat.
 fn record(decision: &mut Decision, session: &Session, occupant: &Jid, stage: SeatStage, changes: u32) {
-    let new = SeatAbroad { occupant: occupant.clone(), stage, since: decision.at.clock, changes };
+    let mut seat = SeatAbroad { changes, ..new_seat(decision, occupant, stage) };
+
+    if let Some(former) = decision.seat(session, occupant).cloned() {
+        seat.password = former.password;
+        if former.stage == stage {
+            seat.cursor = former.cursor;
+            seat.repair = former.repair;
+        }
+    }
+    store(decision, session, seat);
+}
+
+/// Replaces the record for the room of `seat`, if there is space. The records of former seats give way.
+fn store(decision: &mut Decision, session: &Session, seat: SeatAbroad) {
+    let room = seat.occupant.clone();
+    let fits = |seats: &[SeatAbroad]| {
+        seats.len() <= SEATS_MAX && seats.iter().map(SeatAbroad::limited_bytes).sum::<usize>() <= SEATS_BYTES_MAX
+    };
 
     decision.change_session(session, |state| {
-        state.seats.retain(|seat| !is_same_room(&seat.occupant, occupant));
-        state.seats.push(new);
+        state.seats.retain(|other| !is_same_room(&other.occupant, &room));
+        state.seats.push(seat);
 
-        if bytes(&state.seats) > SEATS_BYTES_MAX {
+        if !fits(&state.seats) {
             state.seats.retain(|seat| seat.stage == SeatStage::Joined);
         }
-        if bytes(&state.seats) > SEATS_BYTES_MAX {
-            state.seats.pop();
+        if !fits(&state.seats) {
+            state.forget_seat(&room);
         }
-        debug_assert!(bytes(&state.seats) <= SEATS_BYTES_MAX, "the seats fitted before");
     });
-}
-
-pub(crate) fn bytes(seats: &[SeatAbroad]) -> usize {
-    seats.iter().map(|seat| seat.occupant.as_str().len()).sum()
-}
-
-/// Sends the leave and the notice. The caller logs `state` in the same entry, so the leave precedes the client's next join.
-fn remove_from_room(decision: &mut Decision, session: &Session, state: &mut SessionState, seat: &SeatAbroad) {
-    let leave = unavailable(&session.jid).attribute("id", LEAVE_ID).finish();
-    decision.post(&session.jid, [seat.occupant.clone()], &Content::Unavailable(leave));
-
-    if seat.stage != SeatStage::Notified {
-        decision.send(from_ref(session), Delivery::Session, &notice(&seat.occupant));
-    }
-
-    state.directed.retain(|to| !is_occupant_of(to, &seat.occupant));
-    if let Some(kept) = state.seats.iter_mut().find(|kept| kept.occupant == seat.occupant) {
-        kept.stage = SeatStage::Notified;
-        kept.since = decision.at.clock;
-        kept.changes = 0;
-    }
-}
-
-fn notice(occupant: &Jid) -> Encoded {
-    let item = Element::new("item", ns::MUC_USER).with("affiliation", "none").with("role", "none");
-    let codes = ["110", "333"].map(|code| Element::new("status", ns::MUC_USER).with("code", code));
-    let x = Element::new("x", ns::MUC_USER).with_child(item).with_children(codes);
-
-    let why = Element::new("status", ns::CLIENT).with_text("The connection to the room's server broke; join again");
-    unavailable(occupant).element(&why).element(&x).finish()
-}
-
-fn unavailable(from: &Jid) -> StanzaWriter {
-    StanzaWriter::new(StanzaName::Presence).attribute("from", from.as_str()).attribute("type", "unavailable")
 }
 
 pub(crate) fn is_occupant_of(address: &Jid, room: &Jid) -> bool {

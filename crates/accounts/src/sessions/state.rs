@@ -6,7 +6,7 @@ use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{Encoded, Jid, Timestamp};
 
 use super::{BoundSession, SessionChange};
-use crate::features::remote_rooms::{self, SeatAbroad};
+use crate::features::remote_rooms::{HeldLine, SeatAbroad};
 use crate::features::{presence, push};
 use crate::planted::{self, Bug};
 use crate::{AccountStep, Decision};
@@ -20,6 +20,8 @@ pub struct SessionState {
     pub directed: Vec<Jid>,
     /// The seats in remote rooms, one for each room. Since feature level 16.
     pub seats: Vec<SeatAbroad>,
+    /// The lines of those rooms that wait for the end of a repair, oldest first. Since feature level 21.
+    pub held_lines: Vec<HeldLine>,
     /// The id of the last query for the client's features, which derives from its caps (XEP-0115). The answer removes its prefix.
     pub caps: Arc<str>,
     /// The PEP nodes whose events the client wants, one name a line.
@@ -52,7 +54,11 @@ impl SessionState {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.wanted.len() + self.directed.iter().map(|jid| jid.as_str().len()).sum::<usize>() + remote_rooms::bytes(&self.seats)
+        let directed = self.directed.iter().map(|jid| jid.as_str().len());
+        let seats = self.seats.iter().map(SeatAbroad::bytes);
+        let held_lines = self.held_lines.iter().map(HeldLine::bytes);
+
+        self.wanted.len() + directed.chain(seats).chain(held_lines).sum::<usize>()
     }
 }
 

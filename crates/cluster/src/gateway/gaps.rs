@@ -1,4 +1,4 @@
-//! When stanzas of remotes may be lost. The gateway reports each such gap to all homes, which notify the sessions in remote rooms.
+//! When stanzas of remotes may be lost. The gateway reports each such gap to all homes, which repair the seats in remote rooms.
 //!
 //! A gateway that dies can report nothing. So a gateway that has closed its streams and reported all gaps *marks* its session in
 //! the log. The next gateway reports a gap for all domains unless it finds the mark, and clears the mark before it opens a stream.
@@ -26,6 +26,8 @@ pub struct Gaps {
     /// The report of the last gap, by domain and shard.
     unreported: BTreeMap<(Option<BareJid>, u16), Report>,
     last_number: u64,
+    /// How many incoming streams each remote has open.
+    streams: BTreeMap<BareJid, usize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -103,20 +105,39 @@ impl Gaps {
         reports
     }
 
+    /// Counts an incoming stream. Returns whether the remote has another.
+    pub fn stream_opened(&mut self, remote: &BareJid) -> bool {
+        let open = self.streams.entry(remote.clone()).or_default();
+        *open += 1;
+        *open > 1
+    }
+
+    /// The reverse of [`Gaps::stream_opened`].
+    pub fn stream_ended(&mut self, remote: &BareJid) {
+        if let Some(others) = self.streams.remove(remote).map(|open| open - 1).filter(|others| *others > 0) {
+            self.streams.insert(remote.clone(), others);
+        }
+    }
+
     /// The reports that no home has completed.
     pub fn reports(&self) -> impl Iterator<Item = Report> {
         self.unreported.values().cloned()
     }
 
-    /// Takes the home's answer, and returns how many notices it has given.
-    pub fn answered(&mut self, report: &Report, verdict: Option<&Verdict>) -> u32 {
-        let Some(&Verdict::Notified { count, is_complete }) = verdict else { return 0 };
+    /// Whether the home of `shard` has yet to hear of a gap in the stanzas of `domain`. A later line would hide that gap.
+    pub fn is_unreported(&self, domain: &str, shard: u16) -> bool {
+        let has_report = |domain: Option<BareJid>| self.unreported.contains_key(&(domain, shard));
+        !self.unreported.is_empty() && (has_report(None) || has_report(Some(BareJid::from_stored(domain))))
+    }
+
+    /// Takes the home's answer.
+    pub fn answered(&mut self, report: &Report, verdict: Option<&Verdict>) {
+        let Some(&Verdict::Notified { is_complete, .. }) = verdict else { return };
 
         let key = (report.domain.clone(), report.shard);
         if is_complete && self.unreported.get(&key) == Some(report) {
             self.unreported.remove(&key);
         }
-        count
     }
 
     /// The request by which a gateway with closed streams marks its session; `None` if the next gateway must report a gap.

@@ -34,6 +34,7 @@ use abuse_reports::AbuseReports;
 use bookkeeping::Bookkeeping;
 use decisions::Charges;
 use deleted_accounts::DeletedAccounts;
+use gaps::Repairs;
 use gathering::Gathering;
 use inbox::Confirmation;
 use offline_messages::Fetches;
@@ -56,6 +57,7 @@ pub(super) struct Accounts {
     pushes: Pushes,
     /// When to look for the expired PEP items of each account.
     item_expiries: Deadlines,
+    repairs: Repairs,
     /// Finds the reviews, pushes and expiries from before this activation.
     timer_scan: Scan,
     deleted_accounts: DeletedAccounts,
@@ -78,6 +80,7 @@ impl Accounts {
     /// Continues what the former home has left unfinished.
     pub fn activated(&mut self, home: &mut HomeContext) {
         self.resume_fetches(home);
+        self.repairs.inherit(home);
         self.timer_scan = Scan::begin();
         self.inherit_timers(home);
     }
@@ -87,6 +90,7 @@ impl Accounts {
         if commit.is_ours {
             self.note_pushes(home, commit.change);
             self.note_items(home, commit.change);
+            self.repairs.note(commit.change);
             self.note_ended_holders(home, commit.change);
         }
 
@@ -104,6 +108,7 @@ impl Accounts {
         self.review_pending(home);
         self.tend_pushes(home);
         self.expire_items(home);
+        self.advance_repairs(home);
         self.traces.expire(now);
         self.charges.forget_rested(home.shared.clock.0);
         self.abuse_reports.forget_old(home.shared.clock.0);
@@ -117,6 +122,7 @@ impl Accounts {
             reviews,
             pushes,
             item_expiries,
+            repairs,
             timer_scan,
             deleted_accounts,
             traces: _,
@@ -132,6 +138,6 @@ impl Accounts {
         if !sending.is_idle() || bookkeeping.has_reports() || !deleted_accounts.is_empty() || timer_scan.is_running() {
             return Some(NEXT_TICK);
         }
-        [reviews.next(), pushes.deadlines.next(), item_expiries.next()].into_iter().flatten().min()
+        [reviews.next(), pushes.deadlines.next(), item_expiries.next(), repairs.due].into_iter().flatten().min()
     }
 }

@@ -110,7 +110,7 @@ impl Parts {
             RequestKind::Events(query) => home.ask_feed(*query, asking),
             RequestKind::BackendSettings => home.tell_backend_settings(asking),
             RequestKind::Teams(query) => self.teams.tell_progress(home, query, asking),
-            RequestKind::Gap(gap) => self.accounts.notify_of_gap(home, gap, asking, context),
+            RequestKind::Gap(gap) => self.accounts.note_gap(home, gap, asking, context),
             RequestKind::Envelopes(from, envelopes) => self.accounts.take_envelopes(home, *from, envelopes, asking, context),
             RequestKind::Push(request) => self.accounts.ask_push(home, request, asking),
             RequestKind::Untaken(account, untaken) => self.accounts.keep_untaken(home, account, *untaken, asking),

@@ -1,5 +1,6 @@
 //! Counts of the requests that the home has refused because of a limit. The node adds them to its metrics.
 
+use conclave_accounts::features::remote_rooms::SeatCounts;
 use conclave_xmpp::{Condition, ErrorKind, StanzaError};
 
 /// How many requests the home has refused, by reason, since the node last collected these counts for its metrics.
@@ -25,6 +26,8 @@ pub struct RefusalCounts {
     pub waived: u64,
     /// Reports of spam that were malformed or repeated, or have missed a receiver. Their blocks have succeeded.
     pub skipped_reports: u64,
+    /// What gaps have done to seats in remote rooms.
+    pub seats: SeatCounts,
 }
 
 impl RefusalCounts {

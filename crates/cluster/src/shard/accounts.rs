@@ -68,6 +68,7 @@ impl Shard {
                 .filter(|bound| bound.is(|before| before.directed != after.directed))
                 .into_iter()
                 .collect(),
+            AccountStep::Seat(session, change) if change.is_removal() => self.sessions.get(session).into_iter().collect(),
             _ => return Vec::new(),
         };
 
@@ -99,7 +100,7 @@ impl Shard {
         let dirty = &mut self.dirty.accounts;
         match step {
             AccountStep::Session(change) => dirty.extend(self.sessions.touched_by(change)),
-            AccountStep::State(session, ..) => _ = dirty.insert(session.jid.to_bare()),
+            AccountStep::State(session, ..) | AccountStep::Seat(session, _) => _ = dirty.insert(session.jid.to_bare()),
             AccountStep::Message(filed) => _ = dirty.insert(filed.account.clone()),
             AccountStep::Data(account, _)
             | AccountStep::Pending(account, _)

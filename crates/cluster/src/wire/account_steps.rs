@@ -65,6 +65,10 @@ fn encode_step(step: &AccountStep, stanzas: &mut Stanzas) -> proto::Step {
             let (session, priority) = (Some(encode_session(session)), priority.map(i32::from));
             plain(To::State(proto::NewState { session, priority, state: Some(encode_state(state)) }))
         }
+        AccountStep::Seat(session, change) => {
+            let change = Some(seats::encode_change(change));
+            plain(To::Seat(proto::SeatChange { session: Some(encode_session(session)), change }))
+        }
         AccountStep::Data(account, change) => of(account, To::Data(encode_record(change))),
         AccountStep::Value(serial, xml) => {
             plain(To::Value(proto::Value { serial: encode_serial(*serial), xml: xml.as_str().to_owned() }))
@@ -102,6 +106,9 @@ fn decode_step(step: proto::Step, stanzas: &[Encoded]) -> Decoded<AccountStep> {
             sessions::to_priority(priority)?,
             decode_state(state.unwrap_or_default()),
         ),
+        From::Seat(proto::SeatChange { session, change }) => {
+            AccountStep::Seat(decode_session(session.unwrap_or_default())?, Box::new(seats::decode_change(change)?))
+        }
         From::Data(record) => AccountStep::Data(account(), decode_record(record)?),
         From::Value(value) => AccountStep::Value(decode_serial(value.serial)?, Fragment::from_stored(&value.xml)),
         From::Trim(trim) => AccountStep::Trim(account(), trim.node.into(), trim.kept),
@@ -183,6 +190,7 @@ pub(super) fn encode_state(state: &SessionState) -> proto::State {
         presence_ms: state.presence.as_ref().map_or(0, |(_, time)| time.0),
         directed: texts(&state.directed),
         seats: state.seats.iter().map(seats::encode).collect(),
+        held_lines: state.held_lines.iter().map(seats::encode_line).collect(),
         caps: state.caps.to_string(),
         wanted: state.wanted.to_string(),
         has_carbons: state.has_carbons,
@@ -197,7 +205,8 @@ pub(super) fn decode_state(state: proto::State) -> Arc<SessionState> {
     Arc::new(SessionState {
         presence: state.presence.map(|rest| (Encoded { name: StanzaName::Presence, rest }, Timestamp(state.presence_ms))),
         directed: jids(&state.directed),
-        seats: state.seats.iter().map(seats::decode).collect(),
+        seats: state.seats.into_iter().map(seats::decode).collect(),
+        held_lines: state.held_lines.into_iter().map(seats::decode_line).collect(),
         caps: state.caps.into(),
         wanted: state.wanted.into(),
         has_carbons: state.has_carbons,

@@ -66,6 +66,8 @@ pub struct Metrics {
     pub peer_streams: Gauge,
     pub remote_sessions: Gauge,
     pub remote_gap_notices: Counter,
+    pub remote_repairs: Counter,
+    pub remote_repairs_incomplete: Counter,
     pub remote_ghosts: Counter,
     pub remote_removals: Counter,
     pub messages_dropped: Counter,
@@ -112,10 +114,14 @@ impl Metrics {
             no_verdict,
             waived,
             skipped_reports,
+            seats,
         } = by_home;
         self.messages_dropped.inc_by(dropped);
         self.reports_skipped.inc_by(skipped_reports);
         self.verdicts_waived.inc_by(waived);
+        self.remote_gap_notices.inc_by(seats.removals);
+        self.remote_repairs.inc_by(seats.repairs);
+        self.remote_repairs_incomplete.inc_by(seats.incomplete_repairs);
         for (why, number) in [
             (Refused::Full, full),
             (Refused::Pace, pace),
@@ -288,6 +294,12 @@ impl Metrics {
                 "remote_gap_notices",
                 "Seats in remote rooms that local sessions lost because of a possible gap (status 333)",
                 &self.remote_gap_notices,
+            ),
+            ("remote_repairs", "Repairs of seats in remote rooms that began after a possible gap", &self.remote_repairs),
+            (
+                "remote_repairs_incomplete",
+                "Repairs after which the user was told that messages may be missing",
+                &self.remote_repairs_incomplete,
             ),
             ("remote_ghosts", "Remote sessions that ended because their server no longer had them", &self.remote_ghosts),
             ("remote_removals", "Seats that remote occupants lost with their session (status 333)", &self.remote_removals),

@@ -10,29 +10,83 @@ use crate::common::components::{bridge_at, start};
 use crate::common::peer::{MUC, SECRET};
 use crate::common::{DevServer, RawClient};
 
+const ROOM: &str = "den@bridge.localhost";
 const ROUTE: &str = "from='den@bridge.localhost/Me' to='user@localhost/desk'";
+const REQUEST: &str = "id='seat-repair-";
 
+/// The text is also the line's id.
 fn line(text: &str) -> String {
-    format!("<message {ROUTE} type='groupchat'><body>{text}</body></message>")
+    let id = format!("<stanza-id xmlns='{}' by='{ROOM}' id='{text}'/>", ns::STANZA_ID);
+    format!("<message {ROUTE} type='groupchat'><body>{text}</body>{id}</message>")
 }
 
 fn join(desk: &mut RawClient) {
-    desk.send(&format!("<presence to='den@bridge.localhost/Me'>{MUC}</presence>"));
+    desk.send(&format!("<presence to='{ROOM}/Me'>{MUC}</presence>"));
 }
 
-/// Answers the next join. Returns what has come before it.
-fn admit(bridge: &mut RawClient) -> String {
-    let before = bridge.until(MUC);
+fn admit(bridge: &mut RawClient) {
+    bridge.until(MUC);
     bridge.send(&format!("<presence {ROUTE}><x xmlns='{}'><status code='110'/></x></presence>", ns::MUC_USER));
-    before
 }
 
-/// Checks that the client gets a new line, and no notice.
+/// Checks that the client gets a new line, and nothing before it but the answer to its join.
 #[track_caller]
-fn assert_seated(bridge: &mut RawClient, desk: &mut RawClient) {
-    bridge.send(&line("seated"));
+fn assert_seated(bridge: &mut RawClient, desk: &mut RawClient, text: &str) {
+    bridge.send(&line(text));
     let heard = desk.until("</body>");
-    assert!(heard.ends_with("seated</body>") && !heard.contains("unavailable"), "{heard}");
+    assert!(heard.ends_with(&format!("{text}</body>")) && !heard.contains("unavailable"), "{heard}");
+}
+
+fn next_request(bridge: &mut RawClient) -> String {
+    bridge.until(REQUEST);
+    format!("seat-repair-{}", bridge.until("'").trim_end_matches('\''))
+}
+
+struct Query {
+    id: String,
+    text: String,
+}
+
+/// Answers the requests of a repair, up to its query of the archive. Another gap can make the repair begin again.
+fn next_query(bridge: &mut RawClient) -> Query {
+    loop {
+        let id = next_request(bridge);
+        let text = bridge.until("</iq>");
+        if text.contains("queryid") {
+            return Query { id, text };
+        }
+
+        let features = format!("<query xmlns='{}'><feature var='{}'/></query>", ns::DISCO_INFO, ns::MAM);
+        let payload = if text.contains(ns::PING) { "" } else { &features };
+        bridge.send(&format!("<iq {ROUTE} id='{id}' type='result'>{payload}</iq>"));
+    }
+}
+
+/// Answers a repair from an archive that has the line `lost` after the line `last`.
+#[track_caller]
+fn give_archive(bridge: &mut RawClient, last: &str) {
+    let Query { id: query, text: asked } = next_query(bridge);
+    assert!(asked.contains(&format!("<after>{last}</after>")), "{asked}");
+
+    let route = format!("from='{ROOM}' to='user@localhost/desk'");
+    let message = line("lost").replace("<message", &format!("<message xmlns='{}'", ns::CLIENT));
+    let delay = format!("<delay xmlns='{}' stamp='9999-01-01T00:00:00Z'/>", ns::DELAY);
+    let forwarded = format!("<forwarded xmlns='{}'>{delay}{message}</forwarded>", ns::FORWARD);
+    bridge.send(&format!(
+        "<message {route}><result xmlns='{}' queryid='{query}' id='lost'>{forwarded}</result></message>",
+        ns::MAM
+    ));
+    bridge.send(&format!("<iq {route} id='{query}' type='result'><fin xmlns='{}' complete='true'/></iq>", ns::MAM));
+}
+
+/// Plays the room on a new stream, and checks that the client gets the lost line before a later one.
+#[track_caller]
+fn assert_repaired(bridge: &mut RawClient, desk: &mut RawClient, last: &str, later: &str) {
+    bridge.send(&line(later));
+    give_archive(bridge, last);
+
+    let heard = desk.until(&format!("{later}</body>"));
+    assert!(heard.contains("lost</body>") && !heard.contains("unavailable") && !heard.contains("missing"), "{heard}");
 }
 
 fn bridge_through(dev: &Dev, node: usize) -> RawClient {
@@ -41,7 +95,7 @@ fn bridge_through(dev: &Dev, node: usize) -> RawClient {
 }
 
 #[test]
-fn a_broken_stream_brings_a_notice_after_its_last_stanza_and_a_closed_one_brings_none() {
+fn a_broken_stream_is_repaired_from_its_last_line_and_a_closed_one_needs_no_repair() {
     let (server, address) = start(&[]);
     let mut desk = server.bind("user", "desk");
     let mut bridge = bridge_at(address);
@@ -50,26 +104,41 @@ fn a_broken_stream_brings_a_notice_after_its_last_stanza_and_a_closed_one_brings
     bridge.ask("</stream:stream>", "</stream:stream>");
 
     let mut bridge = bridge_at(address);
-    assert_seated(&mut bridge, &mut desk);
-    bridge.send(&(line("talk").repeat(100) + &line("last") + "</broken>"));
-    assert!(desk.until("code='333'").contains("last"));
+    assert_seated(&mut bridge, &mut desk, "first");
+    let talk: String = (0..100).map(|number| line(&number.to_string())).collect();
+    bridge.send(&(talk + &line("last") + "</broken>"));
     bridge.rest();
     drop(bridge);
 
-    // The join waits for the component.
-    join(&mut desk);
     let mut bridge = bridge_at(address);
-    assert!(admit(&mut bridge).contains("type='unavailable'"));
-    assert_seated(&mut bridge, &mut desk);
-    assert!(server.metrics().contains("conclave_remote_gap_notices_total 1\n"));
+    assert_repaired(&mut bridge, &mut desk, "last", "later");
+    within(STEP_LIMIT, "the count", || server.metrics().contains("conclave_remote_repairs_total 1\n").then_some(()));
 
     // When Prosody stops, its rooms remove the occupants who have unacknowledged stanzas.
     bridge.send("<stream:error><system-shutdown xmlns='urn:ietf:params:xml:ns:xmpp-streams'/></stream:error>");
-    desk.until("code='333'");
+    bridge.rest();
+    drop(bridge);
+    assert_repaired(&mut bridge_at(address), &mut desk, "later", "restarted");
 }
 
 #[test]
-fn a_killed_gateway_brings_a_notice_before_later_talk_and_a_drained_one_brings_none() {
+fn a_line_on_a_second_stream_does_not_hide_the_gap_of_a_first_one_that_looks_open() {
+    let (server, address) = start(&[]);
+    let mut desk = server.bind("user", "desk");
+    let mut stalled = bridge_at(address);
+    join(&mut desk);
+    admit(&mut stalled);
+    assert_seated(&mut stalled, &mut desk, "first");
+
+    let mut bridge = bridge_at(address);
+    bridge.send(&line("later"));
+
+    let asked = next_query(&mut bridge).text;
+    assert!(asked.contains("<after>first</after>"), "{asked}");
+}
+
+#[test]
+fn a_killed_gateway_brings_a_repair_before_later_talk_and_a_drained_one_brings_none() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("components");
     std::fs::write(&file, format!("bridge.localhost {SECRET}")).unwrap();
@@ -87,7 +156,7 @@ fn a_killed_gateway_brings_a_notice_before_later_talk_and_a_drained_one_brings_n
     let mut bridge = bridge_through(dev, drained);
     join(&mut desk);
     admit(&mut bridge);
-    assert_seated(&mut bridge, &mut desk);
+    assert_seated(&mut bridge, &mut desk, "first");
 
     std::thread::scope(|scope| {
         scope.spawn(|| dev.on(drained, &["cluster", "drain", &drained.to_string()]));
@@ -96,14 +165,12 @@ fn a_killed_gateway_brings_a_notice_before_later_talk_and_a_drained_one_brings_n
     });
     let killed = gateway_after(drained);
     let mut bridge = bridge_through(dev, killed);
-    assert_seated(&mut bridge, &mut desk);
+    assert_seated(&mut bridge, &mut desk, "last");
 
     dev.on(drained, &["cluster", "undrain", &drained.to_string()]);
     within(STEP_LIMIT, "a healthy cluster", || (dev.status(drained)?["health"] == "healthy").then_some(()));
     send_signal(dev.process_of(killed - 1), Signal::KILL);
 
     let mut bridge = bridge_through(dev, gateway_after(killed));
-    bridge.send(&line("later"));
-    assert!(!desk.until("code='333'").contains("later"));
-    bridge.until("type='unavailable'");
+    assert_repaired(&mut bridge, &mut desk, "last", "later");
 }

@@ -4,12 +4,13 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_accounts::RemoteStanza;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::gateway::domain_session;
 use conclave_cluster::gateway::gaps::{Preparation, Report};
 use conclave_node::locks::Locked;
 use conclave_node::ticks;
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::{BareJid, Feature, MessageKind, Stanza};
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
@@ -24,7 +25,7 @@ const RETRIES_MAX: usize = 256;
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
 impl Gateway {
-    /// Reports what the former gateway may have lost. No stream may open before that, because a notice must precede later talk.
+    /// Reports what the former gateway may have lost. No stream may open before that, because the report must precede later talk.
     pub(super) async fn report_inherited_gap(&self) {
         let next = || self.gaps.locked().preparation(&self.own.session).filter(|_| self.domains.has_accounts);
 
@@ -68,7 +69,21 @@ impl Gateway {
         self.gaps.locked().note(Some(remote), shards, ticks::now());
     }
 
-    /// Returns when each home has given its notices, or has timed out.
+    /// A remote that opens a second stream may have given up the first, whose end the gateway sees only later.
+    pub(super) fn note_stream_opened(self: &Arc<Self>, remote: &BareJid) {
+        let is_second = self.gaps.locked().stream_opened(remote);
+        if is_second && self.hub.service().has(Feature::SeatRepairs) {
+            self.note_gap(remote);
+        }
+    }
+
+    /// Whether this is a room's line that would pass the report of a gap, because the receiver's shard has had no home.
+    pub(super) fn would_hide_gap(&self, RemoteStanza { from, to, stanza }: &RemoteStanza) -> bool {
+        matches!(stanza, Stanza::Message(message) if message.kind == MessageKind::Groupchat)
+            && self.gaps.locked().is_unreported(from.domain(), self.hub.shard_of(&to.to_bare()))
+    }
+
+    /// Returns when each home has logged the gap, or has timed out.
     pub(super) async fn report_gap(&self, remote: &BareJid) {
         let reports = self.gaps.locked().note(Some(remote), self.shards_with_seats(), ticks::now());
         self.send_reports(reports).await;
@@ -86,7 +101,7 @@ impl Gateway {
         }
     }
 
-    /// Reports the last gaps of a gateway that hands over, and spares the sessions the notices of its successor.
+    /// Reports the last gaps of a gateway that hands over, and spares the seats the repairs after a takeover.
     pub(super) async fn mark_orderly_end(&self) {
         let shards = self.shards_with_seats();
         if shards.is_empty() || self.node.shutdown.is_cancelled() {
@@ -122,8 +137,7 @@ impl Gateway {
     async fn send_report(&self, report: &Report) {
         loop {
             let verdict = self.hub.report_gap(report).await;
-            let notices = self.gaps.locked().answered(report, verdict.as_ref());
-            self.hub.metrics.remote_gap_notices.inc_by(notices.into());
+            self.gaps.locked().answered(report, verdict.as_ref());
 
             // A request's delay makes the gap look newer, so a needless repeat could hit a client that has just rejoined.
             if !matches!(verdict, Some(Verdict::Notified { is_complete: false, .. })) {

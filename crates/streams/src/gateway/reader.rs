@@ -5,6 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::RemoteStanza;
 use conclave_accounts::byte_rate::{self, Excess};
 use conclave_accounts::features::push::PushId;
+use conclave_accounts::features::remote_rooms::substitute_for_result;
 use conclave_accounts::remote::is_for_occupant;
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
 use conclave_cluster::gateway::{bans, needs_seat, session_for};
@@ -65,9 +66,20 @@ impl Receiver for Reader {
 
         let from = remote.from.clone();
         let to = remote.to.clone();
+        let substitute = substitute_for_result(&remote);
         self.0.hub.metrics.stanzas_in.inc();
-        if let Err(Some(reply)) = self.0.charge_rates(remote, guard.clone()).and_then(|inbound| self.0.post(inbound)) {
-            self.refused(&from, &to, reply, guard);
+
+        let queue = |remote| self.0.charge_rates(remote, guard.clone()).and_then(|inbound| self.0.post(inbound));
+        match (queue(remote), substitute) {
+            (Err(_), Some(substitute)) => _ = queue(substitute),
+            (Err(Some(reply)), None) => self.refused(&from, &to, reply, guard),
+            (Ok(()) | Err(None), _) => {}
+        }
+    }
+
+    fn opened(&self, remote: &BareJid, direction: Direction) {
+        if direction == Direction::Incoming {
+            self.0.note_stream_opened(remote);
         }
     }
 
@@ -76,7 +88,12 @@ impl Receiver for Reader {
             self.0.link(&self.0.domains.rooms, remote).suspect_ghosts(end);
             self.0.suspect_lost_events(remote);
         }
-        if direction == Direction::Incoming && end.is_abrupt() {
+        if direction == Direction::Outgoing {
+            return;
+        }
+
+        self.0.gaps.locked().stream_ended(remote);
+        if end.is_abrupt() {
             self.0.note_gap(remote);
         }
     }

@@ -235,6 +235,11 @@ impl RemoteSession {
                 let error = StanzaError::wait("your server reads too slowly (`outbound_queue_*_max`); try again later");
                 return self.refuse(&remote.from, &remote.stanza, &error, guard);
             }
+            if self.gateway.would_hide_gap(&remote) {
+                let error = StanzaError::wait("the recipient's nodes cannot be reached; try again later");
+                return self.refuse(&remote.from, &remote.stanza, &error, guard);
+            }
+
             let kind = self.gateway.transport.kind_of(remote.from.domain());
             return router::route_remote(&session.requests, remote, kind).await;
         }

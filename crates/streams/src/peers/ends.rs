@@ -16,7 +16,7 @@ pub enum Direction {
     Outgoing,
 }
 
-/// Calls [`Receiver::ended`] when it is dropped.
+/// Calls [`Receiver::opened`] when it is made, and [`Receiver::ended`] when it is dropped.
 pub(super) struct EndReport {
     receiver: Option<Arc<dyn Receiver>>,
     remote: BareJid,
@@ -27,8 +27,11 @@ pub(super) struct EndReport {
 
 impl EndReport {
     pub fn new(gate: &Gate, remote: &BareJid, direction: Direction) -> EndReport {
+        let receiver = gate.receiver();
+        receiver.iter().for_each(|receiver| receiver.opened(remote, direction));
+
         EndReport {
-            receiver: gate.receiver(),
+            receiver,
             remote: remote.clone(),
             direction,
             end: End::Broken("this node aborted the stream".to_owned()),

@@ -50,6 +50,8 @@ impl Receiver for Recorder {
         let _ = self.lines.send(format!("refused {from}"));
     }
 
+    fn opened(&self, _: &BareJid, _: super::Direction) {}
+
     fn ended(&self, _: &BareJid, _: super::Direction, _: &conclave_xmpp::peer::End) {}
 
     fn component(&self, _: BareJid, stream: RemoteStream) {

@@ -93,6 +93,7 @@ impl Accounts {
             return false;
         }
 
+        home.shared.refused.seats += decision.seat_counts;
         home.pass_on(decision.reports.valid.into_iter().map(Box::new).map(Notice::AbuseReported));
 
         let steps = decision.steps;

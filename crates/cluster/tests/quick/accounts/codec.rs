@@ -8,7 +8,9 @@ use conclave_accounts::features::messages::FiledMessage;
 use conclave_accounts::features::pending::{Fallback, Pending, PendingChange, Quota, Tracking, Unarchived};
 use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Payload};
 use conclave_accounts::features::push::PushRegistration;
-use conclave_accounts::features::remote_rooms::{SeatAbroad, SeatStage};
+use conclave_accounts::features::remote_rooms::{
+    Cursor, HeldLine, Repair, RepairStep, RoomPassword, SeatAbroad, SeatChange, SeatStage,
+};
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::features::teams::{BookmarkOrigin, TeamMark};
@@ -138,16 +140,65 @@ fn pending_change(d: &mut Dice) -> PendingChange {
 }
 
 fn seat(d: &mut Dice) -> SeatAbroad {
-    let stage = d.pick([SeatStage::Joined, SeatStage::Gapless, SeatStage::Left, SeatStage::Notified, SeatStage::Rejoining]);
-    SeatAbroad { occupant: d.jid(), stage, since: d.number(), changes: d.pick([0, 1, u32::MAX]) }
+    use SeatStage::{Gapless, Joined, Joining, Left, Notified, Rejoining};
+
+    SeatAbroad {
+        occupant: d.jid(),
+        stage: d.pick([Joining, Joined, Gapless, Left, Notified, Rejoining]),
+        since: d.number(),
+        changes: d.pick([0, 1, u32::MAX]),
+        password: d.some(|d| RoomPassword(d.text())),
+        cursor: d.some(|d| Cursor { id: d.some(Dice::text), time: Timestamp(d.number()) }),
+        repair: d.some(repair).map(Box::new),
+    }
+}
+
+fn repair(d: &mut Dice) -> Repair {
+    use RepairStep::{Archive, Discovery, Features, Join, Ping, Waiting};
+
+    Repair {
+        step: d.pick([Waiting, Ping, Features, Discovery, Join, Archive]),
+        epoch: d.number(),
+        request: d.number(),
+        began: d.number(),
+        due: d.number(),
+        failures: d.number() as u32,
+        pages: d.number() as u32,
+        lines: d.number() as u32,
+        stamp_us: d.number(),
+        has_heard_room: d.flag(),
+        has_dropped: d.flag(),
+        is_incomplete: d.flag(),
+        has_warned: d.flag(),
+    }
+}
+
+fn held_line(d: &mut Dice) -> HeldLine {
+    HeldLine { room: d.bare(), id: d.some(Dice::text), stanza: d.stanza(StanzaName::Message) }
+}
+
+fn seat_change(d: &mut Dice) -> SeatChange {
+    match d.below(3) {
+        0 => SeatChange::Replace(seat(d)),
+        1 => SeatChange::Hold(held_line(d)),
+        _ => SeatChange::Release(d.bare(), d.number() as u32),
+    }
 }
 
 fn state(d: &mut Dice) -> SessionState {
-    let presence = d.some(|d| (d.stanza(StanzaName::Presence), Timestamp(d.number())));
-    let (directed, caps, wanted) = (d.list(Dice::jid), d.text(), d.text());
-    let [has_carbons, has_roster, has_blocklist, is_fetching, is_orphaned] = [(); 5].map(|()| d.flag());
-    let seats = d.list(seat);
-    SessionState { presence, directed, seats, caps, wanted, has_carbons, has_roster, has_blocklist, is_fetching, is_orphaned }
+    SessionState {
+        presence: d.some(|d| (d.stanza(StanzaName::Presence), Timestamp(d.number()))),
+        directed: d.list(Dice::jid),
+        seats: d.list(seat),
+        held_lines: d.list(held_line),
+        caps: d.text(),
+        wanted: d.text(),
+        has_carbons: d.flag(),
+        has_roster: d.flag(),
+        has_blocklist: d.flag(),
+        is_fetching: d.flag(),
+        is_orphaned: d.flag(),
+    }
 }
 
 fn envelope(d: &mut Dice, stanza: Encoded) -> Envelope {
@@ -190,6 +241,7 @@ fn step(d: &mut Dice, stanzas: &[Encoded; 3]) -> AccountStep {
             FiledMessage { account, from, to, stanza, salt, waits: flag, receivers, carbons, tracking: d.some(tracking) }.into(),
         ),
         11 => AccountStep::Pending(account, pending_change(d)),
+        12 => AccountStep::Seat(d.session(), seat_change(d).into()),
         8 => {
             let variants = [AccountStep::Heard, AccountStep::Delivered];
             d.pick(variants)(shard, d.number())

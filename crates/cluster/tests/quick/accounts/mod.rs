@@ -25,6 +25,7 @@ mod random;
 mod remote_rooms;
 mod remote_strangers;
 mod reports;
+mod seat_repairs;
 mod sessions;
 mod stanzas;
 mod storage;

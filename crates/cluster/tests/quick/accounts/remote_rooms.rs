@@ -1,4 +1,4 @@
-//! The notice of a gap in a remote room. Ann is in `den@far`.
+//! The notice of a gap in a remote room, at the last feature level without repairs. Ann is in `den@far`.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ fn own_presence(seat: &str, kind: &str) -> String {
     format!("<presence from='{seat}' to='ann@o/1' {kind}><x xmlns='{}'><status code='110'/></x></presence>", ns::MUC_USER)
 }
 
-fn federating() -> World {
+pub(super) fn federating() -> World {
     let mut world = World::with(&[ANN]);
     let domains = OwnDomains {
         accounts: BareJid::from_stored("o"),
@@ -37,20 +37,26 @@ fn federating() -> World {
     world
 }
 
-fn seated() -> World {
+fn without_repairs() -> World {
     let mut world = federating();
+    world.set_level(Feature::SeatRepairs.level() - 1);
+    world
+}
+
+fn seated() -> World {
+    let mut world = without_repairs();
     world.enter_abroad(SEAT);
     world
 }
 
 impl World {
-    fn enter_abroad(&mut self, seat: &str) {
+    pub(super) fn enter_abroad(&mut self, seat: &str) {
         self.ask(ANN, &join(seat));
         has(&self.hear_room(&own_presence(seat, "")), "110");
     }
 
     /// Returns what Ann gets.
-    fn hear_room(&mut self, stanza: &str) -> String {
+    pub(super) fn hear_room(&mut self, stanza: &str) -> String {
         self.ask_own(0, RequestKind::Remote(RemoteStanza::from_text(stanza.as_bytes()).unwrap().into()));
         self.read(ANN)
     }
@@ -93,7 +99,7 @@ fn only_the_confirmed_seats_at_the_domain_get_a_notice_and_only_one() {
 
 #[test]
 fn a_seat_at_a_server_that_repeats_its_stanzas_gets_no_notice() {
-    let mut world = federating();
+    let mut world = without_repairs();
     world.ask(ANN, &join(SEAT));
     world.hear_room(&own_presence(SEAT, "").replace("</x>", &format!("</x><repeats xmlns='{}'/>", ns::REPEATS)));
     has(&world.hear_room(TALK), "talk");
@@ -170,7 +176,7 @@ fn a_crash_of_the_home_neither_loses_nor_repeats_a_notice() {
 
 #[test]
 fn many_seats_take_several_entries() {
-    let mut world = federating();
+    let mut world = without_repairs();
     let seats: Vec<_> = (0..25).map(|number| format!("{number}@far/{}", "n".repeat(800))).collect();
     seats.iter().for_each(|seat| world.enter_abroad(seat));
 

@@ -64,6 +64,10 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_login_failures counter
         # HELP conclave_remote_gap_notices Seats in remote rooms that local sessions lost because of a possible gap (status 333).
         # TYPE conclave_remote_gap_notices counter
+        # HELP conclave_remote_repairs Repairs of seats in remote rooms that began after a possible gap.
+        # TYPE conclave_remote_repairs counter
+        # HELP conclave_remote_repairs_incomplete Repairs after which the user was told that messages may be missing.
+        # TYPE conclave_remote_repairs_incomplete counter
         # HELP conclave_remote_ghosts Remote sessions that ended because their server no longer had them.
         # TYPE conclave_remote_ghosts counter
         # HELP conclave_remote_removals Seats that remote occupants lost with their session (status 333).

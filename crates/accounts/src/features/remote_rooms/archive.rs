@@ -1,0 +1,160 @@
+//! Turns the results of a room's archive (XEP-0313) into the plain lines that the client has missed.
+
+use conclave_xmpp::delay::delay;
+use conclave_xmpp::{
+    Condition, Element, Head, Iq, IqKind, Jid, Message, MessageKind, Stamp, Stanza, StanzaError, Timestamp, ns, stamp::TIES_MAX,
+};
+
+use super::cursor::{self, Cursor};
+use super::{RepairStep, Repairing, is_same_room, requests};
+use crate::RemoteStanza;
+
+/// The lines that one repair fetches. A client that has missed more is better served by its own query.
+const LINES_MAX: u32 = 500;
+
+/// The pages that one repair asks for. That is enough for an archive that gives ten lines a page.
+const PAGES_MAX: u32 = 50;
+
+/// A result can be older than the cursor, because the cursor's line took time to arrive, and clocks differ. One that is much
+/// older shows that the archive ignores the cursor, as ejabberd does with an id that it does not know.
+const OLDER_MS_MAX: u64 = 600_000;
+
+/// An archive that lacks a line of this age has expired it, and still has the later ones.
+const EXPIRY_MS_MIN: u64 = 24 * 60 * 60 * 1000;
+
+const TIES: u64 = TIES_MAX as u64;
+
+pub(super) fn result_in(stanza: &Stanza) -> Option<&Element> {
+    stanza.payloads().iter().find(|payload| payload.is("result", ns::MAM))
+}
+
+/// What the home must get if the gateway refuses this result of a repair's query; `None` for any other stanza. The error fails
+/// the query, so the cursor does not pass the refused line.
+pub fn substitute_for_result(RemoteStanza { from, to, stanza }: &RemoteStanza) -> Option<RemoteStanza> {
+    let id = result_in(stanza)?.attribute("queryid").filter(|id| requests::is_of_repair(id))?;
+
+    let head = Head { id: Some(id.chars().take(requests::id(0).len()).collect()), ..Head::default() };
+    let error = StanzaError::wait("the gateway has refused a result").to_element();
+    Some(RemoteStanza::new(from.clone(), to.clone(), Stanza::Iq(Iq { head, kind: IqKind::Error, payloads: vec![error] })))
+}
+
+/// A line from the archive.
+struct Archived<'a> {
+    id: &'a str,
+    time: Timestamp,
+    message: Message,
+    author: Jid,
+}
+
+impl Archived<'_> {
+    /// `None` if the result is malformed, or its line is not of `room`.
+    fn read<'a>(result: &'a Element, room: &Jid) -> Option<Archived<'a>> {
+        let id = result.attribute("id").filter(|id| cursor::is_usable(id))?;
+        let forwarded = result.child("forwarded", ns::FORWARD)?;
+        let time = cursor::stamp_of(forwarded.child("delay", ns::DELAY)?)?;
+
+        let element = forwarded.child("message", ns::CLIENT)?;
+        let Ok(Stanza::Message(message)) = Stanza::from_element(element.clone()) else { return None };
+        let author = message.head.from.clone().filter(|author| is_same_room(author, room))?;
+
+        Some(Archived { id, time, message, author })
+    }
+}
+
+impl Repairing<'_> {
+    pub(super) fn ask_archive(mut self) {
+        if self.seat.cursor.is_none() || self.repair.pages >= PAGES_MAX {
+            return self.finish_incomplete();
+        }
+
+        // This page, or a later one, has the lines that did not fit.
+        self.repair.has_dropped = false;
+        self.repair.pages += 1;
+        self.ask(RepairStep::Archive);
+    }
+
+    pub(super) fn take_result(mut self, result: &Element) {
+        // Earlier results can have timed out while the shard had no home.
+        if self.repair.epoch != self.decision.at.serial.epoch {
+            return self.ask_archive();
+        }
+
+        let oldest = self.seat.cursor.as_ref().map_or(Timestamp::default(), |cursor| cursor.time.minus(OLDER_MS_MAX));
+        let line = Archived::read(result, &self.seat.occupant).filter(|line| line.time >= oldest);
+        let Some(line) = line.filter(|_| self.repair.lines < LINES_MAX) else { return self.finish_incomplete() };
+
+        self.repair.lines += 1;
+        self.repair.failures = 0;
+        self.await_answer();
+
+        // Some archives begin with the line that `after` names.
+        if self.cursor_id() != Some(line.id) {
+            self.release_before(line.id);
+            self.show(line);
+        }
+        self.save();
+    }
+
+    /// Takes the error of a query. If the cursor's line has expired, its time stands in for it.
+    pub(super) fn take_refusal(mut self, condition: Option<Condition>) {
+        let expired_before = self.decision.at.now.minus(EXPIRY_MS_MIN);
+        let old = self.seat.cursor.as_mut().filter(|cursor| cursor.id.is_some() && cursor.time < expired_before);
+        let Some(cursor) = old.filter(|_| condition == Some(Condition::ItemNotFound)) else { return self.finish_incomplete() };
+
+        cursor.id = None;
+        self.ask_archive();
+    }
+
+    /// Takes the room's disco#info. A room without an archive can still answer queries, with nothing or with its short history.
+    pub(super) fn note_features(&mut self, info: Option<&Element>) {
+        let is_archive = |feature: &Element| feature.is("feature", ns::DISCO_INFO) && feature.attribute("var") == Some(ns::MAM);
+        if !info.is_some_and(|info| info.children().any(is_archive)) {
+            self.seat.cursor = None;
+        }
+    }
+
+    /// Takes the result of the query, which follows its lines.
+    pub(super) fn take_end_of_page(self, answer: &Iq) {
+        let Some(fin) = answer.payload().filter(|fin| fin.is("fin", ns::MAM)) else { return self.finish_incomplete() };
+        let last = fin.child("set", ns::RSM).and_then(|set| set.child("last", ns::RSM)).map(Element::text);
+        let last = last.filter(|last| !last.is_empty());
+
+        if last.is_some() && last.as_deref() != self.cursor_id() {
+            return self.retry();
+        }
+
+        let is_complete = last.is_none() || matches!(fin.attribute("complete"), Some("true" | "1"));
+        if is_complete && !self.repair.has_dropped { self.finish() } else { self.ask_archive() }
+    }
+
+    fn show(&mut self, Archived { id, time, mut message, author }: Archived<'_>) {
+        let room = self.seat.occupant.to_bare();
+        let stamp = self.next_stamp(time);
+        self.seat.cursor = Some(Cursor { id: Some(id.into()), time: stamp.time });
+
+        // An archive adds the author's real address in `<x/>`, which a live line does not have.
+        let is_of_archive = |payload: &Element| {
+            payload.is("x", ns::MUC_USER) || payload.is("delay", ns::DELAY) || cursor::is_id_by(&room, payload)
+        };
+        message.payloads.retain(|payload| !is_of_archive(payload));
+        message.payloads.push(Element::new("stanza-id", ns::STANZA_ID).with("by", room.as_str()).with("id", id));
+
+        // With a delay, Profanity would show the user's own line a second time.
+        if !author.is_same(&self.seat.occupant) {
+            message.payloads.push(delay(room.as_str(), stamp));
+        }
+
+        if message.kind == MessageKind::Groupchat {
+            self.deliver(&author, &Stanza::Message(message));
+        }
+    }
+
+    /// Clients sort by stamps, and Gajim reverses equal ones. So stamps rise strictly, and none is later than the next live line.
+    fn next_stamp(&mut self, archived: Timestamp) -> Stamp {
+        let wanted = archived.min(self.decision.at.now).0.saturating_mul(TIES);
+        let stamp = wanted.max(self.repair.stamp_us.saturating_add(1));
+
+        self.repair.stamp_us = stamp;
+        Stamp::tied(Timestamp(stamp / TIES), (stamp % TIES) as usize)
+    }
+}

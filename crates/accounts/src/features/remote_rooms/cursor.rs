@@ -1,0 +1,85 @@
+//! How far a client has read a remote room. The entry that delivers a line also moves the cursor.
+
+use std::sync::Arc;
+
+use conclave_xmpp::{Element, Feature, Jid, Session, Stanza, Timestamp, ns};
+
+use super::{SEATS_MAX, SeatAbroad, SeatStage};
+use crate::Decision;
+
+/// A longer stanza id counts as none. UUIDs and hashes fit.
+const ID_BYTES_MAX: usize = 64;
+
+/// The estimated size of a cursor in the log, without its id.
+const BYTES: usize = 12;
+
+/// The place after the last line that a client has got.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Cursor {
+    /// The room's id of that line (XEP-0359); `None` if the client has got no line with one.
+    pub id: Option<Arc<str>>,
+    /// The time that the client shows for the line. Without an id, the time of the join.
+    pub time: Timestamp,
+}
+
+impl Cursor {
+    pub(super) fn at(time: Timestamp) -> Cursor {
+        Cursor { id: None, time }
+    }
+
+    /// The place after a line that the client gets `now`; `None` if the room has given the line no id.
+    pub(super) fn after(room: &Jid, line: &Stanza, now: Timestamp) -> Option<Cursor> {
+        let id = stanza_id(room, line)?;
+        let delay = line.payloads().iter().find(|payload| payload.is("delay", ns::DELAY));
+        let time = delay.and_then(stamp_of).map_or(now, |stamp| stamp.min(now));
+
+        Some(Cursor { id: Some(id.into()), time })
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        BYTES + self.id.as_deref().map_or(0, str::len)
+    }
+}
+
+/// Moves the cursor past a line that the session is about to get.
+pub(super) fn advance(decision: &mut Decision, session: &Session, from: &Jid, line: &Stanza) {
+    let Some(state) = decision.state.get(session).and_then(|bound| bound.state.as_deref()) else { return };
+    // A session from an earlier feature level can have more seats.
+    if !decision.has(Feature::SeatRepairs) || state.seats.len() > SEATS_MAX {
+        return;
+    }
+
+    let Some(seat) = state.seat(from).filter(|seat| seat.stage == SeatStage::Joined) else { return };
+    let cursor = Cursor::after(from, line, decision.at.now);
+    if cursor.is_some() || shows_no_archive(seat, line) {
+        let moved = SeatAbroad { cursor, ..seat.clone() };
+        decision.replace_seat(session, moved);
+    }
+}
+
+/// Takes a line without an id. If no line since the join has had one, the room archives nothing, whatever it announces.
+pub(super) fn shows_no_archive(seat: &SeatAbroad, line: &Stanza) -> bool {
+    let has_body = line.payloads().iter().any(|payload| payload.is("body", ns::CLIENT));
+    let is_history = line.payloads().iter().any(|payload| payload.is("delay", ns::DELAY));
+
+    has_body && !is_history && seat.cursor.as_ref().is_some_and(|cursor| cursor.id.is_none())
+}
+
+/// The id that `room` has given a line. An id by anybody else could come from the line's author.
+pub(super) fn stanza_id<'a>(room: &Jid, line: &'a Stanza) -> Option<&'a str> {
+    let element = line.payloads().iter().find(|payload| is_id_by(room, payload))?;
+    element.attribute("id").filter(|id| is_usable(id))
+}
+
+pub(super) fn is_id_by(room: &Jid, payload: &Element) -> bool {
+    let by = || payload.attribute("by").and_then(|by| Jid::parse_lenient(by).ok());
+    payload.is("stanza-id", ns::STANZA_ID) && by().is_some_and(|by| by.is_same(&room.to_bare()))
+}
+
+pub(super) fn is_usable(id: &str) -> bool {
+    (1..=ID_BYTES_MAX).contains(&id.len())
+}
+
+pub(super) fn stamp_of(delay: &Element) -> Option<Timestamp> {
+    Timestamp::parse(delay.attribute("stamp")?)
+}

@@ -1,0 +1,102 @@
+//! The live lines that wait for the end of a repair, so that the client gets the missed lines first.
+
+use std::sync::Arc;
+
+use conclave_xmpp::{BareJid, Encoded, Jid, Stanza};
+
+use super::cursor::{Cursor, shows_no_archive, stanza_id};
+use super::{Repairing, SeatChange, is_same_room};
+use crate::RemoteStanza;
+use crate::sessions::relayed_abroad;
+use crate::step::FIELD_BYTES;
+
+/// The held lines of all rooms of a session together. They are part of its state, which must fit into a log entry.
+const HELD_BYTES_MAX: usize = 64 * 1024;
+
+/// A line that the client will get after the lines from the archive. Since feature level 21.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct HeldLine {
+    /// The room.
+    pub room: BareJid,
+    /// The room's id of the line (XEP-0359).
+    pub id: Option<Arc<str>>,
+    /// The message.
+    pub stanza: Encoded,
+}
+
+impl HeldLine {
+    pub(super) fn is_of(&self, room: &Jid) -> bool {
+        is_same_room(&self.room, room)
+    }
+
+    /// The estimated size in the log.
+    pub(crate) fn bytes(&self) -> usize {
+        FIELD_BYTES + self.room.as_str().len() + self.id.as_deref().map_or(0, str::len) + self.stanza.rest.len()
+    }
+}
+
+impl Repairing<'_> {
+    /// Takes a live line. One that does not fit is dropped, and must come from the archive.
+    pub(super) fn hold(&mut self, from: &Jid, line: &Stanza) {
+        let id = stanza_id(from, line);
+        let held = self.held_lines();
+
+        // Prosody repeats its unacknowledged stanzas on the next stream. The client has all of them up to the cursor.
+        if id.is_some() && id == self.cursor_id() {
+            return self.forget_held(held.len());
+        }
+        if id.is_some() && held.iter().any(|other| other.id.as_deref() == id) {
+            return;
+        }
+
+        self.repair.is_incomplete |= id.is_none() && shows_no_archive(&self.seat, line);
+
+        let stanza = relayed_abroad(from, line, &*self.decision.at.directory);
+        let new = HeldLine { room: from.to_bare(), id: id.map(Arc::from), stanza };
+        let bytes: usize = self.all_held_lines().iter().map(HeldLine::bytes).sum();
+
+        if !self.repair.has_dropped && bytes + new.bytes() <= HELD_BYTES_MAX {
+            self.decision.change_seat(self.session, SeatChange::Hold(new));
+        } else if id.is_some() {
+            self.repair.has_dropped = true;
+        } else {
+            self.repair.is_incomplete |= matches!(line, Stanza::Message(message) if message.is_talk());
+        }
+    }
+
+    /// Takes the id of a line that the archive has given. If the line is held, the held lines before it are not in the archive,
+    /// and the client gets them now.
+    pub(super) fn release_before(&mut self, id: &str) {
+        let held = self.held_lines();
+        let Some(place) = held.iter().position(|line| line.id.as_deref() == Some(id)) else { return };
+
+        held[..place].iter().for_each(|line| self.release(line));
+        self.forget_held(place + 1);
+    }
+
+    /// Sends a held line. The caller removes it.
+    pub(super) fn release(&mut self, line: &HeldLine) {
+        // A home wrote the stanza from parsed elements, so it is well-formed.
+        let Some(parsed) = RemoteStanza::from_text(&line.stanza.for_receiver(self.session.jid.as_str())) else { return };
+
+        self.deliver(&parsed.from, &parsed.stanza);
+        if let Some(cursor) = Cursor::after(&parsed.from, &parsed.stanza, self.decision.at.now) {
+            self.seat.cursor = Some(cursor);
+        }
+    }
+
+    pub(super) fn held_lines(&self) -> Vec<HeldLine> {
+        self.all_held_lines().iter().filter(|line| line.is_of(&self.seat.occupant)).cloned().collect()
+    }
+
+    fn all_held_lines(&self) -> &[HeldLine] {
+        let state = self.decision.state.get(self.session).and_then(|bound| bound.state.as_deref());
+        state.map_or(&[], |state| &state.held_lines)
+    }
+
+    fn forget_held(&mut self, count: usize) {
+        if count > 0 {
+            self.decision.change_seat(self.session, SeatChange::Release(self.seat.occupant.to_bare(), count as u32));
+        }
+    }
+}

@@ -1,0 +1,379 @@
+//! The repair of a seat after a gap. The client notices nothing but late lines. Since feature level 21.
+//!
+//! ```text
+//! Waiting -> Ping -+- result -> Features ----------+-> Archive -> the held lines follow
+//!                  `- error --> Discovery -> Join -'
+//! ```
+//!
+//! A blind join would show the other occupants a presence, and would recreate a destroyed room. A request that fails for the
+//! moment leads back to `Waiting`.
+
+use conclave_xmpp::{Condition, Element, Feature, Iq, IqKind, Jid, PresenceKind, Session, Stanza, StanzaError, ns};
+
+use super::cursor::Cursor;
+use super::{CHANGES_MAX, SeatAbroad, SeatStage, Sign, archive, is_occupant_of, new_seat, removal, requests, sign_of};
+use crate::remote::has_status;
+use crate::sessions::relayed_abroad;
+use crate::{Content, Decision};
+
+/// The estimated size of a repair in the log.
+pub(super) const BYTES: usize = 64;
+
+/// How long a repair waits for an answer, or for the next line of a page.
+const ANSWER_MS_MAX: u64 = 20_000;
+
+/// The pause before a retry is a tenth of the repair's age, within these bounds.
+const PAUSE_MS_MIN: u64 = 1000;
+const PAUSE_MS_MAX: u64 = 300_000;
+
+/// The user hears of no failed request before this time. Most outages are shorter.
+const UNTOLD_MS_MAX: u64 = 20_000;
+
+/// A repair that has lasted a day ends with status 333.
+const AGE_MS_MAX: u64 = 24 * 60 * 60 * 1000;
+
+/// A repair ends without the archive after this many failures at a room that is in reach. Its held lines must not wait longer.
+const FAILURES_MAX: u32 = 3;
+
+/// A client stamps a live line when it arrives, at most this much later than the cursor says.
+const ARRIVAL_MS_MAX: u64 = 1000;
+
+/// A seat that has lasted this long gets a new budget of changes.
+const STABLE_MS: u64 = 60 * 60 * 1000;
+
+const INCOMPLETE: &str = "Messages may be missing here: the connection to this room's server broke.";
+const OUT_OF_REACH: &str = "This room's server cannot be reached. You stay in the room while your server keeps trying.";
+
+/// The progress of a repair. Times are those of the shard clock, in milliseconds.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Repair {
+    /// What the home has asked the room.
+    pub step: RepairStep,
+    /// The unpredictable number in the id of that request.
+    pub request: u64,
+    /// The epoch of the home that sent it.
+    pub epoch: u64,
+    /// When the repair began.
+    pub began: u64,
+    /// When the pause ends, or the request times out.
+    pub due: u64,
+    /// The requests that have failed since the last progress, although the room was in reach.
+    pub failures: u32,
+    /// How many pages of the archive the home has asked for.
+    pub pages: u32,
+    /// How many lines the archive has given.
+    pub lines: u32,
+    /// The next line from the archive gets a later stamp than this, in microseconds since 1970.
+    pub stamp_us: u64,
+    /// Whether a live line has come since the last failure or gap.
+    pub has_heard_room: bool,
+    /// Whether a live line could not be held since the last query of the archive.
+    pub has_dropped: bool,
+    /// Whether lines may be missing, whatever the archive gives.
+    pub is_incomplete: bool,
+    /// Whether the user knows that the room is out of reach.
+    pub has_warned: bool,
+}
+
+/// What a repair waits for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum RepairStep {
+    /// Its turn, or the end of a pause.
+    #[default]
+    Waiting,
+    /// Whether the room still has the seat (XEP-0410).
+    Ping,
+    /// Whether the room, which has the seat, also has an archive.
+    Features,
+    /// Whether the room, which has lost the seat, still exists.
+    Discovery,
+    /// The session's own presence.
+    Join,
+    /// A page of the archive.
+    Archive,
+}
+
+/// A repair while one rule works on it. Each method that takes `self` logs the outcome.
+pub(super) struct Repairing<'a> {
+    pub decision: &'a mut Decision,
+    pub session: &'a Session,
+    /// The seat without its repair.
+    pub seat: SeatAbroad,
+    pub repair: Repair,
+}
+
+/// Begins a repair, or takes it back to its start because an answer may be lost. Returns the seat as it is logged.
+pub(super) fn begin(decision: &mut Decision, session: &Session, mut seat: SeatAbroad) -> SeatAbroad {
+    let now = decision.at.clock;
+    let last_shown = seat.cursor.as_ref().map_or(decision.at.now, |cursor| cursor.time.plus(ARRIVAL_MS_MAX).min(decision.at.now));
+
+    let repair = seat.repair.get_or_insert_with(|| {
+        decision.seat_counts.repairs += 1;
+        Box::new(Repair { began: now, stamp_us: last_shown.0.saturating_mul(1000), ..Repair::default() })
+    });
+    repair.step = RepairStep::Waiting;
+    repair.due = now;
+    repair.has_heard_room = false;
+
+    decision.replace_seat(session, seat.clone());
+    seat
+}
+
+/// Takes the room's removal of a joined seat. Returns true if a repair hides it from the client.
+///
+/// A room removes an occupant whose lines have bounced. It should say so with status 333, but during a repair any removal counts
+/// that no moderator has ordered.
+pub(super) fn replaces_removal(decision: &mut Decision, session: &Session, seat: &SeatAbroad, removal: &Stanza) -> bool {
+    let is_destroyed = removal.payloads().iter().any(|x| x.child("destroy", ns::MUC_USER).is_some());
+    let is_ordered = is_destroyed || ["301", "307", "321", "322"].iter().any(|code| has_status(removal, code));
+    let is_technical = has_status(removal, "333") || (seat.repair.is_some() && !is_ordered);
+
+    let now = decision.at.clock;
+    let changes = if now >= seat.since.saturating_add(STABLE_MS) { 0 } else { seat.changes };
+    if !is_technical || changes >= CHANGES_MAX || !decision.has(Feature::SeatRepairs) {
+        if let Some(repairing) = Repairing::of(decision, session, &seat.occupant) {
+            repairing.abandon();
+        }
+        return false;
+    }
+
+    begin(decision, session, SeatAbroad { since: now, changes: changes + 1, ..seat.clone() });
+    true
+}
+
+impl<'a> Repairing<'a> {
+    /// `None` unless the session's seat in `room` is being repaired.
+    pub fn of(decision: &'a mut Decision, session: &'a Session, room: &Jid) -> Option<Repairing<'a>> {
+        let mut seat = decision.seat(session, room).filter(|seat| seat.repair.is_some())?.clone();
+        let repair = *seat.repair.take()?;
+        Some(Repairing { decision, session, seat, repair })
+    }
+
+    /// Takes a stanza of the room. Returns true if the client must not get it now.
+    pub fn takes(mut self, from: &Jid, stanza: &Stanza) -> bool {
+        let step = self.repair.step;
+        let request = requests::id(self.repair.request);
+        let is_awaited = |id: Option<&str>| step != RepairStep::Waiting && id == Some(&request);
+
+        if let Some(result) = archive::result_in(stanza).filter(|result| is_awaited(result.attribute("queryid"))) {
+            if step == RepairStep::Archive && from.resource().is_none() {
+                self.take_result(result);
+            }
+            return true;
+        }
+
+        let is_own = from.is_same(&self.seat.occupant);
+        match (stanza, sign_of(stanza)) {
+            (Stanza::Iq(iq), _) if !iq.is_request() && is_awaited(iq.head.id.as_deref()) => self.take_answer(iq),
+            // The room passes our ping on to the client, which may be asleep.
+            (Stanza::Iq(iq), _) if step == RepairStep::Ping && is_own && is_ping(iq) => {
+                self.decision.post(&self.session.jid, [from.clone()], &Content::Stanza(iq.result(None)));
+            }
+            (_, Some(Sign::Talk)) => {
+                self.hold(from, stanza);
+                self.note_talk();
+            }
+            // The room was destroyed after its discovery, and our join has made a new one.
+            (_, Some(Sign::OwnPresence)) if step == RepairStep::Join && has_status(stanza, "201") => self.give_up(),
+            (_, Some(Sign::Refusal)) => return self.takes_refusal(stanza),
+            (Stanza::Presence(presence), sign) if step == RepairStep::Join && presence.kind == PresenceKind::Available => {
+                if is_own || sign == Some(Sign::OwnPresence) {
+                    self.ask_archive();
+                }
+                return false;
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    fn takes_refusal(self, refusal: &Stanza) -> bool {
+        let id = refusal.head().id.as_deref();
+        let has_our_id = id == Some(&requests::id(self.repair.request));
+
+        // Prosody answers so if a client without a seat changes its presence.
+        if !has_our_id && condition_in(refusal.payloads()) == Some(Condition::ItemNotFound) {
+            return true;
+        }
+        // biboumi's refusals can lack the id.
+        if self.repair.step != RepairStep::Join || !(has_our_id || id.is_none()) {
+            return false;
+        }
+
+        if is_temporary(refusal.payloads()) {
+            self.retry();
+        } else {
+            self.give_up();
+        }
+        true
+    }
+
+    /// Acts on the end of the pause, or on the timeout of the request.
+    pub fn take_turn(self) {
+        if self.age() >= AGE_MS_MAX {
+            self.give_up();
+        } else if self.repair.step == RepairStep::Waiting {
+            self.ask(RepairStep::Ping);
+        } else {
+            self.retry();
+        }
+    }
+
+    fn take_answer(mut self, answer: &Iq) {
+        let is_result = answer.kind == IqKind::Result;
+        let condition = condition_in(&answer.payloads);
+
+        match self.repair.step {
+            RepairStep::Ping if is_result => self.ask(RepairStep::Features),
+            // biboumi says so of a seat that it has lost.
+            RepairStep::Ping if condition == Some(Condition::RemoteServerNotFound) => self.ask(RepairStep::Discovery),
+            _ if is_temporary(&answer.payloads) => self.retry(),
+            RepairStep::Ping => self.ask(RepairStep::Discovery),
+            RepairStep::Features => {
+                self.note_features(answer.payload());
+                self.ask_archive();
+            }
+            RepairStep::Discovery if matches!(condition, Some(Condition::ItemNotFound | Condition::Gone)) => self.give_up(),
+            RepairStep::Discovery => {
+                // A bridge hears nothing of the other network while it has no occupant, so its archive has the same gap.
+                self.repair.is_incomplete |= answer.payload().is_some_and(is_bridge);
+                self.note_features(answer.payload());
+                self.ask(RepairStep::Join);
+            }
+            RepairStep::Archive if is_result => self.take_end_of_page(answer),
+            RepairStep::Archive => self.take_refusal(condition),
+            RepairStep::Waiting | RepairStep::Join => {}
+        }
+    }
+
+    /// A room that talks is in reach again, so a long pause ends.
+    fn note_talk(mut self) {
+        self.repair.has_heard_room = true;
+        if self.repair.step == RepairStep::Waiting {
+            self.repair.due = self.repair.due.min(self.decision.at.clock + PAUSE_MS_MIN);
+        }
+        self.save();
+    }
+
+    pub fn ask(mut self, step: RepairStep) {
+        // The user has blocked the room, and so has left it.
+        if !self.has_joined() {
+            let left = new_seat(self.decision, &self.seat.occupant, SeatStage::Left);
+            return self.decision.replace_seat(self.session, left);
+        }
+
+        self.repair.step = step;
+        self.repair.request = self.decision.random();
+        self.repair.epoch = self.decision.at.serial.epoch;
+        self.await_answer();
+
+        self.send_request();
+        self.save();
+    }
+
+    pub fn await_answer(&mut self) {
+        self.repair.due = self.decision.at.clock + ANSWER_MS_MAX;
+    }
+
+    /// The request has failed for the moment.
+    pub fn retry(mut self) {
+        let has_answered = matches!(self.repair.step, RepairStep::Features | RepairStep::Archive);
+        let is_in_reach = std::mem::take(&mut self.repair.has_heard_room) || has_answered;
+
+        self.repair.failures += u32::from(is_in_reach);
+        if is_in_reach && self.repair.failures >= FAILURES_MAX && self.age() >= UNTOLD_MS_MAX {
+            return self.finish_incomplete();
+        }
+
+        if !is_in_reach && !self.repair.has_warned && self.age() >= UNTOLD_MS_MAX {
+            self.repair.has_warned = true;
+            self.tell_user(OUT_OF_REACH);
+        }
+
+        self.repair.step = RepairStep::Waiting;
+        self.repair.due = self.decision.at.clock + (self.age() / 10).clamp(PAUSE_MS_MIN, PAUSE_MS_MAX);
+        self.save();
+    }
+
+    /// Ends the repair, and sends the held lines.
+    pub fn finish(mut self) {
+        if self.repair.is_incomplete {
+            self.tell_user(INCOMPLETE);
+            self.decision.seat_counts.incomplete_repairs += 1;
+        }
+
+        self.held_lines().iter().for_each(|line| self.release(line));
+        self.decision.replace_seat(self.session, self.seat);
+    }
+
+    /// Ends the repair without the rest of the gap. A later repair must not fetch that rest, which would be out of order then.
+    pub fn finish_incomplete(mut self) {
+        self.repair.is_incomplete = true;
+        self.seat.cursor = Some(Cursor::at(self.decision.at.now));
+        self.finish();
+    }
+
+    /// Ends the repair of a seat that is lost. The client still gets the lines that have come.
+    fn abandon(self) {
+        if self.held_lines().is_empty() { self.decision.replace_seat(self.session, self.seat) } else { self.finish_incomplete() }
+    }
+
+    fn give_up(self) {
+        let Repairing { decision, session, seat, repair } = self;
+
+        Repairing { decision: &mut *decision, session, seat: seat.clone(), repair }.abandon();
+        removal::remove(decision, session, &seat);
+    }
+
+    pub fn save(self) {
+        self.decision.replace_seat(self.session, SeatAbroad { repair: Some(Box::new(self.repair)), ..self.seat });
+    }
+
+    /// Sends a line to the client, unless the user blocks its author.
+    pub fn deliver(&mut self, from: &Jid, line: &Stanza) {
+        let encoded = relayed_abroad(from, line, &*self.decision.at.directory);
+        // An error is for a room that the session has left, and such a room needs none.
+        let _ = self.decision.deliver_to_session(from, &self.session.jid, line, &encoded);
+    }
+
+    pub fn cursor_id(&self) -> Option<&str> {
+        self.seat.cursor.as_ref()?.id.as_deref()
+    }
+
+    fn has_joined(&self) -> bool {
+        let is_seat = |to: &Jid| is_occupant_of(to, &self.seat.occupant);
+        self.decision.state.get(self.session).is_some_and(|bound| bound.is(|state| state.directed.iter().any(is_seat)))
+    }
+
+    fn age(&self) -> u64 {
+        self.decision.at.clock.saturating_sub(self.repair.began)
+    }
+}
+
+fn error_in(payloads: &[Element]) -> Option<&Element> {
+    payloads.iter().find(|payload| payload.is("error", ns::CLIENT))
+}
+
+fn condition_in(payloads: &[Element]) -> Option<Condition> {
+    error_in(payloads).map(StanzaError::condition_of)
+}
+
+/// Whether an error says that the remote is away or busy.
+fn is_temporary(payloads: &[Element]) -> bool {
+    use Condition::{InternalServerError, RemoteServerNotFound, RemoteServerTimeout};
+
+    error_in(payloads).is_some_and(|error| {
+        let is_away =
+            matches!(StanzaError::condition_of(error), RemoteServerNotFound | RemoteServerTimeout | InternalServerError);
+        is_away || error.attribute("type") == Some("wait")
+    })
+}
+
+fn is_ping(iq: &Iq) -> bool {
+    iq.kind == IqKind::Get && iq.payload().is_some_and(|payload| payload.is("ping", ns::PING))
+}
+
+/// A room of XMPP itself has the identity `conference` with the type `text` (XEP-0045 §6.4).
+fn is_bridge(info: &Element) -> bool {
+    info.children().any(|identity| identity.is("identity", ns::DISCO_INFO) && identity.attribute("type") != Some("text"))
+}

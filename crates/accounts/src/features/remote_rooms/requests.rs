@@ -1,0 +1,112 @@
+//! The stanzas that a repair sends in the session's name, and the notices that it gives the user.
+
+use std::slice::from_ref;
+
+use conclave_xmpp::{
+    DataForm, Element, Field, FieldKind, FormKind, IqKind, Jid, Presence, PresenceKind, Stanza, StanzaName, StanzaWriter, ns,
+};
+
+use super::{RepairStep, Repairing};
+use crate::{Content, Delivery};
+
+const ID_PREFIX: &str = "seat-repair-";
+
+/// The pages of all running repairs must fit into the gateway's queue for their domain.
+const PAGE_LINES: u32 = 25;
+
+/// The id of a request, and the `queryid` of its results.
+pub(super) fn id(request: u64) -> String {
+    format!("{ID_PREFIX}{request:016x}")
+}
+
+pub(super) fn is_of_repair(id: &str) -> bool {
+    id.starts_with(ID_PREFIX)
+}
+
+/// Whether this answers a request of a repair. No repair waits for it any more, and the client has not asked for it.
+pub(super) fn is_late_answer(stanza: &Stanza) -> bool {
+    let id = match stanza {
+        Stanza::Message(_) => super::archive::result_in(stanza).and_then(|result| result.attribute("queryid")),
+        _ if stanza.may_be_answered() => None,
+        _ => stanza.head().id.as_deref(),
+    };
+    id.is_some_and(is_of_repair)
+}
+
+impl Repairing<'_> {
+    /// Sends the request of the current step.
+    pub(super) fn send_request(&mut self) {
+        let room = Jid::from(self.seat.occupant.to_bare());
+        let occupant = self.seat.occupant.clone();
+
+        let (to, request) = match self.repair.step {
+            RepairStep::Waiting => return,
+            RepairStep::Ping => (occupant, self.iq(IqKind::Get, &Element::new("ping", ns::PING))),
+            RepairStep::Discovery | RepairStep::Features => (room, self.iq(IqKind::Get, &Element::new("query", ns::DISCO_INFO))),
+            RepairStep::Join => (occupant, self.join()),
+            RepairStep::Archive => (room, self.iq(IqKind::Set, &self.next_page())),
+        };
+        self.decision.post(&self.session.jid, [to], &Content::Stanza(request.finish()));
+    }
+
+    /// Writes a line into the user's view of the room. It comes from a nick, because Gajim and Converse lose a line of the room
+    /// itself.
+    pub(super) fn tell_user(&mut self, text: &str) {
+        let from = format!("{}/{}", self.seat.occupant.to_bare(), self.session.jid.domain());
+        let id = format!("notice-{:016x}", self.decision.random());
+
+        let notice = StanzaWriter::new(StanzaName::Message)
+            .attribute("from", &from)
+            .attribute("id", &id)
+            .attribute("type", "groupchat")
+            .element(&Element::new("body", ns::CLIENT).with_text(text));
+        self.decision.send(from_ref(self.session), Delivery::Session, &notice.finish());
+    }
+
+    fn request(&self, name: StanzaName) -> StanzaWriter {
+        StanzaWriter::new(name).attribute("from", self.session.jid.as_str()).attribute("id", &id(self.repair.request))
+    }
+
+    fn iq(&self, kind: IqKind, payload: &Element) -> StanzaWriter {
+        self.request(StanzaName::Iq).attribute("type", kind.as_str()).element(payload)
+    }
+
+    /// The join asks for no history: that is short, and clients show it twice.
+    fn join(&self) -> StanzaWriter {
+        let password = self.seat.password.as_ref().map(|password| Element::new("password", ns::MUC).with_text(&password.0));
+        let history = Element::new("history", ns::MUC).with("maxstanzas", "0");
+        let x = Element::new("x", ns::MUC).with_child(history).with_children(password);
+
+        let mut shown = Presence { head: Default::default(), kind: PresenceKind::Available, payloads: self.public_presence() };
+        shown.payloads.push(x);
+
+        let data = self.decision.data(&self.session.jid.to_bare());
+        let shown = crate::features::avatar::directed(&data, &self.seat.occupant, &shown);
+        shown.payloads.iter().fold(self.request(StanzaName::Presence), |join, payload| join.element(payload))
+    }
+
+    /// The parts of the session's presence that clients show to every room. Its status text may be for contacts only.
+    fn public_presence(&self) -> Vec<Element> {
+        let state = self.decision.state.get(self.session).and_then(|bound| bound.state.as_deref());
+        let text = state.and_then(|state| state.presence.as_ref()).map(|(sent, _)| sent.for_receiver(self.session.jid.as_str()));
+        let Some(Stanza::Presence(sent)) = text.and_then(|text| Stanza::from_text(&text).ok()) else { return Vec::new() };
+
+        sent.payloads.into_iter().filter(|payload| payload.is("show", ns::CLIENT) || payload.is("c", ns::CAPS)).collect()
+    }
+
+    /// XEP-0313 §4.1.1 and §4.3.
+    fn next_page(&self) -> Element {
+        let max = Element::new("max", ns::RSM).with_text(&PAGE_LINES.to_string());
+        let after = self.cursor_id().map(|id| Element::new("after", ns::RSM).with_text(id));
+
+        let since_join = self.seat.cursor.as_ref().filter(|cursor| cursor.id.is_none()).map(|cursor| {
+            let start = Field::new(FieldKind::TextSingle, "start", &cursor.time.to_string());
+            DataForm::new(FormKind::Submit, ns::MAM).field(start).to_element()
+        });
+
+        Element::new("query", ns::MAM)
+            .with("queryid", &id(self.repair.request))
+            .with_children(since_join)
+            .with_child(Element::new("set", ns::RSM).with_child(max).with_children(after))
+    }
+}
