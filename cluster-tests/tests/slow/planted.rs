@@ -93,12 +93,13 @@ bugs! {
 /// Each bug takes a minute or two. Its runs are made and judged in processes of their own, in which no other test has planted a bug.
 #[test]
 fn runs_find_their_bugs() {
-    found_by_runs("sync-skipped", Pair::SideBySide);
-    found_by_runs("detach-endless", Pair::SideBySide);
-    // This bug needs full queues, which the clients do not reach on a busy machine.
-    found_by_runs("page-torn", Pair::InTurn);
+    found_by_runs("sync-skipped", Pair::SideBySide, &[]);
+    found_by_runs("detach-endless", Pair::SideBySide, &[]);
+    // This bug needs full queues, which the clients do not reach on a busy machine. On a slow one, only some bursts of queries
+    // fill a queue, and a run of the usual length has too few bursts.
+    found_by_runs("page-torn", Pair::InTurn, &["--seconds", "30"]);
     // After two isolations, one node can have all homes for a while, and needs a core of its own.
-    found_by_runs("pulse-trusted", Pair::InTurn);
+    found_by_runs("pulse-trusted", Pair::InTurn, &[]);
 }
 
 /// The traffic is light and one kill is enough, so the runs with and without the bug are short, and play side by side.
@@ -140,13 +141,13 @@ enum Pair {
     InTurn,
 }
 
-fn found_by_runs(name: &str, pair: Pair) {
+fn found_by_runs(name: &str, pair: Pair, flags: &[&str]) {
     let known = Planted::named(name).expect("it is in the table");
     for proof in known.proofs {
         if let Proof::Run { traffic, faults, seed: first, promises, complaint } = proof {
             let faults = faults.join(",");
             let run = |seed: u64, more: &[&str]| {
-                chaos(&[&["--seed", &seed.to_string(), "--traffic", traffic, "--faults", &faults][..], more].concat())
+                chaos(&[&["--seed", &seed.to_string(), "--traffic", traffic, "--faults", &faults][..], flags, more].concat())
             };
             let finds = |seed: &u64| {
                 let Found { passes, broken, findings, .. } = run(*seed, &["--planted", known.name]);
