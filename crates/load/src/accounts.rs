@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::ops::Range;
+use std::path::Path;
 use std::time::Duration;
 
 use conclave_cluster::unsaved::BUSY_TEXT;
@@ -31,10 +32,14 @@ pub fn name(number: usize) -> String {
     format!("u{number}")
 }
 
-/// Uses the admin socket, because a command for each account would take longer than all the rest.
 pub async fn create(cluster: &MeasuredCluster, numbers: Range<usize>) -> Result<()> {
+    create_at(&cluster.admin_socket(), numbers).await
+}
+
+/// Uses the admin socket, because a command for each account would take longer than all the rest.
+pub async fn create_at(admin_socket: &Path, numbers: Range<usize>) -> Result<()> {
     let add_share = async |first| {
-        let mut socket = BufReader::new(UnixStream::connect(cluster.admin_socket()).await?);
+        let mut socket = BufReader::new(UnixStream::connect(admin_socket).await?);
         for name in numbers.clone().skip(first).step_by(ADMIN_CONNECTIONS).map(name) {
             let (request, mut response) = (json!({"ask": "user_add", "name": name, "password": "password"}), String::new());
             socket.write_all(format!("{request}\n").as_bytes()).await?;

@@ -40,7 +40,7 @@ pub const QUIET: Duration = Duration::from_secs(12);
 /// Starts clusters of one program.
 pub struct Clusters {
     pub program: PathBuf,
-    log: Option<PathBuf>,
+    pub log: Option<PathBuf>,
 }
 
 /// A running cluster. It is killed when this is dropped: its nodes end when `conclave dev` does.

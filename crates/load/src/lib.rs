@@ -37,6 +37,7 @@ mod resumed;
 mod room;
 mod sasl;
 mod search;
+mod sessions;
 mod site;
 mod slot;
 mod spam;
@@ -91,6 +92,9 @@ enum What {
     /// A node with thousands of sessions loses power, and its clients notice only after minutes. Fails unless all sessions are
     /// adopted within 20 s, and resume with every message although the rings have turned over. Takes about 1 GB in TMPDIR
     Late(late::Late),
+    /// One of three distant nodes crashes or stops with thousands of sessions, once for each case. Fails unless all resume, see
+    /// nobody leave, and hear their room again
+    Sessions(sessions::Sessions),
     /// The CPU time of the busiest node in clusters of 3, 5 and 9 nodes, which take turns under the same load
     Spread(spread::Spread),
     /// The cost of operations at a typical and at a large scale
@@ -190,6 +194,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Compare(compare) => compare.measure(&clusters, rounds(3)).await.map(drop),
             What::Hidden(hidden) => hidden.measure(&clusters).await.map(drop),
             What::Late(late) => late.measure(&clusters).await,
+            What::Sessions(sessions) => sessions.measure(&clusters).await,
             What::Spread(spread) => spread.measure(&clusters, rounds(5)).await,
             What::Growth { only } => growth::measure(&clusters, &only).await,
             What::Freezes => gap::measure(&clusters, Ending::Frozen, rounds(30)).await.map(drop),

@@ -5,7 +5,7 @@ pub mod data;
 mod import;
 mod keys;
 mod kills;
-mod nodes;
+pub mod nodes;
 mod requests;
 mod returns;
 mod starts;

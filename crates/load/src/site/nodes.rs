@@ -107,11 +107,12 @@ impl SiteCluster {
 
         let cluster =
             SiteCluster { program: program.to_owned(), dir: dir.canonicalize()?, description, running: BTreeMap::new() };
-        cluster.write_settings()?;
+        cluster.write_settings(SETTINGS)?;
         Ok(cluster)
     }
 
-    fn write_settings(&self) -> Result<()> {
+    /// Writes the settings of each node: its directory and addresses, and then the lines `shared`.
+    pub fn write_settings(&self, shared: &str) -> Result<()> {
         let secret = self.dir.join("secret");
         fs::write(&secret, "0123456789abcdef".repeat(4))?;
 
@@ -122,7 +123,7 @@ impl SiteCluster {
             let web = self.web(node);
             let settings = format!(
                 "dir = {data:?}\nc2s = ['{c2s}']\nhttp = ['{http}']\npeer_listen = '{peer}'\npeer_advertise = '{peer}'\n\
-                 websocket = ['{web}']\nenter_listen = '{join}'\nseeds = {seeds:?}\ncluster_secret_file = {secret:?}\n{SETTINGS}"
+                 websocket = ['{web}']\nenter_listen = '{join}'\nseeds = {seeds:?}\ncluster_secret_file = {secret:?}\n{shared}"
             );
             fs::write(data.with_extension("toml"), settings)?;
         }
