@@ -135,6 +135,11 @@ impl Adoptions {
         due.into_iter().map(Orphan::wanted).collect()
     }
 
+    /// Whether any of `orphans` needs a further attempt. Until then, the standby has the only copy of that session.
+    pub fn are_pending(&self, orphans: &[Orphan]) -> bool {
+        orphans.iter().any(|orphan| !self.settled.contains(&(orphan.id, orphan.header.moves)))
+    }
+
     /// Records the outcome of an attempt to adopt `orphan`.
     pub fn tried(&mut self, orphan: &Wanted, outcome: Result<(), NotResumed>) {
         if outcome != Err(NotResumed::NotNow) {
@@ -226,6 +231,7 @@ mod tests {
         adoptions.tried(&orphans[0].wanted(), Err(NotResumed::NotNow));
         adoptions.tried(&orphans[1].wanted(), Ok(()));
         assert_eq!([16, 17].map(|second| due(&mut adoptions, &orphans, second)), [[1], [1]]);
+        assert_eq!([&orphans[..2], &orphans[1..2]].map(|orphans| adoptions.are_pending(orphans)), [true, false]);
 
         let next_death = [Orphan { holder: Incarnation { number: 2, ..HOLDER }, ..orphans[0] }];
         assert_eq!([18, 23].map(|second| due(&mut adoptions, &next_death, second)), [vec![], vec![1]]);

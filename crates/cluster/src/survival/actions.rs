@@ -31,6 +31,8 @@ pub enum Objection {
     NodeAway(u32, NodePhase),
     /// This node is becoming the gateway.
     GatewayTakeover(u32),
+    /// This node has yet to adopt sessions. They end if it stops, and their moves need the other nodes too.
+    Adoption(u32),
     /// These groups have no leader that responds.
     NoLeader(Vec<GroupName>),
     /// These groups are getting another voter.
@@ -47,7 +49,7 @@ impl Objection {
     /// The groups that it concerns.
     pub fn groups(&self) -> &[GroupName] {
         match self {
-            Objection::NoSuchNode | Objection::NodeAway(..) | Objection::GatewayTakeover(_) => &[],
+            Objection::NoSuchNode | Objection::NodeAway(..) | Objection::GatewayTakeover(_) | Objection::Adoption(_) => &[],
             Objection::NoLeader(groups)
             | Objection::Growing(groups)
             | Objection::NoQuorum(groups)
@@ -114,6 +116,7 @@ impl ClusterView {
 
         let taking_over = self.nodes.iter().filter(|(_, view)| view.is_taking_over_gateway);
         objections.extend(taking_over.map(|(gateway, _)| Objection::GatewayTakeover(*gateway)));
+        objections.extend(self.adopters().map(Objection::Adoption));
 
         let its_groups =
             |is_harmed: &dyn Fn(&GroupView) -> bool| self.groups_where(|group| group.voters.contains(&node) && is_harmed(group));
@@ -152,9 +155,11 @@ impl ClusterView {
         let stalling = |need| {
             after.groups_where(|group| !is_majority(after.working_together(&after.voters_without(group, node, need)), group))
         };
+        let adoption = self.adopters().find(|adopter| *adopter == node).map(Objection::Adoption);
+
         match stalling(Need::RemovalLater) {
             Some(groups) => Some(Objection::NoWorkingQuorum(groups)),
-            None => stalling(Need::RemovalNow).map(Objection::NeedsSilentNode),
+            None => stalling(Need::RemovalNow).map(Objection::NeedsSilentNode).or(adoption),
         }
     }
 }

@@ -30,6 +30,8 @@ pub enum Fault {
     Incomplete(u32),
     /// A node [lacks files](NodeView::lacks_files).
     MissingFiles,
+    /// This node has yet to adopt the sessions of a node that has restarted.
+    Adoption(u32),
 }
 
 /// What is wrong with a node. Each case needs another remedy.
@@ -92,6 +94,7 @@ impl ClusterView {
         if self.nodes.values().any(|view| view.lacks_files) {
             faults.push(Fault::MissingFiles);
         }
+        faults.extend(self.adopters().map(Fault::Adoption));
         faults
     }
 

@@ -55,6 +55,8 @@ pub struct NodeView {
     pub bad_links: Vec<u32>,
     /// Whether it is becoming the gateway.
     pub is_taking_over_gateway: bool,
+    /// Whether it has the only copy of sessions that it has yet to [adopt](crate::journal::adoption).
+    pub is_adopting: bool,
     /// Whether it lacks uploaded files, and is too old to name their shards.
     pub lacks_files: bool,
 }
@@ -110,6 +112,12 @@ impl ClusterView {
     /// Whether another node knows that `node` runs, but has a bad link to it.
     pub fn is_behind_bad_link(&self, node: u32) -> bool {
         self.nodes.values().any(|other| other.bad_links.contains(&node))
+    }
+
+    /// The nodes that are still adopting sessions, although all nodes are back. Until then, the absence is the reason to wait.
+    pub(super) fn adopters(&self) -> impl Iterator<Item = u32> {
+        let is_any_away = self.nodes.iter().any(|(node, view)| view.is_away() && !self.is_replaced(*node));
+        self.nodes.iter().filter(move |(_, view)| view.is_adopting && !is_any_away).map(|(node, _)| *node)
     }
 
     pub(super) fn node_is(&self, node: u32, matches: impl FnOnce(&NodeView) -> bool) -> bool {

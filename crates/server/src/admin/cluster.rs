@@ -229,6 +229,10 @@ pub struct NodeFigures {
     /// The node's raised alarms, as a map from alarm name to message.
     #[serde(default)]
     pub alarms: std::collections::BTreeMap<String, String>,
+    /// Whether the node has yet to adopt sessions of a node that has stopped or died.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(skip)]
+    pub is_adopting: bool,
     /// `None` unless the node is the gateway.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]

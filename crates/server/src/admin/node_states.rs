@@ -213,6 +213,7 @@ impl NodeFigures {
             certificate_warning: expiry.map(|expiry| expiry.warn_before.as_secs()),
             installed: installed::instead_of_this_program().await,
             alarms: node.metrics.alarms.raised(),
+            is_adopting: !node.shutdown.is_cancelled() && node.hub.peers.standby.is_adopting(),
             gateway: node.hub.gateway.status.locked().clone(),
             score: ScoreFigures::of(&node.cluster.score_verdict()),
         }
@@ -239,6 +240,7 @@ impl From<NodeFigures> for wire::Figures {
             certificate_warning: figures.certificate_warning,
             installed: figures.installed,
             alarms: figures.alarms.into_iter().collect(),
+            is_adopting: figures.is_adopting,
             gateway: figures.gateway.map(|GatewayStatus { is_taking_over, warnings }| wire::Gateway { is_taking_over, warnings }),
             score: figures.score.map(|ScoreFigures { value, bad_links, held_down, are_all_links_late }| wire::Score {
                 value,
@@ -270,6 +272,7 @@ impl From<wire::Figures> for NodeFigures {
             certificate_warning: figures.certificate_warning,
             installed: figures.installed,
             alarms: figures.alarms.into_iter().collect(),
+            is_adopting: figures.is_adopting,
             gateway: figures.gateway.map(|wire::Gateway { is_taking_over, warnings }| GatewayStatus { is_taking_over, warnings }),
             score: figures.score.map(|wire::Score { value, bad_links, held_down, are_all_links_late }| ScoreFigures {
                 value,

@@ -3,6 +3,7 @@
 use cluster_tests::ProcessCluster;
 use cluster_tests::arena::passage::Passage;
 use cluster_tests::traffic::client::{SERVICE, error_of, is_presence_of, is_unavailable};
+use conclave_server::admin::cluster::NodeStands;
 use conclave_xmpp::ns;
 
 use super::{LOST_AFTER, ROOM, Train, ids};
@@ -96,6 +97,22 @@ async fn a_client_that_logs_in_anew_after_a_stop_leaves_only_the_rooms_that_it_d
 
     train.phone.enter(ROOM, "Phone").await;
     train.desk.until("the late leave", |stanza| is_presence_of(stanza, "forgotten", "Phone") && is_unavailable(stanza)).await;
+    train.goes_on().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_standby_is_not_safe_to_stop_before_it_has_adopted_the_sessions_of_a_restarted_node() {
+    let mut train = Train::start(&[]).await;
+    let [crashed, standby, last] = train.nodes;
+    train.cluster.kill(crashed);
+    train.cluster.restart(crashed);
+    train.cluster.await_stands(last, crashed, NodeStands::Serving);
+
+    train.cluster.await_status(last, "a safe stop", |status| status.against_stopping(standby).is_empty());
+    train.cluster.tell_to_end(standby);
+    train.cluster.await_end(standby);
+
+    train.resume_at(last).await;
     train.goes_on().await;
 }
 

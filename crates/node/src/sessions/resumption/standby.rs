@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
-use conclave_cluster::journal::adoption::{self, Adoptions};
-use conclave_cluster::journal::fetch::{Given, Wanted};
+use conclave_cluster::journal::adoption::{self, Adoptions, Orphan};
+use conclave_cluster::journal::fetch::{Given, NotResumed, Wanted};
 use conclave_cluster::journal::standby::{BatchId, FETCHES_STALL_AFTER, Held, HolderId, Journals, KEPT_BEYOND_GRACE, Refusal};
 use conclave_cluster::wire::journal::{decode, encode_snapshot};
 use conclave_xmpp::{BareJid, Feature, FullJid, Session};
@@ -46,6 +46,7 @@ struct StandbyState {
     target: OnceLock<mpsc::Sender<Migration>>,
     parking: OnceLock<Weak<Parking>>,
     journals: Mutex<Journals>,
+    adoptions: Mutex<Adoptions>,
 }
 
 impl Standby {
@@ -107,16 +108,22 @@ impl Standby {
     }
 
     /// The sessions of dead nodes that this node must adopt now.
-    pub(super) fn due_orphans(&self, hub: &Hub, adoptions: &mut Adoptions, now: Duration) -> Vec<Wanted> {
-        let (lives, me) = (hub.peers.meta.borrow().topology().incarnations(), *hub.peers.me.borrow());
+    pub(super) fn due_orphans(&self, hub: &Hub, now: Duration) -> Vec<Wanted> {
         let journals = self.0.journals.locked();
-        let mut orphans = journals.orphans(&lives, me);
-        if !hub.service().has(Feature::Adoption) {
-            // An older holder that has only stalled would end the streams with `conflict`, after which clients do not resume.
-            orphans.retain(|orphan| orphan.header.has_push);
-        }
+        let orphans = orphans_in(&journals, hub);
+        self.0.adoptions.locked().due(&orphans, |shard| hub.home_of(shard).is_some(), hub.grace(), now)
+    }
 
-        adoptions.due(&orphans, |shard| hub.home_of(shard).is_some(), hub.grace(), now)
+    /// Whether this node has yet to adopt sessions of a dead node. They would end if it stopped now.
+    pub fn is_adopting(&self) -> bool {
+        let Ok(hub) = self.hub() else { return false };
+        let journals = self.0.journals.locked();
+        let orphans = orphans_in(&journals, &hub);
+        self.0.adoptions.locked().are_pending(&orphans)
+    }
+
+    pub(super) fn adoption_tried(&self, orphan: &Wanted, outcome: Result<(), NotResumed>) {
+        self.0.adoptions.locked().tried(orphan, outcome);
     }
 
     pub(super) fn adoption_failed(&self, orphan: &Wanted) {
@@ -167,6 +174,16 @@ impl Standby {
     fn hub(&self) -> Result<Arc<Hub>, Status> {
         self.0.hub.get().and_then(Weak::upgrade).ok_or_else(|| Status::unavailable("this node is not serving yet"))
     }
+}
+
+fn orphans_in<'a>(journals: &'a Journals, hub: &Hub) -> Vec<Orphan<'a>> {
+    let lives = hub.peers.meta.borrow().topology().incarnations();
+    let mut orphans = journals.orphans(&lives, *hub.peers.me.borrow());
+    if !hub.service().has(Feature::Adoption) {
+        // An older holder that has only stalled would end the streams with `conflict`, after which clients do not resume.
+        orphans.retain(|orphan| orphan.header.has_push);
+    }
+    orphans
 }
 
 /// An incoming stream of journal batches. Dropping it starts the journal's expiry timer.

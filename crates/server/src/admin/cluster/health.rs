@@ -67,6 +67,7 @@ impl ClusterStatus {
             Fault::FewReplicas(groups, wanted) => format!("{} fewer than {wanted} replicas; more are being added", have(groups)),
             Fault::EmptyReplica(groups) => format!("a replica of {} has none of the log yet", named(groups)),
             Fault::LateReplica(groups) => format!("a replica of {} is more than {BEHIND_MAX} entries behind", named(groups)),
+            Fault::Adoption(standby) => describe_adoption(*standby),
             Fault::Incomplete(node) => return self.shortfalls(*node),
             Fault::MissingFiles => return self.missing_files(),
         };
@@ -97,6 +98,10 @@ fn describe_node(node: u32, fault: NodeFault) -> String {
         }
     };
     format!("node {node} {what}")
+}
+
+pub(super) fn describe_adoption(standby: u32) -> String {
+    format!("node {standby} is still adopting the sessions of a node that has stopped")
 }
 
 /// Names the groups and appends the matching verb: `shard 3 has`, or `meta and shard 3 have`.

@@ -2,6 +2,7 @@
 
 use conclave_cluster::survival::{Action, AfterDrain, NodePhase, Objection};
 
+use super::health::describe_adoption;
 use super::{ClusterStatus, GroupLine, named};
 
 impl ClusterStatus {
@@ -36,6 +37,7 @@ impl ClusterStatus {
             Objection::NoSuchNode => format!("there is no node {node}"),
             Objection::NodeAway(other, phase) => format!("node {other} {}", self.describe_phase(*other, *phase)),
             Objection::GatewayTakeover(gateway) => format!("node {gateway} is taking over the gateway"),
+            Objection::Adoption(standby) => describe_adoption(*standby),
             Objection::NoLeader(_) => format!("{groups} without a reachable leader"),
             Objection::Growing(_) => format!("{groups} with replicas still being added"),
             Objection::NoQuorum(_) => format!("{groups} would have no quorum of up-to-date replicas"),

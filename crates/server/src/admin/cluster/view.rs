@@ -52,6 +52,7 @@ impl NodeLine {
             score: score.map(|score| score.value),
             bad_links: score.map(|score| score.bad_links.clone()).unwrap_or_default(),
             is_taking_over_gateway: self.gateway().is_some_and(|gateway| gateway.is_taking_over),
+            is_adopting: self.figures.as_ref().is_some_and(|figures| figures.is_adopting),
             lacks_files: self.inventory.is_none() && self.figures.as_ref().is_some_and(|figures| figures.files_missing > 0),
         }
     }

@@ -168,7 +168,7 @@ impl RemovalPlan {
         for objection in view.check(Action::Remove(future), node) {
             let text = status.describe_objection(node, &objection);
             match objection {
-                Objection::NeedsSilentNode(_) => self.delays.push(text),
+                Objection::NeedsSilentNode(_) | Objection::Adoption(_) => self.delays.push(text),
                 _ => self.obstacles.push(format!("{text}; first repair or remove the faulty node")),
             }
         }

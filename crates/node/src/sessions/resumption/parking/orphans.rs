@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::journal::adoption::{self, Adoptions};
+use conclave_cluster::journal::adoption;
 use conclave_cluster::journal::fetch::Wanted;
 use conclave_cluster::journal::window::MOVES_MAX;
 use futures_util::{StreamExt, stream};
@@ -16,7 +16,6 @@ use crate::ticks;
 impl Parking {
     /// Runs until this node stops.
     pub async fn adopt_orphans(self: Arc<Self>) {
-        let mut adoptions = Adoptions::default();
         loop {
             let look = ticks::next(adoption::look_every(self.hub.grace()));
             if self.shutdown.run_until_cancelled(sleep_until(look)).await.is_none() {
@@ -24,18 +23,18 @@ impl Parking {
             }
 
             // The timer fires a little late. With the real time, a delay of whole intervals would often take one more.
-            let due = self.hub.peers.standby.due_orphans(&self.hub, &mut adoptions, look - ticks::at(0));
-            self.adopt_all(due, &mut adoptions).await;
+            let due = self.hub.peers.standby.due_orphans(&self.hub, look - ticks::at(0));
+            self.adopt_all(due).await;
         }
     }
 
-    async fn adopt_all(self: &Arc<Self>, orphans: Vec<Wanted>, adoptions: &mut Adoptions) {
+    async fn adopt_all(self: &Arc<Self>, orphans: Vec<Wanted>) {
         let attempt = |orphan| async move { (self.adopt_orphan(&orphan).await, orphan) };
         let mut attempts = stream::iter(orphans).map(attempt).buffer_unordered(MOVES_MAX);
         let mut sessions = 0;
 
         while let Some((outcome, orphan)) = attempts.next().await {
-            adoptions.tried(&orphan, outcome);
+            self.hub.peers.standby.adoption_tried(&orphan, outcome);
             sessions += usize::from(outcome.is_ok());
         }
 
