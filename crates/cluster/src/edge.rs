@@ -5,6 +5,7 @@ mod astray;
 mod blocking;
 pub mod driver;
 mod fan_out;
+mod lost_lines;
 mod replies;
 mod sessions;
 mod shutdown;
@@ -24,6 +25,7 @@ use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::request::{Request, RequestKind};
 use crate::planted;
 use astray::Astray;
+use lost_lines::LostLines;
 pub use replies::crowded;
 pub use sessions::Sessions;
 use signals::Held;
@@ -130,6 +132,7 @@ pub struct Edge<H> {
     /// The relayed IQs that still await a reply from another session. The key is the sender's session id and request number.
     relayed: BTreeMap<(u64, u64), Request>,
     reports: TakenReports<H>,
+    lost_lines: LostLines,
 }
 
 #[derive(Debug)]
@@ -157,6 +160,7 @@ impl<H: Clone> Edge<H> {
             places: BTreeMap::new(),
             relayed: BTreeMap::new(),
             reports: TakenReports::new(),
+            lost_lines: LostLines::default(),
         }
     }
 
@@ -323,6 +327,7 @@ impl<H: Clone> Edge<H> {
             let text =
                 format!("the {owner}'s servers are currently unreachable; it is not known whether the request was carried out");
             give_up(&request, &StanzaError::wait(text), sessions, out);
+            self.give_up_later_lines(&request, now, sessions, out);
         }
     }
 

@@ -10,7 +10,7 @@ use conclave_muc::discovery;
 use conclave_muc::discovery::commands::{self, CommandPlan};
 use conclave_node::locks::Locked;
 use conclave_node::seed;
-use conclave_node::sessions::hub::Hub;
+use conclave_node::sessions::hub::{HomeDecision, Hub};
 use conclave_node::sessions::registration::Registrar;
 use conclave_node::sessions::session::proxy_requests::ask_as;
 use conclave_node::sessions::session::requests::Requests;
@@ -83,17 +83,22 @@ pub(crate) async fn deliver(requests: &mut Requests, stanza: Stanza, rooms_max: 
     }
 }
 
-/// Routes a peer's stanza that is not for the rooms. `requests` are those of its domain session.
-pub(crate) async fn route_remote(requests: &Requests, remote: Box<RemoteStanza>, kind: Option<RemoteKind>) {
+/// Routes a peer's stanza that is not for the rooms. `requests` are those of its domain session. Returns the answer of
+/// the home, if the stanza goes to one.
+pub(crate) async fn route_remote(
+    requests: &Requests,
+    remote: Box<RemoteStanza>,
+    kind: Option<RemoteKind>,
+) -> Option<HomeDecision> {
     let handle = requests.handle();
     if let Some(push) = PushId::answered_by(&remote).filter(|push| requests.hub().shards().contains(&push.shard)) {
-        return drop(requests.ask(push.shard, RequestKind::Remote(remote)).await);
+        return Some(requests.ask(push.shard, RequestKind::Remote(remote)).await);
     }
 
     let route = if kind == Some(RemoteKind::Component) { routing::route_component } else { routing::route_remote };
     let reply = match in_context(requests, true, |context| route(&remote, context)) {
         RemoteDestination::Home(owner) => {
-            return drop(requests.ask(requests.hub().shard_of(&owner), RequestKind::Remote(remote)).await);
+            return Some(requests.ask(requests.hub().shard_of(&owner), RequestKind::Remote(remote)).await);
         }
         RemoteDestination::ExternalServices(iq) => Box::pin(calls::answer(requests.hub(), &handle.session.jid, iq)).await,
         RemoteDestination::Reply(reply) => reply,
@@ -101,6 +106,7 @@ pub(crate) async fn route_remote(requests: &Requests, remote: Box<RemoteStanza>,
     if let Some(reply) = reply {
         handle.push(None, Outgoing::Copy(reply.for_receiver(remote.from.as_str()).into()));
     }
+    None
 }
 
 fn in_context<T>(requests: &Requests, has_account_features: bool, route: impl FnOnce(&RoutingContext) -> T) -> T {

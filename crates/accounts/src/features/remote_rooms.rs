@@ -20,9 +20,8 @@ use conclave_xmpp::{BareJid, Element, Feature, Jid, MessageKind, Presence, Prese
 
 use crate::remote::has_status;
 use crate::{Decision, SessionState};
-pub use archive::substitute_for_result;
 pub use change::SeatChange;
-pub use cursor::Cursor;
+pub use cursor::{Cursor, moves_cursor};
 pub use held_lines::HeldLine;
 pub use removal::is_leave_after_gap;
 use removal::remove_from_room;
@@ -41,6 +40,9 @@ const PASSWORD_BYTES_MAX: usize = 1024;
 /// How often a room may change a seat after the client's join or change of nick. Each change logs the session's whole state.
 const CHANGES_MAX: u32 = 8;
 
+/// A seat without repairs gets the notice of missing lines at most this often.
+const NOTICE_EVERY_MS: u64 = 60_000;
+
 /// A session's seat in a remote room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SeatAbroad {
@@ -50,7 +52,7 @@ pub struct SeatAbroad {
     pub stage: SeatStage,
     /// The shard clock when the stage began, in milliseconds.
     pub since: u64,
-    /// How often the room has changed this record.
+    /// How often the room, or a notice of missing lines, has changed this record.
     pub changes: u32,
     /// The password of the client's join. Since feature level 21.
     pub password: Option<RoomPassword>,
@@ -113,6 +115,8 @@ pub struct Gap {
     pub domain: Option<BareJid>,
     /// How long ago the gateway noticed it.
     pub age_ms: u64,
+    /// Whether the gateway has refused lines, which no remote repeats. Since feature level 21.
+    pub is_refusal: bool,
 }
 
 impl Gap {
@@ -121,7 +125,8 @@ impl Gap {
             SeatStage::Joined => seat.repair.as_ref().is_none_or(|repair| repair.step != RepairStep::Waiting),
             // The room's answer may be lost. A later join follows the notice of this very gap.
             SeatStage::Rejoining => seat.since.saturating_add(self.age_ms) < now,
-            SeatStage::Joining | SeatStage::Gapless | SeatStage::Left | SeatStage::Notified => false,
+            SeatStage::Gapless => self.is_refusal && (seat.changes == 0 || now >= seat.since.saturating_add(NOTICE_EVERY_MS)),
+            SeatStage::Joining | SeatStage::Left | SeatStage::Notified => false,
         };
         is_at_risk && self.domain.as_ref().is_none_or(|domain| is_same_domain(domain.as_str(), seat.occupant.domain()))
     }
@@ -161,6 +166,10 @@ impl Decision {
             for (place, seat) in state.seats.iter().enumerate().filter(|(_, seat)| is_due(seat)) {
                 if seat.stage == SeatStage::Joined && self.has(Feature::SeatRepairs) && place < SEATS_MAX {
                     after.seats[place] = repair::begin(self, &bound.session, seat.clone());
+                } else if seat.stage == SeatStage::Gapless {
+                    repair::tell_of_missing_lines(self, &bound.session, seat);
+                    let told = SeatAbroad { since: now, changes: seat.changes.max(1), ..seat.clone() };
+                    after.seats.iter_mut().filter(|other| *other == seat).for_each(|other| *other = told.clone());
                 } else {
                     remove_from_room(self, &bound.session, &mut after, seat);
                 }
@@ -300,6 +309,10 @@ fn follow_room(decision: &mut Decision, session: &Session, from: &Jid, stanza: &
         (Joined, Sign::OwnLeave) if repair::replaces_removal(decision, session, seat, stanza) => return false,
         // No limit applies, because a later repair must not undo a kick.
         (Joined, Sign::OwnLeave) => record(decision, session, &seat.occupant, Left, changes),
+        // A user who is out needs no notice of missing lines.
+        (Gapless, Sign::OwnLeave) if decision.has(Feature::SeatRepairs) => {
+            record(decision, session, &seat.occupant, Left, changes)
+        }
         _ => {}
     }
     true

@@ -57,12 +57,14 @@ pub struct Report {
     domain: Option<BareJid>,
     number: u64,
     noted_at: u64,
+    is_refusal: bool,
 }
 
 impl Report {
     /// The request for the home.
     pub fn request(&self, now: u64) -> RequestKind {
-        RequestKind::Gap(Gap { domain: self.domain.clone(), age_ms: now.saturating_sub(self.noted_at) })
+        let age_ms = now.saturating_sub(self.noted_at);
+        RequestKind::Gap(Gap { domain: self.domain.clone(), age_ms, is_refusal: self.is_refusal })
     }
 }
 
@@ -96,13 +98,32 @@ impl Gaps {
 
     /// Notes a gap in the stanzas of `domain`, or of all domains. Returns its reports.
     pub fn note(&mut self, domain: Option<&BareJid>, shards: Range<u16>, now: u64) -> Vec<Report> {
-        let domain = domain.filter(|_| self.unreported.len() < REPORTS_MAX);
+        shards.map(|shard| self.add(domain, shard, false, now)).collect()
+    }
+
+    /// Notes that the gateway has refused a line of `domain` for `shard`.
+    ///
+    /// The report of an earlier refusal covers this one, because its repairs query the archives only after its answer. A new
+    /// report for each line would never be the last.
+    pub fn note_refusal(&mut self, domain: &BareJid, shard: u16, now: u64) {
+        let is_covered = self.unreported.get(&(self.within_limit(Some(domain)), shard)).is_some_and(|report| report.is_refusal);
+        if !is_covered {
+            self.add(Some(domain), shard, true, now);
+        }
+    }
+
+    fn add(&mut self, domain: Option<&BareJid>, shard: u16, is_refusal: bool, now: u64) -> Report {
+        let key = (self.within_limit(domain), shard);
+        let is_refusal = is_refusal || self.unreported.get(&key).is_some_and(|former| former.is_refusal);
         self.last_number += 1;
 
-        let reports: Vec<_> =
-            shards.map(|shard| Report { shard, domain: domain.cloned(), number: self.last_number, noted_at: now }).collect();
-        self.unreported.extend(reports.iter().map(|report| ((report.domain.clone(), report.shard), report.clone())));
-        reports
+        let report = Report { shard, domain: key.0.clone(), number: self.last_number, noted_at: now, is_refusal };
+        self.unreported.insert(key, report.clone());
+        report
+    }
+
+    fn within_limit(&self, domain: Option<&BareJid>) -> Option<BareJid> {
+        domain.filter(|_| self.unreported.len() < REPORTS_MAX).cloned()
     }
 
     /// Counts an incoming stream. Returns whether the remote has another.
@@ -125,9 +146,9 @@ impl Gaps {
     }
 
     /// Whether the home of `shard` has yet to hear of a gap in the stanzas of `domain`. A later line would hide that gap.
-    pub fn is_unreported(&self, domain: &str, shard: u16) -> bool {
+    pub fn is_unreported(&self, domain: &BareJid, shard: u16) -> bool {
         let has_report = |domain: Option<BareJid>| self.unreported.contains_key(&(domain, shard));
-        !self.unreported.is_empty() && (has_report(None) || has_report(Some(BareJid::from_stored(domain))))
+        !self.unreported.is_empty() && (has_report(None) || has_report(Some(domain.clone())))
     }
 
     /// Takes the home's answer.

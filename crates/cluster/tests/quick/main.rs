@@ -26,6 +26,7 @@ mod guards;
 mod letters;
 mod levels;
 mod lives;
+mod lost_lines;
 mod moderations;
 mod occupant_ids;
 mod order;

@@ -12,7 +12,7 @@ use crate::bench::{Bench, HERE, join, ping, request, say, session, to_room};
 
 const BEAT: u64 = 200;
 
-struct NoSessions;
+pub struct NoSessions;
 
 impl Sessions for NoSessions {
     type Handle = ();
@@ -37,7 +37,7 @@ fn typing() -> RequestKind {
     to_room(message.with_child(Element::new("composing", ns::CHAT_STATES)))
 }
 
-fn subscribe(edge: &mut Driver, link: u64, now: u64) {
+pub fn subscribe(edge: &mut Driver, link: u64, now: u64) {
     edge.wake(&[1], now);
     edge.hear(link, ToEdge::Joined { epoch: Some(1), from: 1, reset: false }, now);
 }
@@ -53,7 +53,7 @@ fn holding() -> Driver {
 }
 
 /// The numbers of the requests that the edge has sent since the last call, and sends at `now`.
-fn sent_by(edge: &mut Driver, now: u64) -> Vec<u64> {
+pub fn sent_by(edge: &mut Driver, now: u64) -> Vec<u64> {
     edge.wake(&[1], now);
 
     let number = |output| match output {

@@ -16,6 +16,7 @@ use conclave_cluster::scores::ScoreVerdict;
 use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
 use conclave_cluster::{Incarnation, ShardMap};
 use conclave_raft::{Leader, LeaderWatch, RaftNode};
+use conclave_xmpp::Feature;
 use futures_util::future::OptionFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
@@ -226,6 +227,7 @@ impl EdgeTask {
         }
         let replicas = {
             let meta = self.shared.meta.borrow();
+            self.driver.note_seat_repairs(meta.has(Feature::SeatRepairs));
             let placement = meta.topology().placement(self.shard);
             placement.map(|place| if place.voters.is_empty() { place.target.clone() } else { place.voters.clone() })
         };

@@ -137,13 +137,54 @@ fn a_line_on_a_second_stream_does_not_hide_the_gap_of_a_first_one_that_looks_ope
     assert!(asked.contains("<after>first</after>"), "{asked}");
 }
 
-#[test]
-fn a_killed_gateway_brings_a_repair_before_later_talk_and_a_drained_one_brings_none() {
+fn three_nodes(settings: &[(&str, &str)]) -> DevServer {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("components");
     std::fs::write(&file, format!("bridge.localhost {SECRET}")).unwrap();
-    let settings = [("CONCLAVE_COMPONENTS_FILE", file.to_str().unwrap()), ("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0")];
-    let server = DevServer::start_in(dir, 3, &settings);
+
+    let own = [("CONCLAVE_COMPONENTS_FILE", file.to_str().unwrap()), ("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0")];
+    DevServer::start_in(dir, 3, &[&own, settings].concat())
+}
+
+/// Freezes all nodes but the gateway. The room then sends `before` and a line, which bounces with `error`. A repair must follow.
+fn assert_repair_after_bounce(before: &str, error: &str) {
+    // The gateway keeps its lease, and so its stream.
+    let server = three_nodes(&[("CONCLAVE_NODE_SILENT_MS", "120000")]);
+    let dev = &server.dev;
+    let gateway = within(STEP_LIMIT, "a gateway", || dev.status(1)?["gateway"].as_u64()) as usize;
+
+    let mut desk = RawClient::after(dev.address(gateway - 1, "c2s"), 4, "user", "desk");
+    let mut bridge = bridge_through(dev, gateway);
+    join(&mut desk);
+    admit(&mut bridge);
+    assert_seated(&mut bridge, &mut desk, "first");
+
+    let others = [gateway % 3, (gateway + 1) % 3].map(|index| dev.process_of(index));
+    others.iter().for_each(|process| send_signal(*process, Signal::STOP));
+    bridge.send(&format!("{before}{}", line("lost")));
+    bridge.until(error);
+    others.iter().for_each(|process| send_signal(*process, Signal::CONT));
+
+    // A line that has timed out may have arrived all the same.
+    let asked = next_query(&mut bridge).text;
+    assert!(asked.contains("<after>first</after>") || asked.contains("<after>lost</after>"), "{asked}");
+}
+
+#[test]
+fn a_line_that_times_out_on_its_way_to_the_home_brings_a_repair() {
+    assert_repair_after_bounce("", "currently unreachable");
+}
+
+#[test]
+fn a_line_that_a_full_inbox_refuses_brings_a_repair() {
+    let body = "x".repeat(50_000);
+    let filler = format!("<message from='{ROOM}' to='user@localhost/gone' type='headline'><body>{body}</body></message>");
+    assert_repair_after_bounce(&filler.repeat(400), "too many of your stanzas are waiting");
+}
+
+#[test]
+fn a_killed_gateway_brings_a_repair_before_later_talk_and_a_drained_one_brings_none() {
+    let server = three_nodes(&[]);
     let dev = &server.dev;
 
     let gateway_after = |former: usize| {

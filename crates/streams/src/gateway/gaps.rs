@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_accounts::RemoteStanza;
+use conclave_accounts::features::remote_rooms::moves_cursor;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::gateway::domain_session;
 use conclave_cluster::gateway::gaps::{Preparation, Report};
 use conclave_node::locks::Locked;
-use conclave_node::ticks;
-use conclave_xmpp::{BareJid, Feature, MessageKind, Stanza};
+use conclave_node::sessions::hub::HomeDecision;
+use conclave_node::{tasks, ticks};
+use conclave_xmpp::{BareJid, Feature};
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
@@ -23,6 +25,12 @@ const AGAIN_AFTER: Duration = Duration::from_millis(50);
 /// The gateway repeats this many unanswered reports at once, and this often.
 const RETRIES_MAX: usize = 256;
 const RETRY_EVERY: Duration = Duration::from_secs(1);
+
+/// The way of a remote room's line to an account.
+pub(super) struct Line {
+    domain: BareJid,
+    shard: u16,
+}
 
 impl Gateway {
     /// Reports what the former gateway may have lost. No stream may open before that, because the report must precede later talk.
@@ -77,10 +85,31 @@ impl Gateway {
         }
     }
 
-    /// Whether this is a room's line that would pass the report of a gap, because the receiver's shard has had no home.
-    pub(super) fn would_hide_gap(&self, RemoteStanza { from, to, stanza }: &RemoteStanza) -> bool {
-        matches!(stanza, Stanza::Message(message) if message.kind == MessageKind::Groupchat)
-            && self.gaps.locked().is_unreported(from.domain(), self.hub.shard_of(&to.to_bare()))
+    /// `None` unless the stanza is a line for a seat that can be repaired.
+    pub(super) fn line_of(&self, RemoteStanza { from, to, stanza }: &RemoteStanza) -> Option<Line> {
+        let is_line = moves_cursor(stanza) && to.domain() == self.domains.accounts.as_str();
+        (is_line && self.hub.service().has(Feature::SeatRepairs))
+            .then(|| Line { domain: BareJid::from_stored(from.domain()), shard: self.hub.shard_of(&to.to_bare()) })
+    }
+
+    /// Whether the line would pass the report of a gap.
+    pub(super) fn would_hide_gap(&self, line: &Line) -> bool {
+        self.gaps.locked().is_unreported(&line.domain, line.shard)
+    }
+
+    /// Notes the gap that a refused line leaves. The next retry reports it, so a flood costs each shard one report a second.
+    pub(super) fn note_refusal(&self, line: &Line) {
+        self.gaps.locked().note_refusal(&line.domain, line.shard, ticks::now());
+    }
+
+    /// Notes a refusal if the line times out at the edge. The session's limit of unanswered requests bounds these tasks.
+    pub(super) fn note_timeout(self: &Arc<Self>, line: Line, decision: HomeDecision) {
+        let gateway = self.clone();
+        tasks::spawn(async move {
+            if decision.await == Ok(None) {
+                gateway.note_refusal(&line);
+            }
+        });
     }
 
     /// Returns when each home has logged the gap, or has timed out.

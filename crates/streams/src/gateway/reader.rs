@@ -5,7 +5,6 @@ use std::sync::Arc;
 use conclave_accounts::RemoteStanza;
 use conclave_accounts::byte_rate::{self, Excess};
 use conclave_accounts::features::push::PushId;
-use conclave_accounts::features::remote_rooms::substitute_for_result;
 use conclave_accounts::remote::is_for_occupant;
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
 use conclave_cluster::gateway::{bans, needs_seat, session_for};
@@ -66,14 +65,15 @@ impl Receiver for Reader {
 
         let from = remote.from.clone();
         let to = remote.to.clone();
-        let substitute = substitute_for_result(&remote);
+        let line = self.0.line_of(&remote);
         self.0.hub.metrics.stanzas_in.inc();
 
-        let queue = |remote| self.0.charge_rates(remote, guard.clone()).and_then(|inbound| self.0.post(inbound));
-        match (queue(remote), substitute) {
-            (Err(_), Some(substitute)) => _ = queue(substitute),
-            (Err(Some(reply)), None) => self.refused(&from, &to, reply, guard),
-            (Ok(()) | Err(None), _) => {}
+        let Err(reply) = self.0.charge_rates(remote, guard.clone()).and_then(|inbound| self.0.post(inbound)) else { return };
+        if let Some(line) = line {
+            self.0.note_refusal(&line);
+        }
+        if let Some(reply) = reply {
+            self.refused(&from, &to, reply, guard);
         }
     }
 

@@ -235,13 +235,20 @@ impl RemoteSession {
                 let error = StanzaError::wait("your server reads too slowly (`outbound_queue_*_max`); try again later");
                 return self.refuse(&remote.from, &remote.stanza, &error, guard);
             }
-            if self.gateway.would_hide_gap(&remote) {
+
+            let line = self.gateway.line_of(&remote);
+            if let Some(line) = line.as_ref().filter(|line| self.gateway.would_hide_gap(line)) {
+                self.gateway.note_refusal(line);
                 let error = StanzaError::wait("the recipient's nodes cannot be reached; try again later");
                 return self.refuse(&remote.from, &remote.stanza, &error, guard);
             }
 
             let kind = self.gateway.transport.kind_of(remote.from.domain());
-            return router::route_remote(&session.requests, remote, kind).await;
+            let decision = router::route_remote(&session.requests, remote, kind).await;
+            if let Some((line, decision)) = line.zip(decision) {
+                self.gateway.note_timeout(line, decision);
+            }
+            return;
         }
 
         let RemoteStanza { from, stanza, .. } = *remote;

@@ -1,13 +1,11 @@
 //! Turns the results of a room's archive (XEP-0313) into the plain lines that the client has missed.
 
 use conclave_xmpp::delay::delay;
-use conclave_xmpp::{
-    Condition, Element, Head, Iq, IqKind, Jid, Message, MessageKind, Stamp, Stanza, StanzaError, Timestamp, ns, stamp::TIES_MAX,
-};
+use conclave_xmpp::{Condition, Element, Iq, Jid, Message, MessageKind, Stamp, Stanza, Timestamp, ns, stamp::TIES_MAX};
 
 use super::cursor::{self, Cursor};
+use super::repair::ARRIVAL_MS_MAX;
 use super::{RepairStep, Repairing, is_same_room, requests};
-use crate::RemoteStanza;
 
 /// The lines that one repair fetches. A client that has missed more is better served by its own query.
 const LINES_MAX: u32 = 500;
@@ -28,14 +26,8 @@ pub(super) fn result_in(stanza: &Stanza) -> Option<&Element> {
     stanza.payloads().iter().find(|payload| payload.is("result", ns::MAM))
 }
 
-/// What the home must get if the gateway refuses this result of a repair's query; `None` for any other stanza. The error fails
-/// the query, so the cursor does not pass the refused line.
-pub fn substitute_for_result(RemoteStanza { from, to, stanza }: &RemoteStanza) -> Option<RemoteStanza> {
-    let id = result_in(stanza)?.attribute("queryid").filter(|id| requests::is_of_repair(id))?;
-
-    let head = Head { id: Some(id.chars().take(requests::id(0).len()).collect()), ..Head::default() };
-    let error = StanzaError::wait("the gateway has refused a result").to_element();
-    Some(RemoteStanza::new(from.clone(), to.clone(), Stanza::Iq(Iq { head, kind: IqKind::Error, payloads: vec![error] })))
+pub(super) fn is_result_for_repair(stanza: &Stanza) -> bool {
+    result_in(stanza).and_then(|result| result.attribute("queryid")).is_some_and(requests::is_of_repair)
 }
 
 /// A line from the archive.
@@ -129,8 +121,9 @@ impl Repairing<'_> {
 
     fn show(&mut self, Archived { id, time, mut message, author }: Archived<'_>) {
         let room = self.seat.occupant.to_bare();
+        let now = self.decision.at.now;
         let stamp = self.next_stamp(time);
-        self.seat.cursor = Some(Cursor { id: Some(id.into()), time: stamp.time });
+        self.seat.cursor = Some(Cursor { id: Some(id.into()), time: stamp.time.min(now) });
 
         // An archive adds the author's real address in `<x/>`, which a live line does not have.
         let is_of_archive = |payload: &Element| {
@@ -139,8 +132,11 @@ impl Repairing<'_> {
         message.payloads.retain(|payload| !is_of_archive(payload));
         message.payloads.push(Element::new("stanza-id", ns::STANZA_ID).with("by", room.as_str()).with("id", id));
 
-        // With a delay, Profanity would show the user's own line a second time.
-        if !author.is_same(&self.seat.occupant) {
+        // With a delay, Profanity would show the user's own line a second time. Without one, another device sorts the line by its
+        // arrival, so no later line may have an earlier stamp.
+        if author.is_same(&self.seat.occupant) || stamp.time > now {
+            self.repair.stamp_us = now.plus(ARRIVAL_MS_MAX).0.saturating_mul(TIES);
+        } else {
             message.payloads.push(delay(room.as_str(), stamp));
         }
 

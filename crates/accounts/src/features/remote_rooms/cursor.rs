@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use conclave_xmpp::{Element, Feature, Jid, Session, Stanza, Timestamp, ns};
 
-use super::{SEATS_MAX, SeatAbroad, SeatStage};
+use super::archive::is_result_for_repair;
+use super::{SEATS_MAX, SeatAbroad, SeatStage, Sign, sign_of};
 use crate::Decision;
 
 /// A longer stanza id counts as none. UUIDs and hashes fit.
@@ -39,6 +40,11 @@ impl Cursor {
     pub(super) fn bytes(&self) -> usize {
         BYTES + self.id.as_deref().map_or(0, str::len)
     }
+}
+
+/// Whether this is a line of a room, live or from a repair's query. If one is lost, a later one would move the cursor past it.
+pub fn moves_cursor(stanza: &Stanza) -> bool {
+    sign_of(stanza) == Some(Sign::Talk) || is_result_for_repair(stanza)
 }
 
 /// Moves the cursor past a line that the session is about to get.

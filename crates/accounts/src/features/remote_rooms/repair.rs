@@ -36,7 +36,7 @@ const AGE_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 const FAILURES_MAX: u32 = 3;
 
 /// A client stamps a live line when it arrives, at most this much later than the cursor says.
-const ARRIVAL_MS_MAX: u64 = 1000;
+pub(super) const ARRIVAL_MS_MAX: u64 = 1000;
 
 /// A seat that has lasted this long gets a new budget of changes.
 const STABLE_MS: u64 = 60 * 60 * 1000;
@@ -102,6 +102,17 @@ pub(super) struct Repairing<'a> {
     pub repair: Repair,
 }
 
+impl Repair {
+    /// Counts the failure of the current request if the room is in reach. Returns whether it is.
+    fn count_failure(&mut self) -> bool {
+        let has_answered = matches!(self.step, RepairStep::Features | RepairStep::Archive);
+        let is_in_reach = std::mem::take(&mut self.has_heard_room) || has_answered;
+
+        self.failures += u32::from(is_in_reach);
+        is_in_reach
+    }
+}
+
 /// Begins a repair, or takes it back to its start because an answer may be lost. Returns the seat as it is logged.
 pub(super) fn begin(decision: &mut Decision, session: &Session, mut seat: SeatAbroad) -> SeatAbroad {
     let now = decision.at.clock;
@@ -111,12 +122,18 @@ pub(super) fn begin(decision: &mut Decision, session: &Session, mut seat: SeatAb
         decision.seat_counts.repairs += 1;
         Box::new(Repair { began: now, stamp_us: last_shown.0.saturating_mul(1000), ..Repair::default() })
     });
+    // Gaps that never end must not silence the room.
+    repair.count_failure();
     repair.step = RepairStep::Waiting;
     repair.due = now;
-    repair.has_heard_room = false;
 
     decision.replace_seat(session, seat.clone());
     seat
+}
+
+pub(super) fn tell_of_missing_lines(decision: &mut Decision, session: &Session, seat: &SeatAbroad) {
+    requests::tell_user(decision, session, seat, INCOMPLETE);
+    decision.seat_counts.incomplete_repairs += 1;
 }
 
 /// Takes the room's removal of a joined seat. Returns true if a repair hides it from the client.
@@ -212,10 +229,12 @@ impl<'a> Repairing<'a> {
     pub fn take_turn(self) {
         if self.age() >= AGE_MS_MAX {
             self.give_up();
-        } else if self.repair.step == RepairStep::Waiting {
-            self.ask(RepairStep::Ping);
-        } else {
+        } else if self.repair.step != RepairStep::Waiting {
             self.retry();
+        } else if self.has_failed_too_often() {
+            self.finish_incomplete();
+        } else {
+            self.ask(RepairStep::Ping);
         }
     }
 
@@ -277,17 +296,14 @@ impl<'a> Repairing<'a> {
 
     /// The request has failed for the moment.
     pub fn retry(mut self) {
-        let has_answered = matches!(self.repair.step, RepairStep::Features | RepairStep::Archive);
-        let is_in_reach = std::mem::take(&mut self.repair.has_heard_room) || has_answered;
-
-        self.repair.failures += u32::from(is_in_reach);
-        if is_in_reach && self.repair.failures >= FAILURES_MAX && self.age() >= UNTOLD_MS_MAX {
+        let is_in_reach = self.repair.count_failure();
+        if is_in_reach && self.has_failed_too_often() {
             return self.finish_incomplete();
         }
 
         if !is_in_reach && !self.repair.has_warned && self.age() >= UNTOLD_MS_MAX {
             self.repair.has_warned = true;
-            self.tell_user(OUT_OF_REACH);
+            requests::tell_user(self.decision, self.session, &self.seat, OUT_OF_REACH);
         }
 
         self.repair.step = RepairStep::Waiting;
@@ -298,8 +314,7 @@ impl<'a> Repairing<'a> {
     /// Ends the repair, and sends the held lines.
     pub fn finish(mut self) {
         if self.repair.is_incomplete {
-            self.tell_user(INCOMPLETE);
-            self.decision.seat_counts.incomplete_repairs += 1;
+            tell_of_missing_lines(self.decision, self.session, &self.seat);
         }
 
         self.held_lines().iter().for_each(|line| self.release(line));
@@ -343,6 +358,10 @@ impl<'a> Repairing<'a> {
     fn has_joined(&self) -> bool {
         let is_seat = |to: &Jid| is_occupant_of(to, &self.seat.occupant);
         self.decision.state.get(self.session).is_some_and(|bound| bound.is(|state| state.directed.iter().any(is_seat)))
+    }
+
+    fn has_failed_too_often(&self) -> bool {
+        self.repair.failures >= FAILURES_MAX && self.age() >= UNTOLD_MS_MAX
     }
 
     fn age(&self) -> u64 {

@@ -3,11 +3,12 @@
 use std::slice::from_ref;
 
 use conclave_xmpp::{
-    DataForm, Element, Field, FieldKind, FormKind, IqKind, Jid, Presence, PresenceKind, Stanza, StanzaName, StanzaWriter, ns,
+    DataForm, Element, Field, FieldKind, FormKind, IqKind, Jid, Presence, PresenceKind, Session, Stanza, StanzaName,
+    StanzaWriter, ns,
 };
 
-use super::{RepairStep, Repairing};
-use crate::{Content, Delivery};
+use super::{RepairStep, Repairing, SeatAbroad};
+use crate::{Content, Decision, Delivery};
 
 const ID_PREFIX: &str = "seat-repair-";
 
@@ -25,12 +26,23 @@ pub(super) fn is_of_repair(id: &str) -> bool {
 
 /// Whether this answers a request of a repair. No repair waits for it any more, and the client has not asked for it.
 pub(super) fn is_late_answer(stanza: &Stanza) -> bool {
-    let id = match stanza {
-        Stanza::Message(_) => super::archive::result_in(stanza).and_then(|result| result.attribute("queryid")),
-        _ if stanza.may_be_answered() => None,
-        _ => stanza.head().id.as_deref(),
-    };
-    id.is_some_and(is_of_repair)
+    match stanza {
+        Stanza::Message(_) => super::archive::is_result_for_repair(stanza),
+        _ => !stanza.may_be_answered() && stanza.head().id.as_deref().is_some_and(is_of_repair),
+    }
+}
+
+/// Writes a line into the user's view of a room. It comes from a nick, because Gajim and Converse lose a line of the room itself.
+pub(super) fn tell_user(decision: &mut Decision, session: &Session, seat: &SeatAbroad, text: &str) {
+    let from = format!("{}/{}", seat.occupant.to_bare(), session.jid.domain());
+    let id = format!("notice-{:016x}", decision.random());
+
+    let notice = StanzaWriter::new(StanzaName::Message)
+        .attribute("from", &from)
+        .attribute("id", &id)
+        .attribute("type", "groupchat")
+        .element(&Element::new("body", ns::CLIENT).with_text(text));
+    decision.send(from_ref(session), Delivery::Session, &notice.finish());
 }
 
 impl Repairing<'_> {
@@ -47,20 +59,6 @@ impl Repairing<'_> {
             RepairStep::Archive => (room, self.iq(IqKind::Set, &self.next_page())),
         };
         self.decision.post(&self.session.jid, [to], &Content::Stanza(request.finish()));
-    }
-
-    /// Writes a line into the user's view of the room. It comes from a nick, because Gajim and Converse lose a line of the room
-    /// itself.
-    pub(super) fn tell_user(&mut self, text: &str) {
-        let from = format!("{}/{}", self.seat.occupant.to_bare(), self.session.jid.domain());
-        let id = format!("notice-{:016x}", self.decision.random());
-
-        let notice = StanzaWriter::new(StanzaName::Message)
-            .attribute("from", &from)
-            .attribute("id", &id)
-            .attribute("type", "groupchat")
-            .element(&Element::new("body", ns::CLIENT).with_text(text));
-        self.decision.send(from_ref(self.session), Delivery::Session, &notice.finish());
     }
 
     fn request(&self, name: StanzaName) -> StanzaWriter {

@@ -62,7 +62,11 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
             To::Unread(proto::UnreadRequest { room: room.to_string(), after: after.clone(), is_vouched_for: *is_vouched_for })
         }
         RequestKind::Teams(query) => To::Teams(teams::encode_query(query)),
-        RequestKind::Gap(gap) => To::Gap(proto::Gap { domain: gap.domain.as_ref().map(ToString::to_string), age_ms: gap.age_ms }),
+        RequestKind::Gap(gap) => To::Gap(proto::Gap {
+            domain: gap.domain.as_ref().map(ToString::to_string),
+            age_ms: gap.age_ms,
+            is_refusal: gap.is_refusal,
+        }),
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
         RequestKind::FastTokens(request) => To::FastTokens(account_steps::fast_tokens::encode_request(request)),
         RequestKind::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
@@ -162,7 +166,11 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
             RequestKind::Unread(UnreadRequest { room: BareJid::from_stored(&room), after, is_vouched_for })
         }
         From::Teams(query) => RequestKind::Teams(Box::new(teams::decode_query(&query))),
-        From::Gap(gap) => RequestKind::Gap(Gap { domain: gap.domain.as_deref().map(BareJid::from_stored), age_ms: gap.age_ms }),
+        From::Gap(gap) => RequestKind::Gap(Gap {
+            domain: gap.domain.as_deref().map(BareJid::from_stored),
+            age_ms: gap.age_ms,
+            is_refusal: gap.is_refusal,
+        }),
         From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),
         From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
         From::FastTokens(request) => RequestKind::FastTokens(account_steps::fast_tokens::decode_request(request)?),

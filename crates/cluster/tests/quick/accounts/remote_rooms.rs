@@ -63,7 +63,7 @@ impl World {
 
     /// Reports a gap of a second ago. Returns the seats for which Ann gets a notice.
     fn report_gap(&mut self, domain: Option<&str>) -> Vec<String> {
-        self.ask_own(0, RequestKind::Gap(Gap { domain: domain.map(BareJid::from_stored), age_ms: 1000 }));
+        self.ask_own(0, RequestKind::Gap(Gap { domain: domain.map(BareJid::from_stored), age_ms: 1000, is_refusal: false }));
         let notices = self.read(ANN);
         notices.lines().for_each(|notice| has(notice, "<status code='110'/><status code='333'/>"));
         between(&notices, "from='", '\'')

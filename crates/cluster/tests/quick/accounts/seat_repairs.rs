@@ -3,7 +3,7 @@
 mod far_room;
 mod scene;
 
-use conclave_accounts::features::remote_rooms::{Gap, SeatCounts, substitute_for_result};
+use conclave_accounts::features::remote_rooms::{Gap, SeatCounts, mark_gapless};
 use conclave_accounts::{RemoteStanza, remote};
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::{Feature, ns};
@@ -392,11 +392,69 @@ fn a_result_that_the_gateway_refuses_is_fetched_again() {
     scene.await_page();
 
     scene.pass(1);
-    let refused = RemoteStanza::from_text(scene.room.stream.pop_front().unwrap().as_bytes()).unwrap();
-    scene.world.ask_own(0, RequestKind::Remote(substitute_for_result(&refused).unwrap().into()));
+    scene.refuse_stream();
     scene.wait(3);
 
     scene.assert_whole();
+}
+
+#[test]
+fn gaps_without_end_do_not_silence_a_room_that_talks() {
+    let mut scene = seated();
+    scene.lose(1);
+
+    for _ in 0..30 {
+        scene.tick(1000);
+        scene.room.stream.clear();
+        scene.talk(1);
+        scene.pass(1);
+        scene.refuse_stream();
+    }
+    assert!(scene.story().starts_with("0 1 missing 3 4 5 6 "), "{}", scene.story());
+}
+
+#[test]
+fn lines_after_an_own_line_have_no_stamp_that_would_sort_before_it() {
+    let mut scene = seated();
+    scene.lose(1);
+    scene.say("Ann", "");
+    scene.talk(2);
+    scene.break_stream();
+    scene.run();
+    scene.assert_whole();
+
+    let heard = scene.heard();
+    let are_delayed: Vec<_> = heard.lines().map(|line| line.contains("<delay")).collect();
+    assert_eq!(are_delayed, [false, false, true, false, false, false]);
+}
+
+#[test]
+fn a_seat_without_repairs_is_told_of_refused_lines_once_a_minute_while_it_lasts() {
+    let mut scene = seated();
+    let confirm = |scene: &mut Scene, attributes: &str| {
+        let mut remote = RemoteStanza::from_text(own_presence(attributes, &[]).as_bytes()).unwrap();
+        mark_gapless(&mut remote.stanza);
+        scene.world.ask_own(0, RequestKind::Remote(remote.into()));
+    };
+    scene.join();
+    confirm(&mut scene, "");
+
+    scene.break_stream();
+    scene.world.settle();
+    assert_eq!(scene.story(), "");
+
+    for (seconds, expected) in [(1, "missing"), (50, "missing"), (10, "missing missing")] {
+        (0..seconds).for_each(|_| scene.tick(1000));
+        scene.refuse_stream();
+        scene.world.settle();
+        assert_eq!(scene.story(), expected);
+    }
+
+    confirm(&mut scene, UNAVAILABLE);
+    (0..60).for_each(|_| scene.tick(1000));
+    scene.refuse_stream();
+    scene.world.settle();
+    assert_eq!(scene.story(), "missing missing out");
 }
 
 #[test]

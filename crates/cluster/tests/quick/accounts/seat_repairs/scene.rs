@@ -61,6 +61,12 @@ impl Scene {
         self.world.ask_own(0, RequestKind::Gap(Gap::default()));
     }
 
+    /// The gateway refuses the stanzas that are under way.
+    pub fn refuse_stream(&mut self) {
+        self.room.stream.clear();
+        self.world.ask_own(0, RequestKind::Gap(Gap { is_refusal: true, ..Gap::default() }));
+    }
+
     /// Ann gets two lines, and the broken stream loses `lost` more.
     pub fn lose(&mut self, lost: usize) {
         self.talk(2);
