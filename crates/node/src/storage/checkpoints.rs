@@ -22,7 +22,8 @@ pub fn watch(raft: RaftNode, unsaved: Arc<UnsavedWrites>, metrics: &Metrics) {
     metrics.register_bytes("unsaved", help, move || Some(unsaved.bytes() as u64));
 
     let sampled = raft.clone();
-    metrics.register_checkpoints(move || sampled.checkpoint_age().as_secs());
+    let help = "Age of the oldest checkpoint that the state store of this node has not finished";
+    metrics.register_seconds("checkpoint_age", help, move || Some(sampled.checkpoint_age().as_secs()));
 
     let alarms = metrics.alarms.clone();
     vital::spawn("the checkpoint watcher", async move {

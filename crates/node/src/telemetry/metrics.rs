@@ -18,7 +18,6 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use conclave_accounts::features::push::PushOutcome;
-use conclave_cluster::scores::ScoreVerdict;
 use conclave_raft::LogStats;
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder, text};
 use prometheus_client::metrics::MetricType;
@@ -179,62 +178,26 @@ impl Metrics {
         self.samples.add_gauge(name, help, Some(Unit::Bytes), Box::new(sample));
     }
 
+    /// Adds a gauge in seconds. `sample` is called at each scrape, and must not block.
+    pub fn register_seconds(
+        &self,
+        name: &'static str,
+        help: &'static str,
+        sample: impl Fn() -> Option<u64> + Send + Sync + 'static,
+    ) {
+        self.samples.add_gauge(name, help, Some(Unit::Seconds), Box::new(sample));
+    }
+
     /// Sets the function that returns the expiry time of the certificate currently served to clients.
     pub fn register_certificate(&self, expiry: impl Fn() -> Option<CertificateExpiry> + Clone + Send + Sync + 'static) {
         let help = "How long before the expiry of the certificate the warnings begin";
         let current = expiry.clone();
         let warn_before = move || Some(current()?.warn_before.as_secs());
-        self.samples.add_gauge("certificate_warning", help, Some(Unit::Seconds), Box::new(warn_before));
+        self.register_seconds("certificate_warning", help, warn_before);
 
         let help = "Expiry time of the certificate served to clients, in seconds since the Unix epoch";
         let end = move || Some(expiry()?.end.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs()));
-        self.samples.add_gauge("certificate_expiry_timestamp", help, Some(Unit::Seconds), Box::new(end));
-    }
-
-    /// Sets the function that gives the age of the oldest envelope in the outboxes of this node's homes.
-    pub fn register_outbox(&self, age: impl Fn() -> u64 + Send + Sync + 'static) {
-        let help =
-            "Age of the oldest stanza between accounts that a home on this node has not yet passed to the receiver's shard";
-        self.samples.add_gauge("outbox_age", help, Some(Unit::Seconds), Box::new(move || Some(age())));
-    }
-
-    /// Sets the function that gives the age of the oldest unfinished checkpoint, in seconds.
-    pub fn register_checkpoints(&self, age: impl Fn() -> u64 + Send + Sync + 'static) {
-        let help = "Age of the oldest checkpoint that the state store of this node has not finished";
-        self.samples.add_gauge("checkpoint_age", help, Some(Unit::Seconds), Box::new(move || Some(age())));
-    }
-
-    /// Sets the function that gives this node's conclusions from the scores.
-    pub fn register_scores(&self, verdict: impl Fn() -> ScoreVerdict + Clone + Send + Sync + 'static) {
-        let of_score = verdict.clone();
-        let help = "Peers to which this node has a steady link; 0 while its disk stalls";
-        self.samples.add_gauge("score", help, None, Box::new(move || of_score().score.map(u64::from)));
-
-        let help = "Peers that get no homes from this node, because they have flapped or had a low score";
-        self.samples.add_gauge("peers_held_down", help, None, Box::new(move || Some(verdict().held_down.len() as u64)));
-    }
-
-    /// Sets the function that gives the time of the last backup, in seconds since 1970.
-    pub fn register_backup(&self, last: impl Fn() -> Option<u64> + Send + Sync + 'static) {
-        let help = "Time of the cluster's last backup, in seconds since the Unix epoch";
-        self.samples.add_gauge("backup_timestamp", help, Some(Unit::Seconds), Box::new(last));
-    }
-
-    /// Sets the function that returns since when all data of this node has been verified, in Unix seconds.
-    pub fn register_scrub(&self, since: impl Fn() -> Option<u64> + Send + Sync + 'static) {
-        let help = "Start of the oldest among the last scrubs of this node's replicas, in seconds since the Unix epoch; 0 if one has had none";
-        self.samples.add_gauge("verified_timestamp", help, Some(Unit::Seconds), Box::new(move || since().or(Some(0))));
-    }
-
-    /// Sets the functions that return the cluster's feature level, and the highest level that all its nodes support.
-    pub fn register_feature_levels(
-        &self,
-        is: impl Fn() -> Option<u64> + Send + Sync + 'static,
-        possible: impl Fn() -> Option<u64> + Send + Sync + 'static,
-    ) {
-        self.samples.add_gauge("feature_level", "The feature level of the cluster", None, Box::new(is));
-        let help = "The feature level to which `conclave cluster upgrade` would raise the cluster";
-        self.samples.add_gauge("feature_level_possible", help, None, Box::new(possible));
+        self.register_seconds("certificate_expiry_timestamp", help, end);
     }
 
     pub fn text_in(&self, format: Format) -> String {

@@ -20,8 +20,11 @@ pub use readiness::{Health, StartStage};
 /// Registers callbacks that sample the statistics of the shards and the Raft log at each metrics scrape.
 pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
     let homes = replicas.clone();
-    metrics
-        .register_outbox(move || homes.figures().values().filter(|of| of.serves).map(|of| of.outbox_seconds).max().unwrap_or(0));
+    let help = "Age of the oldest stanza between accounts that a home on this node has not yet passed to the receiver's shard";
+    metrics.register_seconds("outbox_age", help, move || {
+        Some(homes.figures().values().filter(|of| of.serves).map(|of| of.outbox_seconds).max().unwrap_or(0))
+    });
+
     let (of_shards, replicas) = (cluster.clone(), replicas.clone());
     metrics.register_shards(Box::new(move || {
         let (figures, shards) = (replicas.figures(), of_shards.meta().borrow().topology().shards());
@@ -29,17 +32,29 @@ pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
         std::iter::once(meta_figures(&of_shards)).chain(shards).collect()
     }));
     metrics.register_cluster(cluster.meta().borrow().topology().cluster());
+
     let meta = cluster.meta();
-    metrics.register_backup(move || meta.borrow().topology().last_backup().map(|time| time.0));
-    let (level, possible) = (cluster.meta(), cluster.meta());
-    metrics.register_feature_levels(
-        move || Some(level.borrow().topology().feature_level().into()),
-        move || {
-            possible.borrow().topology().nodes().values().map(NodeEntry::speaks).filter(|level| *level != 0).min().map(u64::from)
-        },
-    );
+    let help = "Time of the cluster's last backup, in seconds since the Unix epoch";
+    metrics.register_seconds("backup_timestamp", help, move || meta.borrow().topology().last_backup().map(|time| time.0));
+
+    let meta = cluster.meta();
+    let help = "The feature level of the cluster";
+    metrics.register_count("feature_level", help, move || Some(meta.borrow().topology().feature_level().into()));
+
+    let meta = cluster.meta();
+    let help = "The feature level to which `conclave cluster upgrade` would raise the cluster";
+    metrics.register_count("feature_level_possible", help, move || {
+        meta.borrow().topology().nodes().values().map(NodeEntry::speaks).filter(|level| *level != 0).min().map(u64::from)
+    });
+
     let scored = cluster.clone();
-    metrics.register_scores(move || scored.score_verdict());
+    let help = "Peers to which this node has a steady link; 0 while its disk stalls";
+    metrics.register_count("score", help, move || scored.score_verdict().score.map(u64::from));
+
+    let scored = cluster.clone();
+    let help = "Peers that get no homes from this node, because they have flapped or had a low score";
+    metrics.register_count("peers_held_down", help, move || Some(scored.score_verdict().held_down.len() as u64));
+
     survival::register(metrics, cluster);
     let raft = cluster.raft().clone();
     metrics.register_log(Box::new(move || raft.log_stats()));

@@ -183,7 +183,8 @@ pub(super) async fn start(
     vital::spawn("the delivery between accounts", envelopes::carry(Arc::downgrade(&hub), replicas.clone(), dispatched));
     health::count(&metrics, &cluster, &replicas);
     let scrubber = inventories.scrubber.clone();
-    metrics.register_scrub(move || Some(scrubber.verified_at_ms()? / 1000));
+    let help = "Start of the oldest among the last scrubs of this node's replicas, in seconds since the Unix epoch; 0 if one has had none";
+    metrics.register_seconds("verified_timestamp", help, move || Some(scrubber.verified_at_ms().unwrap_or(0) / 1000));
     let transfers = Transfers::start(files, hub.clone());
     Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, inventories, transfers, probes, forwarding, metrics })
 }
