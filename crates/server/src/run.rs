@@ -155,16 +155,16 @@ impl Running {
         // The socket comes first: a command that arrives during the next steps then waits for its answer.
         let socket = admin::socket(&dir);
         let bound = admin::startup::bind(&socket).await;
-        let sources = Sources::load(&settings).map_err(StartError::Logins)?;
+        let sources = Sources::load(&settings).map_err(StartError::Setting)?;
         let metrics = Arc::new(Metrics::new());
-        let backend = Backend::load(&settings, metrics.clone()).map_err(StartError::Backend)?;
-        let ca = acme::Ca::load(&settings).map_err(StartError::Acme)?;
+        let backend = Backend::load(&settings, metrics.clone()).map_err(StartError::Setting)?;
+        let ca = acme::Ca::load(&settings).map_err(StartError::Setting)?;
         let renewal = certificate::initial(&settings)?;
         let tls = renewal.as_ref().map(Renewal::current);
-        let setup = Setup::load(&settings, tls.as_ref()).map_err(StartError::Peers)?;
+        let setup = Setup::load(&settings, tls.as_ref()).map_err(StartError::Setting)?;
         setup.warnings.iter().for_each(|warning| warn!("{warning}"));
         root_certificates::findings(&settings, &sources).into_iter().filter_map(Result::err).for_each(|text| warn!("{text}"));
-        let web_chat = WebChat::load(&settings).map_err(StartError::WebChat)?.map(Arc::new);
+        let web_chat = WebChat::load(&settings).map_err(StartError::Setting)?.map(Arc::new);
         let admission = settings.close_when_unready.then(watch::Sender::<Admission>::default);
         let c2s = bind(&settings, &settings.c2s, admission.as_ref()).await?;
         let c2s_tls = bind(&settings, &settings.c2s_tls, admission.as_ref()).await?;

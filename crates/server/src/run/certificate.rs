@@ -23,7 +23,7 @@ pub(crate) fn initial(settings: &Settings) -> Result<Option<Renewal>, StartError
         (None, Some(_)) => {
             // The name differs from every domain, which tells this certificate from the real one.
             let pair = rcgen::generate_simple_self_signed(["self-signed.invalid".to_owned()]);
-            let pair = pair.map_err(|cause| StartError::Acme(format!("cannot create a self-signed certificate: {cause}")))?;
+            let pair = pair.map_err(|cause| StartError::Setting(format!("cannot create a self-signed certificate: {cause}")))?;
             Renewal::provisional(&pair.cert.pem(), &pair.signing_key.serialize_pem(), domain)
         }
         (None, None) => return Ok(None),

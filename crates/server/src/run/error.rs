@@ -14,21 +14,11 @@ pub enum StartError {
     Directory(PathBuf, io::Error),
     #[error("{0}")]
     Cluster(ClusterError),
-    /// A setting for LDAP or tokens cannot be used.
+    /// A setting, or a file that it names, cannot be used. The text says which.
     #[error("{0}")]
-    Logins(String),
-    /// A setting for the backend cannot be used.
-    #[error("{0}")]
-    Backend(String),
+    Setting(String),
     #[error("{0}")]
     Tls(TlsError),
-    #[error("{0}")]
-    Acme(String),
-    /// A file for the host, components or other servers cannot be used.
-    #[error("{0}")]
-    Peers(String),
-    #[error("{0}")]
-    WebChat(String),
     #[error("cannot listen on {0}: {1}{advice}", advice = listen_advice(.0, .1))]
     Listen(SocketAddr, io::Error),
     #[error("cannot create the admin socket {0}: {1}{advice}", advice = socket_advice(.0))]
