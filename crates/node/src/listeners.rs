@@ -4,7 +4,7 @@ pub mod descriptors;
 pub mod forwarding;
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use conclave_config::Settings;
 use rustix::net::sockopt::{ipv6_v6only, set_ipv6_v6only};
@@ -95,6 +95,12 @@ fn bind(address: SocketAddr, families: Families) -> io::Result<TcpListener> {
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
+}
+
+/// The listen address for the advertised address `peer`. For a host name, that is the wildcard address.
+pub fn listener_for(peer: &str) -> Option<SocketAddr> {
+    let everywhere = || Some(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), peer.rsplit_once(':')?.1.parse().ok()?));
+    peer.parse().ok().or_else(everywhere)
 }
 
 #[cfg(all(test, target_os = "linux"))]

@@ -1,6 +1,6 @@
 //! How a node starts: from opening its data directory to registering with meta.
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -185,10 +185,7 @@ async fn new_identity(settings: &ClusterSettings, new: Newcomer, waits: OnWait<'
 
 /// The address on which to listen for peers. In order of preference: `peer_listen`, the address in `identity`, a loopback port.
 fn asked_for(settings: &ClusterSettings, identity: &StoredIdentity) -> SocketAddr {
-    let told = identity.record.address.as_deref().and_then(|address| match address.parse() {
-        Ok(address) => Some(address),
-        Err(_) => Some(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), address.rsplit_once(':')?.1.parse().ok()?)),
-    });
+    let told = identity.record.address.as_deref().and_then(crate::listeners::listener_for);
     settings.peer_listen.or(told).unwrap_or_else(|| SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 0))
 }
 

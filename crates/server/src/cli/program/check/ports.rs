@@ -1,11 +1,11 @@
 //! Checks that the node could listen on its configured addresses, by binding each one briefly.
 
 use std::io;
-use std::net::{Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::ops::Range;
 
 use conclave_config::{Member, Settings};
-use conclave_node::listeners::{self, listen};
+use conclave_node::listeners::{self, listen, listener_for};
 use conclave_node::membership::ClusterError;
 
 use super::Findings;
@@ -84,12 +84,6 @@ fn known_as<'a>(settings: &'a Settings, member: Option<&'a Member>) -> Option<&'
         Some(member) => member.address.as_deref(),
         None => settings.entering.as_ref().filter(|entering| !entering.seeds.is_empty()).and(settings.peer_advertise.as_deref()),
     }
-}
-
-/// The listen address for the advertised address `peer`. For a host name, that is the wildcard address.
-fn listener_for(peer: &str) -> Option<SocketAddr> {
-    let everywhere = || Some(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), peer.rsplit_once(':')?.1.parse().ok()?));
-    peer.parse().ok().or_else(everywhere)
 }
 
 /// Adds an error or a warning to `findings` if the settings would keep other nodes from connecting to this one.
