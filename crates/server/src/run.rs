@@ -143,12 +143,7 @@ fn over(reason: &dyn Display, dir: &Path) -> Result<(), StartError> {
 }
 
 impl Running {
-    /// Starts a node. Returns once the node accepts clients.
-    pub async fn start(settings: Settings) -> Result<Running, StartError> {
-        Running::start_seen(settings, Arc::default()).await
-    }
-
-    /// Like [`Running::start`], but reports the progress to `health`.
+    /// Starts a node, and reports the progress to `health`. Returns once the node accepts clients.
     pub async fn start_seen(settings: Settings, health: Arc<Health>) -> Result<Running, StartError> {
         let dir = settings.dir.clone();
         conclave_raft::directory::make(&dir).map_err(|cause| StartError::Directory(dir.clone(), cause))?;

@@ -29,6 +29,12 @@ pub(crate) fn settings(dir: &Path, more: &[(&str, &str)]) -> Settings {
     Settings::load(None, environment, &SettingFlags::default()).unwrap()
 }
 
+impl Running {
+    pub(crate) async fn start(settings: Settings) -> Result<Running, StartError> {
+        Running::start_seen(settings, Arc::default()).await
+    }
+}
+
 pub(crate) async fn lone_node() -> (tempfile::TempDir, Running) {
     let dir = tempfile::tempdir().unwrap();
     let running = Running::start(settings(dir.path(), &[])).await.unwrap();
