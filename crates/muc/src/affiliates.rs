@@ -77,6 +77,6 @@ impl Room {
     /// The JIDs that the last applied entry changed in the affiliation list. A new reason or reserved nick counts as a change.
     /// JIDs may repeat.
     pub fn reaffiliated(&self) -> impl Iterator<Item = &BareJid> {
-        self.existing.iter().flat_map(|existing| &existing.index.changed)
+        self.existing.iter().flat_map(|existing| &existing.derived.index.changed)
     }
 }

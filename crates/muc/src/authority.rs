@@ -4,12 +4,12 @@ use conclave_xmpp::BareJid;
 
 use crate::affiliation::Affiliation;
 use crate::request::{Context, RoomRequest, Service};
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 
-impl Existing {
+impl RoomState {
     /// The affiliation that permission checks use. It is `Owner` for a service admin if `admins_own_rooms` is set. The room still
     /// stores and shows the account's real affiliation.
-    pub fn authority(&self, jid: &BareJid, service: &Service) -> Affiliation {
+    pub(crate) fn authority(&self, jid: &BareJid, service: &Service) -> Affiliation {
         if service.is_run_by(jid) { Affiliation::Owner } else { self.affiliation(jid) }
     }
 }

@@ -134,8 +134,9 @@ impl Room {
     pub fn held_for_creator(&self) -> Option<(&BareJid, Holdings)> {
         let existing = self.existing.as_deref()?;
         // The creator did not ask for the members of groups.
-        let count = existing.affiliates.size() - existing.index.team_members;
-        let affiliation_bytes = (count * AFFILIATE_BYTES + existing.index.bytes - existing.index.team_bytes) as u64;
+        let index = &existing.derived.index;
+        let count = existing.affiliates.size() - index.team_members;
+        let affiliation_bytes = (count * AFFILIATE_BYTES + index.bytes - index.team_bytes) as u64;
         Some((existing.creator.as_ref()?, Holdings { rooms: 1, seat_bytes: 0, affiliation_bytes }))
     }
 
@@ -146,7 +147,7 @@ impl Room {
 
     /// How much of its account's budgets the seat of `jid` uses; zero if `jid` has no seat.
     pub fn held_by_seat(&self, jid: &FullJid) -> Holdings {
-        let occupant = self.existing.as_deref().and_then(|existing| existing.occupants.get(existing.sessions.get(jid)?));
+        let occupant = self.existing.as_deref().and_then(|existing| existing.occupant_at(jid));
         occupant.and_then(|occupant| Some(Holdings::of_seat(&occupant.nick, occupant.seat(jid)?))).unwrap_or_default()
     }
 

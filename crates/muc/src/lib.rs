@@ -93,6 +93,7 @@ pub use letter::Letter;
 pub use listing::{Listing, ListingDetails, RoomOrder, RoomPage, RoomQuery, WordPlaces};
 pub use occupant::{Detached, Occupant, Seat};
 pub use occupant_list::OccupantList;
+pub use occupants::Occupants;
 pub use past_seats::Seated;
 pub use recent::{Keyed, Numbered, Recent};
 pub use refusal::Refusal;

@@ -12,7 +12,7 @@ use crate::effect::{Shown, View, What};
 use crate::features::hats::{self, Hats};
 use crate::occupant::Occupant;
 use crate::role::Role;
-use crate::state::{Existing, affiliate_in};
+use crate::state::{RoomState, affiliate_in};
 use crate::steps::counted;
 
 /// The occupants that a room showed at one moment, except the receiver.
@@ -52,8 +52,8 @@ impl PartialEq for ListedOccupant {
 
 impl OccupantList {
     /// `None` if the list would be empty.
-    pub(crate) fn of(room: &BareJid, existing: &Existing, own: &Nick) -> Option<OccupantList> {
-        let Existing { config, affiliates, hats, occupants, .. } = existing;
+    pub(crate) fn of(room: &BareJid, existing: &RoomState, own: &Nick) -> Option<OccupantList> {
+        let RoomState { config, affiliates, hats, occupants, .. } = existing;
         let roles = [Role::Moderator, Role::Participant, Role::Visitor, Role::None]
             .into_iter()
             .filter(|role| config.presence_broadcast.shows(*role));

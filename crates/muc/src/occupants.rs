@@ -12,9 +12,9 @@ use crate::occupant_list::{ListedOccupant, ListedOccupants};
 use crate::role::Role;
 use crate::steps::counted;
 
-/// Every iterator yields its occupants in the order of their nicks.
+/// The occupants of a room. Every iterator yields its occupants in the order of their nicks.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Occupants {
+pub struct Occupants {
     by_nick: RedBlackTreeMapSync<Nick, Arc<Occupant>>,
     by_role: [ListedOccupants; 4],
     by_account: RedBlackTreeSetSync<(BareJid, Nick)>,
@@ -45,23 +45,24 @@ impl IrregularNicks {
 }
 
 impl Occupants {
-    pub fn get(&self, nick: &Nick) -> Option<&Arc<Occupant>> {
+    pub(crate) fn get(&self, nick: &Nick) -> Option<&Arc<Occupant>> {
         self.by_nick.get(nick)
     }
 
-    pub fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         self.by_nick.size()
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.by_nick.is_empty()
     }
 
+    /// All occupants.
     pub fn values(&self) -> impl Iterator<Item = &Arc<Occupant>> {
         counted(self.by_nick.values())
     }
 
-    pub fn after(&self, nick: Nick) -> impl Iterator<Item = &Arc<Occupant>> {
+    pub(crate) fn after(&self, nick: Nick) -> impl Iterator<Item = &Arc<Occupant>> {
         counted(self.by_nick.range((Bound::Excluded(nick), Bound::Unbounded))).map(|(_, occupant)| occupant)
     }
 
@@ -70,35 +71,35 @@ impl Occupants {
         self.by_nick.clone()
     }
 
-    pub fn listed(&self, role: Role) -> &ListedOccupants {
+    pub(crate) fn listed(&self, role: Role) -> &ListedOccupants {
         &self.by_role[role as usize]
     }
 
-    pub fn with_role(&self, role: Role) -> impl Iterator<Item = &Arc<Occupant>> {
+    pub(crate) fn with_role(&self, role: Role) -> impl Iterator<Item = &Arc<Occupant>> {
         counted(self.listed(role).values()).map(|listed| &listed.occupant)
     }
 
-    pub fn of_account<'a>(&'a self, jid: &BareJid) -> impl Iterator<Item = &'a Arc<Occupant>> + use<'a> {
+    pub(crate) fn of_account<'a>(&'a self, jid: &BareJid) -> impl Iterator<Item = &'a Arc<Occupant>> + use<'a> {
         let (first, jid) = ((jid.clone(), Nick::from_stored("")), jid.clone());
         counted(self.by_account.range(first..).take_while(move |(account, _)| *account == jid))
             .filter_map(|(_, nick)| self.get(nick))
     }
 
-    pub fn reading_like<'a>(&'a self, nick: &Nick) -> impl Iterator<Item = &'a Arc<Occupant>> + use<'a> {
+    pub(crate) fn reading_like<'a>(&'a self, nick: &Nick) -> impl Iterator<Item = &'a Arc<Occupant>> + use<'a> {
         self.irregular.lookalikes(nick).into_iter().filter_map(|nick| self.get(&nick))
     }
 
     /// The nicks whose account or role may differ from that before the last entry.
-    pub fn changed(&self) -> BTreeSet<&Nick> {
+    pub(crate) fn changed(&self) -> BTreeSet<&Nick> {
         counted(self.changed.iter()).collect()
     }
 
-    pub fn forget_changes(&mut self) {
+    pub(crate) fn forget_changes(&mut self) {
         self.changed = ListSync::default();
     }
 
     /// Adds an occupant, or replaces the one with its nick.
-    pub fn insert(&mut self, occupant: Arc<Occupant>) {
+    pub(crate) fn insert(&mut self, occupant: Arc<Occupant>) {
         let Occupant { nick, jid, role, .. } = &*occupant;
         if self.get(nick).is_none_or(|former| (&former.jid, former.role) != (jid, *role)) {
             self.remove(nick);
@@ -111,7 +112,7 @@ impl Occupants {
         self.debug_assert_indexes();
     }
 
-    pub fn remove(&mut self, nick: &Nick) {
+    pub(crate) fn remove(&mut self, nick: &Nick) {
         let Some(former) = self.by_nick.get(nick) else { return };
         self.by_role[former.role as usize].remove_mut(nick);
         self.by_account.remove_mut(&(former.jid.clone(), nick.clone()));
@@ -128,6 +129,14 @@ impl Occupants {
             "each occupant has one role"
         );
         debug_assert_eq!(self.by_account.size(), self.size(), "each occupant has one account");
+    }
+}
+
+impl FromIterator<Arc<Occupant>> for Occupants {
+    fn from_iter<I: IntoIterator<Item = Arc<Occupant>>>(all: I) -> Occupants {
+        let mut occupants = Occupants::default();
+        all.into_iter().for_each(|occupant| occupants.insert(occupant));
+        occupants
     }
 }
 

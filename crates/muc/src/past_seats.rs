@@ -21,7 +21,7 @@ impl Room {
     /// Takes a snapshot of the room's current occupants.
     pub fn seated(&self) -> Seated {
         let Some(existing) = self.existing.as_deref() else { return Seated::default() };
-        let (occupants, sessions) = (existing.occupants.to_map(), existing.sessions.clone());
+        let (occupants, sessions) = (existing.occupants.to_map(), existing.derived.sessions.clone());
         Seated { occupants, sessions, real_jids_for_all: existing.config.non_anonymous }
     }
 }

@@ -12,7 +12,7 @@ use crate::config::RoomDefaults;
 use crate::consent::Guard;
 use crate::features::admin::{self, Asker};
 use crate::refusal::Refusal;
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::room::{Outcome, Room, RoomState, answer};
 
 /// One request of a session to a room.
 #[derive(Clone, Debug)]
@@ -57,7 +57,7 @@ impl RequestBody {
 #[derive(Clone, Copy)]
 pub(crate) struct RoomIq<'a> {
     pub room: &'a Room,
-    pub existing: &'a Existing,
+    pub existing: &'a RoomState,
     pub stanza: &'a Iq,
     /// The only child of `stanza`.
     pub payload: &'a Element,

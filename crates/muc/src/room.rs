@@ -26,13 +26,13 @@ use crate::occupant::{Detached, Occupant, Seat};
 use crate::refusal::Refusal;
 use crate::request::{Context, RequestBody, RoomIq, RoomMessage, RoomRequest};
 use crate::service_request;
-pub(crate) use crate::state::Existing;
+pub(crate) use crate::state::RoomState;
 
 /// A room, or an address where no room exists. Cloning is cheap: clones share their data until one of them changes it.
 #[derive(Clone, Debug)]
 pub struct Room {
     jid: BareJid,
-    pub(crate) existing: Option<Box<Existing>>,
+    pub(crate) existing: Option<Box<RoomState>>,
     /// The tombstone of a room that was destroyed at this address. Always `None` while a room exists.
     pub(crate) tombstone: Option<Arc<RoomTombstone>>,
     pub(crate) generations: Generations,
@@ -107,14 +107,16 @@ impl Room {
         if !self.generations.ptr_eq(generations) {
             self.generations = generations.clone();
         }
-        if let Some(existing) = self.existing.as_deref_mut().filter(|existing| !existing.generations.ptr_eq(generations)) {
-            existing.generations = generations.clone();
+        let derived = self.existing.as_deref_mut().map(|existing| &mut existing.derived);
+        if let Some(derived) = derived.filter(|derived| !derived.generations.ptr_eq(generations)) {
+            derived.generations = generations.clone();
         }
     }
 
     /// Whether [`Room::learn`] would change nothing.
     pub fn has_learned(&self, generations: &Generations) -> bool {
-        self.generations.ptr_eq(generations) && self.existing.iter().all(|existing| existing.generations.ptr_eq(generations))
+        self.generations.ptr_eq(generations)
+            && self.existing.iter().all(|existing| existing.derived.generations.ptr_eq(generations))
     }
 
     /// Returns the room with updated account generations. This is the by-value form of [`Room::learn`].
@@ -244,7 +246,7 @@ impl Room {
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_) | Change::Import(_));
         let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
         if let Some(existing) = self.existing.as_deref_mut() {
-            existing.index.changed = Default::default();
+            existing.derived.index.changed = Default::default();
             existing.occupants.forget_changes();
         }
 
@@ -312,7 +314,7 @@ impl Room {
 
     /// The number of sessions in the room.
     pub fn seat_count(&self) -> usize {
-        self.existing.as_deref().map_or(0, |existing| existing.sessions.size())
+        self.existing.as_deref().map_or(0, |existing| existing.derived.sessions.size())
     }
 
     /// All occupants, also the hidden ones.
@@ -343,7 +345,7 @@ impl Room {
         self.seats().map(|(_, seat)| seat.attachment).collect()
     }
 
-    pub(crate) fn name_of(&self, existing: &Existing) -> String {
+    pub(crate) fn name_of(&self, existing: &RoomState) -> String {
         if existing.config.name.is_empty() {
             unescaped(self.jid.local().unwrap_or_default())
         } else {
@@ -374,7 +376,7 @@ impl Room {
 
     /// The room's state, if `session` is allowed to know that the room exists. A locked room is hidden from everyone but its
     /// owners (§10.1.1).
-    pub(crate) fn visible_to(&self, session: &Session, context: &Context) -> Result<&Existing, Refusal> {
+    pub(crate) fn visible_to(&self, session: &Session, context: &Context) -> Result<&RoomState, Refusal> {
         let existing = self.existing.as_deref().ok_or_else(|| Refusal::no_room("§6.4: there is no such room"))?;
         if existing.is_locked(context) && existing.authority(&session.jid.to_bare(), &context.service) != Affiliation::Owner {
             return Err(Refusal::no_room("§10.1.1: there is no such room"));
@@ -402,8 +404,7 @@ impl Room {
     fn is_superseded(&self, request: &RoomRequest) -> bool {
         let session = &request.session;
         let existing = self.existing.as_deref();
-        let seat =
-            |existing: &Existing| existing.occupants.get(existing.sessions.get(&session.jid)?)?.seat(&session.jid).cloned();
+        let seat = |existing: &RoomState| existing.occupant_at(&session.jid)?.seat(&session.jid).cloned();
         existing.and_then(seat).is_some_and(|seat| {
             let is_held = seat.detached.is_none() || seat.attachment == request.attachment;
             is_held && seat.session.id > session.id
@@ -411,15 +412,15 @@ impl Room {
     }
 
     /// The room's state and the occupant that `session` belongs to; `None` if the session is not in the room.
-    pub(crate) fn occupant_of(&self, session: &Session) -> Option<(&Existing, &Arc<Occupant>)> {
+    pub(crate) fn occupant_of(&self, session: &Session) -> Option<(&RoomState, &Arc<Occupant>)> {
         let existing = self.existing.as_deref()?;
-        let occupant = existing.occupants.get(existing.sessions.get(&session.jid)?)?;
+        let occupant = existing.occupant_at(&session.jid)?;
         // Compare the ids, because the seat may still belong to an earlier session with the same full JID.
         (occupant.seat(&session.jid)?.session.id == session.id).then_some((existing, occupant))
     }
 
     /// The room's state and the occupant that `session` belongs to. Returns a refusal if the session is not in the room.
-    pub(crate) fn must_be_occupant(&self, session: &Session) -> Result<(&Existing, &Arc<Occupant>), Refusal> {
+    pub(crate) fn must_be_occupant(&self, session: &Session) -> Result<(&RoomState, &Arc<Occupant>), Refusal> {
         match &self.existing {
             None => Err(Refusal::no_room("§6.4: there is no such room")),
             Some(_) => self.occupant_of(session).ok_or_else(Refusal::not_an_occupant),

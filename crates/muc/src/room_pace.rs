@@ -13,7 +13,7 @@ use crate::change::{Change, Rename};
 use crate::features::{mention, non_groupchat};
 use crate::letter::LETTERS_MAX;
 use crate::request::Service;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 /// The bytes of XML that count as one unit against a rate limit. One unit covers a short message with its usual metadata, such as
 /// ids and receipt requests.
@@ -138,7 +138,7 @@ fn own_cost(room: &Room, outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
     }
 }
 
-fn letters(existing: &Existing, outcome: &Outcome, stanza: &Stanza, of_affiliates: bool) -> Option<Cost> {
+fn letters(existing: &RoomState, outcome: &Outcome, stanza: &Stanza, of_affiliates: bool) -> Option<Cost> {
     match (outcome, stanza) {
         (Outcome::Letters { letters, .. }, _) => {
             Some(Cost { budget: Budget::Invitations { of_affiliates }, units: letters.len() as u64 })

@@ -9,7 +9,7 @@ use rpds::RedBlackTreeMapSync;
 
 use crate::affiliation::Affiliate;
 use crate::occupant::Occupant;
-use crate::state::Existing;
+use crate::state::RoomState;
 
 type Affiliates = RedBlackTreeMapSync<BareJid, Arc<Affiliate>>;
 
@@ -18,7 +18,7 @@ pub(crate) fn record<'a>(affiliates: &'a Affiliates, jid: &BareJid) -> Option<&'
     jid.spellings().find_map(|spelling| affiliates.get(&spelling))
 }
 
-impl Existing {
+impl RoomState {
     /// `jid` as the affiliation lists spell it, if they have it.
     pub(crate) fn as_listed(&self, jid: &BareJid) -> BareJid {
         jid.spellings().find(|spelling| self.affiliates.contains_key(spelling)).unwrap_or_else(|| jid.clone())
@@ -30,7 +30,7 @@ impl Existing {
         account.spellings().find(is_seated).unwrap_or_else(|| account.clone())
     }
 
-    /// Like [`Existing::occupants_of`], in any spelling.
+    /// Like [`RoomState::occupants_of`], in any spelling.
     pub(crate) fn governed_by(&self, listed: &BareJid) -> Vec<Arc<Occupant>> {
         if !listed.is_internationalised() {
             return self.occupants_of(listed);

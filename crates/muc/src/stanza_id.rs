@@ -15,7 +15,7 @@ pub use conclave_xmpp::archive::place_of;
 use conclave_xmpp::keyed_hash::HashKey;
 
 use crate::change::Entry;
-use crate::room::Existing;
+use crate::room::RoomState;
 
 const SALT_AT: usize = 16;
 const SENDER_AT: usize = 20;
@@ -27,7 +27,7 @@ pub(crate) fn is_unsealed(id: &str) -> bool {
     matches!(id.len(), 16 | 24) && id.bytes().all(|digit| digit.is_ascii_hexdigit())
 }
 
-impl Existing {
+impl RoomState {
     /// The stanza id for the message in `entry`. If `is_keyed` is false, the id is only the log index, without keyed hashes.
     /// `sender` is an occupant id, or `None` for the room itself.
     pub(crate) fn stanza_id(&self, entry: &Entry, is_keyed: bool, sender: Option<&str>) -> CompactString {
@@ -58,7 +58,7 @@ impl Existing {
     }
 
     fn hash_key(&self) -> &HashKey {
-        self.prepared_key.get_or_init(|| Arc::new(HashKey::new(&self.occupant_key)))
+        self.derived.prepared_key.get_or_init(|| Arc::new(HashKey::new(&self.occupant_key)))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The state of a room. Callers store and load a [`RoomState`]. The rules work on `Existing`, which adds derived indexes.
+//! The state of a room. The rules work on a [`RoomState`], and callers store and load it.
 
 use std::sync::{Arc, OnceLock};
 
@@ -30,15 +30,12 @@ use crate::role::Role;
 use crate::room::{Generations, Room};
 use crate::spellings;
 
-/// The complete state of an existing room. It shares unchanged parts with later versions of the room. It omits derived data, such
-/// as the nick of each session.
-#[derive(Clone, Debug)]
+/// The complete state of an existing room. It shares unchanged parts with later versions of the room.
+#[derive(Clone, Debug, Default)]
 pub struct RoomState {
-    /// The room's address.
-    pub jid: BareJid,
     /// The room's configuration.
     pub config: Arc<RoomConfig>,
-    /// When the room was created, if it is still locked awaiting its first configuration; otherwise `None`.
+    /// When the room was created, if it is still locked awaiting its first configuration (§10.1.1); otherwise `None`.
     pub locked: Option<Timestamp>,
     /// When the room unlocks automatically if no owner configures it; `None` in rooms created at feature level 1.
     pub locked_until: Option<Timestamp>,
@@ -47,7 +44,7 @@ pub struct RoomState {
     /// All accounts and domains that have an affiliation, with the nicks that are reserved for them.
     pub affiliates: RedBlackTreeMapSync<BareJid, Arc<Affiliate>>,
     /// All occupants, with all their sessions.
-    pub occupants: RedBlackTreeMapSync<Nick, Arc<Occupant>>,
+    pub occupants: Occupants,
     /// The current subject.
     pub subject: Option<Subject>,
     /// The discussion history that joining sessions receive, oldest message first.
@@ -71,7 +68,7 @@ pub struct RoomState {
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
     /// The account that created the room. `None` if that account is deleted, or if the room was created by the service or before
-    /// feature level 7.
+    /// feature level 7. The room counts towards that account's resource limits.
     pub creator: Option<BareJid>,
     /// The room's vCard, with its picture.
     pub vcard: Option<Arc<VCard>>,
@@ -87,6 +84,8 @@ pub struct RoomState {
     pub moderated: LazyQueue<Moderated>,
     /// The versions and recent changes of the room's affiliation and presence lists; `None` until a client requests versioning.
     pub versions: Option<Arc<Versions>>,
+    /// What follows from the other fields, such as the nick of each session. [`Room::with_state`] computes it.
+    pub derived: Derived,
 }
 
 /// The current subject.
@@ -98,156 +97,68 @@ pub struct Subject {
     pub text: Arc<str>,
 }
 
-impl Room {
-    /// The complete state of the room, if the room exists. This is cheap, because the parts share memory with the room.
-    pub fn state(&self) -> Option<RoomState> {
-        let existing = self.existing.as_deref()?;
-        Some(RoomState {
-            jid: self.jid().clone(),
-            config: existing.config.clone(),
-            locked: existing.locked,
-            locked_until: existing.locked_until,
-            occupant_key: existing.occupant_key,
-            affiliates: existing.affiliates.clone(),
-            occupants: existing.occupants.to_map(),
-            subject: existing.subject.clone(),
-            history: existing.history.clone(),
-            post_ids: existing.post_ids.clone(),
-            announced: existing.announced.clone(),
-            retracted: existing.retracted.clone(),
-            used: existing.used,
-            archive: existing.archive,
-            imported: existing.imported.clone(),
-            invite_tokens: existing.invite_tokens.clone(),
-            invitations: existing.invitations.clone(),
-            created: existing.created,
-            creator: existing.creator.clone(),
-            vcard: existing.vcard.clone(),
-            hats: existing.hats.clone(),
-            speakers: existing.speakers.clone(),
-            legacy_speakers: existing.legacy_speakers.clone(),
-            muted: existing.muted.clone(),
-            moderated: existing.moderated.clone(),
-            versions: existing.versions.clone(),
-        })
+/// The indexes and caches of a [`RoomState`]. They are never stored.
+#[derive(Clone, Debug, Default)]
+pub struct Derived {
+    pub(crate) index: AffiliateIndex,
+    /// Each reserved nick, with the account that it is reserved for (§7.10).
+    pub(crate) reserved: RedBlackTreeMapSync<Nick, BareJid>,
+    pub(crate) irregular_reserved: IrregularNicks,
+    /// The nick of each session in the room.
+    pub(crate) sessions: RedBlackTreeMapSync<FullJid, Nick>,
+    /// The total size in bytes of the message contents in the history.
+    pub(crate) history_bytes: usize,
+    /// The occupant key, prepared for the hashes of stanza ids. Unset until the first message, so that a quiet room stays small.
+    pub(crate) prepared_key: OnceLock<Arc<HashKey>>,
+    /// A copy of the account generations in [`Room`], from which occupant ids are derived.
+    pub(crate) generations: Generations,
+}
+
+impl Derived {
+    fn of(state: &RoomState) -> Derived {
+        let mut derived = Derived { history_bytes: state.history.content_bytes(), ..Derived::default() };
+        for (jid, affiliate) in state.affiliates.iter() {
+            derived.add_affiliate(jid, affiliate);
+        }
+
+        let occupants = state.occupants.to_map();
+        let seats = occupants.values().flat_map(|occupant| occupant.jids().map(|jid| (jid.clone(), occupant.nick.clone())));
+        derived.sessions = seats.collect();
+        derived
+    }
+
+    fn add_affiliate(&mut self, jid: &BareJid, affiliate: &Affiliate) {
+        if let Some(nick) = &affiliate.nick {
+            self.reserved.insert_mut(nick.clone(), jid.clone());
+            self.irregular_reserved.insert(nick);
+        }
+        self.index.add(jid, affiliate);
     }
 }
 
-impl From<RoomState> for Room {
-    fn from(state: RoomState) -> Room {
-        let reserved = state.affiliates.iter().filter_map(|(jid, affiliate)| Some((affiliate.nick.clone()?, jid.clone())));
-        let seats = state.occupants.values().flat_map(|occupant| occupant.jids().map(|jid| (jid.clone(), occupant.nick.clone())));
-        let mut index = AffiliateIndex::default();
-        state.affiliates.iter().for_each(|(jid, affiliate)| index.add(jid, affiliate));
-        let (mut occupants, mut irregular_reserved) = (Occupants::default(), IrregularNicks::default());
-        state.occupants.values().for_each(|occupant| occupants.insert(occupant.clone()));
-        let existing = Existing {
-            index,
-            generations: Default::default(),
-            reserved: reserved.inspect(|(nick, _)| irregular_reserved.insert(nick)).collect(),
-            irregular_reserved,
-            sessions: seats.collect(),
-            history_bytes: state.history.content_bytes(),
-            config: state.config,
-            affiliates: state.affiliates,
-            occupants,
-            subject: state.subject,
-            history: state.history,
-            post_ids: state.post_ids,
-            announced: state.announced,
-            retracted: state.retracted,
-            used: state.used,
-            archive: state.archive,
-            imported: state.imported,
-            invite_tokens: state.invite_tokens,
-            invitations: state.invitations,
-            created: state.created,
-            creator: state.creator,
-            vcard: state.vcard,
-            hats: state.hats,
-            speakers: state.speakers,
-            legacy_speakers: state.legacy_speakers,
-            muted: state.muted,
-            moderated: state.moderated,
-            versions: state.versions,
-            locked: state.locked,
-            locked_until: state.locked_until,
-            occupant_key: state.occupant_key,
-            prepared_key: OnceLock::new(),
-        };
-        let mut room = Room::absent(state.jid);
-        room.existing = Some(Box::new(existing));
+impl Room {
+    /// A room that exists. Its derived data is computed anew from the rest of `state`.
+    pub fn with_state(jid: BareJid, mut state: RoomState) -> Room {
+        state.derived = Derived::of(&state);
+
+        let mut room = Room::absent(jid);
+        room.existing = Some(Box::new(state));
         room
     }
+
+    /// The complete state of the room, if the room exists. This is cheap, because the parts share memory with the room.
+    pub fn state(&self) -> Option<RoomState> {
+        self.existing.as_deref().cloned()
+    }
 }
 
-/// The state of a room that exists.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Existing {
-    pub config: Arc<RoomConfig>,
-    pub affiliates: RedBlackTreeMapSync<BareJid, Arc<Affiliate>>,
-    pub index: AffiliateIndex,
-    /// Each reserved nick, with the account that it is reserved for (§7.10).
-    pub reserved: RedBlackTreeMapSync<Nick, BareJid>,
-    pub irregular_reserved: IrregularNicks,
-    pub occupants: Occupants,
-    /// The nick of each session in the room.
-    pub sessions: RedBlackTreeMapSync<FullJid, Nick>,
-    pub subject: Option<Subject>,
-    pub history: LazyQueue<GroupchatMessage>,
-    /// The total size in bytes of the message contents in `history`.
-    pub history_bytes: usize,
-    /// When the room was created, if it is still locked awaiting its first configuration (§10.1.1); otherwise `None`.
-    pub locked: Option<Timestamp>,
-    /// When the room unlocks automatically if no owner configures it; `None` in rooms created at feature level 1.
-    pub locked_until: Option<Timestamp>,
-    pub occupant_key: [u8; 32],
-    /// `occupant_key`, prepared for the hashes of stanza ids. Unset until the first message, so that a quiet room stays small.
-    pub prepared_key: OnceLock<Arc<HashKey>>,
-    /// The ids of the latest posted messages. A request that repeats one of them is a retry.
-    pub post_ids: Recent<PostId>,
-    /// The ids of messages that were posted before feature level 18, oldest first.
-    pub announced: QueueSync<CompactString>,
-    /// The digests of the ids of the latest retracted messages, oldest first.
-    pub retracted: QueueSync<u64>,
-    /// When the room was last used, accurate to an hour; `None` if no use is recorded. Recording begins at feature level 3.
-    pub used: Option<Timestamp>,
-    /// The id of the room's archive: the log index of the first archived message. `None` if nothing was archived yet.
-    pub archive: Option<u64>,
-    /// How far an import has come; `None` unless the room may take imported messages.
-    pub imported: Option<ImportMark>,
-    /// The invite tokens, the oldest first (XEP-0488).
-    pub invite_tokens: Arc<Vec<InviteToken>>,
-    /// The mediated invitations that occupants have sent. The room keeps them to route a decline to the inviter (§7.8.2).
-    pub invitations: Remembered,
-    /// When the room was created; `None` in rooms from before feature level 4.
-    pub created: Option<Timestamp>,
-    /// The account that created the room, if known. The room counts towards that account's resource limits.
-    pub creator: Option<BareJid>,
-    pub vcard: Option<Arc<VCard>>,
-    pub hats: Hats,
-    /// In slow mode, the senders who must wait before their next message, oldest first.
-    pub speakers: Recent<SlowedSender>,
-    /// The waiting senders of messages from before feature level 18.
-    pub legacy_speakers: QueueSync<SlowedSender>,
-    /// The accounts that are under a timed mute.
-    pub muted: RedBlackTreeMapSync<BareJid, Muted>,
-    /// The moderation log, oldest first.
-    pub moderated: LazyQueue<Moderated>,
-    /// The versions and recent changes of the room's affiliation and presence lists; `None` until a client requests versioning.
-    pub versions: Option<Arc<Versions>>,
-    /// A copy of the account generations in [`Room`], from which occupant ids are derived. It is not stored with the room's
-    /// state.
-    pub generations: Generations,
-}
-
-impl Existing {
+impl RoomState {
     /// The affiliation of an account: its own, or else that of its whole domain (§9.1).
-    pub fn affiliation(&self, jid: &BareJid) -> Affiliation {
+    pub(crate) fn affiliation(&self, jid: &BareJid) -> Affiliation {
         self.affiliate_of(jid).map_or(Affiliation::None, |affiliate| affiliate.affiliation)
     }
 
-    /// Like [`Existing::affiliation`], but ignores the records in other spellings, as every version does when it stores a message.
+    /// Like [`RoomState::affiliation`], but ignores the records in other spellings, as every version does when it stores a message.
     pub(crate) fn literal_affiliation(&self, jid: &BareJid) -> Affiliation {
         literal_affiliate_in(&self.affiliates, &self.config, jid).map_or(Affiliation::None, |affiliate| affiliate.affiliation)
     }
@@ -263,27 +174,23 @@ impl Existing {
             let former = self.affiliates.get(jid).map_or(Affiliation::None, |former| former.affiliation);
             Arc::make_mut(versions).affiliations.note(&self.occupant_key, jid, former, affiliate.affiliation);
         }
-        self.index.changed.push_front_mut(jid.clone());
-        let former =
-            self.affiliates.get(jid).inspect(|former| self.index.remove(jid, former)).and_then(|former| former.nick.clone());
-        if let Some(nick) = former.filter(|nick| self.reserved.get(nick) == Some(jid)) {
-            self.reserved.remove_mut(&nick);
-            self.irregular_reserved.remove(&nick);
+        self.derived.index.changed.push_front_mut(jid.clone());
+        let former = self.affiliates.get(jid).inspect(|former| self.derived.index.remove(jid, former));
+        let former_nick = former.and_then(|former| former.nick.clone());
+        if let Some(nick) = former_nick.filter(|nick| self.derived.reserved.get(nick) == Some(jid)) {
+            self.derived.reserved.remove_mut(&nick);
+            self.derived.irregular_reserved.remove(&nick);
         }
         if affiliate.affiliation == Affiliation::None {
             self.affiliates.remove_mut(jid);
             return;
         }
-        if let Some(nick) = &affiliate.nick {
-            self.reserved.insert_mut(nick.clone(), jid.clone());
-            self.irregular_reserved.insert(nick);
-        }
-        self.index.add(jid, &affiliate);
+        self.derived.add_affiliate(jid, &affiliate);
         self.affiliates.insert_mut(jid.clone(), Arc::new(affiliate));
     }
 
     /// The role that an occupant of this affiliation has when it enters (§5.1.2).
-    pub fn default_role(&self, affiliation: Affiliation) -> Role {
+    pub(crate) fn default_role(&self, affiliation: Affiliation) -> Role {
         match affiliation {
             Affiliation::Owner | Affiliation::Admin => Role::Moderator,
             Affiliation::Member => Role::Participant,
@@ -295,13 +202,13 @@ impl Existing {
     }
 
     /// Whether occupants of this role see the real JIDs of the others (§7.2.3, §7.2.4).
-    pub fn shows_jids_to(&self, role: Role) -> bool {
+    pub(crate) fn shows_jids_to(&self, role: Role) -> bool {
         role == Role::Moderator || self.config.non_anonymous
     }
 
     /// Whether the room still waits for its creator to configure it (§10.1.1). After a timeout, it unlocks with its current
     /// configuration.
-    pub fn is_locked(&self, context: &Context) -> bool {
+    pub(crate) fn is_locked(&self, context: &Context) -> bool {
         if self.locked_until.is_some() {
             return self.is_locked_at(context.now);
         }
@@ -316,18 +223,18 @@ impl Existing {
 
     /// Whether the room is still locked: it is not configured, and `locked_until` has not passed. A room created at feature level
     /// 1 has no `locked_until`, so here it counts as locked until it is configured.
-    pub fn is_locked_at(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_locked_at(&self, now: Timestamp) -> bool {
         self.locked.is_some() && self.locked_until.is_none_or(|until| now < until)
     }
 
     /// Whether the room is still locked and not persistent. Such a room is destroyed if its creator leaves (§10.1.3).
-    pub fn awaits_configuration(&self, now: Timestamp) -> bool {
+    pub(crate) fn awaits_configuration(&self, now: Timestamp) -> bool {
         self.is_locked_at(now) && !self.config.persistent
     }
 
     /// The occupants that get their affiliation from `jid`. If `jid` is an account, these are the account's occupants. If it is a
     /// domain, they are the occupants from that domain that have no affiliation of their own.
-    pub fn occupants_of(&self, jid: &BareJid) -> Vec<Arc<Occupant>> {
+    pub(crate) fn occupants_of(&self, jid: &BareJid) -> Vec<Arc<Occupant>> {
         if jid.local().is_some() {
             return self.occupants.of_account(jid).cloned().collect();
         }
@@ -337,8 +244,13 @@ impl Existing {
         self.occupants.values().filter(governed).cloned().collect()
     }
 
+    /// The occupant that has a seat with this full JID.
+    pub(crate) fn occupant_at(&self, jid: &FullJid) -> Option<&Arc<Occupant>> {
+        self.occupants.get(self.derived.sessions.get(jid)?)
+    }
+
     /// Stores an occupant under its nick, or removes it if it has no session left.
-    pub fn put(&mut self, occupant: Occupant) {
+    pub(crate) fn put(&mut self, occupant: Occupant) {
         if occupant.seats.is_empty() {
             self.occupants.remove(&occupant.nick);
         } else {
@@ -347,17 +259,17 @@ impl Existing {
     }
 
     /// Removes an occupant with all its sessions.
-    pub fn remove(&mut self, occupant: &Occupant) {
+    pub(crate) fn remove(&mut self, occupant: &Occupant) {
         self.occupants.remove(&occupant.nick);
         for jid in occupant.jids() {
-            self.sessions.remove_mut(jid);
+            self.derived.sessions.remove_mut(jid);
         }
     }
 
     /// The occupant id (XEP-0421): a keyed hash that is stable for an account as long as the room exists. A later account with
     /// the same name gets a different id.
-    pub fn occupant_id(&self, jid: &BareJid) -> Arc<str> {
-        match self.generations.get(jid) {
+    pub(crate) fn occupant_id(&self, jid: &BareJid) -> Arc<str> {
+        match self.derived.generations.get(jid) {
             Some(generation) => self.occupant_id_of(&format!("{jid} {generation}")),
             None => self.occupant_id_of(jid.as_str()),
         }

@@ -129,5 +129,5 @@ fn some_accounts(world: &mut World) -> BTreeSet<BareJid> {
 fn some_rooms(world: &mut World) -> BTreeMap<BareJid, Option<Timestamp>> {
     let leader = world.leader().and_then(|node| world.replica_task(node));
     let rooms = leader.map(|task| marks::suitable_rooms(task.replica().shard())).unwrap_or_default();
-    rooms.into_iter().filter(|_| !world.net.once_in(3)).map(|room| (room.jid, room.created)).collect()
+    rooms.into_iter().filter(|_| !world.net.once_in(3)).map(|(room, state)| (room, state.created)).collect()
 }

@@ -54,10 +54,10 @@ impl Checker {
     }
 
     fn check_seats(&self, index: u64) {
-        for state in marks::suitable_rooms(&self.shard) {
-            for (nick, seat) in self.shard.room(&state.jid).expect("the room has a state").seats() {
+        for (room, state) in marks::suitable_rooms(&self.shard) {
+            for (nick, seat) in self.shard.room(&room).expect("the room has a state").seats() {
                 let is_listed = state.affiliates.contains_key(&seat.session.jid.to_bare());
-                assert!(is_listed, "I37: after entry {index}, {nick} is in {} without an affiliation", state.jid);
+                assert!(is_listed, "I37: after entry {index}, {nick} is in {room} without an affiliation");
             }
         }
     }

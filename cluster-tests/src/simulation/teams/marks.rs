@@ -53,8 +53,8 @@ impl ShardContent {
             content.add_contacts(account, data);
             content.add_bookmarks(account, data);
         }
-        for room in suitable_rooms(shard) {
-            content.add_room(&room);
+        for (room, state) in suitable_rooms(shard) {
+            content.add_room(&room, &state);
         }
         content
     }
@@ -114,14 +114,14 @@ impl ShardContent {
         assert_eq!(written.as_deref(), expected, "I37: the nick of {account} in {room}");
     }
 
-    fn add_room(&mut self, room: &RoomState) {
-        for (account, record) in &room.affiliates {
-            let mark = Mark::Member { account: account.clone(), room: room.jid.clone(), created: room.created };
+    fn add_room(&mut self, room: &BareJid, state: &RoomState) {
+        for (account, record) in &state.affiliates {
+            let mark = Mark::Member { account: account.clone(), room: room.clone(), created: state.created };
             if record.is_of_team {
                 assert_eq!(record.affiliation, Affiliation::Member, "I37: {mark:?} has another affiliation");
                 self.marks.insert(mark);
             } else {
-                self.own.insert(format!("{account} is {:?} of {}", record.affiliation, room.jid));
+                self.own.insert(format!("{account} is {:?} of {room}", record.affiliation));
                 self.overridden.insert(mark);
             }
         }
@@ -129,9 +129,10 @@ impl ShardContent {
 }
 
 /// The rooms that their owner has configured.
-pub fn suitable_rooms(shard: &Shard) -> Vec<RoomState> {
-    let rooms = ROOMS.into_iter().filter_map(|room| shard.room(&BareJid::from_stored(room))?.state());
-    rooms.filter(|room| room.config.persistent && room.config.members_only).collect()
+pub fn suitable_rooms(shard: &Shard) -> Vec<(BareJid, RoomState)> {
+    let rooms = ROOMS.into_iter().filter_map(|room| shard.room(&BareJid::from_stored(room)));
+    let states = rooms.filter_map(|room| Some((room.jid().clone(), room.state()?)));
+    states.filter(|(_, state)| state.config.persistent && state.config.members_only).collect()
 }
 
 /// The marks that follow from `teams`.

@@ -108,7 +108,7 @@ fn set(payload: &str) -> String {
 
 fn exists(world: &World, room: &str) -> bool {
     let leader = world.leader().and_then(|node| world.replica_task(node));
-    leader.is_some_and(|task| marks::suitable_rooms(task.replica().shard()).iter().any(|state| state.jid.as_str() == room))
+    leader.is_some_and(|task| marks::suitable_rooms(task.replica().shard()).iter().any(|(jid, _)| jid.as_str() == room))
 }
 
 fn create_room(world: &mut World, owner: usize, room: &str) {

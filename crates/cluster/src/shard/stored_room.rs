@@ -10,7 +10,7 @@ use conclave_muc::{
     Affiliate, Hat, LazyQueue, Moderated, Numbered, Occupant, PostId, QueueItem, Recent, Remembered, Room, RoomState,
     SlowedSender, Subject, VCard,
 };
-use conclave_xmpp::{BareJid, Nick};
+use conclave_xmpp::BareJid;
 use sha2::{Digest, Sha256};
 
 use crate::planted::{self, Bug};
@@ -58,7 +58,7 @@ pub(crate) fn changes_among(
     let tombstones = [before, after].map(|room| room?.tombstone());
     difference.of_part(TOMBSTONE, tombstones, |tombstone| room::encode_room_tombstone(jid, tombstone));
     let (before, after) = (before.and_then(Room::state), after.and_then(Room::state));
-    difference.of_heads(before.as_ref(), after.as_ref());
+    difference.of_heads(jid, before.as_ref(), after.as_ref());
     difference.of_subjects(before.as_ref(), after.as_ref());
     difference.of_affiliates(before.as_ref(), after.as_ref(), affiliates);
     difference.of_occupants(before.as_ref(), after.as_ref());
@@ -114,7 +114,7 @@ impl Difference {
         self.changes.push((key, value));
     }
 
-    fn of_heads(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
+    fn of_heads(&mut self, jid: &BareJid, before: Option<&RoomState>, after: Option<&RoomState>) {
         let same = |before: &RoomState, after: &RoomState| {
             Arc::ptr_eq(&before.config, &after.config)
                 && before.locked == after.locked
@@ -136,7 +136,7 @@ impl Difference {
             (before, after) => before.is_none() && after.is_none(),
         };
         if !unchanged {
-            self.put(HEAD, "", after.map(room::encode_head));
+            self.put(HEAD, "", after.map(|after| room::encode_head(jid, after)));
         }
     }
 
@@ -188,11 +188,11 @@ impl Difference {
     }
 
     fn of_occupants(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
-        if before.zip(after).is_some_and(|(before, after)| before.occupants.ptr_eq(&after.occupants)) {
+        let [before, after] = [before, after].map(|state| state.map(|state| state.occupants.to_map()).unwrap_or_default());
+        if before.ptr_eq(&after) {
             return;
         }
-        let [before, after] = [before, after].map(|state| state.into_iter().flat_map(|state| state.occupants.iter()));
-        for (nick, occupant) in differing(before, after) {
+        for (nick, occupant) in differing(before.iter(), after.iter()) {
             self.put(OCCUPANT, nick.as_str(), occupant.map(|occupant| room::encode_occupant(occupant)));
         }
     }
@@ -329,7 +329,7 @@ struct Parts<'a> {
     tombstone: Option<&'a [u8]>,
     subject: Option<&'a [u8]>,
     affiliates: Vec<(BareJid, Arc<Affiliate>)>,
-    occupants: Vec<(Nick, Arc<Occupant>)>,
+    occupants: Vec<Arc<Occupant>>,
     /// The encoded messages of the room's history, by stanza id.
     history: BTreeMap<&'a [u8], &'a [u8]>,
     vcard: Option<VCard>,
@@ -359,8 +359,7 @@ impl<'a> Parts<'a> {
                 self.add_affiliate(jid, affiliate, jids);
             }
         } else if part.starts_with(OCCUPANT.as_bytes()) {
-            let occupant = room::decode_occupant(value)?;
-            self.occupants.push((occupant.nick.clone(), occupant.into()));
+            self.occupants.push(room::decode_occupant(value)?.into());
         } else if let Some(id) = part.strip_prefix(HISTORY.as_bytes()) {
             self.history.insert(id, value);
         } else if part == VCARD.as_bytes() {
@@ -403,8 +402,7 @@ impl<'a> Parts<'a> {
             None => lazy_queue(&self.moderated, room::decode_moderated)?,
         };
 
-        let head = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the room header"))?)?;
-        let jid = head.jid.clone();
+        let (jid, head) = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the room header"))?)?;
         let address = jid.clone();
         let state = RoomState {
             invitations: self.invitations,
@@ -420,7 +418,7 @@ impl<'a> Parts<'a> {
             hats: self.hats.into_iter().collect(),
             ..head
         };
-        Ok((jid, Room::from(state)))
+        Ok((jid.clone(), Room::with_state(jid, state)))
     }
 }
 

@@ -22,9 +22,9 @@ mod proto {
 }
 
 /// Encodes a room's header record. It holds the room's state, except for the parts that have separate records.
-pub(crate) fn encode_head(state: &RoomState) -> Vec<u8> {
+pub(crate) fn encode_head(jid: &BareJid, state: &RoomState) -> Vec<u8> {
     proto::Head {
-        jid: state.jid.to_string(),
+        jid: jid.to_string(),
         config: encode_config(&state.config).encode_to_vec(),
         locked_ms: state.locked.map(|since| since.0),
         locked_until_ms: state.locked_until.map(|until| until.0),
@@ -44,10 +44,9 @@ pub(crate) fn encode_head(state: &RoomState) -> Vec<u8> {
 }
 
 /// Decodes a room's header record. Parts that are stored in separate records, such as the occupants, are left empty.
-pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<RoomState> {
+pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<(BareJid, RoomState)> {
     let head = proto::Head::decode(bytes).map_err(Undecodable::garbled)?;
-    Ok(RoomState {
-        jid: BareJid::from_stored(&head.jid),
+    let state = RoomState {
         config: decode_config(Message::decode(&head.config[..]).map_err(Undecodable::garbled)?)?.into(),
         locked: head.locked_ms.map(Timestamp),
         locked_until: head.locked_until_ms.map(Timestamp),
@@ -73,7 +72,9 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<RoomState> {
         vcard: None,
         versions: None,
         hats: Default::default(),
-    })
+        derived: Default::default(),
+    };
+    Ok((BareJid::from_stored(&head.jid), state))
 }
 
 fn read_key(key: Vec<u8>) -> Decoded<[u8; 32]> {

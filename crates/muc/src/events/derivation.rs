@@ -16,7 +16,7 @@ use crate::effect::{Audience, Effect, What};
 use crate::features::archive::is_archived;
 use crate::occupant::Occupant;
 use crate::role::Role;
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 
 /// An entry that has just been applied to a room.
 #[derive(Clone, Copy, Debug)]
@@ -100,13 +100,13 @@ fn differences(before: &Room, after: &Room) -> Vec<EventData> {
         Some(_) => {}
     }
 
-    let reaffiliated: BTreeSet<&BareJid> = after.index.changed.iter().collect();
+    let reaffiliated: BTreeSet<&BareJid> = after.derived.index.changed.iter().collect();
     events.extend(reaffiliated.into_iter().filter_map(|jid| affiliation_event(before, after, jid)));
     events.extend(occupant_events(before, after));
     events
 }
 
-fn ending(room: &Existing) -> Vec<EventData> {
+fn ending(room: &RoomState) -> Vec<EventData> {
     room.occupants.values().map(|occupant| left(room, occupant)).chain([EventData::RoomDestroyed]).collect()
 }
 
@@ -114,7 +114,7 @@ fn without_password(config: &RoomConfig) -> EventConfig {
     EventConfig { config: Box::new(RoomConfig { secret: None, ..config.clone() }), has_password: config.secret.is_some() }
 }
 
-fn affiliation_event(before: Option<&Existing>, after: &Existing, jid: &BareJid) -> Option<EventData> {
+fn affiliation_event(before: Option<&RoomState>, after: &RoomState, jid: &BareJid) -> Option<EventData> {
     let [old, new] = [before, Some(after)].map(|room| {
         let affiliate = room.and_then(|room| room.affiliates.get(jid));
         EventData::AffiliationChanged {
@@ -127,7 +127,7 @@ fn affiliation_event(before: Option<&Existing>, after: &Existing, jid: &BareJid)
 }
 
 /// The leaves come first, because another account may take a nick in the same entry.
-fn occupant_events(before: Option<&Existing>, after: &Existing) -> Vec<EventData> {
+fn occupant_events(before: Option<&RoomState>, after: &RoomState) -> Vec<EventData> {
     let mut gone: Vec<&Arc<Occupant>> = Vec::new();
     let mut arrived: Vec<&Arc<Occupant>> = Vec::new();
     let mut events = Vec::new();
@@ -153,15 +153,15 @@ fn occupant_events(before: Option<&Existing>, after: &Existing) -> Vec<EventData
     gone.into_iter().map(|old| left(after, old)).chain(events).collect()
 }
 
-fn changed(room: &Existing, occupant: &Occupant, previous_nick: Option<Nick>) -> EventData {
+fn changed(room: &RoomState, occupant: &Occupant, previous_nick: Option<Nick>) -> EventData {
     EventData::OccupantChanged { occupant: described(room, occupant), previous_nick }
 }
 
-fn left(room: &Existing, occupant: &Occupant) -> EventData {
+fn left(room: &RoomState, occupant: &Occupant) -> EventData {
     EventData::OccupantLeft(EventOccupant { role: Role::None, ..described(room, occupant) })
 }
 
-fn described(room: &Existing, occupant: &Occupant) -> EventOccupant {
+fn described(room: &RoomState, occupant: &Occupant) -> EventOccupant {
     let affiliation = room.literal_affiliation(&occupant.jid);
     EventOccupant { jid: occupant.jid.clone(), nick: occupant.nick.clone(), role: occupant.role, affiliation }
 }

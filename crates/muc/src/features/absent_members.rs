@@ -8,7 +8,7 @@ use crate::affiliation::Affiliation;
 use crate::change::Change;
 use crate::features::access::{self, Viewer};
 use crate::features::teams::RoomTeams;
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 
 /// A larger room is no private group, and one message would cause too many pushes.
 const AFFILIATES_MAX: usize = 1000;
@@ -56,7 +56,7 @@ impl Room {
         self.members_to_wake().filter(|member| access::check(existing, viewer(member)).is_ok()).collect()
     }
 
-    fn private_group(&self) -> Option<&Existing> {
+    fn private_group(&self) -> Option<&RoomState> {
         self.existing.as_deref().filter(|existing| existing.config.members_only && existing.affiliates.size() <= AFFILIATES_MAX)
     }
 }

@@ -5,7 +5,7 @@ use crate::affiliation::Affiliation;
 use crate::features::{guests, listed};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 
 /// A user who wants to read the room's messages.
 #[derive(Clone, Copy)]
@@ -23,7 +23,7 @@ pub(crate) enum Viewer {
 }
 
 impl Viewer {
-    pub(crate) fn of(room: &Room, existing: &Existing, request: &RoomRequest, context: &Context) -> Viewer {
+    pub(crate) fn of(room: &Room, existing: &RoomState, request: &RoomRequest, context: &Context) -> Viewer {
         let jid = request.session.jid.to_bare();
         if existing.config.bars(&jid, &context.service) {
             return Viewer::Barred;
@@ -45,7 +45,7 @@ impl Viewer {
 ///
 /// A password can only be given in a join, so a room with a password refuses non-occupants. Owners are exempt, because they can
 /// see the password in the configuration form.
-pub(crate) fn check(existing: &Existing, viewer: Viewer) -> Result<(), Refusal> {
+pub(crate) fn check(existing: &RoomState, viewer: Viewer) -> Result<(), Refusal> {
     match viewer {
         Viewer::Barred => Err(guests::barred()),
         Viewer::Unapproved => Err(Refusal::forbidden("join this room before you read its archive")),

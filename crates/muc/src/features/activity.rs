@@ -4,7 +4,7 @@ use conclave_xmpp::{Field, FieldKind, Timestamp, ns};
 
 use crate::effect::GroupchatMessage;
 use crate::features::history;
-use crate::room::Existing;
+use crate::room::RoomState;
 
 const VAR: &str = "{urn:xmpp:muc-activity}message-activity";
 
@@ -18,7 +18,7 @@ const COUNTED_MS_MIN: u64 = HOUR_MS / 6;
 
 /// The disco#info field with the room's messages per hour. Only public, persistent rooms that anyone may join publish it
 /// (XEP-0502 §4.1, §11).
-pub(crate) fn field(existing: &Existing, now: Timestamp) -> Option<Field> {
+pub(crate) fn field(existing: &RoomState, now: Timestamp) -> Option<Field> {
     let config = &existing.config;
     let tells = config.public && config.persistent && config.is_open_to_all() && config.history_length > 0;
     tells.then(|| {
@@ -29,7 +29,7 @@ pub(crate) fn field(existing: &Existing, now: Timestamp) -> Option<Field> {
 
 /// The room's messages per hour, averaged over the last day. A busy room's history may not reach back a whole day. Then the
 /// average covers only the span of the history.
-fn per_hour(existing: &Existing, now: Timestamp) -> f64 {
+fn per_hour(existing: &RoomState, now: Timestamp) -> f64 {
     let day_ago = now.minus(COUNTED_MS);
     // Directories ask every public room, and should not leave all histories decoded.
     let messages = existing.history.to_queue();

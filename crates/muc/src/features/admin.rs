@@ -13,7 +13,7 @@ use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, RoomRequest, Service};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 use crate::status::StatusCode;
 
 /// The maximum number of `<item/>` elements in an admin request. They must all fit into one log entry.
@@ -59,7 +59,7 @@ impl Asker<'_> {
 }
 
 /// The session that sent a request, with its rights in the room.
-pub(crate) fn asker<'a>(room: &'a Room, existing: &Existing, request: &RoomRequest, service: &'a Service) -> Asker<'a> {
+pub(crate) fn asker<'a>(room: &'a Room, existing: &RoomState, request: &RoomRequest, service: &'a Service) -> Asker<'a> {
     let jid = request.session.jid.to_bare();
     let occupant = room.occupant_of(&request.session).map(|(_, occupant)| occupant.as_ref());
     let is_the_service = room.is_asked_by_its_service(request);
@@ -184,13 +184,13 @@ fn count_occupants(item: &Item, counts: &mut BTreeMap<Nick, usize>) -> Result<()
 /// Checks the room as it would be after the whole request: its affiliations must fit their limits, and an owner must remain.
 fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
     let (before, after) = (before.existing.as_deref(), after.existing.as_deref());
-    let size = |room: Option<&Existing>| room.map_or(0, |existing| existing.affiliates.size());
+    let size = |room: Option<&RoomState>| room.map_or(0, |existing| existing.affiliates.size());
     // An older version may have stored more affiliations than the limit. In such a room, refuse only changes that raise the
     // count.
     if size(after) > AFFILIATES_MAX.max(size(before)) {
         return Err(Refusal::not_acceptable(format!("a room may have at most {AFFILIATES_MAX} affiliations; remove some first")));
     }
-    let bytes = |room: Option<&Existing>| room.map_or(0, |existing| existing.index.bytes);
+    let bytes = |room: Option<&RoomState>| room.map_or(0, |existing| existing.derived.index.bytes);
     if bytes(after) > AFFILIATES_BYTES_MAX.max(bytes(before)) {
         return Err(Refusal::not_acceptable(format!(
             "a room's affiliation lists may have at most {AFFILIATES_BYTES_MAX} bytes of JIDs, nicknames and reasons; remove some entries first"
@@ -204,14 +204,14 @@ fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn has_owner(existing: &Existing) -> bool {
-    existing.index.owners > 0
+fn has_owner(existing: &RoomState) -> bool {
+    existing.derived.index.owners > 0
 }
 
 /// Checks that the affiliation lists have space for `members` new entries, without using the space reserved for admins. Call this
 /// when users become members without an admin, for example by invite token.
-pub(crate) fn check_places(existing: &Existing, members: usize) -> Result<(), Refusal> {
-    let is_long = existing.index.bytes > AFFILIATES_BYTES_MAX - AFFILIATES_BYTES_RESERVE;
+pub(crate) fn check_places(existing: &RoomState, members: usize) -> Result<(), Refusal> {
+    let is_long = existing.derived.index.bytes > AFFILIATES_BYTES_MAX - AFFILIATES_BYTES_RESERVE;
     if is_long || existing.affiliates.size() + members > AFFILIATES_MAX - AFFILIATES_RESERVE {
         return Err(Refusal::not_acceptable("this room's affiliation lists are so large that only its admins can add entries"));
     }
@@ -223,7 +223,7 @@ fn bad_item(text: impl Into<std::borrow::Cow<'static, str>>) -> Refusal {
     Refusal::bad_request(text).kind(ErrorKind::Cancel)
 }
 
-fn decide_item(existing: &Existing, asker: &Asker, item: &Element, end: Option<Expiry>) -> Result<Item, Refusal> {
+fn decide_item(existing: &RoomState, asker: &Asker, item: &Element, end: Option<Expiry>) -> Result<Item, Refusal> {
     let mut decided = match (item.attribute("role"), item.attribute("affiliation")) {
         (Some(role), None) => {
             let role = Role::parse(role).ok_or_else(|| Refusal::bad_request(format!("unknown role \"{role}\"")))?;
@@ -254,7 +254,7 @@ pub(crate) fn nick(item: &Element) -> Result<Option<Nick>, Refusal> {
 }
 
 /// Answers an admin's request for a role list or an affiliation list. `set` is the request's paging element (XEP-0059), if any.
-fn list(existing: &Existing, asker: &Asker, items: &[&Element], set: Option<&Element>) -> Result<Element, Refusal> {
+fn list(existing: &RoomState, asker: &Asker, items: &[&Element], set: Option<&Element>) -> Result<Element, Refusal> {
     let [item] = items else { return Err(bad_item("a list request must have exactly one item")) };
     let mut listed = match (item.attribute("role"), item.attribute("affiliation")) {
         (Some(role), None) => {
@@ -283,7 +283,7 @@ pub(crate) fn apply(room: &mut Room, moderation: &Moderation) -> Vec<Effect> {
     moderation.items.iter().flat_map(|item| apply_item(&jid, existing, item, actor)).collect()
 }
 
-pub(crate) fn apply_item(room: &BareJid, existing: &mut Existing, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
+pub(crate) fn apply_item(room: &BareJid, existing: &mut RoomState, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
     match item {
         Item::Role { nick, role, reason, mute } => {
             timed::note_role(existing, nick, *role, mute.as_ref());

@@ -14,10 +14,10 @@ use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::Service;
 use crate::role::Role;
-use crate::room::Existing;
+use crate::room::RoomState;
 use crate::status::StatusCode;
 
-pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affiliation: Affiliation) -> Result<Item, Refusal> {
+pub(crate) fn decide(existing: &RoomState, asker: &Asker, item: &Element, affiliation: Affiliation) -> Result<Item, Refusal> {
     // Check the sender's rights first. Otherwise the errors below would tell an unauthorized sender which nicks are in the room.
     asker.authority.may_change(Affiliation::None, Affiliation::None)?;
     let jid = existing.as_listed(&target(existing, item, asker.service)?);
@@ -36,7 +36,7 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affilia
 }
 
 /// An older version may have stored the target of `item` in two spellings. The second record must go, or it would outlast the change.
-pub(crate) fn without_duplicate(existing: &Existing, asker: &Asker, item: &Element) -> Result<Option<Item>, Refusal> {
+pub(crate) fn without_duplicate(existing: &RoomState, asker: &Asker, item: &Element) -> Result<Option<Item>, Refusal> {
     let Some(Ok(jid)) = item.attribute("affiliation").map(|_| target(existing, item, asker.service)) else { return Ok(None) };
     let mut listed = jid.spellings().filter(|spelling| existing.affiliates.contains_key(spelling));
     let Some(duplicate) = listed.nth(1) else { return Ok(None) };
@@ -52,7 +52,7 @@ pub(crate) fn without_duplicate(existing: &Existing, asker: &Asker, item: &Eleme
 ///
 /// Exception: if the user is in the room, an unchanged affiliation other than `none` is still announced. Other servers resend the
 /// user's presence in that case, and clients wait for it.
-pub(crate) fn is_no_news(existing: &Existing, item: &Item) -> bool {
+pub(crate) fn is_no_news(existing: &RoomState, item: &Item) -> bool {
     let Item::Affiliation { affiliation, evicted, roles, .. } = item else { return false };
     let has_role = |(nick, role): &(Nick, Role)| existing.occupants.get(nick).is_some_and(|occupant| occupant.role == *role);
     let shows_nobody = roles.is_empty() || (*affiliation == Affiliation::None && roles.iter().all(has_role));
@@ -60,7 +60,7 @@ pub(crate) fn is_no_news(existing: &Existing, item: &Item) -> bool {
 }
 
 /// Whether the room already has the record that `item` would store.
-pub(crate) fn is_stored(existing: &Existing, item: &Item) -> bool {
+pub(crate) fn is_stored(existing: &RoomState, item: &Item) -> bool {
     let Some((jid, after)) = record(item) else { return false };
     existing.affiliates.get(jid).map_or(after.affiliation == Affiliation::None, |before| **before == after)
 }
@@ -84,7 +84,7 @@ fn check_ban(asker: &Asker, jid: &BareJid) -> Result<(), Refusal> {
 /// Builds the item for an affiliation change, including the new roles of the affected occupants. A ban gives them the role
 /// `None`, which removes them.
 pub(crate) fn with_consequences(
-    existing: &Existing,
+    existing: &RoomState,
     service: &Service,
     jid: BareJid,
     affiliation: Affiliation,
@@ -129,7 +129,7 @@ pub(crate) fn revocation(jid: &BareJid, reason: &str, roles: Vec<(Nick, Role)>) 
 
 /// The role after a change of affiliation (§5.1.2). It moves to the new affiliation's default, but a demotion never raises it,
 /// and a promotion never lowers it. An unchanged affiliation keeps it.
-fn role_after(existing: &Existing, occupant: &Occupant, old: Affiliation, new: Affiliation) -> Role {
+fn role_after(existing: &RoomState, occupant: &Occupant, old: Affiliation, new: Affiliation) -> Role {
     let (role, usual) = (occupant.role, guard::default_role(existing, occupant, new));
     match new.cmp(&old) {
         std::cmp::Ordering::Less => role.min(usual),
@@ -139,7 +139,7 @@ fn role_after(existing: &Existing, occupant: &Occupant, old: Affiliation, new: A
 }
 
 /// The account or domain that an item names by its JID, or by the nick of an occupant.
-fn target(existing: &Existing, item: &Element, service: &Service) -> Result<BareJid, Refusal> {
+fn target(existing: &RoomState, item: &Element, service: &Service) -> Result<BareJid, Refusal> {
     if let Some(jid) = item.attribute("jid") {
         // §10.3: a full JID is reduced to its bare JID.
         return service.address(jid).map(|jid| jid.to_bare()).map_err(|e| Refusal::new(Condition::JidMalformed, e.to_string()));
@@ -163,7 +163,7 @@ fn check_domain(jid: &BareJid, affiliation: Affiliation) -> Result<(), Refusal> 
 /// If the item has a JID, its `nick` attribute sets the reservation, and an empty value releases it (§9.5). Otherwise the
 /// attribute only identifies the occupant.
 fn nick_after(
-    existing: &Existing,
+    existing: &RoomState,
     asker: &Asker,
     item: &Element,
     jid: &BareJid,
@@ -201,7 +201,7 @@ pub(crate) fn may_read(config: &RoomConfig, rank: Affiliation, role: Role, list:
 }
 
 /// One `<item/>` for each account or domain that has `affiliation`. Fails if `asker` may not read that list.
-pub(crate) fn list(existing: &Existing, asker: &Asker, affiliation: Affiliation) -> Result<Vec<Element>, Refusal> {
+pub(crate) fn list(existing: &RoomState, asker: &Asker, affiliation: Affiliation) -> Result<Vec<Element>, Refusal> {
     if affiliation == Affiliation::None {
         return Err(Refusal::bad_request("users without an affiliation cannot be listed"));
     }
@@ -226,7 +226,7 @@ pub(crate) fn listed(jid: &BareJid, affiliate: &Affiliate) -> Element {
 /// are none. If the change reserves a nick that another account is using, that occupant is removed first.
 ///
 /// The new affiliation is stored before any presence is built. So even the presence of a removed occupant shows it.
-pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
+pub(crate) fn apply(room: &BareJid, existing: &mut RoomState, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
     let Item::Affiliation { affiliation, reason, evicted, roles, .. } = item else { return Vec::new() };
     let Some((jid, affiliate)) = record(item) else { return Vec::new() };
     let mut effects = evicted.as_ref().map(|nick| evict(room, existing, nick)).unwrap_or_default();
@@ -251,7 +251,7 @@ pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor:
 
 /// §5.2.2: broadcasts a presence for an absent user after a change of its affiliation. Does nothing unless the room is configured
 /// to show absent users. `former` is the user's record before the change.
-pub(crate) fn show_absent(room: &BareJid, existing: &Existing, jid: &BareJid, former: Option<&Affiliate>) -> Vec<Effect> {
+pub(crate) fn show_absent(room: &BareJid, existing: &RoomState, jid: &BareJid, former: Option<&Affiliate>) -> Vec<Effect> {
     let is_present = || !existing.governed_by(jid).is_empty();
     // A `jid` without a local part is a whole domain. A domain cannot join a room, so no presence is sent for it.
     if !existing.config.presence_broadcast.none || jid.local().is_none() || is_present() {
@@ -272,13 +272,13 @@ pub(crate) fn show_absent(room: &BareJid, existing: &Existing, jid: &BareJid, fo
 }
 
 /// §7.10: removes the occupant whose nick is now reserved for another account. The presence names no actor.
-fn evict(room: &BareJid, existing: &mut Existing, nick: &Nick) -> Vec<Effect> {
+fn evict(room: &BareJid, existing: &mut RoomState, nick: &Nick) -> Vec<Effect> {
     let Some(bearer) = existing.occupants.get(nick).cloned() else { return Vec::new() };
     let reason = Some("This nickname is reserved".to_owned());
     leave::depart(existing, Shown { codes: vec![StatusCode::Kicked], reason, ..Shown::leaving(room, existing, &bearer) })
 }
 
-fn notice(room: &BareJid, existing: &Existing, jid: &BareJid, affiliation: Affiliation, reason: Option<String>) -> Effect {
+fn notice(room: &BareJid, existing: &RoomState, jid: &BareJid, affiliation: Affiliation, reason: Option<String>) -> Effect {
     let status = match affiliation {
         Affiliation::Outcast => Some(StatusCode::Banned),
         Affiliation::None if existing.default_role(Affiliation::None) == Role::None => Some(StatusCode::AffiliationLost),

@@ -12,7 +12,7 @@ use crate::features::{history, message, nickname, post_ids, subject};
 use crate::refusal::Refusal;
 use crate::request::RoomIq;
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 use crate::service_request::post::{Post, receipt};
 use crate::state::Subject;
 
@@ -73,7 +73,7 @@ fn nick(iq: &RoomIq, post: &Post) -> Result<Option<Nick>, Refusal> {
     }
 }
 
-fn reserved_nick(existing: &Existing, account: &BareJid) -> Result<Nick, Refusal> {
+fn reserved_nick(existing: &RoomState, account: &BareJid) -> Result<Nick, Refusal> {
     nickname::own_reserved(existing, account).cloned().ok_or_else(|| {
         Refusal::not_acceptable(format!("{account} has no reserved nick in this room; set its affiliation with a nick first"))
     })
@@ -133,7 +133,7 @@ pub(crate) fn apply(room: &mut Room, announcement: &Announcement, entry: &Entry)
 }
 
 /// The archive's sender of an announcement from an account, which need not be in the room.
-pub(crate) fn sender(existing: &Existing, change: &Change) -> Option<Sender> {
+pub(crate) fn sender(existing: &RoomState, change: &Change) -> Option<Sender> {
     let Change::Announce(Announcement { from: Some(account), .. }) = change else { return None };
     Some(Sender {
         jid: account.clone(),

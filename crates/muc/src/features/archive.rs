@@ -14,7 +14,7 @@ use crate::moving::ImportedMessage;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 /// The disco features of a room with an archive, each with what the cluster needs for it.
 const FEATURES: [(&str, Feature); 5] = [
@@ -26,13 +26,13 @@ const FEATURES: [(&str, Feature); 5] = [
 ];
 
 /// What the room announces of its archive.
-pub(crate) fn features(existing: &Existing, context: &Context) -> impl Iterator<Item = &'static str> {
+pub(crate) fn features(existing: &RoomState, context: &Context) -> impl Iterator<Item = &'static str> {
     let offered = FEATURES.into_iter().filter(move |(_, feature)| is_there(existing, context) && context.service.has(*feature));
     offered.map(|(namespace, _)| namespace)
 }
 
 /// Whether the room has an archive, or would start one with its next message.
-pub(crate) fn is_there(existing: &Existing, context: &Context) -> bool {
+pub(crate) fn is_there(existing: &RoomState, context: &Context) -> bool {
     context.service.has(Feature::Archives) && (existing.config.archiving || existing.archive.is_some())
 }
 
@@ -110,7 +110,7 @@ pub(crate) fn is_archived(change: &Change) -> bool {
     }
 }
 
-impl Existing {
+impl RoomState {
     /// Starts the archive if `entry` is the first one to be archived. The entry's index becomes the archive's id.
     pub(crate) fn note_archive(&mut self, entry: &Entry) {
         // Imported messages must precede all others.

@@ -13,7 +13,7 @@ use crate::lazy_queue::QueueItem;
 use crate::refusal::Refusal;
 use crate::request::RoomIq;
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 /// The maximum number of records in a room's moderation log. It is small because the log stays in memory. It is large enough for
 /// all changes of one request.
@@ -119,7 +119,7 @@ pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> 
 }
 
 /// The moderation log's record for `item`; `None` if `item` changes nothing. Clients often resubmit unchanged items (§9.8).
-fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Granted) -> Moderated) -> Option<Moderated> {
+fn news(existing: &RoomState, item: &Item, begin: impl FnOnce(BareJid, Granted) -> Moderated) -> Option<Moderated> {
     match item {
         Item::Role { nick, role, reason, mute } => {
             let occupant = existing.occupants.get(nick)?;
@@ -145,7 +145,7 @@ fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Granted) -
 }
 
 /// Whether an account has voice after an unmute that changes no role. For an absent account, its next join counts.
-fn has_voice_unmuted(existing: &Existing, jid: &BareJid) -> bool {
+fn has_voice_unmuted(existing: &RoomState, jid: &BareJid) -> bool {
     let present = existing.occupants.of_account(jid).map(|occupant| occupant.role).max();
     present.unwrap_or_else(|| existing.entry_role(jid, existing.affiliation(jid))) > Role::Visitor
 }

@@ -12,7 +12,7 @@ use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::room::{Outcome, Room, RoomState, answer};
 use crate::status::StatusCode;
 
 /// The maximum total size of the pictures in one vCard. Every replica keeps them in memory while the room exists. In base64, this
@@ -106,7 +106,7 @@ pub(crate) fn apply(room: &mut Room, vcard: &Option<Arc<VCard>>, entry: &Entry) 
     result.into_iter().chain([to_everyone(codes)]).chain(update).collect()
 }
 
-impl Existing {
+impl RoomState {
     /// The hash of the first picture in the room's vCard. Any further pictures are the same image in other formats.
     pub(crate) fn avatar(&self) -> Option<&str> {
         self.vcard.as_ref()?.hashes.first().map(String::as_str)
@@ -122,7 +122,7 @@ pub(crate) fn presence(room: &BareJid, hash: &str) -> Encoded {
 }
 
 /// XEP-0486 §3.3: the `muc#roominfo` field with the avatar's hashes; `None` if the room has no avatar.
-pub(crate) fn info(existing: &Existing) -> Option<Field> {
+pub(crate) fn info(existing: &RoomState) -> Option<Field> {
     let hashes = existing.vcard.as_ref().map(|vcard| vcard.hashes.clone()).filter(|hashes| !hashes.is_empty())?;
     Some(Field::multi(FieldKind::TextMulti, "muc#roominfo_avatarhash", hashes).label("Hash of the room's picture"))
 }

@@ -6,7 +6,7 @@ use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, number_of};
 use crate::refusal::{By, Refusal};
 use crate::request::Service;
-use crate::room::Existing;
+use crate::room::RoomState;
 
 const VAR: &str = "muc#roomconfig_maxusers";
 const CHOICES: [u32; 6] = [10, 20, 50, 100, 500, 1000];
@@ -35,7 +35,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 
 /// Refuses a newcomer if the room is full. Admins and owners may always join, and so may another session of an occupant under the
 /// same nick.
-pub(crate) fn check(existing: &Existing, jid: &BareJid, nick: &Nick, service: &Service) -> Result<(), Refusal> {
+pub(crate) fn check(existing: &RoomState, jid: &BareJid, nick: &Nick, service: &Service) -> Result<(), Refusal> {
     let shares = existing.occupants.get(nick).is_some_and(|occupant| occupant.jid == *jid);
     if shares || existing.authority(jid, service) >= Affiliation::Admin {
         return Ok(());

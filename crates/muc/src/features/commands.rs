@@ -13,7 +13,7 @@ use crate::features::admin::Asker;
 use crate::features::hat_commands;
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, RoomRequest, Service};
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 /// The maximum length of a command's `sessionid`. It needs a limit because the client may choose it and the log stores it.
 const SESSION_ID: Limit = Limit::chars("a sessionid", 200);
@@ -48,7 +48,7 @@ const COMMANDS: &[Command] = &[
 
 /// One request to run a command.
 pub(crate) struct Call<'a> {
-    pub existing: &'a Existing,
+    pub existing: &'a RoomState,
     pub service: &'a Service,
     pub execution: Execution,
 }
@@ -128,7 +128,7 @@ fn bad_payload(refusal: Refusal) -> Refusal {
 }
 
 /// The `sessionid` that the client sent, or else a new, unique one (XEP-0050 §4.1).
-fn session_id(existing: &Existing, asked: &Element, request: &RoomRequest) -> Result<String, Refusal> {
+fn session_id(existing: &RoomState, asked: &Element, request: &RoomRequest) -> Result<String, Refusal> {
     match given_session_id(asked)? {
         Some(id) => Ok(id.to_owned()),
         None => {

@@ -15,7 +15,7 @@ use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, Service};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 use crate::status::StatusCode;
 
 /// The maximum length of a room's name. It is short because the name appears in room listings.
@@ -168,7 +168,7 @@ fn check_kind(old: &RoomConfig, new: &RoomConfig, owner: &BareJid, service: &Ser
 
 /// Returns role changes that give the visitors voice, if `config` makes the room unmoderated. In such a room, nobody would think
 /// of granting voice by hand. Muted visitors and the backend's visitors stay visitors.
-fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nick, Role)> {
+fn voices(existing: &RoomState, config: &RoomConfig) -> impl Iterator<Item = (Nick, Role)> {
     let opens = existing.config.moderated && !config.moderated;
     let silent = existing.occupants.values().filter(move |occupant| opens && occupant.role == Role::Visitor);
     let silent = silent.filter(|occupant| !existing.muted.contains_key(&occupant.jid));

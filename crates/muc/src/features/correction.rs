@@ -9,7 +9,7 @@ use crate::change::Retracted;
 use crate::features::retraction;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 
 /// How many digests a room keeps: those of 225 messages or more, in 7 KiB of its header record. Replicas apply this limit, so
 /// changing it needs a feature level.
@@ -58,13 +58,13 @@ pub(super) fn check(room: &Room, id: &str, request: &RoomRequest, context: &Cont
 }
 
 /// See [`Retracted::id_digests`].
-pub(super) fn id_digests(existing: &Existing, revision: &Revision, context: &Context) -> Vec<u64> {
+pub(super) fn id_digests(existing: &RoomState, revision: &Revision, context: &Context) -> Vec<u64> {
     let sender = revision.message.occupant_id.as_deref().filter(|_| context.service.has(Feature::ThoroughRetractions));
     let Some(sender) = sender else { return Vec::new() };
     revision.ids().map(|id| digest(existing, sender, id)).collect()
 }
 
-pub(super) fn note_retracted(existing: &mut Existing, revisions: &[Retracted]) {
+pub(super) fn note_retracted(existing: &mut RoomState, revisions: &[Retracted]) {
     for digest in revisions.iter().flat_map(|revision| &revision.id_digests) {
         existing.retracted.enqueue_mut(*digest);
     }
@@ -74,7 +74,7 @@ pub(super) fn note_retracted(existing: &mut Existing, revisions: &[Retracted]) {
     }
 }
 
-pub(super) fn digest(existing: &Existing, sender: &str, id: &str) -> u64 {
+pub(super) fn digest(existing: &RoomState, sender: &str, id: &str) -> u64 {
     let hash = keyed_hash(&existing.occupant_key, &format!("retracted {sender} {id}"));
     u64::from_be_bytes(std::array::from_fn(|place| hash[place]))
 }

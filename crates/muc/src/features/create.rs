@@ -17,7 +17,7 @@ use crate::occupant::Seat;
 use crate::refusal::{By, Refusal};
 use crate::request::{Context, RoomRequest};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, context: &Context) -> Result<Join, Refusal> {
     let service = &context.service;
@@ -133,20 +133,20 @@ pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &RoomRequest, 
 pub(crate) fn apply_whole(room: &mut Room, whole: &WholeRoom, entry: &Entry) -> Vec<Effect> {
     let created = whole.notes_time.then_some(entry.time);
     let imported = whole.is_imported.then(Default::default);
-    room.existing = Some(Box::new(Existing { created, imported, ..empty(&whole.config, whole.occupant_key) }));
+    room.existing = Some(Box::new(RoomState { created, imported, ..empty(&whole.config, whole.occupant_key) }));
     admin::apply(room, &Moderation { actor: None, items: whole.items.clone(), is_noted: false });
     Vec::new()
 }
 
 /// An unlocked room with this configuration and no other state.
-fn empty(config: &RoomConfig, occupant_key: [u8; 32]) -> Existing {
-    Existing { config: Arc::new(config.clone()), occupant_key, ..Existing::default() }
+fn empty(config: &RoomConfig, occupant_key: [u8; 32]) -> RoomState {
+    RoomState { config: Arc::new(config.clone()), occupant_key, ..RoomState::default() }
 }
 
 /// Builds the state of a newly created room: it is locked, and its creator is the only owner.
-pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing {
+pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> RoomState {
     let owner = Affiliate::plain(Affiliation::Owner);
-    let mut existing = Existing {
+    let mut existing = RoomState {
         locked: Some(entry.time),
         locked_until: creation.locked_until,
         created: creation.notes_time.then_some(entry.time),
@@ -161,7 +161,7 @@ pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing 
 /// only after `locked` is cleared.
 ///
 /// This does not affect the replay of entries from before feature level 6. A locked room could not be public then.
-pub(crate) fn list_if_open(existing: &mut Existing, now: Timestamp) {
+pub(crate) fn list_if_open(existing: &mut RoomState, now: Timestamp) {
     if existing.config.public && !existing.is_locked_at(now) {
         existing.locked = None;
     }

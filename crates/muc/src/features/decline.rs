@@ -9,7 +9,7 @@ use crate::effect::{Audience, Effect, What};
 use crate::features::{admin, inviters, private_message, timed};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomMessage, RoomRequest};
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 pub(crate) fn decide(sent: &RoomMessage, decline: &Element) -> Result<Outcome, Refusal> {
     let RoomMessage { room, stanza, request, context } = *sent;
@@ -68,7 +68,7 @@ pub(crate) fn undelivered(sent: &RoomMessage) -> Outcome {
     Outcome::Send(vec![Effect::Send { to: Audience::Sessions(sessions.into()), what: What::Stanza(told) }])
 }
 
-fn sessions_of(existing: &Existing, accounts: &BTreeSet<BareJid>) -> Vec<Session> {
+fn sessions_of(existing: &RoomState, accounts: &BTreeSet<BareJid>) -> Vec<Session> {
     let present = existing.occupants.values().filter(|occupant| accounts.contains(&occupant.jid));
     present.flat_map(|occupant| &occupant.seats).map(|seat| seat.session.clone()).collect()
 }
@@ -76,7 +76,7 @@ fn sessions_of(existing: &Existing, accounts: &BTreeSet<BareJid>) -> Vec<Session
 /// Whether the room forwards the `<reason/>` of a decline. That text could be abused as a private message, so the decliner must
 /// be allowed to send private messages. In a room with a password or guarded joins, the decliner must also be an occupant,
 /// affiliated or invited.
-fn may_give_reason(existing: &Existing, request: &RoomRequest, context: &Context) -> bool {
+fn may_give_reason(existing: &RoomState, request: &RoomRequest, context: &Context) -> bool {
     let decliner = &request.session.jid.to_bare();
     let authority = existing.authority(decliner, &context.service);
     let is_invited = || inviters::valid(existing, context.now).any(|invited| invited.invitee == *decliner);
@@ -89,7 +89,7 @@ fn may_give_reason(existing: &Existing, request: &RoomRequest, context: &Context
 
 /// Finds the accounts that should receive a decline. `to` names the inviter: by occupant JID in a semi-anonymous room, and by
 /// real JID otherwise. A nick can change hands, so an occupant JID means the accounts that sent invitations under that nick.
-fn inviters(room: &Room, existing: &Existing, decliner: &BareJid, to: &Jid, context: &Context) -> BTreeSet<BareJid> {
+fn inviters(room: &Room, existing: &RoomState, decliner: &BareJid, to: &Jid, context: &Context) -> BTreeSet<BareJid> {
     let mut invitations = inviters::valid(existing, context.now).filter(|invited| invited.invitee == *decliner);
     let account = to.to_bare();
     if account == *room.jid() {

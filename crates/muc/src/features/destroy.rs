@@ -11,13 +11,13 @@ use crate::features::room_tombstone;
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::Context;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 /// The length limit for the reason and the alternate room's password in a `<destroy/>`. Both are copied to every occupant.
 const TEXT: Limit = Limit::chars("a reason or a password", 1000);
 
 /// Decides a request to destroy the room. The caller must have checked that the sender is an owner.
-pub(crate) fn decide(existing: &Existing, element: &Element, context: &Context) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(existing: &RoomState, element: &Element, context: &Context) -> Result<Outcome, Refusal> {
     let text = |name| element.child(name, ns::MUC_OWNER).map(Element::text).filter(|text| !text.is_empty());
     // Clients send an empty `jid` if the user names no alternate room, and some clients append a nick.
     let alternate = element.attribute("jid").filter(|jid| !jid.is_empty()).map(|jid| context.service.address(jid)).transpose();

@@ -13,7 +13,7 @@ use crate::features::leave::{self, Parting};
 use crate::features::presence;
 use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 use crate::status::StatusCode;
 
 /// Detaches all sessions of `attachment`, because their node has stopped or was declared dead. Each newly detached seat records
@@ -80,14 +80,14 @@ pub(crate) fn lose(room: &mut Room, attachment: Attachment) -> Vec<Effect> {
     concerned.into_iter().flat_map(lose).collect()
 }
 
-fn with_seats_at(existing: &Existing, attachment: Attachment) -> Vec<Arc<Occupant>> {
+fn with_seats_at(existing: &RoomState, attachment: Attachment) -> Vec<Arc<Occupant>> {
     let sits_there = |occupant: &&Arc<Occupant>| occupant.seats.iter().any(|seat| seat.attachment == attachment);
     existing.occupants.values().filter(sits_there).cloned().collect()
 }
 
 /// The full JID of the seat under `nick` that a joining session takes over: its own, if that seat is detached or belongs to an
 /// earlier session. The detached seat of another device stays, because that device may still resume.
-pub(crate) fn comes_back(existing: &Existing, session: &Session, nick: &Nick) -> Option<FullJid> {
+pub(crate) fn comes_back(existing: &RoomState, session: &Session, nick: &Nick) -> Option<FullJid> {
     let occupant = existing.occupants.get(nick)?;
     let seat = match occupant.seat(&session.jid) {
         Some(own) => Some(own).filter(|own| own.detached.is_some() || own.session.id != session.id),
@@ -99,14 +99,14 @@ pub(crate) fn comes_back(existing: &Existing, session: &Session, nick: &Nick) ->
 
 /// Tells a session that the joining session has taken over its seat. No other occupant is notified. The two have the same full
 /// JID, except in entries that a home of 0.21.0 or earlier has decided.
-pub(crate) fn give_way(room: &BareJid, existing: &mut Existing, occupant: &Arc<Occupant>, join: &Join) -> Vec<Effect> {
+pub(crate) fn give_way(room: &BareJid, existing: &mut RoomState, occupant: &Arc<Occupant>, join: &Join) -> Vec<Effect> {
     let replaced = join.replaces.as_ref().and_then(|jid| occupant.seat(jid));
     let Some(seat) = replaced.filter(|seat| seat.session != join.seat.session) else { return Vec::new() };
     let [farewell, left] = leave::farewell(room, existing, occupant, seat, &Parting::failed());
     if seat.session.jid == join.seat.session.jid {
         return vec![farewell];
     }
-    existing.sessions.remove_mut(&seat.session.jid);
+    existing.derived.sessions.remove_mut(&seat.session.jid);
     vec![farewell, left]
 }
 
@@ -134,7 +134,7 @@ impl News {
     }
 
     /// Sends the occupant's presence to the other occupants. If only its real JID is new, only those who see real JIDs get it.
-    pub fn to_others(self, existing: &Existing, shown: &Shown, former: Option<&Occupant>) -> Vec<Effect> {
+    pub fn to_others(self, existing: &RoomState, shown: &Shown, former: Option<&Occupant>) -> Vec<Effect> {
         match self {
             News::Presence => {
                 presence::to_others(existing, shown.clone(), former.map(|former| former.role)).into_iter().collect()

@@ -6,7 +6,7 @@ use crate::config::{ConfigField, show_boolean};
 use crate::features::{archive, commands, nickname, room_info};
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, RoomRequest, Service};
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 /// §7.12: the disco node that returns the client's own reserved nick.
 const OWN_NICK: &str = "x-roomuser-item";
@@ -60,7 +60,7 @@ pub(crate) fn items(iq: &RoomIq) -> Result<Outcome, Refusal> {
     Ok(iq.result(Some(&items)))
 }
 
-fn occupants(room: &Room, existing: &Existing, query: &Element) -> Result<Element, Refusal> {
+fn occupants(room: &Room, existing: &RoomState, query: &Element) -> Result<Element, Refusal> {
     let config = &existing.config;
     let shown = existing.occupants.values().filter(|occupant| config.presence_broadcast.shows(occupant.role));
     let shown: Vec<_> = shown.filter(|_| config.shows_occupants).collect();
@@ -76,7 +76,7 @@ fn check_get(iq: &Iq) -> Result<(), Refusal> {
 }
 
 /// The reply that tells a user its reserved nick, which may differ from the nick that it currently uses.
-fn own_nick(existing: &Existing, request: &RoomRequest) -> Element {
+fn own_nick(existing: &RoomState, request: &RoomRequest) -> Element {
     let identity = |name: &str| {
         Element::new("identity", ns::DISCO_INFO).with("category", "conference").with("name", name).with("type", "text")
     };
@@ -132,7 +132,7 @@ fn features_of_level(service: &Service) -> impl Iterator<Item = &'static str> {
 }
 
 /// §16.3: the disco features that describe the room type, such as `muc_public` or `muc_hidden`.
-fn kind_of_room(existing: &Existing) -> [&'static str; 6] {
+fn kind_of_room(existing: &RoomState) -> [&'static str; 6] {
     let config = &existing.config;
     let either = |is: bool, yes, no| if is { yes } else { no };
     [

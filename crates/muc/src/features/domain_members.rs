@@ -9,7 +9,7 @@ use conclave_xmpp::{BareJid, Feature};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::request::Service;
-use crate::room::Existing;
+use crate::room::RoomState;
 
 pub(super) struct Revoked {
     pub account: BareJid,
@@ -17,19 +17,19 @@ pub(super) struct Revoked {
 }
 
 /// Whether a registration of `listed`, which has an affiliation, gets the mark.
-pub(super) fn is_marked(existing: &Existing, listed: &BareJid, service: &Service) -> bool {
+pub(super) fn is_marked(existing: &RoomState, listed: &BareJid, service: &Service) -> bool {
     existing.affiliates.get(listed).map_or(service.has(Feature::DomainMembers), |record| record.is_of_domain)
 }
 
 /// Removes the marked records that end when `listed` gets `affiliation`.
-pub(super) fn revoke(existing: &mut Existing, listed: &BareJid, affiliation: Affiliation) -> Vec<Revoked> {
+pub(super) fn revoke(existing: &mut RoomState, listed: &BareJid, affiliation: Affiliation) -> Vec<Revoked> {
     let mut revoked = Vec::new();
     if listed.local().is_some() || affiliation == Affiliation::Member {
         return revoked;
     }
 
     for domain in listed.spellings() {
-        for account in existing.index.members_through(&domain) {
+        for account in existing.derived.index.members_through(&domain) {
             let former = existing.affiliates.get(&account).cloned();
             existing.set_affiliate(&account, Affiliate::plain(Affiliation::None));
             revoked.push(Revoked { account, former });

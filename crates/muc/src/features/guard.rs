@@ -17,7 +17,7 @@ use crate::planted::{self, Bug};
 use crate::refusal::{By, Refusal};
 use crate::request::{Context, RoomRequest};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 pub(crate) fn decide(room: &Room, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     if room.is_asked_by_its_service(request) {
@@ -47,7 +47,7 @@ pub(crate) fn decide(room: &Room, request: &RoomRequest, context: &Context) -> R
 ///
 /// An account that has a seat joins under that seat's nick, so a failover does not depend on the backend. Its client may still ask
 /// for the nick that the backend has replaced.
-pub(crate) fn joining_nick(existing: &Existing, request: &RoomRequest, asked: &Nick) -> Option<Nick> {
+pub(crate) fn joining_nick(existing: &RoomState, request: &RoomRequest, asked: &Nick) -> Option<Nick> {
     if !request.guard.lacks_join_verdict() {
         return request.guard.assigned_nick().cloned();
     }
@@ -64,13 +64,13 @@ pub(crate) fn joining_nick(existing: &Existing, request: &RoomRequest, asked: &N
 }
 
 /// Whether the backend must be asked before the account takes `nick`. It may assign another, so a conflict does not count yet.
-pub(crate) fn must_ask(existing: &Existing, request: &RoomRequest, nick: &Nick) -> bool {
+pub(crate) fn must_ask(existing: &RoomState, request: &RoomRequest, nick: &Nick) -> bool {
     request.guard.lacks_join_verdict()
         && existing.occupants.get(nick).is_none_or(|occupant| occupant.jid != request.session.jid.to_bare())
 }
 
 /// The role of a new occupant, if the backend has assigned one. Admins stay moderators, and a timed mute outranks the backend.
-pub(crate) fn joining_role(existing: &Existing, request: &RoomRequest, authority: Affiliation) -> Option<Role> {
+pub(crate) fn joining_role(existing: &RoomState, request: &RoomRequest, authority: Affiliation) -> Option<Role> {
     let role = request.guard.assigned_role().filter(|_| authority < Affiliation::Admin)?;
     let is_muted = existing.muted.contains_key(&request.session.jid.to_bare());
     Some(if is_muted { Role::Visitor } else { role })
@@ -93,7 +93,7 @@ pub(crate) fn withholds_voice(occupant: &Occupant) -> bool {
 }
 
 /// The role that `affiliation` gives an occupant who is in the room already.
-pub(crate) fn default_role(existing: &Existing, occupant: &Occupant, affiliation: Affiliation) -> Role {
+pub(crate) fn default_role(existing: &RoomState, occupant: &Occupant, affiliation: Affiliation) -> Role {
     match existing.entry_role(&occupant.jid, affiliation) {
         Role::Participant if withholds_voice(occupant) => Role::Visitor,
         role => role,

@@ -10,7 +10,7 @@ use crate::features::non_groupchat::said;
 use crate::refusal::Refusal;
 use crate::request::{RoomRequest, Service};
 use crate::role::Role;
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 
 const CHOICES: [(&str, &str, Option<Role>); 3] = [
     ("none", "May not enter", None),
@@ -58,7 +58,7 @@ impl RoomConfig {
     }
 }
 
-impl Existing {
+impl RoomState {
     /// The role with which `jid` enters if it has this affiliation.
     pub(crate) fn entry_role(&self, jid: &BareJid, affiliation: Affiliation) -> Role {
         let usual = self.default_role(affiliation);
@@ -91,7 +91,7 @@ pub(crate) fn check(room: &Room, request: &RoomRequest, service: &Service) -> Re
 }
 
 /// The guests who gain or lose voice by a new configuration. So an owner can silence all guests at once.
-pub(crate) fn roles(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nick, Role)> {
+pub(crate) fn roles(existing: &RoomState, config: &RoomConfig) -> impl Iterator<Item = (Nick, Role)> {
     let is_changed = config.guests != existing.config.guests;
     existing.occupants.values().filter(move |_| is_changed).filter_map(|occupant| {
         let role = config.guest_role(&occupant.jid).filter(|_| existing.affiliation(&occupant.jid) == Affiliation::None)?;

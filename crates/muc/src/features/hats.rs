@@ -11,7 +11,7 @@ use crate::change::{Change, Entry, HatChange, HatStep};
 use crate::effect::{Audience, Effect, Shown, What};
 use crate::features::{commands, presence};
 use crate::occupant::Occupant;
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 use crate::status::StatusCode;
 
 /// The length in bytes of the hash over a room's list of hats. The examples in XEP-0317 use the same length.
@@ -89,7 +89,7 @@ fn element((uri, hat): (&String, &Arc<Hat>)) -> Element {
 }
 
 /// §2: the `muc#roominfo` field with a hash of the room's list of hats; `None` if the room has no hats.
-pub(crate) fn info(existing: &Existing) -> Option<Field> {
+pub(crate) fn info(existing: &RoomState) -> Option<Field> {
     let listed: Vec<Element> = existing.hats.iter().map(element).collect();
     if listed.is_empty() {
         return None;
@@ -100,7 +100,7 @@ pub(crate) fn info(existing: &Existing) -> Option<Field> {
 }
 
 /// The change that removes all hats from a deleted account; `None` if it wears no hat.
-pub(crate) fn forgetting(existing: &Existing, account: &BareJid) -> Option<Change> {
+pub(crate) fn forgetting(existing: &RoomState, account: &BareJid) -> Option<Change> {
     worn(&existing.hats, account)?;
     Some(Change::Hat(HatChange { execution: None, step: HatStep::Forget { jid: account.clone() } }))
 }

@@ -10,7 +10,7 @@ use crate::effect::{Effect, GroupchatMessage, View, What};
 use crate::features::retention;
 use crate::lazy_queue::QueueItem;
 use crate::request::Context;
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 use crate::stanza_list::StanzaList;
 
 /// The maximum size of a room's history in bytes: a few thousand lines. It is limited because a newcomer gets it in one burst.
@@ -75,7 +75,7 @@ fn asked_for(stanza: &Presence, config: &RoomConfig, now: Timestamp) -> HistoryW
 }
 
 /// The newest history messages that fit the client's limits in `wish` (count, characters and age), oldest first.
-pub(crate) fn replay(existing: &Existing, wish: &HistoryWish, to: &FullJid) -> Option<StanzaList> {
+pub(crate) fn replay(existing: &RoomState, wish: &HistoryWish, to: &FullJid) -> Option<StanzaList> {
     // Most clients ask for none, and read the archive. The history then stays encoded.
     if wish.stanzas == Some(0) || wish.chars == Some(0) {
         return None;
@@ -108,17 +108,17 @@ fn chars(message: &Arc<GroupchatMessage>, to: &FullJid) -> u64 {
 }
 
 /// Adds a message to the room's history, and drops the oldest messages if the history has grown too long.
-pub(crate) fn keep(existing: &mut Existing, message: Arc<GroupchatMessage>) {
-    existing.history_bytes += message.content.as_str().len();
+pub(crate) fn keep(existing: &mut RoomState, message: Arc<GroupchatMessage>) {
+    existing.derived.history_bytes += message.content.as_str().len();
     existing.history.enqueue_mut(message);
     trim(existing);
 }
 
 /// Forgets the messages for which `is_gone` is true.
-pub(crate) fn forget(existing: &mut Existing, is_gone: impl Fn(&GroupchatMessage) -> bool) {
+pub(crate) fn forget(existing: &mut RoomState, is_gone: impl Fn(&GroupchatMessage) -> bool) {
     if existing.history.iter().any(|message| is_gone(message)) {
         existing.history = existing.history.iter().filter(|message| !is_gone(message)).cloned().collect();
-        existing.history_bytes = existing.history.content_bytes();
+        existing.derived.history_bytes = existing.history.content_bytes();
     }
 }
 
@@ -138,16 +138,16 @@ pub(crate) fn apply_trim(room: &mut Room, before: Timestamp) -> Vec<Effect> {
 
 /// Whether the room may have dropped old messages from its history. True if the history is at its length limit, or above half its
 /// size limit.
-pub(crate) fn is_full(existing: &Existing) -> bool {
-    existing.history.len() >= existing.config.history_length as usize || existing.history_bytes > HISTORY_BYTES_MAX / 2
+pub(crate) fn is_full(existing: &RoomState) -> bool {
+    existing.history.len() >= existing.config.history_length as usize || existing.derived.history_bytes > HISTORY_BYTES_MAX / 2
 }
 
 /// Drops the oldest messages until the history fits both the room's `history_length` and `HISTORY_BYTES_MAX`.
-pub(crate) fn trim(existing: &mut Existing) {
-    while existing.history.len() > existing.config.history_length as usize || existing.history_bytes > HISTORY_BYTES_MAX {
+pub(crate) fn trim(existing: &mut RoomState) {
+    while existing.history.len() > existing.config.history_length as usize || existing.derived.history_bytes > HISTORY_BYTES_MAX {
         let forgotten = existing.history.peek().map_or(0, |message| message.content.as_str().len());
-        debug_assert!(!existing.history.is_empty(), "{} bytes are counted in an empty history", existing.history_bytes);
-        existing.history_bytes -= forgotten;
+        debug_assert!(!existing.history.is_empty(), "{} bytes are counted in an empty history", existing.derived.history_bytes);
+        existing.derived.history_bytes -= forgotten;
         if !existing.history.dequeue_mut() {
             return;
         }

@@ -6,16 +6,16 @@ use crate::ClockGaps;
 use crate::features::destroy;
 use crate::refusal::Refusal;
 use crate::request::Context;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 /// The precision of a room's time of last use: one hour. A busy room thus stores that time once an hour, not with each message.
 const EXACT_TO_MS: u64 = 3_600_000;
 
 const DAY_MS: u64 = 86_400_000;
 
-impl Existing {
+impl RoomState {
     /// Records that the room was used at `time`.
-    pub fn note_use(&mut self, time: Timestamp) {
+    pub(crate) fn note_use(&mut self, time: Timestamp) {
         if self.used.is_none_or(|used| used.plus(EXACT_TO_MS) <= time) {
             self.used = Some(time);
         }

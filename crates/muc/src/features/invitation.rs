@@ -8,7 +8,7 @@ use crate::change::{Actor, Change};
 use crate::features::admin;
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, Service};
-use crate::room::{Existing, Outcome};
+use crate::room::{Outcome, RoomState};
 use crate::service_request::affiliation_item;
 
 /// Decides an operator's request to invite a user to the room. The IQ result contains the invitation.
@@ -37,7 +37,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 }
 
 /// The `muc#admin` `<item/>` that makes the invitee a member of the room; `None` if the invitee can already join (§7.8.2).
-pub(crate) fn membership(existing: &Existing, jid: &BareJid, service: &Service) -> Result<Option<Element>, Refusal> {
+pub(crate) fn membership(existing: &RoomState, jid: &BareJid, service: &Service) -> Result<Option<Element>, Refusal> {
     match existing.authority(jid, service) {
         Affiliation::Outcast => Err(Refusal::not_allowed("this user is banned from the room; lift the ban first")),
         Affiliation::None if existing.config.members_only => Ok(Some(affiliation_item(jid.as_str(), "member"))),

@@ -16,7 +16,7 @@ use crate::features::{affiliation_change, join, password};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 /// The maximum number of valid invite tokens per room. A room keeps its tokens in memory.
 const TOKENS_MAX: usize = 50;
@@ -48,7 +48,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 
 /// Whether a user may issue invite tokens. Admins and owners may; members may if the configuration lets them invite. The rule is
 /// just as strict in a room that anyone can join, because a token also grants membership.
-fn may_invite(existing: &Existing, authority: Affiliation) -> bool {
+fn may_invite(existing: &RoomState, authority: Affiliation) -> bool {
     authority >= Affiliation::Admin || (authority == Affiliation::Member && existing.config.allow_invites)
 }
 
@@ -77,7 +77,7 @@ fn number(asked: &Element, name: &str) -> Result<Option<u32>, Refusal> {
     asked.attribute(name).map(|text| number(text).ok_or_else(wrong)).transpose()
 }
 
-fn revoke(existing: &Existing, asker: &Asker, token: &str, context: &Context) -> Result<Outcome, Refusal> {
+fn revoke(existing: &RoomState, asker: &Asker, token: &str, context: &Context) -> Result<Outcome, Refusal> {
     let found = valid(existing, context.now).find(|known| known.token == token && may_revoke(asker, known));
     let found = found.ok_or_else(|| Refusal::item_not_found("the token does not exist, or you may not revoke it"))?;
     Ok(Outcome::Log(Change::Token(TokenChange::Revoked(found.token.clone()))))
@@ -88,7 +88,7 @@ fn may_revoke(asker: &Asker, token: &InviteToken) -> bool {
     token.creator == asker.jid || asker.authority >= Affiliation::Admin || asker.role() == Role::Moderator
 }
 
-fn list(existing: &Existing, asker: &Asker, context: &Context) -> Element {
+fn list(existing: &RoomState, asker: &Asker, context: &Context) -> Element {
     let shown = valid(existing, context.now).filter(|token| may_revoke(asker, token));
     Element::new("tokens", ns::INVITE_TOKENS).with_children(shown.map(|token| to_element(token, context.now)))
 }
@@ -101,14 +101,14 @@ fn to_element(token: &InviteToken, now: Timestamp) -> Element {
         .with_text(&token.token)
 }
 
-fn valid(existing: &Existing, now: Timestamp) -> impl Iterator<Item = &InviteToken> {
+fn valid(existing: &RoomState, now: Timestamp) -> impl Iterator<Item = &InviteToken> {
     existing.invite_tokens.iter().filter(move |token| token.until > now)
 }
 
 /// Returns the invite token given in the join presence, if the token is valid and the user has no affiliation. A token becomes
 /// invalid when its creator loses the right to invite, and while its creator is suspended.
 pub(crate) fn given<'a>(
-    existing: &'a Existing,
+    existing: &'a RoomState,
     stanza: &Presence,
     authority: Affiliation,
     context: &Context,
@@ -123,13 +123,13 @@ pub(crate) fn given<'a>(
 }
 
 /// Revokes one token of a deleted account. It would work again once the next holder of the name may invite.
-pub(crate) fn forgetting(existing: &Existing, account: &BareJid) -> Option<Change> {
+pub(crate) fn forgetting(existing: &RoomState, account: &BareJid) -> Option<Change> {
     let token = existing.invite_tokens.iter().find(|token| token.creator == *account)?;
     Some(Change::Token(TokenChange::Revoked(token.token.clone())))
 }
 
 /// Builds the `Change` for a join with an invite token. It makes the user a member and seats the session.
-pub(crate) fn admitted(existing: &Existing, token: &InviteToken, join: Join, context: &Context) -> Change {
+pub(crate) fn admitted(existing: &RoomState, token: &InviteToken, join: Join, context: &Context) -> Change {
     let jid = join.seat.session.jid.to_bare();
     let membership = affiliation_change::with_consequences(existing, &context.service, jid, Affiliation::Member, None, None);
     Change::Admit(Box::new(Admission { token: token.token.clone(), membership, join }))

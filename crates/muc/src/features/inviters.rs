@@ -12,7 +12,7 @@ use crate::effect::Effect;
 use crate::features::audit;
 use crate::occupant::Occupant;
 use crate::request::Context;
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 
 /// The maximum number of invitations that a room stores to route declines. The limit bounds the memory on all three replicas, and
 /// equals the default occupant limit.
@@ -29,14 +29,14 @@ const REPEAT_MS: u64 = 3_600_000;
 pub type Remembered = RedBlackTreeMapSync<u64, Arc<Invited>>;
 
 /// The room's unexpired invitations, oldest first.
-pub(crate) fn valid(existing: &Existing, now: Timestamp) -> impl Iterator<Item = &Invited> {
+pub(crate) fn valid(existing: &RoomState, now: Timestamp) -> impl Iterator<Item = &Invited> {
     existing.invitations.values().map(Arc::as_ref).filter(move |invited| now < invited.until)
 }
 
 /// Builds the change that records the invitations and grants `memberships`. It must be committed before the invitations are sent.
 /// `None` if there is nothing to record or grant.
 pub(crate) fn decide(
-    existing: &Existing,
+    existing: &RoomState,
     inviter: &Occupant,
     invitees: BTreeSet<BareJid>,
     memberships: Option<Moderation>,
@@ -78,7 +78,7 @@ fn evicted(all: Vec<&Invited>) -> Vec<u64> {
 }
 
 /// Builds a `Change` that removes all invitations sent or received by the deleted `account`. Returns `None` if there are none.
-pub(crate) fn forgetting(existing: &Existing, account: &BareJid) -> Option<Change> {
+pub(crate) fn forgetting(existing: &RoomState, account: &BareJid) -> Option<Change> {
     let concerned = existing.invitations.values().filter(|invited| invited.inviter == *account || invited.invitee == *account);
     let forgotten: Vec<u64> = concerned.map(|invited| invited.number).collect();
     (!forgotten.is_empty()).then(|| Change::Invite(Invitations { forgotten, ..Invitations::default() }))
@@ -98,7 +98,7 @@ pub(crate) fn apply(room: &mut Room, change: &Invitations, entry: &Entry) -> Vec
 
 /// Drops the expired invitations, starting at the lowest number. Invitations expire in that order, because the timestamps of log
 /// entries never decrease.
-pub(crate) fn expire(existing: &mut Existing, now: Timestamp) {
+pub(crate) fn expire(existing: &mut RoomState, now: Timestamp) {
     while let Some(number) = existing.invitations.first().filter(|(_, oldest)| oldest.until <= now).map(|(number, _)| *number) {
         existing.invitations.remove_mut(&number);
     }

@@ -10,7 +10,7 @@ use crate::features::{disco, listed, private_message, remote_replies};
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
-use crate::room::{Existing, Outcome, Room, addressed_nick, answer};
+use crate::room::{Outcome, Room, RoomState, addressed_nick, answer};
 
 /// The length of the prefix that the room adds to a relayed IQ's id. The prefix routes the reply back to the requesting session.
 const MARK_DIGITS: usize = 16;
@@ -54,7 +54,7 @@ pub fn is_for_account(iq: &Iq) -> bool {
     iq.is_request() && iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::VCARD | ns::PUBSUB))
 }
 
-fn question(room: &Room, (existing, sender): (&Existing, &Occupant), iq: &Iq, asker: &Session, asked: &Session) -> RelayedIq {
+fn question(room: &Room, (existing, sender): (&RoomState, &Occupant), iq: &Iq, asker: &Session, asked: &Session) -> RelayedIq {
     let id = mark(existing, &asker.jid, &asked.jid) + iq.head.id.as_deref().unwrap_or_default();
     RelayedIq {
         asker: asker.clone(),
@@ -117,7 +117,7 @@ pub struct RelayedIq {
 
 /// Routes an IQ reply back to the requesting session. A prefix in the reply's id identifies that session, so routing survives a
 /// change of nick on either side. A reply without a valid prefix is dropped.
-fn route_reply(room: &Room, existing: &Existing, sender: &Occupant, iq: &Iq, asker: &Nick, request: &RoomRequest) -> Outcome {
+fn route_reply(room: &Room, existing: &RoomState, sender: &Occupant, iq: &Iq, asker: &Nick, request: &RoomRequest) -> Outcome {
     let marked = iq.head.id.as_deref().unwrap_or_default();
     let Some((led_by, id)) = marked.split_at_checked(MARK_DIGITS) else { return Outcome::Nothing };
     let is_meant = |seat: &&Seat| mark(existing, &seat.session.jid, &request.session.jid) == led_by;
@@ -133,7 +133,7 @@ fn route_reply(room: &Room, existing: &Existing, sender: &Occupant, iq: &Iq, ask
 }
 
 /// The prefix for the id of an IQ relayed from `asker` to `asked`. It identifies `asker` without revealing the real JID.
-fn mark(existing: &Existing, asker: &FullJid, asked: &FullJid) -> String {
+fn mark(existing: &RoomState, asker: &FullJid, asked: &FullJid) -> String {
     let hash = keyed_hash(&existing.occupant_key, &format!("iq {asker} {asked}"));
     hex::encode(&hash[..MARK_DIGITS / 2])
 }

@@ -20,7 +20,7 @@ use crate::occupant_list::OccupantList;
 use crate::refusal::{By, Refusal};
 use crate::render::cleaned;
 use crate::request::{Context, RoomRequest};
-use crate::room::{Existing, Outcome, Room, addressed_nick};
+use crate::room::{Outcome, Room, RoomState, addressed_nick};
 use crate::stanza_list::StanzaList;
 use crate::status::StatusCode;
 
@@ -99,7 +99,7 @@ pub(crate) fn is_asked_for(stanza: &Presence) -> bool {
 /// §17.3: handles a join from a session that is already in the room. The client has lost its state, so the room resends the full
 /// join sequence, even if the join also changes the nick.
 pub(crate) fn decide_again(
-    existing: &Existing,
+    existing: &RoomState,
     stanza: &Presence,
     occupant: &Occupant,
     nick: Nick,
@@ -136,7 +136,7 @@ pub(crate) fn seat(stanza: &Presence, request: &RoomRequest, context: &Context) 
 ///
 /// Since feature level 4, [`avatar::with_update`] adds an element to each new presence. An older stored presence lacks that
 /// element. Replacing it would look like a presence change to the other occupants.
-fn as_before(existing: &Existing, nick: &Nick, replaces: Option<&FullJid>, seat: Seat, stanza: &Presence) -> Seat {
+fn as_before(existing: &RoomState, nick: &Nick, replaces: Option<&FullJid>, seat: Seat, stanza: &Presence) -> Seat {
     match replaces.and_then(|jid| existing.occupants.get(nick)?.seat(jid)) {
         Some(former) if former.presence == cleaned(&stanza.payloads) => Seat { presence: former.presence.clone(), ..seat },
         _ => seat,
@@ -147,7 +147,7 @@ fn no_nick() -> Refusal {
     Refusal::new(Condition::JidMalformed, "§7.2.1: a nickname is required to join: room@service/nick").by(By::Room)
 }
 
-fn check_not_banned(existing: &Existing, jid: &BareJid, authority: Affiliation) -> Result<(), Refusal> {
+fn check_not_banned(existing: &RoomState, jid: &BareJid, authority: Affiliation) -> Result<(), Refusal> {
     if authority != Affiliation::Outcast {
         return Ok(());
     }
@@ -157,8 +157,9 @@ fn check_not_banned(existing: &Existing, jid: &BareJid, authority: Affiliation) 
 
 pub(crate) fn apply(room: &mut Room, join: &Join, entry: &Entry) -> Vec<Effect> {
     if let Some(creation) = join.creation.as_deref() {
-        room.existing =
-            Some(Box::new(Existing { generations: room.generations.clone(), ..create::open(creation, &join.seat, entry) }));
+        let mut created = create::open(creation, &join.seat, entry);
+        created.derived.generations = room.generations.clone();
+        room.existing = Some(Box::new(created));
     }
     let jid = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
@@ -185,7 +186,7 @@ pub(crate) fn apply(room: &mut Room, join: &Join, entry: &Entry) -> Vec<Effect> 
 }
 
 /// The status codes in the newcomer's own presence (§7.2.3, §10.1.1). Code 201 (room created) comes first.
-fn codes(existing: &Existing, join: &Join) -> Vec<StatusCode> {
+fn codes(existing: &RoomState, join: &Join) -> Vec<StatusCode> {
     let created = join.creation.is_some().then_some(StatusCode::Created);
     let anonymity = existing.config.non_anonymous.then_some(StatusCode::RealJidsForAll);
     let renamed = join.renamed.then_some(StatusCode::NickAssigned);
@@ -196,17 +197,17 @@ fn codes(existing: &Existing, join: &Join) -> Vec<StatusCode> {
 
 /// The joining full JID may already have a seat under another nick. This frees that seat. If the seat belongs to the joining
 /// session, the join is a change of nick. Otherwise it belongs to an earlier session, which leaves the room.
-fn leave_former_nick(room: &BareJid, existing: &mut Existing, join: &Join) -> Vec<Effect> {
+fn leave_former_nick(room: &BareJid, existing: &mut RoomState, join: &Join) -> Vec<Effect> {
     let session = &join.seat.session;
-    let Some(nick) = existing.sessions.get(&session.jid).filter(|nick| **nick != join.nick).cloned() else { return Vec::new() };
-    let Some(occupant) = existing.occupants.get(&nick).cloned() else { return Vec::new() };
+    let former = existing.occupant_at(&session.jid).filter(|occupant| occupant.nick != join.nick);
+    let Some(occupant) = former.cloned() else { return Vec::new() };
     if occupant.seat(&session.jid).is_some_and(|seat| seat.session == *session) {
         return nickname::leave_for(room, existing, &occupant, session, &join.nick);
     }
     leave::vacate(room, existing, &occupant, std::slice::from_ref(&session.jid), Parting::default())
 }
 
-fn take_seat(existing: &mut Existing, join: &Join) -> Arc<Occupant> {
+fn take_seat(existing: &mut RoomState, join: &Join) -> Arc<Occupant> {
     let jid = join.seat.session.jid.to_bare();
     let occupant = match (existing.occupants.get(&join.nick), &join.replaces) {
         (Some(occupant), Some(replaced)) => occupant.with_return(replaced, join.seat.clone()),
@@ -224,20 +225,20 @@ fn take_seat(existing: &mut Existing, join: &Join) -> Arc<Occupant> {
             }
         }
     };
-    existing.sessions.insert_mut(join.seat.session.jid.clone(), join.nick.clone());
+    existing.derived.sessions.insert_mut(join.seat.session.jid.clone(), join.nick.clone());
     let occupant = Arc::new(occupant);
     existing.occupants.insert(occupant.clone());
     occupant
 }
 
 /// §7.2.2: sends one session the presences of all other occupants that the room shows.
-pub(crate) fn occupant_list(room: &BareJid, existing: &Existing, own: &Nick, to: &Session) -> Option<Effect> {
+pub(crate) fn occupant_list(room: &BareJid, existing: &RoomState, own: &Nick, to: &Session) -> Option<Effect> {
     OccupantList::of(room, existing, own).map(|list| Effect::List { to: to.clone(), list: StanzaList::Occupants(Box::new(list)) })
 }
 
 /// §7.2.4: sends the newcomer the presences of affiliated users who are not in the room, if the room is configured to show them.
 /// Users that the newcomer may not see are left out.
-fn absent_list(room: &BareJid, existing: &Existing, occupant: &Occupant, to: &Session) -> Vec<Effect> {
+fn absent_list(room: &BareJid, existing: &RoomState, occupant: &Occupant, to: &Session) -> Vec<Effect> {
     let sees_jids = existing.shows_jids_to(occupant.role);
     let is_for = |what: &What| sees_jids || presence::absent_audience(what) == Audience::Everyone;
     presence::absent_affiliates(room, existing).filter(is_for).map(|what| Effect::to_session(to, what)).collect()

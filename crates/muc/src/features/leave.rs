@@ -13,7 +13,7 @@ use crate::occupant::{Occupant, Seat};
 use crate::render::cleaned;
 use crate::request::RoomRequest;
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 use crate::status::StatusCode;
 
 /// Removes a session that has ended, or that has sent an unavailable presence to its occupant JID. Some clients address the
@@ -99,7 +99,7 @@ pub(crate) fn apply(room: &mut Room, leave: &Leave, entry: &Entry) -> Vec<Effect
     let jid = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     let session = &leave.session.jid;
-    let occupant = existing.sessions.get(session).and_then(|nick| existing.occupants.get(nick)).cloned();
+    let occupant = existing.occupant_at(session).cloned();
     let parting = if leave.failed { Parting::failed() } else { Parting::default() };
     let (presence, lang, id) = (leave.presence.clone(), leave.lang.clone(), entry.presence_id(&leave.session));
     let parting = Parting { presence, lang, id, never_opened: existing.awaits_configuration(entry.time), ..parting };
@@ -135,7 +135,7 @@ impl Parting {
 /// presence with the remaining sessions.
 pub(crate) fn vacate(
     room: &BareJid,
-    existing: &mut Existing,
+    existing: &mut RoomState,
     occupant: &Arc<Occupant>,
     sessions: &[FullJid],
     parting: Parting,
@@ -152,7 +152,7 @@ pub(crate) fn vacate(
     }
     let mut effects: Vec<Effect> = leaving.iter().flat_map(|seat| farewell(room, existing, occupant, seat, &parting)).collect();
     for session in sessions {
-        existing.sessions.remove_mut(session);
+        existing.derived.sessions.remove_mut(session);
     }
     existing.put(Occupant::clone(&remaining));
     effects.extend(presence::announce(existing, Shown::of(room, existing, &remaining), occupant.role));
@@ -163,7 +163,7 @@ pub(crate) fn vacate(
 /// sessions have the nick.
 pub(crate) fn vacate_untracked(
     room: &BareJid,
-    existing: &mut Existing,
+    existing: &mut RoomState,
     occupant: &Arc<Occupant>,
     sessions: &[FullJid],
     parting: Parting,
@@ -180,7 +180,7 @@ pub(crate) fn vacate_untracked(
 }
 
 /// The effects that tell one session that it has left, and free its seat. No other session is notified.
-pub(crate) fn farewell(room: &BareJid, existing: &Existing, occupant: &Occupant, seat: &Seat, parting: &Parting) -> [Effect; 2] {
+pub(crate) fn farewell(room: &BareJid, existing: &RoomState, occupant: &Occupant, seat: &Seat, parting: &Parting) -> [Effect; 2] {
     let only = Arc::new(Occupant { seats: vec![seat.clone()], ..occupant.clone() });
     let Parting { presence, lang, id, own: codes, .. } = parting.clone();
     let own = Shown { id, presence, lang, codes, ..Shown::leaving(room, existing, &only) };
@@ -190,12 +190,12 @@ pub(crate) fn farewell(room: &BareJid, existing: &Existing, occupant: &Occupant,
 
 /// Removes an occupant with all its sessions. The unavailable presence `shown` goes to those sessions first, then to the other
 /// occupants.
-pub(crate) fn depart(existing: &mut Existing, shown: Shown) -> Vec<Effect> {
+pub(crate) fn depart(existing: &mut RoomState, shown: Shown) -> Vec<Effect> {
     depart_told(existing, shown.clone(), shown)
 }
 
 /// Removes an occupant with all its sessions. Those sessions get the unavailable presence `own`; other occupants get `shown`.
-fn depart_told(existing: &mut Existing, own: Shown, shown: Shown) -> Vec<Effect> {
+fn depart_told(existing: &mut RoomState, own: Shown, shown: Shown) -> Vec<Effect> {
     let occupant = shown.occupant.clone();
     let role: Role = occupant.role;
     existing.remove(&occupant);

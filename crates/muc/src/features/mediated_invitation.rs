@@ -15,7 +15,7 @@ use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomMessage, RoomRequest};
 use crate::role::Role;
-use crate::room::{Existing, Outcome};
+use crate::room::{Outcome, RoomState};
 
 const INVITATIONS: Limit = Limit::items("a message", LETTERS_MAX, "invitations");
 /// The size limit of the thread id in an invitation's `<continue/>` (§7.9). The room copies the id twice into the message to the
@@ -63,7 +63,7 @@ pub(crate) fn decide(sent: &RoomMessage, invites: &[&Element]) -> Result<Outcome
 
 /// Checks that the occupant may invite others. In a members-only room, an invitation grants membership. So only admins and owners
 /// may invite there, unless `allow_invites` is set.
-fn check_inviter(existing: &Existing, inviter: &Occupant, context: &Context) -> Result<(), Refusal> {
+fn check_inviter(existing: &RoomState, inviter: &Occupant, context: &Context) -> Result<(), Refusal> {
     if inviter.role < Role::Participant {
         return Err(Refusal::forbidden("§7.8.2: you need voice in this room to invite others"));
     }
@@ -101,7 +101,7 @@ fn read<'a>(invite: &'a Element, request: &RoomRequest, context: &Context) -> Re
 /// before the invitations are sent.
 fn memberships(
     sent: &RoomMessage,
-    existing: &Existing,
+    existing: &RoomState,
     inviter: &Occupant,
     invitations: &[&Invitation],
 ) -> Result<Option<Moderation>, Refusal> {
@@ -127,7 +127,7 @@ fn memberships(
 }
 
 /// Builds the invitation message for the invitee.
-fn message(sent: &RoomMessage, existing: &Existing, inviter: &Occupant, invitation: &Invitation) -> MessageStanza {
+fn message(sent: &RoomMessage, existing: &RoomState, inviter: &Occupant, invitation: &Invitation) -> MessageStanza {
     let RoomMessage { room, stanza, request, .. } = *sent;
     let (jid, reason) = (room.jid().as_str(), &invitation.reason);
     let from = match existing.config.non_anonymous {

@@ -12,7 +12,7 @@ use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::Service;
 use crate::role::Role;
-use crate::room::Existing;
+use crate::room::RoomState;
 use crate::status::StatusCode;
 
 const INVITES_VAR: &str = "muc#roomconfig_allowinvites";
@@ -71,7 +71,7 @@ pub(crate) const MEMBER_LIST: ConfigField = ConfigField {
 };
 
 /// Refuses non-members, including outcasts, if the room is members-only.
-pub(crate) fn check(existing: &Existing, authority: Affiliation) -> Result<(), Refusal> {
+pub(crate) fn check(existing: &RoomState, authority: Affiliation) -> Result<(), Refusal> {
     if existing.config.members_only && authority <= Affiliation::None {
         return Err(Refusal::registration_required("§7.2.6: this room is for members only").at_the_door());
     }
@@ -79,7 +79,7 @@ pub(crate) fn check(existing: &Existing, authority: Affiliation) -> Result<(), R
 }
 
 /// §10.2: the occupants that must leave when the room becomes members-only, or closes to guests.
-pub(crate) fn strangers(existing: &Existing, config: &RoomConfig, service: &Service) -> Vec<Nick> {
+pub(crate) fn strangers(existing: &RoomState, config: &RoomConfig, service: &Service) -> Vec<Nick> {
     let closes = config.members_only && !existing.config.members_only;
     let stranger = |occupant: &&Arc<Occupant>| {
         config.bars(&occupant.jid, service) || (closes && existing.authority(&occupant.jid, service) == Affiliation::None)
@@ -88,7 +88,7 @@ pub(crate) fn strangers(existing: &Existing, config: &RoomConfig, service: &Serv
 }
 
 /// Removes the occupants `nicks` from the room, with status 322 (the room has become members-only).
-pub(crate) fn remove(room: &BareJid, existing: &mut Existing, nicks: &[Nick]) -> Vec<Effect> {
+pub(crate) fn remove(room: &BareJid, existing: &mut RoomState, nicks: &[Nick]) -> Vec<Effect> {
     let leaving: Vec<_> = nicks.iter().filter_map(|nick| existing.occupants.get(nick)).cloned().collect();
     let remove = |occupant: &Arc<Occupant>| {
         let shown = Shown { codes: vec![StatusCode::MembersOnly], ..Shown::leaving(room, existing, occupant) };

@@ -15,7 +15,7 @@ use crate::effect::{GroupchatMessage, View, What};
 use crate::features::access::{self, Viewer};
 use crate::features::retraction;
 use crate::letter::{LETTERS_MAX, Letter};
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_forwardmentions",
@@ -85,7 +85,7 @@ impl Room {
 }
 
 /// The members who get a copy of a message with this content.
-pub(crate) fn receivers(room: &BareJid, existing: &Existing, content: &Fragment) -> Vec<BareJid> {
+pub(crate) fn receivers(room: &BareJid, existing: &RoomState, content: &Fragment) -> Vec<BareJid> {
     if !existing.config.forward_mentions || !content.as_str().contains(ns::REFERENCE) {
         return Vec::new();
     }
@@ -108,11 +108,11 @@ pub(crate) fn is_mention(payload: &Element) -> bool {
 
 /// Returns the member to notify of a mention. `reference` names the member by JID or reserved nick. Returns `None` unless the
 /// member is absent, has opted in and may read the room.
-fn mentioned(room: &BareJid, existing: &Existing, reference: &Element) -> Option<BareJid> {
+fn mentioned(room: &BareJid, existing: &RoomState, reference: &Element) -> Option<BareJid> {
     let uri = reference.attribute("uri").filter(|_| is_mention(reference))?.strip_prefix("xmpp:")?;
     let jid = Jid::parse_lenient(&decoded(uri.split('?').next()?)?).ok()?;
     let account = match jid.to_bare() == *room {
-        true => existing.reserved.get(&Nick::of(&jid)?.ok()?)?.clone(),
+        true => existing.derived.reserved.get(&Nick::of(&jid)?.ok()?)?.clone(),
         false => existing.as_listed(&jid.to_bare()),
     };
     // XEP-0452 §2: a member opts in by registering a nick.

@@ -14,7 +14,7 @@ use crate::refusal::Refusal;
 use crate::render::{cleaned_message, is_senders_stamp, occupant_id};
 use crate::request::{Context, RoomMessage};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 /// The size limit for a client-assigned message id. It bounds the memory for a retraction. A retraction searches the archive for
 /// corrections, and that search holds thousands of ids at once.
@@ -56,7 +56,7 @@ fn message_id(payload: &Element) -> Option<&str> {
     payload.attribute("id").filter(|_| matches!(payload.namespace(), ns::STANZA_ID | ns::CORRECT | ns::RETRACT | ns::FASTEN))
 }
 
-fn check_voice(existing: &Existing, occupant: &Occupant) -> Result<(), Refusal> {
+fn check_voice(existing: &RoomState, occupant: &Occupant) -> Result<(), Refusal> {
     if occupant.role < Role::Participant {
         let until = existing.muted.get(&occupant.jid).map_or_else(String::new, |muted| format!(" until {}", muted.until.shown));
         let text = format!("§7.4: you have no voice in this room{until}; a moderator can give it to you");
@@ -74,7 +74,7 @@ pub(crate) fn check_size(content: &Fragment, context: &Context) -> Result<(), Re
 }
 
 /// Converts an occupant's message to the form that the log stores. Strips the elements that only a room may send.
-pub(crate) fn said(existing: &Existing, occupant: &Occupant, stanza: &MessageStanza, context: &Context) -> Said {
+pub(crate) fn said(existing: &RoomState, occupant: &Occupant, stanza: &MessageStanza, context: &Context) -> Said {
     // §7.9: only an owner may supply a `<delay/>` that replaces the room's timestamp.
     let is_owner = existing.authority(&occupant.jid, &context.service) == Affiliation::Owner;
     Said {

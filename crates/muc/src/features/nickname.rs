@@ -11,7 +11,7 @@ use crate::occupant::{Occupant, Seat};
 use crate::refusal::{By, Refusal};
 use crate::request::{Context, RoomRequest};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 use crate::status::StatusCode;
 
 /// The length limit of a nick. It is needed because every stanza of an occupant repeats the nick.
@@ -29,30 +29,30 @@ pub(crate) fn refusal(error: NickError) -> Refusal {
 
 /// Returns the nick that a session gets when it joins. This is normally `asked`. If the room enforces reserved nicks and the account
 /// has one, it is the reserved nick. A guard overrides both.
-pub(crate) fn admitted(existing: &Existing, request: &RoomRequest, asked: &Nick) -> Nick {
+pub(crate) fn admitted(existing: &RoomState, request: &RoomRequest, asked: &Nick) -> Nick {
     let jid = request.session.jid.to_bare();
     let given = guard::joining_nick(existing, request, asked).or_else(|| enforced(existing, &jid).cloned());
     given.unwrap_or_else(|| as_read(existing, &jid, asked))
 }
 
 /// The reserved nick that the account must use. An old reservation of `.` or `..` does not count, or it would lock the account out.
-fn enforced<'a>(existing: &'a Existing, jid: &BareJid) -> Option<&'a Nick> {
+fn enforced<'a>(existing: &'a RoomState, jid: &BareJid) -> Option<&'a Nick> {
     own_reserved(existing, jid).filter(|nick| existing.config.enforce_nick && !is_dot_segment(nick.as_str()))
 }
 
 /// Normalizes the requested nick, to prevent impersonation by lookalikes. A nick that the account already uses or has reserved is
 /// left unchanged, because rooms from older versions may have unnormalized nicks.
-pub(crate) fn as_read(existing: &Existing, jid: &BareJid, asked: &Nick) -> Nick {
+pub(crate) fn as_read(existing: &RoomState, jid: &BareJid, asked: &Nick) -> Nick {
     if is_own(existing, jid, asked) { asked.clone() } else { asked.as_read() }
 }
 
-fn is_own(existing: &Existing, jid: &BareJid, nick: &Nick) -> bool {
-    existing.reserved.get(nick) == Some(jid) || existing.occupants.get(nick).is_some_and(|occupant| occupant.jid == *jid)
+fn is_own(existing: &RoomState, jid: &BareJid, nick: &Nick) -> bool {
+    existing.derived.reserved.get(nick) == Some(jid) || existing.occupants.get(nick).is_some_and(|occupant| occupant.jid == *jid)
 }
 
 /// Refuses a nick that is too long, or reads as `.` or `..`, unless the account already uses it or has reserved it. Rooms from
 /// older versions may have such nicks.
-pub(crate) fn check_new(existing: Option<&Existing>, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
+pub(crate) fn check_new(existing: Option<&RoomState>, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
     if existing.is_some_and(|existing| is_own(existing, jid, nick)) {
         return Ok(());
     }
@@ -73,33 +73,34 @@ fn check_not_dots(nick: &Nick) -> Result<(), Refusal> {
     Ok(())
 }
 
-pub(crate) fn own_reserved<'a>(existing: &'a Existing, jid: &BareJid) -> Option<&'a Nick> {
+pub(crate) fn own_reserved<'a>(existing: &'a RoomState, jid: &BareJid) -> Option<&'a Nick> {
     crate::spellings::record(&existing.affiliates, jid)?.nick.as_ref()
 }
 
 /// Whether this nick, or a lookalike, is reserved for another account.
-pub(crate) fn is_reserved_for_others(existing: &Existing, jid: &BareJid, nick: &Nick) -> bool {
+pub(crate) fn is_reserved_for_others(existing: &RoomState, jid: &BareJid, nick: &Nick) -> bool {
     existing
+        .derived
         .irregular_reserved
         .lookalikes(nick)
         .iter()
-        .filter_map(|nick| existing.reserved.get(nick))
+        .filter_map(|nick| existing.derived.reserved.get(nick))
         .any(|owner| !owner.is_same(jid))
 }
 
 /// Finds an occupant who uses `nick` or a lookalike. Occupants of the account `jid` are ignored.
-pub(crate) fn other_bearer<'a>(existing: &'a Existing, jid: &BareJid, nick: &Nick) -> Option<&'a Arc<Occupant>> {
+pub(crate) fn other_bearer<'a>(existing: &'a RoomState, jid: &BareJid, nick: &Nick) -> Option<&'a Arc<Occupant>> {
     existing.occupants.reading_like(nick).find(|occupant| !occupant.jid.is_same(jid))
 }
 
-pub(crate) fn check_not_reserved(existing: &Existing, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
+pub(crate) fn check_not_reserved(existing: &RoomState, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
     if is_reserved_for_others(existing, jid, nick) {
         return Err(Refusal::conflict("§7.2.8: this nickname is reserved by another user").at_the_door());
     }
     Ok(())
 }
 
-pub(crate) fn check_free(existing: &Existing, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
+pub(crate) fn check_free(existing: &RoomState, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
     // The sessions of one occupant have one bare JID, so two spellings cannot share a nick.
     if existing.occupants.reading_like(nick).any(|occupant| occupant.jid != *jid) {
         return Err(Refusal::conflict("§7.2.8: this nickname is in use by another occupant").at_the_door());
@@ -121,7 +122,7 @@ pub(crate) fn is_changed(stanza: &Presence, nick: &Nick) -> bool {
 /// §7.6: an occupant changes its nick by sending a presence to the new one. If the presence has the MUC `<x/>`, it is a rejoin,
 /// and the room resends the full join sequence (§17.3).
 pub(crate) fn decide(
-    existing: &Existing,
+    existing: &RoomState,
     stanza: &Presence,
     before: &Occupant,
     to: Nick,
@@ -173,7 +174,7 @@ pub(crate) fn apply(room: &mut Room, rename: &Rename, entry: &Entry) -> Vec<Effe
 /// unused, the other occupants get that presence too. Otherwise they get an available presence for the nick's remaining sessions.
 pub(crate) fn leave_for(
     room: &BareJid,
-    existing: &mut Existing,
+    existing: &mut RoomState,
     before: &Arc<Occupant>,
     session: &Session,
     to: &Nick,
@@ -201,7 +202,7 @@ pub(crate) fn leave_for(
 /// (§7.2.4). Otherwise it gets at most one presence: that of its old nick, if other sessions still use that nick.
 fn presences_to_resend(
     room: &BareJid,
-    existing: &Existing,
+    existing: &RoomState,
     before: &Occupant,
     after: &Occupant,
     session: &Session,
@@ -217,12 +218,12 @@ fn presences_to_resend(
 
 /// Seats the session under its new nick. If that nick is unoccupied, the session keeps its old role, even one that a moderator
 /// granted.
-fn arrive(existing: &mut Existing, before: &Occupant, rename: &Rename, seat: &Seat) -> Arc<Occupant> {
+fn arrive(existing: &mut RoomState, before: &Occupant, rename: &Rename, seat: &Seat) -> Arc<Occupant> {
     let after = match existing.occupants.get(&rename.to) {
         Some(occupant) => occupant.with_seat(seat.clone()),
         None => Occupant { nick: rename.to.clone(), seats: vec![seat.clone()], ..before.clone() },
     };
-    existing.sessions.insert_mut(seat.session.jid.clone(), rename.to.clone());
+    existing.derived.sessions.insert_mut(seat.session.jid.clone(), rename.to.clone());
     let after = Arc::new(after);
     existing.occupants.insert(after.clone());
     after

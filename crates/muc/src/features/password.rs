@@ -5,7 +5,7 @@ use conclave_xmpp::{BareJid, DataForm, Feature, Field, FieldKind, FormError, Pre
 use crate::config::{ConfigField, RoomConfig, show_boolean, text_of};
 use crate::refusal::Refusal;
 use crate::request::Service;
-use crate::room::Existing;
+use crate::room::RoomState;
 
 /// The maximum length of a room's password, which every join presence carries.
 pub(crate) const SECRET_CHARS_MAX: usize = 256;
@@ -50,7 +50,7 @@ pub(crate) fn given(stanza: &Presence) -> Option<String> {
 }
 
 /// Checks the room password in a join. Only admins of the service are exempt; the room's owners are not.
-pub(crate) fn check(existing: &Existing, stanza: &Presence, jid: &BareJid, service: &Service) -> Result<(), Refusal> {
+pub(crate) fn check(existing: &RoomState, stanza: &Presence, jid: &BareJid, service: &Service) -> Result<(), Refusal> {
     match &existing.config.secret {
         Some(secret) if given(stanza).as_ref() != Some(secret) && !service.is_run_by(jid) => {
             Err(Refusal::new(conclave_xmpp::Condition::NotAuthorized, "§7.2.5: the password is missing or wrong").at_the_door())

@@ -11,7 +11,7 @@ use crate::clock::ClockTime;
 use crate::recent::Keyed;
 use crate::refusal::Refusal;
 use crate::request::Context;
-use crate::room::Existing;
+use crate::room::RoomState;
 
 /// How many of the newest ids a room keeps at any age. Entries do not carry this number, so only a feature level can change it.
 const IDS_MIN: usize = 64;
@@ -45,7 +45,7 @@ pub(crate) struct Original<'a> {
     pub stanza_id: Option<&'a str>,
 }
 
-pub(crate) fn find<'a>(existing: &'a Existing, id: &str) -> Option<Original<'a>> {
+pub(crate) fn find<'a>(existing: &'a RoomState, id: &str) -> Option<Original<'a>> {
     match existing.post_ids.get(&hash(existing, id)) {
         Some(known) => Some(Original { stanza_id: Some(known.stanza_id.as_str()) }),
         None => existing.announced.iter().any(|known| known == id).then_some(Original { stanza_id: None }),
@@ -53,7 +53,7 @@ pub(crate) fn find<'a>(existing: &'a Existing, id: &str) -> Option<Original<'a>>
 }
 
 /// Refuses a new id if the room could keep it only by forgetting another too early.
-pub(crate) fn check_capacity(existing: &Existing, context: &Context) -> Result<(), Refusal> {
+pub(crate) fn check_capacity(existing: &RoomState, context: &Context) -> Result<(), Refusal> {
     let ids = &existing.post_ids;
     if ids.size() >= IDS_MAX && ids.oldest().is_some_and(|oldest| oldest.until > context.clock) {
         let seconds = RETRY_WINDOW_MS / 1000;
@@ -68,7 +68,7 @@ pub(crate) fn retry_window(context: &Context) -> Option<Range<ClockTime>> {
 }
 
 /// Remembers the id of an announcement, and forgets the expired ones.
-pub(crate) fn note(existing: &mut Existing, announcement: &Announcement, stanza_id: &str) {
+pub(crate) fn note(existing: &mut RoomState, announcement: &Announcement, stanza_id: &str) {
     let Some(id) = &announcement.id else { return };
     let Some(window) = &announcement.retry_window else {
         existing.announced.enqueue_mut(id.clone());
@@ -90,6 +90,6 @@ pub(crate) fn note(existing: &mut Existing, announcement: &Announcement, stanza_
 }
 
 /// No JID begins with a space, so the hash is nobody's occupant id.
-fn hash(existing: &Existing, id: &str) -> Arc<str> {
+fn hash(existing: &RoomState, id: &str) -> Arc<str> {
     existing.occupant_id_of(&format!(" {id}"))
 }

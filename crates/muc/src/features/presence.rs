@@ -14,7 +14,7 @@ use crate::occupant::{Occupant, Seat};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room, addressed_nick};
+use crate::room::{Outcome, Room, RoomState, addressed_nick};
 use crate::status::StatusCode;
 use crate::steps::counted;
 
@@ -83,9 +83,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
 pub(crate) fn apply(room: &mut Room, seat: &Seat, entry: &Entry) -> Vec<Effect> {
     let jid = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
-    let Some(occupant) = existing.sessions.get(&seat.session.jid).and_then(|nick| existing.occupants.get(nick)).cloned() else {
-        return Vec::new();
-    };
+    let Some(occupant) = existing.occupant_at(&seat.session.jid).cloned() else { return Vec::new() };
     // Update only the presence. The seat keeps its attachment, and stays detached if it was.
     let Some(former) = occupant.seat(&seat.session.jid) else { return Vec::new() };
     let (presence, lang) = (seat.presence.clone(), seat.lang.clone());
@@ -99,7 +97,7 @@ pub(crate) fn apply(room: &mut Room, seat: &Seat, entry: &Entry) -> Vec<Effect> 
 
 impl Shown {
     /// The current presence of an occupant that is in the room.
-    pub(crate) fn of(room: &BareJid, existing: &Existing, occupant: &Arc<Occupant>) -> Shown {
+    pub(crate) fn of(room: &BareJid, existing: &RoomState, occupant: &Arc<Occupant>) -> Shown {
         Shown::with(room, occupant, existing.affiliation(&occupant.jid), hats::worn(&existing.hats, &occupant.jid))
     }
 
@@ -124,7 +122,7 @@ impl Shown {
     }
 
     /// The unavailable presence of a leaving occupant, without the content of its last presence.
-    pub(crate) fn leaving(room: &BareJid, existing: &Existing, occupant: &Arc<Occupant>) -> Shown {
+    pub(crate) fn leaving(room: &BareJid, existing: &RoomState, occupant: &Arc<Occupant>) -> Shown {
         Shown::of(room, existing, occupant).withdrawn()
     }
 
@@ -145,7 +143,7 @@ pub(crate) fn to_itself(shown: &Shown, asker: &Session, id: Option<CompactString
 }
 
 /// Sends the presence to the occupant itself first, then to the others.
-pub(crate) fn announce(existing: &Existing, shown: Shown, former_role: Role) -> Vec<Effect> {
+pub(crate) fn announce(existing: &RoomState, shown: Shown, former_role: Role) -> Vec<Effect> {
     let own = What::Presence(Box::new(shown.clone()));
     let mut effects = vec![Effect::Send { to: Audience::Occupant(shown.occupant.nick.clone()), what: own }];
     effects.extend(to_others(existing, shown, Some(former_role)));
@@ -154,7 +152,7 @@ pub(crate) fn announce(existing: &Existing, shown: Shown, former_role: Role) -> 
 
 /// Sends an occupant's presence to the other occupants, unless the room hides that occupant's role. If `former_role` was visible
 /// and the new role is hidden, sends an unavailable presence instead.
-pub(crate) fn to_others(existing: &Existing, shown: Shown, former_role: Option<Role>) -> Option<Effect> {
+pub(crate) fn to_others(existing: &RoomState, shown: Shown, former_role: Option<Role>) -> Option<Effect> {
     let broadcast = &existing.config.presence_broadcast;
     let was_shown = former_role.is_some_and(|role| broadcast.shows(role));
     let shown = if shown.unavailable {
@@ -168,7 +166,7 @@ pub(crate) fn to_others(existing: &Existing, shown: Shown, former_role: Option<R
 }
 
 /// Like `to_others`, but sends the presence only to occupants who may see real JIDs.
-pub(crate) fn to_other_real_jid_viewers(existing: &Existing, shown: &Shown) -> Vec<Effect> {
+pub(crate) fn to_other_real_jid_viewers(existing: &RoomState, shown: &Shown) -> Vec<Effect> {
     if existing.config.non_anonymous || !existing.config.presence_broadcast.shows(shown.role) {
         return to_others(existing, shown.clone(), None).into_iter().collect();
     }
@@ -183,7 +181,7 @@ pub(crate) fn to_other_real_jid_viewers(existing: &Existing, shown: &Shown) -> V
 /// The presences of affiliated users who are not in the room. Empty unless the room is configured to show them.
 ///
 /// A user without a reserved nick appears under its real JID. Only some occupants may receive such a presence.
-pub(crate) fn absent_affiliates<'a>(room: &'a BareJid, existing: &'a Existing) -> impl Iterator<Item = What> + 'a {
+pub(crate) fn absent_affiliates<'a>(room: &'a BareJid, existing: &'a RoomState) -> impl Iterator<Item = What> + 'a {
     let shown = existing.config.presence_broadcast.none.then(|| counted(existing.affiliates.iter()));
     shown
         .into_iter()
@@ -197,13 +195,13 @@ pub(crate) fn absent_affiliates<'a>(room: &'a BareJid, existing: &'a Existing) -
 }
 
 /// The unavailable presence of an account that is not in the room.
-pub(crate) fn absent(room: &BareJid, existing: &Existing, jid: &BareJid, affiliation: Affiliation, nick: Option<Nick>) -> What {
+pub(crate) fn absent(room: &BareJid, existing: &RoomState, jid: &BareJid, affiliation: Affiliation, nick: Option<Nick>) -> What {
     What::Absent { room: room.clone(), jid: jid.clone(), id: existing.occupant_id(jid), affiliation, nick }
 }
 
 /// §10.2: the presences to send after the presence broadcast setting changes. Newly visible occupants appear to join, and newly
 /// hidden ones appear to leave.
-pub(crate) fn rebroadcast(room: &BareJid, existing: &Existing, old: &PresenceBroadcast) -> Vec<Effect> {
+pub(crate) fn rebroadcast(room: &BareJid, existing: &RoomState, old: &PresenceBroadcast) -> Vec<Effect> {
     let new = &existing.config.presence_broadcast;
     let changed = |occupant: &&Arc<Occupant>| old.shows(occupant.role) != new.shows(occupant.role);
     let occupants = existing.occupants.values().filter(changed).map(|occupant| {

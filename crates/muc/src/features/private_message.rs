@@ -16,7 +16,7 @@ use crate::refusal::Refusal;
 use crate::render::cleaned_message;
 use crate::request::{Context, RoomRequest};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 const CHOICES: [(&str, &str, AllowPm); 5] = [
     ("Anyone", "anyone", AllowPm::Anyone),
@@ -94,7 +94,7 @@ pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, reques
 impl Room {
     /// The nick and the session of the seat with this JID.
     pub fn seat_with(&self, jid: &FullJid) -> Option<(&Nick, &Session)> {
-        let nick = self.existing.as_deref()?.sessions.get(jid)?;
+        let nick = self.existing.as_deref()?.derived.sessions.get(jid)?;
         Some((nick, &self.seats_of(nick).iter().find(|seat| seat.session.jid == *jid)?.session))
     }
 
@@ -120,7 +120,7 @@ pub(crate) fn error_from(from: &str, id: Option<&str>, error: &Element) -> Encod
 }
 
 /// Whether the room's `allow_pm` setting lets this occupant send private messages.
-pub(crate) fn may_send(existing: &Existing, sender: &BareJid, role: Role) -> bool {
+pub(crate) fn may_send(existing: &RoomState, sender: &BareJid, role: Role) -> bool {
     match existing.config.allow_pm {
         AllowPm::Anyone => true,
         AllowPm::Participants => role >= Role::Participant,

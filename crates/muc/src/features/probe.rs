@@ -22,7 +22,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest) -> R
     let is_seen = |occupant: &&Arc<Occupant>| {
         sees_all || occupant.nick == asker.nick || existing.config.presence_broadcast.shows(occupant.role)
     };
-    let what = match (existing.occupants.get(&nick).filter(is_seen), existing.reserved.get(&nick)) {
+    let what = match (existing.occupants.get(&nick).filter(is_seen), existing.derived.reserved.get(&nick)) {
         (Some(occupant), _) => {
             let what = What::Presence(Box::new(Shown::of(room.jid(), existing, occupant)));
             // Omit status 110 when an occupant probes itself. That code marks the echo of a presence that was just sent, but this

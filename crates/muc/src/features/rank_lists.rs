@@ -10,14 +10,14 @@ use crate::change::{Actor, Moderation};
 use crate::features::admin;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
-use crate::room::Existing;
+use crate::room::RoomState;
 use crate::service_request::affiliation_item;
 
 const ADMINS_VAR: &str = "muc#roomconfig_roomadmins";
 const OWNERS_VAR: &str = "muc#roomconfig_roomowners";
 
 /// The form fields with the current admins and owners.
-pub(crate) fn fields(existing: &Existing, context: &Context) -> Vec<Field> {
+pub(crate) fn fields(existing: &RoomState, context: &Context) -> Vec<Field> {
     if !context.service.has(Feature::RankLists) {
         return Vec::new();
     }
@@ -43,13 +43,13 @@ pub(crate) fn decide(iq: &RoomIq, form: &DataForm) -> Result<Option<Moderation>,
     admin::decide_items(iq.room, &asker, actor, &items.iter().collect::<Vec<_>>()).map(Some)
 }
 
-fn bearers(existing: &Existing, affiliation: Affiliation) -> BTreeSet<BareJid> {
+fn bearers(existing: &RoomState, affiliation: Affiliation) -> BTreeSet<BareJid> {
     let has_it = existing.affiliates.iter().filter(|(_, affiliate)| affiliate.affiliation == affiliation);
     has_it.map(|(jid, _)| jid.clone()).collect()
 }
 
 /// The list that the owner submitted; `None` if the form omits it. §10.3: a full JID is reduced to its bare JID.
-fn submitted(existing: &Existing, form: &DataForm, var: &str) -> Result<Option<BTreeSet<BareJid>>, FormError> {
+fn submitted(existing: &RoomState, form: &DataForm, var: &str) -> Result<Option<BTreeSet<BareJid>>, FormError> {
     let Some(field) = form.get(var)? else { return Ok(None) };
     let read = |value: &str| match Jid::parse_lenient(value) {
         Ok(jid) => Ok(existing.as_listed(&jid.to_bare())),
@@ -62,7 +62,7 @@ fn submitted(existing: &Existing, form: &DataForm, var: &str) -> Result<Option<B
 
 /// Builds an admin item for each affiliation that the submitted lists change. An account in both lists becomes an owner. A former
 /// owner or admin in neither list becomes a member. It thus keeps its nick and can still join a members-only room.
-fn items(existing: &Existing, owners: Option<BTreeSet<BareJid>>, admins: Option<BTreeSet<BareJid>>) -> Vec<Element> {
+fn items(existing: &RoomState, owners: Option<BTreeSet<BareJid>>, admins: Option<BTreeSet<BareJid>>) -> Vec<Element> {
     let (present_owners, present_admins) = (bearers(existing, Affiliation::Owner), bearers(existing, Affiliation::Admin));
     let owners = owners.as_ref().unwrap_or(&present_owners);
     let admins = admins.as_ref().unwrap_or(&present_admins);

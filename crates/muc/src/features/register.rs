@@ -9,7 +9,7 @@ use crate::effect::{Effect, Shown};
 use crate::features::{admin, affiliation_change, domain_members, nickname, presence};
 use crate::refusal::Refusal;
 use crate::request::RoomIq;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 
 const NICK_VAR: &str = "muc#register_roomnick";
 
@@ -67,7 +67,7 @@ fn removal(iq: &RoomIq, jid: BareJid) -> Change {
     Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: false })
 }
 
-fn form(existing: &Existing, jid: &BareJid) -> Element {
+fn form(existing: &RoomState, jid: &BareJid) -> Element {
     let query = Element::new("query", ns::REGISTER);
     match nickname::own_reserved(existing, jid) {
         Some(nick) => {
@@ -96,7 +96,7 @@ fn submitted_nick(query: &Element) -> Result<Option<Nick>, Refusal> {
 }
 
 /// Refuses a nick that another account has reserved or is using.
-fn check_available(existing: &Existing, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
+fn check_available(existing: &RoomState, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
     if nickname::is_reserved_for_others(existing, jid, nick) || nickname::other_bearer(existing, jid, nick).is_some() {
         return Err(Refusal::new(Condition::Conflict, "§7.10: this nickname belongs to another user"));
     }

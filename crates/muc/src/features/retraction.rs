@@ -20,7 +20,7 @@ use crate::refusal::Refusal;
 use crate::render::occupant_id;
 use crate::request::{Context, RoomIq, RoomMessage, RoomRequest};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 use crate::stanza_id;
 
 /// XEP-0425 §5: refuses a client's message that contains a moderation notice or a tombstone. Only the room may create those.
@@ -36,14 +36,14 @@ pub(crate) fn check_not_forged(stanza: &MessageStanza) -> Result<(), Refusal> {
 }
 
 /// The message with this stanza id, if it is in the room's history or has set the current subject.
-fn shown<'a>(existing: &'a Existing, id: &str) -> Option<&'a Arc<GroupchatMessage>> {
+fn shown<'a>(existing: &'a RoomState, id: &str) -> Option<&'a Arc<GroupchatMessage>> {
     let subject = existing.subject.as_ref().map(|subject| &subject.message);
     existing.history.iter().chain(subject).find(|message| message.stanza_id == id)
 }
 
 /// Builds the archive lookup for the message that `stanza` retracts; `None` if `stanza` is not a retraction. Some clients name
 /// the message by its client-assigned id instead of its stanza id.
-pub(crate) fn named(sent: &RoomMessage, existing: &Existing, occupant: &Occupant) -> Result<Option<Lookup>, Refusal> {
+pub(crate) fn named(sent: &RoomMessage, existing: &RoomState, occupant: &Occupant) -> Result<Option<Lookup>, Refusal> {
     let RoomMessage { room, stanza, .. } = *sent;
     let (mut retracted, mut given) = (None, None);
     for id in stanza.payloads.iter().filter_map(retracted_id) {
@@ -66,7 +66,7 @@ pub(crate) fn named(sent: &RoomMessage, existing: &Existing, occupant: &Occupant
     Ok(retracted.or(given).map(|id| Lookup { given_by, ..lookup(room, existing, id) }))
 }
 
-pub(super) fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
+pub(super) fn lookup(room: &Room, existing: &RoomState, id: &str) -> Lookup {
     Lookup { room: room.jid().clone(), archive: existing.archive.unwrap_or_default(), id: id.into(), given_by: None }
 }
 
@@ -74,7 +74,7 @@ pub(super) fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
 /// named by `lookup` is first. Returns `None` if the archive must be searched first.
 ///
 /// An uncommitted revision may still get a different stanza id. Wiping the id listed here then erases nothing.
-pub(super) fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequest) -> Option<Vec<Revision>> {
+pub(super) fn revisions(existing: &RoomState, lookup: &Lookup, request: &RoomRequest) -> Option<Vec<Revision>> {
     let archived = request.revisions.clone().or_else(|| existing.archive.is_none().then(Vec::new))?;
     let recent = existing.history.iter().chain(existing.subject.as_ref().map(|subject| &subject.message));
     let mut revisions = lookup.among(recent.map(|message| Revision::of(message)).chain(archived).collect());
@@ -87,13 +87,13 @@ pub(super) fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequ
 
 /// The archive does not show every earlier retraction: a room may have none, it may have a gap, or that retraction may be in
 /// flight. So the room also keeps a digest of each retracted stanza id.
-fn is_noted_as_retracted(existing: &Existing, stanza_id: &str) -> bool {
+fn is_noted_as_retracted(existing: &RoomState, stanza_id: &str) -> bool {
     let digest = stanza_id_digest(existing, stanza_id);
     existing.retracted.iter().any(|known| *known == digest)
 }
 
 /// No occupant id is empty. So no user can plant this digest by retracting a message with a chosen id.
-fn stanza_id_digest(existing: &Existing, stanza_id: &str) -> u64 {
+fn stanza_id_digest(existing: &RoomState, stanza_id: &str) -> u64 {
     correction::digest(existing, "", stanza_id)
 }
 
@@ -106,7 +106,7 @@ struct Wipe {
 
 /// What is not yet retracted of the message `id`; `None` if nothing is left. An entry that named a message again would make a
 /// second event. If the lookup has `found` no revision, the message itself still counts.
-fn left_to_wipe(room: &BareJid, existing: &Existing, id: &str, found: Vec<Revision>, context: &Context) -> Option<Wipe> {
+fn left_to_wipe(room: &BareJid, existing: &RoomState, id: &str, found: Vec<Revision>, context: &Context) -> Option<Wipe> {
     let is_unknown = found.is_empty() && !is_noted_as_retracted(existing, id);
     let mut revisions = to_wipe(room, existing, found, context);
     if !context.service.has(Feature::MessageCalls) {
@@ -123,7 +123,7 @@ fn left_to_wipe(room: &BareJid, existing: &Existing, id: &str, found: Vec<Revisi
 /// The maximum number of absent members who get a copy of one retraction. Their JIDs must fit into its log entry.
 const MENTIONED_MAX: usize = 50;
 
-fn to_wipe(room: &BareJid, existing: &Existing, revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
+fn to_wipe(room: &BareJid, existing: &RoomState, revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
     let mut told = BTreeSet::new();
     let to_log = |revision: Revision| {
         let id_digests = correction::id_digests(existing, &revision, context);
@@ -146,7 +146,7 @@ const FULL_DISK_BYTES_MAX: usize = 1024;
 /// `turn` says whether the sender could send an ordinary message now. `Err` means that it lacks voice or must wait for slow mode.
 /// `Ok` holds the send time to record for slow mode, or `None` if slow mode does not apply.
 pub(crate) fn decide_own(
-    existing: &Existing,
+    existing: &RoomState,
     lookup: Lookup,
     said: Said,
     turn: Result<Option<Slowed>, Refusal>,
@@ -223,7 +223,7 @@ pub(super) fn is_without_text(content: &Fragment) -> bool {
 }
 
 /// Removes a message and its corrections from the history. If one of them set the room's subject, clears the subject.
-pub(crate) fn forget(existing: &mut Existing, id: &str, revisions: &[Retracted]) {
+pub(crate) fn forget(existing: &mut RoomState, id: &str, revisions: &[Retracted]) {
     let is_gone =
         |message: &GroupchatMessage| message.stanza_id == id || revisions.iter().any(|gone| gone.stanza_id == message.stanza_id);
     history::forget(existing, is_gone);
@@ -287,7 +287,7 @@ pub(super) fn check(iq: &RoomIq, retraction: &Retraction) -> Result<(), Refusal>
 }
 
 /// Adds the moderator and the reason to two elements: `new` in the current format of XEP-0425, and `old` in the earlier one.
-fn moderated(room: &Room, existing: &Existing, retraction: &Retraction, [new, old]: [Element; 2]) -> [Element; 2] {
+fn moderated(room: &Room, existing: &RoomState, retraction: &Retraction, [new, old]: [Element; 2]) -> [Element; 2] {
     let by = retraction.by.as_ref().map_or_else(|| room.jid().to_string(), |nick| room.jid().with_nick(nick).to_string());
     let moderator =
         retraction.by.as_ref().and_then(|nick| existing.occupants.get(nick)).map(|occupant| occupant_id(&occupant.id));
@@ -300,7 +300,7 @@ fn moderated(room: &Room, existing: &Existing, retraction: &Retraction, [new, ol
 }
 
 /// The moderation notice for the occupants, in both versions of XEP-0425.
-pub(super) fn announcement(room: &Room, existing: &Existing, retraction: &Retraction) -> Fragment {
+pub(super) fn announcement(room: &Room, existing: &RoomState, retraction: &Retraction) -> Fragment {
     let retract = [Element::new("retract", ns::RETRACT).with("id", &retraction.id), Element::new("retract", ns::RETRACT_OLD)];
     let [new, old] = moderated(room, existing, retraction, retract);
     Fragment::of([&new, &Element::new("apply-to", ns::FASTEN).with("id", &retraction.id).with_child(old)])
@@ -331,7 +331,7 @@ pub(crate) fn apply(room: &mut Room, retraction: &Retraction, entry: &Entry) -> 
 /// of the latest correction. The moderator may have used another id, so both of these need a notice.
 ///
 /// The extra notices have no stanza id, because a log entry archives only one message.
-fn further_announcements(room: &Room, existing: &Existing, retraction: &Retraction) -> Vec<Effect> {
+fn further_announcements(room: &Room, existing: &RoomState, retraction: &Retraction) -> Vec<Effect> {
     let ids = || retraction.revisions.iter().map(|revision| &revision.stanza_id);
     let ends: BTreeSet<_> = ids().min().into_iter().chain(ids().max()).filter(|id| **id != retraction.id).collect();
     let announce =
@@ -339,7 +339,7 @@ fn further_announcements(room: &Room, existing: &Existing, retraction: &Retracti
     ends.into_iter().map(announce).collect()
 }
 
-fn unarchived_announcement(room: &Room, existing: &Existing, retraction: &Retraction) -> Effect {
+fn unarchived_announcement(room: &Room, existing: &RoomState, retraction: &Retraction) -> Effect {
     let stanza = StanzaWriter::new(StanzaName::Message)
         .attribute("from", room.jid().as_str())
         .attribute("id", &format!("moderated-{}", retraction.id))
@@ -382,7 +382,7 @@ pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
 /// without these fields. The sender is known only if the message is recent or the sender is in the room.
 ///
 /// The archive cannot be used here: all replicas must build the same tombstone, and some may lack part of the archive.
-fn as_remembered(existing: &Existing, id: &str) -> Retracted {
+fn as_remembered(existing: &RoomState, id: &str) -> Retracted {
     if let Some(message) = shown(existing, id) {
         let GroupchatMessage { stanza_id, nick, occupant_id, id, .. } = GroupchatMessage::clone(message);
         return Retracted { stanza_id, nick, occupant_id, id, ..Retracted::default() };

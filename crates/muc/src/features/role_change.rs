@@ -13,10 +13,10 @@ use crate::features::{join, leave, presence, timed};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::role::Role;
-use crate::room::Existing;
+use crate::room::RoomState;
 use crate::status::StatusCode;
 
-pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, role: Role) -> Result<Item, Refusal> {
+pub(crate) fn decide(existing: &RoomState, asker: &Asker, item: &Element, role: Role) -> Result<Item, Refusal> {
     let nick = admin::nick(item)?.ok_or_else(|| Refusal::bad_request("§8: a role change must name a nickname"))?;
     if asker.role() != Role::Moderator {
         return Err(Refusal::forbidden("§8: only moderators may change roles"));
@@ -33,7 +33,7 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, role: R
     Ok(Item::Role { nick, role, reason: admin::reason(item)?, mute: None })
 }
 
-fn check_rank(existing: &Existing, asker: &Asker, target: &Occupant, role: Role) -> Result<(), Refusal> {
+fn check_rank(existing: &RoomState, asker: &Asker, target: &Occupant, role: Role) -> Result<(), Refusal> {
     let rank = existing.authority(&target.jid, asker.service);
     if rank > asker.authority {
         return Err(Refusal::not_allowed("§8.2: you cannot moderate an occupant with a higher affiliation"));
@@ -49,14 +49,14 @@ fn check_rank(existing: &Existing, asker: &Asker, target: &Occupant, role: Role)
 }
 
 /// Lists the occupants that have `role`. Moderators may read the list. Admins and owners may read it even without joining.
-pub(crate) fn list(existing: &Existing, asker: &Asker, role: Role) -> Result<Vec<Element>, Refusal> {
+pub(crate) fn list(existing: &RoomState, asker: &Asker, role: Role) -> Result<Vec<Element>, Refusal> {
     if asker.role() != Role::Moderator && asker.authority < Affiliation::Admin {
         return Err(Refusal::forbidden("§8.5: only moderators may read role lists"));
     }
     Ok(existing.occupants.with_role(role).map(|occupant| listed(existing, occupant)).collect())
 }
 
-pub(crate) fn listed(existing: &Existing, occupant: &Occupant) -> Element {
+pub(crate) fn listed(existing: &RoomState, occupant: &Occupant) -> Element {
     let jid = occupant.seats.last().map(|seat| seat.session.jid.as_str());
     Element::new("item", ns::MUC_ADMIN)
         .with("affiliation", existing.affiliation(&occupant.jid).as_str())
@@ -69,7 +69,7 @@ pub(crate) fn listed(existing: &Existing, occupant: &Occupant) -> Element {
 /// Gives an occupant a role. `Role::None` removes the occupant from the room, with the status code `why_removed`.
 pub(crate) fn apply(
     room: &BareJid,
-    existing: &mut Existing,
+    existing: &mut RoomState,
     (nick, role, why_removed): (&Nick, Role, StatusCode),
     reason: &Option<String>,
     actor: Option<&Actor>,
@@ -89,7 +89,7 @@ pub(crate) fn apply(
 }
 
 /// Changes the occupant's role in the room's state, and returns the updated occupant.
-fn with_role(existing: &mut Existing, occupant: &Occupant, role: Role) -> Arc<Occupant> {
+fn with_role(existing: &mut RoomState, occupant: &Occupant, role: Role) -> Arc<Occupant> {
     let assigned_voice = occupant.assigned_voice.filter(|_| role == occupant.role);
     let changed = Arc::new(Occupant { role, assigned_voice, ..occupant.clone() });
     existing.occupants.insert(changed.clone());
@@ -98,7 +98,7 @@ fn with_role(existing: &mut Existing, occupant: &Occupant, role: Role) -> Arc<Oc
 
 /// Resends the other occupants' presences to `occupant` when it gains or loses the moderator role. That role decides whether the
 /// presences show real JIDs.
-fn moderator_view(room: &BareJid, existing: &Existing, occupant: &Occupant, former: Role) -> Vec<Effect> {
+fn moderator_view(room: &BareJid, existing: &RoomState, occupant: &Occupant, former: Role) -> Vec<Effect> {
     let moderator = occupant.role == Role::Moderator;
     if moderator == (former == Role::Moderator) {
         return Vec::new();

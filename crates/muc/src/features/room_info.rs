@@ -8,7 +8,7 @@ use crate::features::access::{self, Viewer};
 use crate::features::{activity, avatar, hats, private_message};
 use crate::percent;
 use crate::request::{Context, RoomRequest};
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 
 /// The maximum number of contact JIDs that a room publishes. More than a few would not be useful.
 const CONTACTS_MAX: usize = 10;
@@ -54,7 +54,7 @@ pub(crate) const LOGS: ConfigField = ConfigField {
 };
 
 /// Builds the `muc#roominfo` form. Only a public room includes its subject, and only for viewers who may read its messages.
-pub(crate) fn form(room: &Room, existing: &Existing, request: &RoomRequest, context: &Context) -> DataForm {
+pub(crate) fn form(room: &Room, existing: &RoomState, request: &RoomRequest, context: &Context) -> DataForm {
     let viewer = Viewer::of(room, existing, request, context);
     let config = &existing.config;
     let yes_or_no = |var, value| Field::new(FieldKind::Boolean, var, if value { "1" } else { "0" });
@@ -93,7 +93,7 @@ fn text(var: &str, value: &str) -> Field {
 
 /// The form field with the room's configured contacts. It lists only current owners, because a former owner or a deleted account
 /// is no longer responsible for the room.
-fn contacts(existing: &Existing) -> Option<Field> {
+fn contacts(existing: &RoomState) -> Option<Field> {
     let owns = |jid: &&BareJid| existing.affiliation(jid) == Affiliation::Owner;
     let owners: Vec<String> = existing.config.contacts.iter().filter(owns).map(BareJid::to_string).collect();
     let field = |owners| Field::multi(FieldKind::JidMulti, "muc#roominfo_contactjid", owners).label("Contacts");
@@ -102,7 +102,7 @@ fn contacts(existing: &Existing) -> Option<Field> {
 
 /// The room's URL in the service's web client. Members-only and password-protected rooms have no URL, because the web client's
 /// anonymous users cannot join them.
-fn web_chat(room: &Room, existing: &Existing, context: &Context) -> Option<Field> {
+fn web_chat(room: &Room, existing: &RoomState, context: &Context) -> Option<Field> {
     let template = Some(&context.service.web_chat).filter(|template| !template.is_empty() && existing.config.is_open_to_all())?;
     // `@` needs no percent-encoding: RFC 3986 §3 allows it in paths, queries and fragments.
     let url = template.replace("{room}", &percent::encoded(room.jid().as_str(), b"@"));

@@ -11,7 +11,7 @@ use crate::features::join;
 use crate::percent;
 use crate::refusal::{By, Refusal};
 use crate::request::{Context, RoomRequest};
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 
 /// The lifetime of a room tombstone: 31 days, as on other servers. Users who visit once a month thus learn that the room is gone.
 const LASTS_MS: u64 = 31 * 24 * 3_600_000;
@@ -53,12 +53,12 @@ pub struct KeptArchive {
 }
 
 /// The expiry time for the room's tombstone, counted from now; `None` for a temporary room, which leaves no tombstone.
-pub(crate) fn until(existing: &Existing, context: &Context) -> Option<Timestamp> {
+pub(crate) fn until(existing: &RoomState, context: &Context) -> Option<Timestamp> {
     existing.config.persistent.then(|| context.now.plus(LASTS_MS))
 }
 
 /// The tombstone that a destroyed room leaves, if any.
-pub(crate) fn of(existing: &Existing, destruction: &Destruction) -> Option<Arc<RoomTombstone>> {
+pub(crate) fn of(existing: &RoomState, destruction: &Destruction) -> Option<Arc<RoomTombstone>> {
     let Destruction { alternate, reason, tombstone_until, .. } = destruction.clone();
     let archive = existing.archive.filter(|_| existing.config.keeps_archive);
     let kept = archive.map(|archive| KeptArchive { archive, occupant_key: existing.occupant_key });

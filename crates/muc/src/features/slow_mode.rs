@@ -12,7 +12,7 @@ use crate::occupant::Occupant;
 use crate::recent::Keyed;
 use crate::refusal::Refusal;
 use crate::request::RoomMessage;
-use crate::room::Existing;
+use crate::room::RoomState;
 
 /// The longest slow-mode wait that a room can set: one day. A room that needs more should be moderated instead.
 const SECONDS_MAX: u32 = 86_400;
@@ -54,7 +54,7 @@ impl Keyed for SlowedSender {
 
 /// Refuses a message if slow mode still makes its sender wait. Otherwise returns the current time, at which the next wait begins.
 /// Returns `None` if slow mode is off, the message has no body, or the sender is an admin or owner.
-pub(crate) fn check(sent: &RoomMessage, existing: &Existing, occupant: &Occupant) -> Result<Option<Slowed>, Refusal> {
+pub(crate) fn check(sent: &RoomMessage, existing: &RoomState, occupant: &Occupant) -> Result<Option<Slowed>, Refusal> {
     let RoomMessage { stanza, context, .. } = *sent;
     let seconds = existing.config.slow_mode_seconds;
     let has_body = stanza.payloads.iter().any(|payload| payload.is("body", ns::CLIENT));
@@ -76,12 +76,12 @@ pub(crate) fn check(sent: &RoomMessage, existing: &Existing, occupant: &Occupant
     Ok(Some(Slowed { spoke: context.clock, speakers_max }))
 }
 
-fn milliseconds(existing: &Existing) -> u64 {
+fn milliseconds(existing: &RoomState) -> u64 {
     u64::from(existing.config.slow_mode_seconds) * 1000
 }
 
 /// Records that a user has sent a message, and forgets the senders whose wait is over.
-pub(crate) fn note(existing: &mut Existing, id: Arc<str>, slowed: Slowed) {
+pub(crate) fn note(existing: &mut RoomState, id: Arc<str>, slowed: Slowed) {
     let speaker = SlowedSender { id, spoke: slowed.spoke };
     let wait = milliseconds(existing);
     let has_waited = |earlier: &SlowedSender| earlier.spoke.plus(wait) <= slowed.spoke;

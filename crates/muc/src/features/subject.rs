@@ -9,7 +9,7 @@ use crate::features::message;
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 use crate::state::Subject;
 
 /// The maximum length of a subject, enough for a page of rules. It is limited because the subject is sent to every newcomer, and
@@ -32,7 +32,7 @@ pub(crate) fn is_subject(stanza: &MessageStanza) -> bool {
     has("subject") && !has("body") && !has("thread")
 }
 
-pub(crate) fn decide(existing: &Existing, occupant: &Occupant, stanza: &MessageStanza, said: Said) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(existing: &RoomState, occupant: &Occupant, stanza: &MessageStanza, said: Said) -> Result<Outcome, Refusal> {
     match occupant.role {
         Role::Moderator => {}
         Role::Participant if existing.config.change_subject => {}
@@ -57,6 +57,6 @@ pub(crate) fn apply(room: &mut Room, said: &Said, text: &str, entry: &Entry) -> 
 }
 
 /// The current subject, the last stanza that a newcomer gets when it enters.
-pub(crate) fn current(room: &BareJid, existing: &Existing) -> What {
+pub(crate) fn current(room: &BareJid, existing: &RoomState) -> What {
     What::Subject { room: room.clone(), set: existing.subject.as_ref().map(|subject| subject.message.clone()) }
 }

@@ -12,7 +12,7 @@ use crate::features::{admin, affiliation_change, nickname};
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, Service};
-use crate::room::{Existing, Outcome, Room};
+use crate::room::{Outcome, Room, RoomState};
 use crate::spellings;
 
 /// The groups to which one room is attached.
@@ -62,7 +62,7 @@ impl Room {
 
     /// Whether any membership is a group's.
     pub fn has_team_members(&self) -> bool {
-        self.existing.as_deref().is_some_and(|existing| existing.index.team_members > 0)
+        self.existing.as_deref().is_some_and(|existing| existing.derived.index.team_members > 0)
     }
 
     /// The accounts and domains that have an affiliation, ascending from `start`.
@@ -131,7 +131,7 @@ pub(crate) fn decide_check(iq: &RoomIq) -> Result<Outcome, Refusal> {
 }
 
 /// Whether the room has no users, and nothing that earlier users have written.
-fn is_unused(existing: &Existing) -> bool {
+fn is_unused(existing: &RoomState) -> bool {
     let has_users = existing.affiliates.values().any(|affiliate| affiliate.affiliation != Affiliation::None);
     if planted::is(Bug::TeamTakesUsedRoom) {
         return !has_users;
@@ -152,13 +152,13 @@ fn unmet_need(config: &RoomConfig) -> Option<&'static str> {
 }
 
 /// An account's record outranks that of its domain, so a group's membership would get around this ban.
-fn is_domain_banned(existing: &Existing, account: &BareJid) -> bool {
+fn is_domain_banned(existing: &RoomState, account: &BareJid) -> bool {
     let record = spellings::record(&existing.affiliates, &BareJid::from_stored(account.domain()));
     record.is_some_and(|record| record.affiliation == Affiliation::Outcast)
 }
 
 /// The item that grants a marked membership, or takes it back.
-fn membership(existing: &Existing, account: &BareJid, is_granted: bool, service: &Service) -> Item {
+fn membership(existing: &RoomState, account: &BareJid, is_granted: bool, service: &Service) -> Item {
     let affiliation = if is_granted { Affiliation::Member } else { Affiliation::None };
     let listed = existing.as_listed(account);
     let nick = nickname::own_reserved(existing, &listed).filter(|_| is_granted).cloned();
@@ -170,7 +170,7 @@ fn membership(existing: &Existing, account: &BareJid, is_granted: bool, service:
     item
 }
 
-fn check_removals(existing: &Existing, teams: &dyn RoomTeams, moderation: &Moderation) -> Result<(), Refusal> {
+fn check_removals(existing: &RoomState, teams: &dyn RoomTeams, moderation: &Moderation) -> Result<(), Refusal> {
     for item in &moderation.items {
         if let Item::Affiliation { jid, affiliation: Affiliation::None, .. } = item
             && existing.is_team_member(jid)
@@ -187,7 +187,7 @@ fn described(name: Option<&str>) -> String {
     name.map_or_else(|| "a group".to_owned(), |name| format!("the group \"{name}\""))
 }
 
-impl Existing {
+impl RoomState {
     /// Whether the record of `listed` has the mark of a group.
     pub(crate) fn is_team_member(&self, listed: &BareJid) -> bool {
         self.affiliates.get(listed).is_some_and(|record| record.is_of_team)

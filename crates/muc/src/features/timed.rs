@@ -18,7 +18,7 @@ use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::Context;
 use crate::role::Role;
-use crate::room::{Existing, Room};
+use crate::room::{Room, RoomState};
 use crate::status::StatusCode;
 
 /// The maximum duration of a timed ban or mute, in seconds: a year. A longer one may as well be permanent.
@@ -61,7 +61,7 @@ pub(crate) fn end_of(item: &Element, context: &Context) -> Result<Option<Expiry>
 
 /// Sets the expiry of a ban or a mute. `item` is an already validated item of a muc#admin request. `existing` is the room with
 /// the request's earlier items applied.
-pub(crate) fn limit(existing: &Existing, item: &mut Item, end: Expiry) -> Result<(), Refusal> {
+pub(crate) fn limit(existing: &RoomState, item: &mut Item, end: Expiry) -> Result<(), Refusal> {
     match item {
         Item::Affiliation { affiliation: Affiliation::Outcast, until, .. } => *until = Some(end),
         Item::Role { nick, role: Role::Visitor, mute, .. } => {
@@ -77,7 +77,7 @@ pub(crate) fn limit(existing: &Existing, item: &mut Item, end: Expiry) -> Result
 }
 
 /// Refuses to mute a further account if the room's list is full.
-pub(crate) fn check_capacity(existing: &Existing, jid: &BareJid) -> Result<(), Refusal> {
+pub(crate) fn check_capacity(existing: &RoomState, jid: &BareJid) -> Result<(), Refusal> {
     if !existing.muted.contains_key(jid) && existing.muted.size() >= MUTED_MAX {
         let text = format!("this room has too many timed mutes ({MUTED_MAX}); wait until some expire, or ban some users");
         return Err(Refusal::not_acceptable(text));
@@ -87,7 +87,7 @@ pub(crate) fn check_capacity(existing: &Existing, jid: &BareJid) -> Result<(), R
 
 /// Whether the account has voice, or had it before its current timed mute. Voice by a membership or by the option `guests` does not
 /// count, because those can end during the mute.
-pub(crate) fn had_voice(existing: &Existing, jid: &BareJid) -> bool {
+pub(crate) fn had_voice(existing: &RoomState, jid: &BareJid) -> bool {
     let is_member_or_guest = existing.affiliation(jid) == Affiliation::Member || existing.config.guest_role(jid).is_some();
     let mut voices = existing.occupants.of_account(jid).filter(|occupant| occupant.role > Role::Visitor);
     let has_own_voice = voices.any(|occupant| !(is_member_or_guest && has_voice_by_default(existing, occupant)));
@@ -95,24 +95,24 @@ pub(crate) fn had_voice(existing: &Existing, jid: &BareJid) -> bool {
     has_own_voice || existing.muted.get(jid).is_some_and(|muted| muted.had_voice)
 }
 
-fn has_voice_by_default(existing: &Existing, occupant: &Occupant) -> bool {
+fn has_voice_by_default(existing: &RoomState, occupant: &Occupant) -> bool {
     guard::default_role(existing, occupant, existing.affiliation(&occupant.jid)) > Role::Visitor
 }
 
 /// The other nicks of the account that uses `nick`. Only nicks with voice are returned.
-fn other_voices(existing: &Existing, nick: &Nick) -> Vec<Nick> {
+fn other_voices(existing: &RoomState, nick: &Nick) -> Vec<Nick> {
     let Some(muted) = existing.occupants.get(nick) else { return Vec::new() };
     let others = existing.occupants.of_account(&muted.jid).filter(|other| other.nick != *nick);
     others.filter(|other| other.role > Role::Visitor).map(|other| other.nick.clone()).collect()
 }
 
 /// Returns `Visitor` if `role` is `Participant` and `jid` is under a timed mute. Otherwise returns `role`.
-pub(crate) fn role_of(existing: &Existing, jid: &BareJid, role: Role) -> Role {
+pub(crate) fn role_of(existing: &RoomState, jid: &BareJid, role: Role) -> Role {
     if role == Role::Participant && existing.muted.contains_key(jid) { Role::Visitor } else { role }
 }
 
 /// When the ban of an account, or of its domain, expires; `None` if there is no timed ban.
-pub(crate) fn ban_end(existing: &Existing, jid: &BareJid) -> Option<Expiry> {
+pub(crate) fn ban_end(existing: &RoomState, jid: &BareJid) -> Option<Expiry> {
     existing.affiliate_of(jid)?.until
 }
 
@@ -125,7 +125,7 @@ pub(crate) fn element(end: Timestamp) -> Element {
 ///
 /// If `mute` is `None`, a change of role lifts the mute, but a kick does not. Setting the current role again does not lift it
 /// either, because that request skips the check of the moderator's rank.
-pub(crate) fn note_role(existing: &mut Existing, nick: &Nick, role: Role, mute: Option<&Mute>) {
+pub(crate) fn note_role(existing: &mut RoomState, nick: &Nick, role: Role, mute: Option<&Mute>) {
     let Some(occupant) = existing.occupants.get(nick).cloned() else { return };
     if let Some(mute) = mute {
         existing.muted.insert_mut(occupant.jid.clone(), Muted { until: mute.until, had_voice: mute.had_voice });
@@ -138,14 +138,14 @@ impl Room {
     /// When the next timed ban or mute expires.
     pub fn next_end(&self) -> Option<ClockTime> {
         let existing = self.existing.as_deref()?;
-        let ban = existing.index.ban_ends.first().map(|(end, _)| *end);
+        let ban = existing.derived.index.ban_ends.first().map(|(end, _)| *end);
         ban.into_iter().chain(existing.muted.values().map(|muted| muted.until.clock)).min()
     }
 
     /// The change that lifts an expired ban or mute; `None` if none has expired.
     pub fn ended(&self, now: ClockTime) -> Option<Change> {
         let existing = self.existing.as_deref()?;
-        if let Some((_, jid)) = existing.index.ban_ends.first().filter(|(end, _)| *end <= now) {
+        if let Some((_, jid)) = existing.derived.index.ban_ends.first().filter(|(end, _)| *end <= now) {
             // Lifting a ban changes no roles (hence `Vec::new()`), because a banned user is not in the room.
             return Some(affiliation_change::revocation(jid, "the time of the ban is over", Vec::new()));
         }
@@ -155,13 +155,13 @@ impl Room {
 }
 
 /// The change that ends a timed mute.
-pub(crate) fn unmuted(existing: &Existing, jid: &BareJid) -> Change {
+pub(crate) fn unmuted(existing: &RoomState, jid: &BareJid) -> Change {
     Change::Unmute(Unmute { jid: jid.clone(), heard: regaining_voice(existing, jid) })
 }
 
 /// The nicks that get voice when a timed mute ends. They do if the account had voice before the mute, or if its current
 /// affiliation has voice by default. A role that the backend has assigned outranks both.
-pub(crate) fn regaining_voice(existing: &Existing, jid: &BareJid) -> Vec<Nick> {
+pub(crate) fn regaining_voice(existing: &RoomState, jid: &BareJid) -> Vec<Nick> {
     let had_voice = existing.muted.get(jid).is_some_and(|muted| muted.had_voice);
     let silent = existing.occupants.of_account(jid).filter(|occupant| occupant.role == Role::Visitor);
     let heard =

@@ -15,7 +15,7 @@ use crate::change::{Change, Entry, Join};
 use crate::effect::{Audience, Effect, SeatChange, Shown, View, What};
 use crate::occupant::Seat;
 use crate::role::Role;
-use crate::room::Existing;
+use crate::room::RoomState;
 use crate::stanza_list::StanzaList;
 use crate::status::StatusCode;
 pub use affiliations::{AffiliationVersions, Reaffiliated};
@@ -113,8 +113,8 @@ impl NamedVersions {
 /// before the entry, or `None` if the room tracked no versions then.
 pub(crate) fn add(
     room: &BareJid,
-    before: Option<&Existing>,
-    after: &mut Existing,
+    before: Option<&RoomState>,
+    after: &mut RoomState,
     entry: &Entry,
     effects: Vec<Effect>,
 ) -> Vec<Effect> {
@@ -151,8 +151,8 @@ pub(crate) fn add(
 /// The working state of the function [`add`] while it adds list versions to the effects of one entry.
 struct Rewriting<'a> {
     room: &'a BareJid,
-    before: &'a Existing,
-    after: &'a Existing,
+    before: &'a RoomState,
+    after: &'a RoomState,
     entry: &'a Entry,
     join: Option<&'a Join>,
     versions: Versions,

@@ -13,7 +13,7 @@ use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::RoomMessage;
 use crate::role::Role;
-use crate::room::{Existing, Outcome};
+use crate::room::{Outcome, RoomState};
 
 const ROLE_VAR: &str = "muc#role";
 const JID_VAR: &str = "muc#jid";
@@ -44,7 +44,7 @@ fn check_role(form: &DataForm) -> Result<(), FormError> {
 }
 
 /// Handles a visitor's voice request: sends each moderator a form for approving it.
-fn ask(sent: &RoomMessage, existing: &Existing, visitor: &Occupant) -> Result<Outcome, Refusal> {
+fn ask(sent: &RoomMessage, existing: &RoomState, visitor: &Occupant) -> Result<Outcome, Refusal> {
     let RoomMessage { room, stanza, request, .. } = *sent;
     if visitor.role >= Role::Participant {
         return Err(Refusal::not_acceptable("§7.13: you already have voice"));
@@ -80,7 +80,7 @@ fn approval_form(nick: &Nick, jid: &FullJid) -> DataForm {
 
 fn approve(
     sent: &RoomMessage,
-    existing: &Existing,
+    existing: &RoomState,
     moderator: &Occupant,
     form: &DataForm,
     allows: bool,
@@ -107,7 +107,7 @@ fn approve(
 
 /// Finds the occupants named in a voice approval form. The JID takes precedence over the nick, because another user may have
 /// taken the nick since the request.
-fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<Vec<&'a Occupant>, Refusal> {
+fn who_asked<'a>(existing: &'a RoomState, form: &DataForm) -> Result<Vec<&'a Occupant>, Refusal> {
     let nick = form.get(NICK_VAR)?.map(Field::value).transpose()?;
     let occupants = match form.get(JID_VAR)?.map(Field::value).transpose()?.filter(|jid| !jid.is_empty()) {
         Some(jid) => {
@@ -127,11 +127,11 @@ fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<Vec<&'a Occu
 
 /// Selects which of an account's occupants get voice when a moderator approves a request. The visitor may have reconnected or
 /// changed its nick since the request. So look for its full JID, then for its nick. If neither matches, select them all.
-fn of_account<'a>(existing: &'a Existing, jid: &Jid, nick: Option<&Nick>) -> Vec<&'a Occupant> {
+fn of_account<'a>(existing: &'a RoomState, jid: &Jid, nick: Option<&Nick>) -> Vec<&'a Occupant> {
     let account = jid.to_bare();
     let all: Vec<&Occupant> = existing.occupants.of_account(&account).map(Arc::as_ref).collect();
     let bearer = |nick: &Nick| all.iter().copied().find(|occupant| occupant.nick == *nick);
-    let of_session = jid.to_full().and_then(|jid| existing.sessions.get(&jid));
+    let of_session = jid.to_full().and_then(|jid| existing.derived.sessions.get(&jid));
     let asker = of_session.into_iter().chain(nick).find_map(bearer);
     asker.map_or(all, |asker| vec![asker])
 }

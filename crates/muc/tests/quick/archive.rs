@@ -226,7 +226,7 @@ fn the_archive_begins_with_what_newcomers_are_shown() {
     let mut stage = talked();
     let mut state = stage.room.state().unwrap();
     state.archive = None;
-    stage.room = Room::from(state);
+    stage.room = Room::with_state(stage.room.jid().clone(), state);
     assert!(stage.room.lacks_archive());
     stage.kept = stage.room.begin_archive();
     let first = stage.kept[0].index;

@@ -1,6 +1,6 @@
 //! `.` and `..` name no new occupant or room, because the path of a URL cannot hold them.
 
-use conclave_muc::{Affiliation, Change, Room, RoomState};
+use conclave_muc::{Affiliation, Change, Room};
 use conclave_xmpp::{BareJid, Nick};
 
 use crate::stage::{JOIN, Stage, admin, configure, join};
@@ -56,7 +56,7 @@ fn an_occupant_named_by_dots_in_an_old_entry_can_rejoin_and_be_kicked() {
     let mut stage = Stage::opened();
     stage.play(&join("bob", "Bob"));
     let from = Nick::from_stored("Bob");
-    let seat = stage.room.state().unwrap().occupants[&from].seats[0].clone();
+    let seat = stage.room.state().unwrap().occupants.to_map()[&from].seats[0].clone();
     stage.happen(Change::Rename(conclave_muc::change::Rename { seat, from, to: Nick::from_stored(".."), renamed: false }));
 
     assert!(!stage.play(&join("bob", "..")).contains("<error"));
@@ -73,6 +73,6 @@ fn a_room_named_by_dots_can_be_joined_but_not_created() {
     assert!(stage.play(&joining).contains(REFUSAL));
 
     let mut stage = Stage::opened();
-    stage.room = Room::from(RoomState { jid, ..stage.room.state().unwrap() });
+    stage.room = Room::with_state(jid, stage.room.state().unwrap());
     assert!(stage.play(&joining).contains("code='110'"));
 }

@@ -47,7 +47,9 @@ fn a_setting_of_later_locks_nobody_out_of_a_room() {
     assert!(stage.play(&join("ann", "Ann")).contains("code='110'"), "the room keeps its time to open");
     // A room that was stored at feature level 1 does not know when it opens. An occupant other than its creator shows that it is
     // open.
-    let level_1 = |stage: &Stage| Room::from(RoomState { locked_until: None, ..stage.room.state().unwrap() });
+    let level_1 = |stage: &Stage| {
+        Room::with_state(stage.room.jid().clone(), RoomState { locked_until: None, ..stage.room.state().unwrap() })
+    };
     stage.room = level_1(&stage);
     assert!(stage.play(&join("bob", "Bob")).contains("code='110'"));
     stage.play("ann: GONE\nbob: DETACHED");

@@ -167,7 +167,7 @@ fn longer_values_that_a_room_already_has_stay_usable() {
     let mut state = stage.room.state().unwrap();
     state.subject.as_mut().unwrap().text = long.as_str().into();
     std::sync::Arc::make_mut(&mut state.config).description.clone_from(&long);
-    stage.room = Room::from(state);
+    stage.room = Room::with_state(stage.room.jid().clone(), state);
     let sent = [
         stage.play(&join("bob", &nick)),
         stage.play(&format!("bob: <presence to='r@c/{nick}'><show>away</show></presence>")),

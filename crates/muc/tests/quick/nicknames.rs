@@ -145,11 +145,12 @@ fn nicks_that_older_rooms_have_go_on_as_they_are() {
     stage.play(&(join("ann", "Ann") + &join("bob", "Bob")));
     let state = stage.room.state().unwrap();
     let (ann, old) = (Nick::from_stored("Ann"), Nick::from_stored(" Ann"));
-    let mut occupants = state.occupants.clone();
+    let mut occupants = state.occupants.to_map();
     let occupant = conclave_muc::Occupant { nick: old.clone(), ..conclave_muc::Occupant::clone(occupants.get(&ann).unwrap()) };
     occupants.remove_mut(&ann);
     occupants.insert_mut(old, Arc::new(occupant));
-    stage.room = Room::from(RoomState { occupants, ..state });
+    let occupants = occupants.values().cloned().collect();
+    stage.room = Room::with_state(stage.room.jid().clone(), RoomState { occupants, ..state });
     stage.play("ann: REATTACHED");
     assert!(stage.play("ann: <presence to='r@c/ Ann'><show>away</show></presence>").contains("from='r@c/ Ann'><show>away"));
     assert!(stage.play("bob: <message type='chat' to='r@c/ Ann'><body>hi</body></message>").contains("<body>hi"));

@@ -63,7 +63,7 @@ fn a_room_without_an_owner_can_be_taken_over() {
     stage.play(&admin("owner", "<item jid='ann@h' affiliation='admin'/>"));
     let mut state = stage.room.state().unwrap();
     state.affiliates.remove_mut(&conclave_xmpp::BareJid::parse("owner@h").unwrap());
-    stage.room = state.into();
+    stage.room = conclave_muc::Room::with_state(stage.room.jid().clone(), state);
     assert!(
         stage.play(&admin("ann", "<item jid='eve@h' affiliation='outcast'/>")).contains("type='result'"),
         "its admins still moderate it"

@@ -57,7 +57,7 @@ fn a_change_covers_both_records_of_an_older_version() {
             let record = Affiliate::plain(Affiliation::Admin);
             state.affiliates.insert_mut(BareJid::from_stored(jid), record.into());
         }
-        stage.room = state.into();
+        stage.room = conclave_muc::Room::with_state(stage.room.jid().clone(), state);
 
         stage.play(&affiliate(named, affiliation));
         assert!(stage.play(&join(UNICODE, "Ann")).contains(answer), "{named}");

@@ -15,7 +15,7 @@ use crate::effect::{Audience, Effect, What};
 use crate::features::affiliation_change;
 use crate::occupant::Occupant;
 use crate::refusal::{By, Refusal};
-use crate::room::Existing;
+use crate::room::RoomState;
 
 /// The maximum number of affiliation items in one message. Clients limit the size of a stanza.
 const MESSAGE_ITEMS_MAX: usize = 200;
@@ -48,7 +48,7 @@ struct Readable([bool; 4]);
 type Outdated<'a> = BTreeMap<&'a BareJid, Affiliation>;
 
 impl AffiliationVersions {
-    pub(super) fn of(existing: &Existing) -> AffiliationVersions {
+    pub(super) fn of(existing: &RoomState) -> AffiliationVersions {
         let mut versions = AffiliationVersions { digests: [0; 4], changes: QueueSync::default() };
         for (jid, affiliate) in &existing.affiliates {
             versions.toggle(&existing.occupant_key, jid, affiliate.affiliation);
@@ -78,7 +78,7 @@ impl AffiliationVersions {
     }
 
     /// The current version of the affiliation lists that `occupant` may read; `None` if it may read none of them.
-    pub(super) fn seen_by(&self, existing: &Existing, occupant: &Occupant) -> Option<ListVersion> {
+    pub(super) fn seen_by(&self, existing: &RoomState, occupant: &Occupant) -> Option<ListVersion> {
         Readable::to(existing, occupant).map(|readable| self.current(readable))
     }
 
@@ -91,7 +91,7 @@ impl AffiliationVersions {
     pub(super) fn since(
         &self,
         room: &BareJid,
-        existing: &Existing,
+        existing: &RoomState,
         newcomer: &Occupant,
         known: Option<ListVersion>,
     ) -> Vec<Encoded> {
@@ -107,7 +107,7 @@ impl AffiliationVersions {
     ///
     /// §6: the search stops at the last change of the reader's own affiliation. Before that change, the reader may not have been
     /// allowed to see the lists.
-    fn outdated(&self, existing: &Existing, readable: Readable, reader: &BareJid, known: ListVersion) -> Option<Outdated<'_>> {
+    fn outdated(&self, existing: &RoomState, readable: Readable, reader: &BareJid, known: ListVersion) -> Option<Outdated<'_>> {
         let mut changes: Vec<&Reaffiliated> = self.changes.iter().collect();
         let (mut version, mut outdated) = (self.current(readable), Outdated::new());
         while version != known {
@@ -121,7 +121,7 @@ impl AffiliationVersions {
 
 impl Readable {
     /// The affiliation lists that an occupant may read (XEP-0045 §5.2.3); `None` if it may read none.
-    fn to(existing: &Existing, occupant: &Occupant) -> Option<Readable> {
+    fn to(existing: &RoomState, occupant: &Occupant) -> Option<Readable> {
         let rank = existing.affiliation(&occupant.jid);
         let lists = LISTS.map(|list| affiliation_change::may_read(&existing.config, rank, occupant.role, list));
         lists.contains(&true).then_some(Readable(lists))
@@ -137,7 +137,7 @@ impl Readable {
 /// right to read them changes.
 ///
 /// The broadcasts of XEP-0045 are not enough. They show real JIDs only to some occupants, and others may read the lists too.
-pub(super) fn news(room: &BareJid, before: &Existing, after: &Existing, newcomer: Option<&Session>) -> Vec<Effect> {
+pub(super) fn news(room: &BareJid, before: &RoomState, after: &RoomState, newcomer: Option<&Session>) -> Vec<Effect> {
     let Some((old, new)) = before.versions.as_deref().zip(after.versions.as_deref()) else { return Vec::new() };
     let mut outdated = Outdated::new();
     for change in new.affiliations.changes.iter().skip(old.affiliations.changes.len()) {
@@ -146,7 +146,7 @@ pub(super) fn news(room: &BareJid, before: &Existing, after: &Existing, newcomer
     let mut readers: BTreeMap<_, Vec<Session>> = BTreeMap::new();
     for occupant in after.occupants.values() {
         for seat in occupant.seats.iter().filter(|seat| seat.follows.affiliations && Some(&seat.session) != newcomer) {
-            let former = before.sessions.get(&seat.session.jid).and_then(|nick| before.occupants.get(nick));
+            let former = before.occupant_at(&seat.session.jid);
             let rights = (former.and_then(|former| Readable::to(before, former)), Readable::to(after, occupant));
             readers.entry(rights).or_default().push(seat.session.clone());
         }
@@ -165,7 +165,7 @@ pub(super) fn news(room: &BareJid, before: &Existing, after: &Existing, newcomer
     effects
 }
 
-fn listed(existing: &Existing, jid: &BareJid) -> Affiliation {
+fn listed(existing: &RoomState, jid: &BareJid) -> Affiliation {
     existing.affiliates.get(jid).map_or(Affiliation::None, |affiliate| affiliate.affiliation)
 }
 
@@ -174,12 +174,12 @@ fn hash(key: &[u8; 32], jid: &BareJid, affiliation: Affiliation) -> u64 {
 }
 
 /// Returns the list version that follows `version` when the affiliation of `jid` changes from `from` to `to`.
-fn step(existing: &Existing, version: ListVersion, jid: &BareJid, from: Affiliation, to: Affiliation) -> ListVersion {
+fn step(existing: &RoomState, version: ListVersion, jid: &BareJid, from: Affiliation, to: Affiliation) -> ListVersion {
     ListVersion(version.0 ^ hash(&existing.occupant_key, jid, from) ^ hash(&existing.occupant_key, jid, to))
 }
 
 /// Builds the messages with all affiliations that the client may read. The messages are computed as a diff against empty lists.
-fn whole(room: &BareJid, existing: &Existing, readable: Readable) -> Vec<Encoded> {
+fn whole(room: &BareJid, existing: &RoomState, readable: Readable) -> Vec<Encoded> {
     messages(room, existing, readable, None, &existing.affiliates.keys().map(|jid| (jid, Affiliation::None)).collect())
 }
 
@@ -188,7 +188,7 @@ fn whole(room: &BareJid, existing: &Existing, readable: Readable) -> Vec<Encoded
 /// If `since` is `None`, the client needs the full list, and gets at least one message. Otherwise the result may be empty.
 fn messages(
     room: &BareJid,
-    existing: &Existing,
+    existing: &RoomState,
     readable: Readable,
     mut since: Option<ListVersion>,
     outdated: &Outdated,

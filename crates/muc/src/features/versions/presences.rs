@@ -11,7 +11,7 @@ use crate::change::Entry;
 use crate::effect::{Shown, View, What};
 use crate::features::presence;
 use crate::occupant::Occupant;
-use crate::room::Existing;
+use crate::room::RoomState;
 
 /// The current version of a room's presence list (XEP-0436), and the recent changes that led to it.
 #[derive(Clone, PartialEq, Debug)]
@@ -34,12 +34,12 @@ pub struct PresenceChange {
 }
 
 impl PresenceVersions {
-    pub(super) fn first(existing: &Existing, entry: &Entry) -> PresenceVersions {
+    pub(super) fn first(existing: &RoomState, entry: &Entry) -> PresenceVersions {
         PresenceVersions { current: next(existing, entry, ListVersion::default()), changes: QueueSync::default() }
     }
 
     /// Records a broadcast presence, which creates the next version.
-    pub(super) fn note(&mut self, before: &Existing, entry: &Entry, what: &What) {
+    pub(super) fn note(&mut self, before: &RoomState, entry: &Entry, what: &What) {
         let from = self.current;
         self.current = next(before, entry, from);
         // The `else` case is the presence of an affiliated user who is not in the room. Changes are recorded by nick, but that
@@ -63,7 +63,7 @@ impl PresenceVersions {
     pub(super) fn since(
         &self,
         room: &BareJid,
-        existing: &Existing,
+        existing: &RoomState,
         newcomer: &Occupant,
         known: ListVersion,
     ) -> Option<Vec<What>> {
@@ -89,13 +89,13 @@ impl PresenceVersions {
     }
 }
 
-fn shown_occupant<'a>(existing: &'a Existing, nick: &Nick) -> Option<&'a std::sync::Arc<Occupant>> {
+fn shown_occupant<'a>(existing: &'a RoomState, nick: &Nick) -> Option<&'a std::sync::Arc<Occupant>> {
     existing.occupants.get(nick).filter(|occupant| existing.config.presence_broadcast.shows(occupant.role))
 }
 
 /// Computes the next version of the presence list after `from`. Versions must be unique, but log indexes can repeat after a
 /// restore from a backup. The hash therefore includes the entry's time.
-fn next(existing: &Existing, entry: &Entry, from: ListVersion) -> ListVersion {
+fn next(existing: &RoomState, entry: &Entry, from: ListVersion) -> ListVersion {
     ListVersion::of(&existing.occupant_key, &format!("presences {from} {} {}", entry.index, entry.time.0))
 }
 
@@ -108,7 +108,7 @@ pub(super) fn as_seen(version: ListVersion, sees_jids: bool) -> ListVersion {
 
 /// Whether the presence list changed in a way that cannot be recorded per nick. That happens when `presence_broadcast` changes.
 /// It also happens when affiliations change, if the list includes affiliated users who are not in the room.
-pub(super) fn cannot_be_told_by_nicks(before: &Existing, after: &Existing) -> bool {
+pub(super) fn cannot_be_told_by_nicks(before: &RoomState, after: &RoomState) -> bool {
     let broadcast = &after.config.presence_broadcast;
     before.config.presence_broadcast != *broadcast || (broadcast.none && !before.affiliates.ptr_eq(&after.affiliates))
 }

@@ -115,8 +115,8 @@ pub(super) fn of_changes(archived: &[Archived]) -> Vec<Named> {
 pub(super) fn of_state(state: &Shard, pairs: &[Pair]) -> Vec<Named> {
     let named = |(key, _): &Pair| {
         let jid = std::str::from_utf8(key.strip_prefix(b"room/")?.strip_suffix(b"\0head")?).ok()?;
-        let room = state.room(&BareJid::parse(jid).ok()?)?.state()?;
-        Some((room.archive?, Some(Owner::Room(room.jid))))
+        let room = state.room(&BareJid::parse(jid).ok()?)?;
+        Some((room.state()?.archive?, Some(Owner::Room(room.jid().clone()))))
     };
     let accounts =
         state.accounts().all_data().filter_map(|(account, data)| Some((data.archive?, Some(Owner::Account(account.clone())))));
