@@ -43,6 +43,8 @@ pub(crate) struct Asker<'a> {
     pub jid: BareJid,
     pub authority: Affiliation,
     pub occupant: Option<&'a Occupant>,
+    /// How the changes that it makes name it.
+    pub actor: Actor,
     /// Whether the request comes from the MUC service itself. The service acts as a moderator without joining the room.
     pub is_the_service: bool,
     /// The service's settings, which say whether service admins have owner rights in the room.
@@ -62,8 +64,9 @@ impl Asker<'_> {
 pub(crate) fn asker<'a>(room: &'a Room, existing: &RoomState, request: &RoomRequest, service: &'a Service) -> Asker<'a> {
     let jid = request.session.jid.to_bare();
     let occupant = room.occupant_of(&request.session).map(|(_, occupant)| occupant.as_ref());
+    let actor = Actor { nick: occupant.map(|occupant| occupant.nick.clone()), jid: request.session.jid.clone() };
     let is_the_service = room.is_asked_by_its_service(request);
-    Asker { authority: existing.authority(&jid, service), jid, occupant, is_the_service, service }
+    Asker { authority: existing.authority(&jid, service), jid, occupant, actor, is_the_service, service }
 }
 
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
@@ -75,10 +78,9 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     if items.is_empty() {
         return Err(bad_item("the request must have at least one item"));
     }
-    let actor = Actor { nick: asker.occupant.map(|occupant| occupant.nick.clone()), jid: iq.request.session.jid.clone() };
     let ends = items.iter().map(|item| timed::end_of(item, iq.context)).collect::<Result<Vec<_>, _>>()?;
     let items: Vec<_> = items.into_iter().zip(ends).collect();
-    let Judged { news, repeated } = judge(iq.room, &asker, actor, &items).map_err(RefusedSet::repeating_items)?;
+    let Judged { news, repeated } = judge(iq.room, &asker, &items).map_err(RefusedSet::repeating_items)?;
     Ok(Outcome::Log(if !news.items.is_empty() {
         Change::Moderate(news)
     } else if iq.context.service.has(Feature::SilentReaffirmation) {
@@ -120,23 +122,18 @@ impl From<Refusal> for RefusedSet<'_> {
 }
 
 /// Checks admin items that the room built itself, for example from a form or an invitation. Such items have no expiry time.
-pub(crate) fn decide_items(room: &Room, asker: &Asker, actor: Actor, items: &[&Element]) -> Result<Moderation, Refusal> {
+pub(crate) fn decide_items(room: &Room, asker: &Asker, items: &[&Element]) -> Result<Moderation, Refusal> {
     let lasting: Vec<_> = items.iter().map(|item| (*item, None)).collect();
-    judge(room, asker, actor, &lasting).map(|judged| judged.news).map_err(|refused| refused.why)
+    judge(room, asker, &lasting).map(|judged| judged.news).map_err(|refused| refused.why)
 }
 
 /// Checks the items in order, each against a copy of the room with the earlier items applied. The sender keeps the rights that it
 /// had before the request. Checking continues after a refused item, so that the error can list all offending items.
-fn judge<'a>(
-    room: &Room,
-    asker: &Asker,
-    actor: Actor,
-    items: &[(&'a Element, Option<Expiry>)],
-) -> Result<Judged, RefusedSet<'a>> {
+fn judge<'a>(room: &Room, asker: &Asker, items: &[(&'a Element, Option<Expiry>)]) -> Result<Judged, RefusedSet<'a>> {
     ITEMS.check_len(items.len()).map_err(Refusal::from)?;
     let mut concerned = BTreeMap::new();
     let mut applied = room.clone();
-    let mut moderation = Moderation { actor: Some(actor), items: Vec::new(), is_noted: true };
+    let mut moderation = Moderation { actor: Some(asker.actor.clone()), items: Vec::new(), is_noted: true };
     let mut repeated = Vec::new();
     let mut refused: Option<RefusedSet> = None;
 

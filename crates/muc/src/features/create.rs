@@ -8,7 +8,7 @@ use conclave_xmpp::{
 };
 
 use crate::affiliation::{Affiliate, Affiliation};
-use crate::change::{Actor, Change, Creation, Entry, HistoryWish, Join, Moderation, WholeRoom};
+use crate::change::{Change, Creation, Entry, HistoryWish, Join, Moderation, WholeRoom};
 use crate::config::{RoomConfig, fully_named};
 use crate::effect::Effect;
 use crate::features::versions::NamedVersions;
@@ -123,8 +123,7 @@ pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &RoomRequest, 
     let items: Vec<&Element> = asked.children().filter(|child| child.is("item", ns::MUC_ADMIN)).collect();
     let Some(existing) = draft.existing.as_deref() else { return Ok(Outcome::Nothing) };
     let asker = admin::asker(&draft, existing, request, service);
-    let actor = Actor { nick: None, jid: request.session.jid.clone() };
-    let items = admin::decide_items(&draft, &asker, actor, &items)?.items;
+    let items = admin::decide_items(&draft, &asker, &items)?.items;
     let is_imported = asked.name() == "begin-import";
     Ok(Outcome::Log(Change::Create(Box::new(WholeRoom { config, occupant_key, items, notes_time: true, is_imported }))))
 }

@@ -4,7 +4,7 @@
 use conclave_xmpp::{BareJid, Condition, Element, ns};
 
 use crate::affiliation::Affiliation;
-use crate::change::{Actor, Change};
+use crate::change::Change;
 use crate::features::admin;
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, Service};
@@ -16,16 +16,12 @@ use crate::service_request::affiliation_item;
 /// If the invitee needs membership to join, this only grants the membership, and the result is empty. The requesting node must
 /// then repeat the request to get the invitation.
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
-    let RoomIq { room, existing, payload: asked, request, context, .. } = *iq;
+    let RoomIq { room, existing, payload: asked, context, .. } = *iq;
     let jid = BareJid::parse_at(asked.attribute("jid").unwrap_or_default(), context.service.feature_level);
     let jid = jid.map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
     admin::REASON.check(asked.attribute("reason").unwrap_or_default())?;
     match membership(existing, &jid, &context.service)? {
-        Some(item) => {
-            let asker = iq.asker();
-            let actor = Actor { nick: None, jid: request.session.jid.clone() };
-            Ok(Outcome::Log(Change::Moderate(admin::decide_items(room, &asker, actor, &[&item])?)))
-        }
+        Some(item) => Ok(Outcome::Log(Change::Moderate(admin::decide_items(room, &iq.asker(), &[&item])?))),
         None => {
             let invitation = Element::new("x", ns::CONFERENCE)
                 .with("jid", room.jid().as_str())

@@ -7,7 +7,7 @@ use conclave_xmpp::{
 };
 
 use crate::affiliation::Affiliation;
-use crate::change::{Actor, Moderation};
+use crate::change::Moderation;
 use crate::features::admin::{self, Asker};
 use crate::features::{invitation, inviters};
 use crate::letter::{LETTERS_MAX, Letter};
@@ -43,7 +43,7 @@ pub(crate) fn decide(sent: &RoomMessage, invites: &[&Element]) -> Result<Outcome
     let hides_bans = authority(&inviter.jid) < Affiliation::Admin;
     let is_withheld = |invitation: &Invitation| hides_bans && authority(&invitation.to.to_bare()) == Affiliation::Outcast;
     let passed: Vec<&Invitation> = invitations.iter().filter(|invitation| !is_withheld(invitation)).collect();
-    let memberships = memberships(sent, existing, inviter, &passed)?;
+    let memberships = memberships(sent, existing, &passed)?;
     let invitees = passed.iter().map(|invitation| invitation.to.to_bare()).collect();
     let first = inviters::decide(existing, inviter, invitees, memberships, context);
     let waits = context.service.has(Feature::OfflineInvitations);
@@ -99,12 +99,7 @@ fn read<'a>(invite: &'a Element, request: &RoomRequest, context: &Context) -> Re
 
 /// Grants membership to invitees who could not join otherwise; `None` if no invitee needs it. The returned change is committed
 /// before the invitations are sent.
-fn memberships(
-    sent: &RoomMessage,
-    existing: &RoomState,
-    inviter: &Occupant,
-    invitations: &[&Invitation],
-) -> Result<Option<Moderation>, Refusal> {
+fn memberships(sent: &RoomMessage, existing: &RoomState, invitations: &[&Invitation]) -> Result<Option<Moderation>, Refusal> {
     let RoomMessage { room, request, context, .. } = *sent;
     let membership = |invitation: &Invitation| invitation::membership(existing, &invitation.to.to_bare(), &context.service);
     let items = invitations.iter().filter_map(|invitation| membership(invitation).transpose());
@@ -119,8 +114,7 @@ fn memberships(
     }
     // The right to invite includes the right to make the invitee a member. So treat the inviter as an admin for this change.
     let asker = Asker { authority: asker.authority.max(Affiliation::Admin), ..asker };
-    let actor = Actor { nick: Some(inviter.nick.clone()), jid: request.session.jid.clone() };
-    let moderation = admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>())?;
+    let moderation = admin::decide_items(room, &asker, &items.iter().collect::<Vec<_>>())?;
     // Record the new memberships in the moderation log only if the inviter is an admin or owner. The log has a limited size, so
     // many invitations from members could push out the moderators' actions.
     Ok(Some(Moderation { is_noted: is_admin, ..moderation }))

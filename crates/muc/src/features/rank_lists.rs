@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use conclave_xmpp::{BareJid, DataForm, Element, Feature, Field, FieldKind, FormError, Jid};
 
 use crate::affiliation::Affiliation;
-use crate::change::{Actor, Moderation};
+use crate::change::Moderation;
 use crate::features::admin;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
@@ -38,9 +38,7 @@ pub(crate) fn decide(iq: &RoomIq, form: &DataForm) -> Result<Option<Moderation>,
     if items.is_empty() {
         return Ok(None);
     }
-    let asker = iq.asker();
-    let actor = Actor { nick: asker.occupant.map(|occupant| occupant.nick.clone()), jid: iq.request.session.jid.clone() };
-    admin::decide_items(iq.room, &asker, actor, &items.iter().collect::<Vec<_>>()).map(Some)
+    admin::decide_items(iq.room, &iq.asker(), &items.iter().collect::<Vec<_>>()).map(Some)
 }
 
 fn bearers(existing: &RoomState, affiliation: Affiliation) -> BTreeSet<BareJid> {

@@ -6,7 +6,7 @@ use conclave_xmpp::{
     Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, FullJid, Jid, Nick, StanzaName, StanzaWriter, ns,
 };
 
-use crate::change::{Actor, Change};
+use crate::change::Change;
 use crate::effect::{Audience, Effect, What};
 use crate::features::{admin, nickname};
 use crate::occupant::Occupant;
@@ -101,8 +101,7 @@ fn approve(
         return Ok(Outcome::Nothing);
     }
     let asker = admin::asker(room, existing, request, &context.service);
-    let actor = Actor { nick: Some(moderator.nick.clone()), jid: request.session.jid.clone() };
-    Ok(Outcome::Log(Change::Moderate(admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>())?)))
+    Ok(Outcome::Log(Change::Moderate(admin::decide_items(room, &asker, &items.iter().collect::<Vec<_>>())?)))
 }
 
 /// Finds the occupants named in a voice approval form. The JID takes precedence over the nick, because another user may have
