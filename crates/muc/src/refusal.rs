@@ -65,7 +65,7 @@ impl Refusal {
     }
 
     /// Refuses a request that conflicts with the room's state, for example with another account's nick.
-    pub fn conflict(text: &'static str) -> Refusal {
+    pub fn conflict(text: impl Into<Cow<'static, str>>) -> Refusal {
         Refusal::new(Condition::Conflict, text)
     }
 

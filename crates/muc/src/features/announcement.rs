@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Condition, Feature, Fragment, Limit, Nick};
+use conclave_xmpp::{BareJid, Feature, Fragment, Limit, Nick};
 
 use crate::archive::Sender;
 use crate::change::{Announcement, Change, Entry};
@@ -88,10 +88,7 @@ fn free_nick(iq: &RoomIq, asked: &str) -> Result<Nick, Refusal> {
 
     let is_used = nickname::other_bearer(iq.existing, &service, &nick).is_some();
     if is_used || nickname::is_reserved_for_others(iq.existing, &service, &nick) {
-        return Err(Refusal::new(
-            Condition::Conflict,
-            format!("a user has or has reserved the nick \"{nick}\"; choose another one"),
-        ));
+        return Err(Refusal::conflict(format!("a user has or has reserved the nick \"{nick}\"; choose another one")));
     }
     Ok(nick)
 }

@@ -15,10 +15,6 @@ use crate::role::Role;
 use crate::room::RoomState;
 use crate::status::StatusCode;
 
-const INVITES_VAR: &str = "muc#roomconfig_allowinvites";
-/// An older name for `INVITES_VAR`, which clients still send.
-const MEMBER_INVITES_VAR: &str = "{http://prosody.im/protocol/muc}roomconfig_allowmemberinvites";
-
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_membersonly",
     needs: Feature::Rooms,
@@ -30,7 +26,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 };
 
 pub(crate) const ALLOW_INVITES: ConfigField = ConfigField {
-    var: INVITES_VAR,
+    var: "muc#roomconfig_allowinvites",
     needs: Feature::Rooms,
     show: |var, config| show_boolean(var, "Members may invite others, who then become members", config.allow_invites),
     set: |config, field, _| {
@@ -39,14 +35,11 @@ pub(crate) const ALLOW_INVITES: ConfigField = ConfigField {
     },
 };
 
+/// An older name for [`ALLOW_INVITES`], which clients still send.
 pub(crate) const ALLOW_MEMBER_INVITES: ConfigField = ConfigField {
-    var: MEMBER_INVITES_VAR,
-    needs: Feature::Rooms,
+    var: "{http://prosody.im/protocol/muc}roomconfig_allowmemberinvites",
     show: |var, config| show_boolean(var, "Members may invite others", config.allow_invites),
-    set: |config, field, _| {
-        config.allow_invites = field.boolean()?;
-        Ok(())
-    },
+    ..ALLOW_INVITES
 };
 
 pub(crate) const MEMBER_LIST: ConfigField = ConfigField {

@@ -1,6 +1,6 @@
 //! Registering with a room (XEP-0045 §7.10): an account that has an affiliation reserves a nick.
 
-use conclave_xmpp::{BareJid, Condition, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
+use conclave_xmpp::{BareJid, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Change, Moderation};
@@ -98,7 +98,7 @@ fn submitted_nick(query: &Element) -> Result<Option<Nick>, Refusal> {
 /// Refuses a nick that another account has reserved or is using.
 fn check_available(existing: &RoomState, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
     if nickname::is_reserved_for_others(existing, jid, nick) || nickname::other_bearer(existing, jid, nick).is_some() {
-        return Err(Refusal::new(Condition::Conflict, "§7.10: this nickname belongs to another user"));
+        return Err(Refusal::conflict("§7.10: this nickname belongs to another user"));
     }
     Ok(())
 }

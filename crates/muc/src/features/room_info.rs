@@ -3,7 +3,7 @@
 use conclave_xmpp::{BareJid, DataForm, Feature, Field, FieldKind, FormError, FormKind, ns};
 
 use crate::affiliation::Affiliation;
-use crate::config::{ConfigField, text_of};
+use crate::config::{ConfigField, show_boolean, text_of};
 use crate::features::access::{self, Viewer};
 use crate::features::{activity, avatar, hats, private_message};
 use crate::percent;
@@ -57,14 +57,13 @@ pub(crate) const LOGS: ConfigField = ConfigField {
 pub(crate) fn form(room: &Room, existing: &RoomState, request: &RoomRequest, context: &Context) -> DataForm {
     let viewer = Viewer::of(room, existing, request, context);
     let config = &existing.config;
-    let yes_or_no = |var, value| Field::new(FieldKind::Boolean, var, if value { "1" } else { "0" });
     let history = config.history_length.min(context.service.history_max);
     let always = [
         text("muc#roominfo_description", &config.description).label("Description"),
         text("muc#roominfo_occupants", &existing.occupants.size().to_string()).label("Number of occupants"),
         text("muc#roomconfig_roomname", &config.name).label("Name"),
-        yes_or_no("muc#roomconfig_changesubject", config.change_subject).label("Participants may change the subject"),
-        yes_or_no("muc#roomconfig_allowinvites", config.allow_invites).label("Members may invite others"),
+        show_boolean("muc#roomconfig_changesubject", "Participants may change the subject", config.change_subject),
+        show_boolean("muc#roomconfig_allowinvites", "Members may invite others", config.allow_invites),
         text("muc#roomconfig_allowpm", private_message::form_value(config.allow_pm)).label("Who may send private messages"),
         text("muc#maxhistoryfetch", &history.to_string()).label("Maximum number of history messages"),
     ];
