@@ -113,7 +113,7 @@ pub enum ServiceRequest {
         /// Whether each row also has its [seats](ListedSeat).
         seats: bool,
     },
-    /// Give an occupant a role.
+    /// Give an occupant a role. The role `none` kicks it.
     GiveRole {
         /// The occupant's nick.
         nick: String,
@@ -137,13 +137,6 @@ pub enum ServiceRequest {
     Unmute(BareJid),
     /// Return the moderation log.
     ListModerations,
-    /// Remove an occupant.
-    Kick {
-        /// The occupant's nick.
-        nick: String,
-        /// The reason for the kick, shown to the occupants.
-        reason: Option<String>,
-    },
     /// Send a groupchat message from the room itself.
     Say {
         /// The text of the message.
@@ -262,10 +255,6 @@ impl ServiceRequest {
             }
             ServiceRequest::Unmute(jid) => (IqKind::Set, own("unmute").with("jid", jid.as_str())),
             ServiceRequest::ListModerations => (IqKind::Get, Element::new("moderations", ns::MODERATION)),
-            ServiceRequest::Kick { nick, reason } => {
-                let item = Element::new("item", ns::MUC_ADMIN).with("nick", nick).with("role", "none");
-                (IqKind::Set, admin(item.with_children(admin_reason(reason))))
-            }
             ServiceRequest::Say { body, id, nick } => {
                 // The home of an older version refuses an unknown name, but would ignore an unknown attribute.
                 let say = nick.as_ref().map_or_else(|| own("say"), |nick| own("say-as").with("nick", nick));

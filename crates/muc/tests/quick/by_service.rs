@@ -34,7 +34,7 @@ fn say_as(nick: &str) -> ServiceRequest {
 }
 
 fn kick(nick: &str) -> ServiceRequest {
-    ServiceRequest::Kick { nick: nick.to_owned(), reason: Some("flood".to_owned()) }
+    ServiceRequest::GiveRole { nick: nick.to_owned(), role: "none".to_owned(), reason: Some("flood".to_owned()), seconds: None }
 }
 
 fn invite(jid: &str) -> ServiceRequest {

@@ -126,7 +126,8 @@ impl Operation for RoomKick {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
-        context.rooms().change(&self.room, ServiceRequest::Kick { nick: self.nick, reason: self.reason }).await
+        let kick = ServiceRequest::GiveRole { nick: self.nick, role: "none".to_owned(), reason: self.reason, seconds: None };
+        context.rooms().change(&self.room, kick).await
     }
 }
 

@@ -179,7 +179,7 @@ fn rooms_are_listed_and_shown() {
         - audit r0001 --dir DIR
         not done: r0001@conference.localhost is asked to ListModerations
         - kick r0001 Ann --dir DIR
-        not done: r0001@conference.localhost is asked to Kick { nick: "Ann", reason: None }
+        not done: r0001@conference.localhost is asked to GiveRole { nick: "Ann", role: "none", reason: None, seconds: None }
         - kick nowhere Ann --dir DIR
         not done: there is no room nowhere@conference.localhost
         - say r0001 hello --id 7 --dir DIR
