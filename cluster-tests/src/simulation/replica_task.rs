@@ -62,7 +62,7 @@ impl ReplicaTask {
     pub fn start(node: u32, home: HomeSettings, service: Arc<Service>, store: Store, skew: u64, now: u64) -> ReplicaTask {
         let mut driver = ReplicaDriver::new(Incarnation { node, number: 0 }, home, service, now);
         driver.restore(store.index, &store.pairs()).unwrap_or_else(|error| panic!("node {node} reads its store: {error}"));
-        driver.count_rooms_in(Arc::default(), 0);
+        driver.replica_mut().count_rooms_in(Arc::default(), 0);
         ReplicaTask {
             node,
             driver,
@@ -79,7 +79,7 @@ impl ReplicaTask {
     }
 
     pub fn limit_unsaved(&mut self, bytes_max: usize) {
-        self.driver.count_writes_in(Arc::new(UnsavedWrites::with_limit(bytes_max)));
+        self.driver.replica_mut().count_writes_in(Arc::new(UnsavedWrites::with_limit(bytes_max)));
     }
 
     pub fn replica(&self) -> &Replica {
@@ -105,9 +105,9 @@ impl ReplicaTask {
     /// Writes the changes to the store.
     pub fn checkpoint(&mut self) {
         let applied = self.replica().shard().applied();
-        self.store.take(self.driver.changes(), applied);
+        self.store.take(self.driver.replica_mut().changes(), applied);
         if !self.is_store_stalled {
-            self.driver.release_writes(applied);
+            self.driver.replica_mut().release_writes(applied);
         }
     }
 
@@ -155,7 +155,7 @@ impl ReplicaTask {
 
     /// Tells the replica which nodes live and which accounts exist, by the register.
     pub fn note_meta(&mut self, living: Lives, accounts: KnownAccounts, net: &mut SimulatedNet, log: &mut SimulatedLog) {
-        self.driver.note_directory(accounts.directory);
+        self.driver.replica_mut().note_directory(accounts.directory);
         self.driver.note_meta(living, accounts.deleted, self.at(net));
         self.carry_out(net, log);
     }

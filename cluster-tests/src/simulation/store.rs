@@ -42,7 +42,7 @@ impl Store {
 
     /// Takes what the newest entry adds to the archives, and what it removes from them.
     pub fn archive<O: Copy + PartialEq>(&mut self, driver: &mut ReplicaDriver<O>) {
-        for change in driver.take_archived() {
+        for change in driver.replica_mut().take_archived() {
             let archive = change.archive();
             self.feed.apply(&change);
             match change {

@@ -283,7 +283,7 @@ impl Replica {
         }
     }
 
-    /// Replaces the replica's view of the service's accounts.
+    /// Replaces the replica's view of the service's accounts. It must not be older than what the driver's `note_meta` gets.
     pub fn note_directory(&mut self, directory: Directory) {
         self.directory = Arc::new(directory);
         if let Some(home) = &mut self.home {

@@ -10,20 +10,15 @@ mod subscriptions;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use conclave_accounts::features::push::PushOutcome;
-use conclave_muc::archive::Archived;
 use conclave_muc::{Context, Service};
 use conclave_xmpp::Timestamp;
 
 use super::Replica;
 use crate::delivery::request::Request;
-use crate::home::{self, Directory, HomeSettings};
+use crate::home::{self, HomeSettings};
 use crate::incarnation::Incarnation;
-use crate::ledger::Ledger;
 use crate::meta::OpenDeletions;
 use crate::meta::lives::Lives;
-use crate::room_quota::RoomQuota;
-use crate::unsaved::UnsavedWrites;
 use crate::wire::Undecodable;
 use crate::wire::delivery::{Subscribe, ToHome};
 use subscriptions::Subscriber;
@@ -121,26 +116,6 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Sets the ledger in which all replicas of this node count each account's rooms, seats and affiliations.
-    pub fn count_in(&mut self, ledger: Arc<Ledger>) {
-        self.replica.count_in(ledger);
-    }
-
-    /// See [`Replica::count_rooms_in`].
-    pub fn count_rooms_in(&mut self, quota: Arc<RoomQuota>, shard: u16) {
-        self.replica.count_rooms_in(quota, shard);
-    }
-
-    /// See [`Replica::count_writes_in`].
-    pub fn count_writes_in(&mut self, unsaved: Arc<UnsavedWrites>) {
-        self.replica.count_writes_in(unsaved);
-    }
-
-    /// See [`Replica::set_ring_bytes`].
-    pub fn set_ring_bytes(&mut self, bytes: usize) {
-        self.replica.set_ring_bytes(bytes);
-    }
-
     /// This node's current Raft leadership. `Some` only while this replica is the home or is becoming the home.
     pub fn leadership(&self) -> Option<O> {
         self.leadership
@@ -151,29 +126,9 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         &self.replica
     }
 
-    /// Returns the outcomes of the home's pushes since the last call.
-    pub fn take_push_outcomes(&mut self) -> Vec<PushOutcome> {
-        self.replica.take_push_outcomes()
-    }
-
-    /// Returns and resets the home's counts of refused requests.
-    pub fn take_refused(&mut self) -> home::RefusalCounts {
-        self.replica.take_refused()
-    }
-
-    /// The records that have changed since the last call, for the state store.
-    pub fn changes(&mut self) -> Vec<crate::shard::stored::RecordChange> {
-        self.replica.changes()
-    }
-
-    /// Frees the large values of the checkpoints up to `index`, which must be on disk.
-    pub fn release_values(&mut self, index: u64) {
-        self.replica.release_values(index);
-    }
-
-    /// See [`Replica::release_writes`].
-    pub fn release_writes(&mut self, index: u64) {
-        self.replica.release_writes(index);
+    /// The replica, for the calls that produce no output: its limits, counts and checkpoints. Events must go through the driver.
+    pub fn replica_mut(&mut self) -> &mut Replica {
+        &mut self.replica
     }
 
     /// Replaces the state with records from disk or from another replica. The log continues after `index`.
@@ -182,22 +137,6 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.resign();
         self.out.extend(self.subscribers.drain(..).map(|subscriber| ReplicaDriverOutput::Close(subscriber.stream_id)));
         Ok(())
-    }
-
-    /// Drains the archive changes that applied entries have produced. After a restart, replayed entries produce their changes
-    /// again.
-    pub fn take_archived(&mut self) -> Vec<Archived> {
-        self.replica.take_archived()
-    }
-
-    /// Replaces the replica's view of the service's accounts. It must not be older than what `note_meta` gets.
-    pub fn note_directory(&mut self, directory: Directory) {
-        self.replica.note_directory(directory);
-    }
-
-    /// See [`Replica::note_file_room`].
-    pub fn note_file_room(&mut self, bytes: u64) {
-        self.replica.note_file_room(bytes);
     }
 
     /// Applies the next committed entry. `entry` is `None` for an internal Raft entry.

@@ -238,7 +238,7 @@ impl RestoredHome {
     fn of(shard: &Shard, feature_level: u32) -> RestoredHome {
         let settings = HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level };
         let mut driver = ReplicaDriver::new(HERE, settings, Arc::default(), 0);
-        driver.count_writes_in(Arc::default());
+        driver.replica_mut().count_writes_in(Arc::default());
 
         let restored = shard.freeze().map(|(key, value)| (key.clone(), with_archive(&key, &value, None).unwrap()));
         driver.restore(Some(shard.applied()), &Vec::from_iter(restored)).unwrap();
@@ -269,8 +269,8 @@ impl RestoredHome {
     fn save(&mut self) {
         assert!(self.0.replica().needs_checkpoint());
         let index = self.shard().applied();
-        self.0.changes();
-        self.0.release_writes(index);
+        self.0.replica_mut().changes();
+        self.0.replica_mut().release_writes(index);
         assert!(!self.0.replica().needs_checkpoint());
     }
 }

@@ -115,10 +115,13 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
     let terms = shared.terms.borrow().clone();
     let me = *shared.me.borrow();
     let mut driver = ReplicaDriver::new(me, terms.home, terms.service, ticks::now());
-    driver.count_in(shared.replicas.ledger.clone());
-    driver.count_rooms_in(shared.replicas.quota.clone(), shard);
-    driver.count_writes_in(shared.replicas.unsaved.clone());
-    driver.set_ring_bytes(shared.ring_bytes);
+
+    let replica = driver.replica_mut();
+    replica.count_in(shared.replicas.ledger.clone());
+    replica.count_rooms_in(shared.replicas.quota.clone(), shard);
+    replica.count_writes_in(shared.replicas.unsaved.clone());
+    replica.set_ring_bytes(shared.ring_bytes);
+
     let task = ShardTask {
         driver,
         reading_values: Arc::default(),
@@ -297,7 +300,7 @@ impl ShardTask {
         if self.shared.meta.has_changed().unwrap_or(false) {
             self.note_directory();
         }
-        self.driver.note_file_room(self.shared.files.room());
+        self.driver.replica_mut().note_file_room(self.shared.files.room());
         match word {
             ToShard::Opened(stream) => self.streams.open(stream),
             ToShard::Word { stream_id, edge, word } => self.driver.hear(stream_id, edge, word, self.moment()),
@@ -322,7 +325,7 @@ impl ShardTask {
 
     fn note_directory(&mut self) {
         let domains = self.shared.terms.borrow().service.domains.clone();
-        self.driver.note_directory(Directory::of(&self.shared.meta.borrow_and_update(), self.shard, domains));
+        self.driver.replica_mut().note_directory(Directory::of(&self.shared.meta.borrow_and_update(), self.shard, domains));
     }
 
     fn note_backend_settings(&mut self) {
@@ -348,8 +351,8 @@ impl ShardTask {
             self.proposed_at.clear();
         }
         self.driver.tick(at);
-        self.shared.metrics.count_pushes(self.driver.take_push_outcomes());
-        self.shared.metrics.count_refused(self.driver.take_refused());
+        self.shared.metrics.count_pushes(self.driver.replica_mut().take_push_outcomes());
+        self.shared.metrics.count_refused(self.driver.replica_mut().take_refused());
         self.shared.metrics.refused.count_all(Refused::Budget, self.shared.replicas.ledger.take_refused());
         self.note_figures();
         self.release_saved();

@@ -47,7 +47,7 @@ impl ShardTask {
 
     /// Passes the records of all applied entries to the archive in one job. It must precede each read and each checkpoint.
     fn archive(&mut self) {
-        let archived = self.driver.take_archived();
+        let archived = self.driver.replica_mut().take_archived();
         match self.replay {
             _ if archived.is_empty() => {}
             Replay::Over => self.shared.archives.keep(self.shard, &archived),
@@ -76,7 +76,7 @@ impl ShardTask {
             Step::Changes(answer) => {
                 // A replica that is catching up may not get to its tick.
                 self.release_saved();
-                let changes = self.driver.changes().into_iter();
+                let changes = self.driver.replica_mut().changes().into_iter();
                 let changes = changes.map(|(key, value)| (key.into(), value.map(Into::into))).collect();
                 if planted::is(Bug::CheckpointAhead) {
                     return answer.give(changes);
@@ -94,8 +94,8 @@ impl ShardTask {
 
     pub(super) fn release_saved(&mut self) {
         if let Some(index) = self.group.checkpoint_index() {
-            self.driver.release_values(index);
-            self.driver.release_writes(index);
+            self.driver.replica_mut().release_values(index);
+            self.driver.replica_mut().release_writes(index);
         }
     }
 
