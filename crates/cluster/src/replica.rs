@@ -11,7 +11,7 @@ use std::sync::Arc;
 use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushOutcome;
 use conclave_muc::archive::Archived;
-use conclave_muc::{BackendSettings, ClockGaps, Context, Service};
+use conclave_muc::{BackendSettings, ClockGaps, Context};
 use conclave_xmpp::{BareJid, Feature, Timestamp};
 
 use crate::clocks;
@@ -208,6 +208,11 @@ impl Replica {
         self.home.is_some()
     }
 
+    /// The home, and the committed state that its methods take; `None` unless this node is the home, or about to be.
+    pub fn home_mut(&mut self) -> Option<(&mut Home, &Shard)> {
+        Some((self.home.as_mut()?, &self.shard))
+    }
+
     /// The epoch of the current activation; `None` unless this replica is the home and already serves requests.
     pub fn serves(&self) -> Option<u64> {
         self.home.as_ref().and_then(Home::epoch)
@@ -331,41 +336,6 @@ impl Replica {
     /// the same changes again.
     pub fn take_archived(&mut self) -> Vec<Archived> {
         std::mem::take(&mut self.archived)
-    }
-
-    /// See [`Home::expire_questions`].
-    pub fn expire_questions(&mut self, context: &Context, out: &mut Vec<HomeOutput>) {
-        if let Some(home) = &mut self.home {
-            home.expire_questions(&self.shard, context, out);
-        }
-    }
-
-    /// Logs some more differences from meta's groups, if this replica is the home. Call this after each tick.
-    pub fn follow_teams(&mut self, context: &Context, out: &mut Vec<HomeOutput>) {
-        if let Some(home) = &mut self.home {
-            home.follow_teams(&self.shard, context, out);
-        }
-    }
-
-    /// Deletes expired messages from the rooms' histories, if this replica is the home. See [`Home::trim_histories`].
-    pub fn trim_histories(&mut self, service: &Service, now: u64, out: &mut Vec<HomeOutput>) {
-        if let Some(home) = &mut self.home {
-            home.trim_histories(&self.shard, service, now, out);
-        }
-    }
-
-    /// Packs the lists of some more rooms and accounts, if this replica is the home.
-    pub(crate) fn pack_lists(&mut self, now: u64, out: &mut Vec<HomeOutput>) {
-        if let Some(home) = &mut self.home {
-            home.pack_lists(&self.shard, now, out);
-        }
-    }
-
-    /// Ends unused slots and the files that are older than `days`, if this replica is the home.
-    pub fn expire_files(&mut self, days: u32, out: &mut Vec<HomeOutput>) {
-        if let Some(home) = &mut self.home {
-            home.expire_files(&self.shard, days, out);
-        }
     }
 
     /// Tells the home how many more bytes of files the disk of its node can take.

@@ -69,7 +69,7 @@ impl Home {
     }
 
     /// Ends unused slots, and the files that are older than `days`.
-    pub(crate) fn expire_files(&mut self, shard: &Shard, days: u32, out: &mut Vec<HomeOutput>) {
+    pub fn expire_files(&mut self, shard: &Shard, days: u32, out: &mut Vec<HomeOutput>) {
         let home = &mut self.shared.context(shard, out);
         self.parts.accounts.expire_files(home, days);
     }

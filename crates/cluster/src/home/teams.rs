@@ -111,7 +111,7 @@ impl Reconciliation {
 
 impl Home {
     /// Proposes the next batch of differences from the groups. Call this after each tick.
-    pub(crate) fn follow_teams(&mut self, shard: &Shard, context: &Context, out: &mut Vec<HomeOutput>) {
+    pub fn follow_teams(&mut self, shard: &Shard, context: &Context, out: &mut Vec<HomeOutput>) {
         let home = &mut self.shared.context(shard, out);
         if self.parts.teams.follow_meta(home) {
             self.parts.reconcile_batch(home, context);

@@ -262,14 +262,17 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// Runs the timers.
     pub fn tick(&mut self, at: Moment) {
         self.replica.tick(at.now, at.time, &mut self.decided);
+
         let context = self.context(at);
-        self.replica.expire_questions(&context, &mut self.decided);
-        self.replica.follow_teams(&context, &mut self.decided);
-        self.replica.trim_histories(&self.service, at.now, &mut self.decided);
-        self.replica.expire_files(self.service.uploads.days, &mut self.decided);
-        // The state store grows before it reuses the space of the old records.
-        if !at.disk_full {
-            self.replica.pack_lists(at.now, &mut self.decided);
+        if let Some((home, shard)) = self.replica.home_mut() {
+            home.expire_questions(shard, &context, &mut self.decided);
+            home.follow_teams(shard, &context, &mut self.decided);
+            home.trim_histories(shard, &self.service, at.now, &mut self.decided);
+            home.expire_files(shard, self.service.uploads.days, &mut self.decided);
+            // The state store grows before it reuses the space of the old records.
+            if !at.disk_full {
+                home.pack_lists(shard, at.now, &mut self.decided);
+            }
         }
 
         self.say_positions(at.now);

@@ -30,7 +30,11 @@ fn make_persistent() -> Element {
 fn tick(bench: &mut Bench, now: u64) {
     let time = bench.context.now;
     bench.run(|replica, out| replica.tick(now, time, out));
-    bench.run(|replica, out| replica.trim_histories(&Service { archive_days: 1, ..Service::default() }, now, out));
+    bench.run(|replica, out| {
+        if let Some((home, shard)) = replica.home_mut() {
+            home.trim_histories(shard, &Service { archive_days: 1, ..Service::default() }, now, out);
+        }
+    });
     bench.commit_all();
 }
 

@@ -125,7 +125,9 @@ fn the_history_of_a_quiet_room_expires_with_the_archive() {
         bench.begin_again(2 * 86_400_000);
         bench.ask("ann", say("new"));
         let (service, mut out) = (conclave_muc::Service { archive_days: 1, ..Default::default() }, Vec::new());
-        bench.replica.trim_histories(&service, 0, &mut out);
+        if let Some((home, shard)) = bench.replica.home_mut() {
+            home.trim_histories(shard, &service, 0, &mut out);
+        }
         bench.sort(out);
         bench.commit_all();
         assert_eq!(bench.replica.shard().room(&bench.room).unwrap().state().unwrap().history.len(), left, "level {level}");

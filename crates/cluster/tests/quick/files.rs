@@ -61,7 +61,11 @@ impl Bench {
     /// The ended records at the monotonic time `now`, while the calendar is years ahead.
     fn ended_at(&mut self, now: u64, days: u32) -> Vec<FileId> {
         self.run(|replica, out| replica.tick(now, Timestamp(9999 * DAY_MS), out));
-        self.run(|replica, out| replica.expire_files(days, out));
+        self.run(|replica, out| {
+            if let Some((home, shard)) = replica.home_mut() {
+                home.expire_files(shard, days, out);
+            }
+        });
         self.commit_all();
         self.files().ended().collect()
     }

@@ -61,7 +61,9 @@ fn after(bench: &mut Bench, ms: u64) -> Vec<String> {
     let context = bench.context.clone();
     let delivered = bench.run(|replica, out| {
         replica.tick(context.clock.0, context.now, out);
-        replica.expire_questions(&context, out);
+        if let Some((home, shard)) = replica.home_mut() {
+            home.expire_questions(shard, &context, out);
+        }
     });
     [delivered, bench.commit_all()].concat()
 }

@@ -85,7 +85,9 @@ impl Site {
         let context = self.bench.context.clone();
         self.bench.run(|replica, out| {
             replica.tick(self.now, context.now, out);
-            replica.follow_teams(&context, out);
+            if let Some((home, shard)) = replica.home_mut() {
+                home.follow_teams(shard, &context, out);
+            }
         })
     }
 

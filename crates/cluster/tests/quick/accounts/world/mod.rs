@@ -118,7 +118,13 @@ impl World {
         (0..2).for_each(|shard| self.at_home(shard, |replica, out| replica.tick(now.0, now, out)));
 
         let context = self.context.clone();
-        (0..2).for_each(|shard| self.at_home(shard, |replica, out| replica.follow_teams(&context, out)));
+        for shard in 0..2 {
+            self.at_home(shard, |replica, out| {
+                if let Some((home, state)) = replica.home_mut() {
+                    home.follow_teams(state, &context, out);
+                }
+            });
+        }
         (0..2).for_each(|shard| self.report_taken(shard));
     }
 
