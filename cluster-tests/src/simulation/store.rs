@@ -37,7 +37,7 @@ impl Store {
 
     /// The whole state of a replica, without the archives.
     pub fn frozen(replica: &Replica) -> Store {
-        Store { index: Some(replica.shard().applied()), records: replica.freeze().collect(), ..Store::default() }
+        Store { index: Some(replica.shard().applied()), records: replica.shard().freeze().collect(), ..Store::default() }
     }
 
     /// Takes what the newest entry adds to the archives, and what it removes from them.

@@ -12,10 +12,9 @@ use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushOutcome;
 use conclave_muc::archive::Archived;
 use conclave_muc::{BackendSettings, ClockGaps, Context};
-use conclave_xmpp::{BareJid, Feature, Timestamp};
+use conclave_xmpp::{Feature, Timestamp};
 
 use crate::clocks;
-use crate::delivery::answer::RoomLine;
 use crate::delivery::request::Request;
 use crate::home::{ActivationStart, Directory, Home, HomeOutput, HomeSettings, JobResult, RefusalCounts};
 use crate::incarnation::Incarnation;
@@ -25,7 +24,7 @@ use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::room_quota::{RoomQuota, ShardQuota};
 use crate::shard::Shard;
-use crate::shard::stored::{RecordChange, StoredPair};
+use crate::shard::stored::RecordChange;
 use crate::unsaved::UnsavedWrites;
 use crate::wire::{Undecodable, log};
 use clock::Clock;
@@ -368,18 +367,8 @@ impl Replica {
         self.shard.dirty.has_packed_batch || self.home.as_ref().is_some_and(Home::needs_checkpoint)
     }
 
-    /// All records of the present state, for the state store.
-    pub fn freeze(&self) -> impl Iterator<Item = StoredPair> + Send + 'static {
-        self.shard.freeze()
-    }
-
     /// The shard's committed state, without the entries in flight.
     pub fn shard(&self) -> &Shard {
         &self.shard
-    }
-
-    /// Describes the room `one` for administrators, or all rooms of the shard if `one` is `None`.
-    pub fn room_lines(&self, one: Option<&BareJid>) -> Vec<RoomLine> {
-        self.shard.room_lines(one)
     }
 }

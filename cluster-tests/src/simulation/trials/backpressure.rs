@@ -54,6 +54,6 @@ pub fn a_crowd_talks_while_a_writer_outruns_the_store(seed: u64) {
 /// The values of all records of the first node.
 fn state_text(world: &World) -> String {
     let task = world.nodes[&1].replica.as_ref().expect("the first node has a replica");
-    let bytes: Vec<u8> = task.replica().freeze().flat_map(|(_, value)| value).collect();
+    let bytes: Vec<u8> = task.replica().shard().freeze().flat_map(|(_, value)| value).collect();
     String::from_utf8_lossy(&bytes).into_owned()
 }

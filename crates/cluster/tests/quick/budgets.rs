@@ -80,7 +80,7 @@ fn a_room_counts_against_its_creator_whoever_owns_it_and_also_after_a_restart() 
             assert!(passes(&mut bench, "ann", room, stanza));
         }
     }
-    let records: Vec<_> = bench.replica.freeze().collect();
+    let records: Vec<_> = bench.replica.shard().freeze().collect();
     bench.replica.restore(Some(bench.index), &records).unwrap();
     bench.begin_again(0);
     assert!(!passes(&mut bench, "ann", "r@c", join("A")));
@@ -161,7 +161,7 @@ fn what_a_replica_counts_entry_by_entry_is_what_its_rooms_hold() {
                 (replica, ledger)
             });
             replica.committed(index, entry, 0, &mut Vec::new()).unwrap();
-            let lines = replica.room_lines(None);
+            let lines = replica.shard().room_lines(None);
             let rooms = lines.iter().filter_map(|line| replica.shard().room(&BareJid::from_stored(&line.jid)));
             let mut held = BTreeMap::<BareJid, u64>::new();
             for room in rooms {

@@ -72,7 +72,7 @@ fn a_session_of_a_deleted_account_is_not_taken_for_the_next_one() {
     }
     bench.replica.note_deleted_accounts(OpenDeletions::default());
     // The next home has only the stored state.
-    let records: Vec<_> = bench.replica.freeze().collect();
+    let records: Vec<_> = bench.replica.shard().freeze().collect();
     assert!(!records.iter().any(|(key, _)| key.starts_with(b"session/")), "no direct message reaches her");
     bench.replica.restore(Some(bench.index), &records).unwrap();
     bench.begin_again(0);

@@ -53,7 +53,7 @@ proptest! {
             check_lists(bench.replica.shard());
             if step % every == 0 {
                 checkpoint(&mut store, bench.replica.changes());
-                prop_assert_eq!(&store, &bench.replica.freeze().collect());
+                prop_assert_eq!(&store, &bench.replica.shard().freeze().collect());
                 check_lists(&Shard::read(None, &store.iter().collect::<Vec<_>>()).unwrap());
             }
         }

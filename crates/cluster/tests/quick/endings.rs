@@ -78,7 +78,7 @@ fn time_goes_on_after_a_home_whose_calendar_was_ahead() {
 /// The replica of `banned` starts again from its records, `later` by the calendar.
 fn restarted(later: u64, gaps: &ClockGaps) -> Bench {
     let mut bench = banned();
-    let records = bench.replica.freeze().collect::<Vec<_>>();
+    let records = bench.replica.shard().freeze().collect::<Vec<_>>();
     bench.replica = Replica::new(HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level: FEATURE_LEVEL });
     bench.replica.restore(Some(bench.index), &records).unwrap();
     bench.replica.set_clock_gaps(gaps);

@@ -141,7 +141,7 @@ fn the_first_upload_wins_and_each_stage_survives_a_restart() {
     ] {
         assert_eq!(bench.file(id, action).map(|record| record.stage), stage, "{action:?}");
         checkpoint(&mut store, bench.replica.changes());
-        for records in [Vec::from_iter(store.clone()), bench.replica.freeze().collect()] {
+        for records in [Vec::from_iter(store.clone()), bench.replica.shard().freeze().collect()] {
             assert_eq!(Shard::read(Some(bench.index), &records).unwrap().accounts().files, bench.files(), "{action:?}");
         }
     }

@@ -19,7 +19,7 @@ fn destroyed(level: u32) -> Bench {
 }
 
 fn keys(bench: &Bench) -> Vec<String> {
-    let keys = bench.replica.freeze().map(|(key, _)| String::from_utf8_lossy(&key).into_owned());
+    let keys = bench.replica.shard().freeze().map(|(key, _)| String::from_utf8_lossy(&key).into_owned());
     keys.filter(|key| key.starts_with("room/")).collect()
 }
 
@@ -31,7 +31,7 @@ fn a_tombstone_is_one_record_and_no_room() {
     assert!(bench.ask("bob", join("Bob"))[0].contains("<gone "));
 
     // The next home knows it from the records.
-    let records: Vec<_> = bench.replica.freeze().collect();
+    let records: Vec<_> = bench.replica.shard().freeze().collect();
     bench.replica.restore(Some(bench.index), &records).unwrap();
     bench.begin_again(1);
     assert!(bench.ask("bob", join("Bob"))[0].contains("<gone "));
@@ -41,14 +41,14 @@ fn a_tombstone_is_one_record_and_no_room() {
 #[test]
 fn the_record_goes_when_its_time_is_over() {
     let mut bench = destroyed(4);
-    let mut stored = bench.replica.freeze().collect::<std::collections::BTreeMap<_, _>>();
+    let mut stored = bench.replica.shard().freeze().collect::<std::collections::BTreeMap<_, _>>();
     bench.replica.changes();
     bench.begin_again(MONTH_MS - 10);
     assert_eq!(keys(&bench), ["room/r@c\0grave"]);
     bench.begin_again(10);
     assert_eq!(keys(&bench), Vec::<String>::new());
     checkpoint(&mut stored, bench.replica.changes());
-    assert_eq!(stored, bench.replica.freeze().collect());
+    assert_eq!(stored, bench.replica.shard().freeze().collect());
 }
 
 #[test]

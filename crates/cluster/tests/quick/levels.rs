@@ -39,7 +39,7 @@ fn records_of_a_room_that_an_earlier_level_made_have_no_field_that_came_later() 
             bench.ask(who, stanza.with("id", "7").with("xml:lang", "de"));
             bench.commit_all();
         }
-        let records: Vec<_> = bench.replica.freeze().collect();
+        let records: Vec<_> = bench.replica.shard().freeze().collect();
         let is_packed = Feature::PackedLists.exists_at(level);
         let affiliations = if is_packed { ("affiliates", ".Affiliates") } else { ("affiliate/", ".Affiliate") };
         let parts = [("head", ".Head"), ("occupant/", ".Occupant"), affiliations, ("history/", ".Message")];

@@ -16,7 +16,7 @@ fn id_of(nick: &str, sent: &[String]) -> String {
 
 /// A replica on another node becomes the home, with what the checkpoint of the shard has.
 fn fail_over(bench: &mut Bench) {
-    let records: Vec<_> = bench.replica.freeze().collect();
+    let records: Vec<_> = bench.replica.shard().freeze().collect();
     let mut next = Replica::new(HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level: FEATURE_LEVEL });
     next.restore(Some(bench.index), &records).unwrap();
     let mut out = Vec::new();

@@ -87,9 +87,9 @@ fn checkpoints_and_snapshots_have_the_same_vcards() {
         assert_eq!(changes.iter().filter(|(key, _)| key.starts_with(b"vcard/")).count(), 1);
         store.extend(changes);
         store.retain(|_, value| value.is_some());
-        assert_eq!(store, bench.replica.freeze().map(|(key, value)| (key, Some(value))).collect());
+        assert_eq!(store, bench.replica.shard().freeze().map(|(key, value)| (key, Some(value))).collect());
     }
-    let records: Vec<_> = bench.replica.freeze().collect();
+    let records: Vec<_> = bench.replica.shard().freeze().collect();
     bench.replica.restore(Some(bench.index), &records).unwrap();
     bench.begin_again(1);
     assert_eq!(verdict(&mut bench, "cid", 1, RequestKind::VCardOf(ann())), Verdict::VCard(card("Ann")));

@@ -207,7 +207,7 @@ impl Bench {
 
     /// Reads the replica's state back from its records, which drops its frames, and proposes an activation.
     pub fn restart(&mut self) {
-        let records: Vec<_> = self.replica.freeze().collect();
+        let records: Vec<_> = self.replica.shard().freeze().collect();
         self.replica.restore(Some(self.index), &records).unwrap();
         self.run(|replica, out| replica.begin(HERE, Timestamp(0), out));
     }

@@ -78,7 +78,7 @@ fn a_restored_shard_takes_the_settings_of_meta_before_its_first_request() {
 
     let index = Some(bench.index);
     let restored = |(key, value): (Vec<u8>, Vec<u8>)| (key.clone(), with_archive(&key, &value, index).unwrap());
-    let records: Vec<_> = bench.replica.freeze().map(restored).collect();
+    let records: Vec<_> = bench.replica.shard().freeze().map(restored).collect();
     bench.replica.restore(index, &records).unwrap();
 
     let time = bench.context.now;

@@ -86,7 +86,7 @@ impl ShardTask {
                 self.shared.archives.synced(self.shard, || answer.give(changes));
             }
             Step::Freeze(answer) => {
-                let records = self.driver.replica().freeze();
+                let records = self.driver.replica().shard().freeze();
                 answer.give(Box::new(records.map(|(key, value)| (key.into(), value.into()))));
             }
         }

@@ -132,7 +132,7 @@ impl World {
             let home = &mut self.homes[shard];
             checkpoint(&mut home.store, home.replica.changes());
             home.stored = home.log.len();
-            assert!(home.store == home.replica.freeze().collect(), "the checkpoints differ from a snapshot");
+            assert!(home.store == home.replica.shard().freeze().collect(), "the checkpoints differ from a snapshot");
         }
     }
 
