@@ -76,9 +76,10 @@ pub struct Shard {
     pub(crate) has_archives: bool,
     /// Whether a room may have no last-used time. Only then does an `Activate` scan the rooms.
     may_lack_time_of_use: bool,
-    packed: PackCursor,
+    /// Which rooms and accounts have the packed layout.
+    pub(crate) packed: PackCursor,
     pub(crate) backend: events::BackendState,
-    team_revision: u64,
+    pub(crate) team_revision: u64,
     pub(crate) ring: Ring,
     pub(crate) dirty: Dirty,
     /// What this shard adds to the node's count of each account's rooms, seats and affiliations.

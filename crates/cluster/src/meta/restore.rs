@@ -74,17 +74,16 @@ pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u
     if key != HEAD {
         return Ok(value.to_vec());
     }
-    let mut head = wire::shard::decode_head(value)?;
+
+    let mut shard = Shard::default();
+    wire::shard::load_head(&mut shard, value)?;
     // The settings may have changed between the backups of meta and of this shard. Its first home must take those of meta.
-    head.backend.is_logged = false;
+    shard.backend.is_logged = false;
 
     // Cap the index at the end of the restored archive. Otherwise a replica would try forever to fetch the missing entries.
-    let archived = head.archived.min(upto.unwrap_or(0));
-    Ok(wire::shard::encode_head(&wire::shard::ShardHeader {
-        archived,
-        has_archives: head.has_archives && upto.is_some(),
-        ..head
-    }))
+    shard.archived = shard.archived.min(upto.unwrap_or(0));
+    shard.has_archives &= upto.is_some();
+    Ok(wire::shard::encode_head(&shard))
 }
 
 /// If `key` is a shard's header record, returns the log index of the last change to the shard's archive. Otherwise returns
@@ -93,7 +92,10 @@ pub fn archived_in(key: &[u8], value: &[u8]) -> Option<u64> {
     if key != HEAD {
         return None;
     }
-    wire::shard::decode_head(value).ok().map(|head| head.archived)
+
+    let mut shard = Shard::default();
+    wire::shard::load_head(&mut shard, value).ok()?;
+    Some(shard.archived)
 }
 
 /// The highest node id in a shard's state store record; 0 if the record contains no node id.

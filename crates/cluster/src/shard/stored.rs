@@ -68,23 +68,6 @@ impl Dirty {
 }
 
 impl Shard {
-    fn head(&self) -> Vec<u8> {
-        let Shard { epoch, number, time, clock, archived, has_archives, .. } = *self;
-        let packed = self.packed.clone();
-        let backend = self.backend.clone();
-        wire::shard::encode_head(&wire::shard::ShardHeader {
-            epoch,
-            number,
-            time,
-            clock,
-            archived,
-            has_archives,
-            packed,
-            backend,
-            team_revision: self.team_revision,
-        })
-    }
-
     /// The layout of a room or an account at the last checkpoint, and now.
     fn layouts_of(&self, owner: &BareJid) -> [Layout; 2] {
         [self.dirty.packed.layout_of(owner), self.packed.layout_of(owner)]
@@ -92,7 +75,7 @@ impl Shard {
 
     /// The records that have changed since the last call. A checkpoint writes them to the state store.
     pub fn changes(&mut self) -> Vec<RecordChange> {
-        let mut changes = vec![(HEAD.to_vec(), Some(self.head()))];
+        let mut changes = vec![(HEAD.to_vec(), Some(wire::shard::encode_head(self)))];
         for (jid, before) in std::mem::take(&mut self.dirty.rooms) {
             let affiliates = self.dirty.affiliates.remove(&jid);
             let layouts = self.layouts_of(&jid);
@@ -125,7 +108,7 @@ impl Shard {
 
     /// All records of the current state. The call is cheap, because the iterator encodes the records lazily.
     pub fn freeze(&self) -> impl Iterator<Item = StoredPair> + Send + 'static {
-        let head = (HEAD.to_vec(), self.head());
+        let head = (HEAD.to_vec(), wire::shard::encode_head(self));
         let rooms: Vec<Room> = self.rooms.values().chain(self.tombstones.values()).cloned().collect();
         let (sessions, repeats) = (self.sessions.clone(), self.repeats.frozen());
         let repeats = if planted::is(Bug::SnapshotWithoutRepeats) { Vec::new() } else { repeats };
@@ -159,23 +142,8 @@ impl Shard {
         shard.dirty.sessions = shard.sessions.clone();
         for (key, value) in records() {
             if key == HEAD {
-                let wire::shard::ShardHeader {
-                    epoch,
-                    number,
-                    time,
-                    clock,
-                    archived,
-                    has_archives,
-                    packed,
-                    backend,
-                    team_revision,
-                } = wire::shard::decode_head(value)?;
-                (shard.epoch, shard.number, shard.archived) = (epoch, number, archived);
-                (shard.time, shard.clock, shard.has_archives) = (time, clock, has_archives);
-                shard.dirty.packed = packed.clone();
-                shard.packed = packed;
-                shard.backend = backend;
-                shard.team_revision = team_revision;
+                wire::shard::load_head(&mut shard, value)?;
+                shard.dirty.packed = shard.packed.clone();
             } else if let Some(session) = key.strip_prefix(REPEATS) {
                 let session = session.try_into().map_err(|_| Undecodable::lacks("an 8-byte session id"))?;
                 shard.repeats.put(u64::from_be_bytes(session), wire::shard::decode_repeats(value)?);

@@ -5,7 +5,7 @@ use conclave_muc::ClockTime;
 use conclave_xmpp::{BareJid, FullJid, Timestamp};
 use prost::Message;
 
-use crate::shard::events::BackendState;
+use crate::shard::Shard;
 use crate::shard::packing::PackCursor;
 use crate::shard::repeats::{Holder, Logged};
 use crate::wire::{Undecodable, events};
@@ -15,66 +15,41 @@ mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.shard.v1.rs"));
 }
 
-/// A shard's header record, which has the fields that describe the shard as a whole.
-pub struct ShardHeader {
-    /// The log index of the newest `Activate` entry.
-    pub epoch: u64,
-    /// The sequence number of the newest entry within `epoch`.
-    pub number: u64,
-    /// The time of the newest entry.
-    pub time: Timestamp,
-    /// The shard clock's time at the newest entry; 0 while the feature level is below 4.
-    pub clock: ClockTime,
-    /// The index of the last entry that changed an archive; 0 if no entry has done so.
-    pub archived: u64,
-    /// Whether archives are enabled.
-    pub has_archives: bool,
-    /// Which rooms and accounts have the packed layout.
-    pub packed: PackCursor,
-    /// The settings for the backend, and the newest event.
-    pub(crate) backend: BackendState,
-    /// The highest revision of the groups that a home has begun to follow.
-    pub team_revision: u64,
-}
-
-/// Encodes the header record.
-pub fn encode_head(head: &ShardHeader) -> Vec<u8> {
+/// Encodes the header record, which has the fields that describe the shard as a whole.
+pub fn encode_head(shard: &Shard) -> Vec<u8> {
     proto::Head {
-        epoch: head.epoch,
-        number: head.number,
-        time_ms: head.time.0,
-        clock_ms: head.clock.0,
-        archived: head.archived,
-        has_archives: head.has_archives,
-        packed_up_to: head.packed.jid().map(BareJid::to_string),
-        is_packed: head.packed == PackCursor::Done,
-        backend: events::encode_state(&head.backend),
-        team_revision: head.team_revision,
+        epoch: shard.epoch,
+        number: shard.number,
+        time_ms: shard.time.0,
+        clock_ms: shard.clock.0,
+        archived: shard.archived,
+        has_archives: shard.has_archives,
+        packed_up_to: shard.packed.jid().map(BareJid::to_string),
+        is_packed: shard.packed == PackCursor::Done,
+        backend: events::encode_state(&shard.backend),
+        team_revision: shard.team_revision,
     }
     .encode_to_vec()
 }
 
-/// Decodes the header record.
-pub fn decode_head(bytes: &[u8]) -> Result<ShardHeader, Undecodable> {
-    let proto::Head { epoch, number, time_ms, clock_ms, archived, has_archives, packed_up_to, is_packed, backend, team_revision } =
-        Message::decode(bytes).map_err(Undecodable::garbled)?;
-    let packed = match packed_up_to {
-        _ if is_packed => PackCursor::Done,
+/// Sets the fields of `shard` that the header record has.
+pub fn load_head(shard: &mut Shard, bytes: &[u8]) -> Result<(), Undecodable> {
+    let head = proto::Head::decode(bytes).map_err(Undecodable::garbled)?;
+
+    shard.epoch = head.epoch;
+    shard.number = head.number;
+    shard.time = Timestamp(head.time_ms);
+    shard.clock = ClockTime(head.clock_ms);
+    shard.archived = head.archived;
+    shard.has_archives = head.has_archives;
+    shard.packed = match head.packed_up_to {
+        _ if head.is_packed => PackCursor::Done,
         Some(jid) => PackCursor::UpTo(BareJid::from_stored(&jid)),
         None => PackCursor::NotBegun,
     };
-    let backend = events::decode_state(&backend)?;
-    Ok(ShardHeader {
-        epoch,
-        number,
-        time: Timestamp(time_ms),
-        clock: ClockTime(clock_ms),
-        archived,
-        has_archives,
-        packed,
-        backend,
-        team_revision,
-    })
+    shard.backend = events::decode_state(&head.backend)?;
+    shard.team_revision = head.team_revision;
+    Ok(())
 }
 
 /// Encodes the numbers of a session's logged requests, which the shard keeps to detect retries.
