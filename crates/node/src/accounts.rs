@@ -182,7 +182,7 @@ impl AccountStore {
 
     /// Fails while the leader of meta may be too old for requests about sources and invitations.
     fn check_level(&self) -> Result<(), AccountError> {
-        self.meta().check_level_of_logins().map_err(|refusal| AccountError::Unreachable(refusal.to_string()))
+        self.meta().check_level(Feature::OutsideLogins).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))
     }
 
     fn meta(&self) -> Arc<Meta> {

@@ -2,7 +2,7 @@
 
 use conclave_accounts::AccountRequest;
 use conclave_cluster::meta::{Actor, CheckedLogin, ConsoleRequest};
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Feature};
 
 use super::{AccountError, AccountStore};
 
@@ -42,7 +42,7 @@ impl AccountStore {
     /// Also waits for the other nodes, because a load balancer may send the admin's next call to any of them.
     pub async fn ask_console(&self, request: ConsoleRequest) -> Result<(), AccountError> {
         // An older leader could not decode the request.
-        self.meta().check_level_of_console().map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
+        self.meta().check_level(Feature::ConsoleAdmins).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
 
         self.ask(request.into()).await?;
         self.cluster.wait_for_peers().await;
@@ -51,7 +51,7 @@ impl AccountStore {
 
     /// Meta refuses the change of a console admin, unless `actor` is the admin socket.
     pub(super) async fn change_as(&self, request: AccountRequest, actor: &Actor) -> Result<(), AccountError> {
-        if *actor == Actor::Socket && self.meta().check_level_of_console().is_ok() {
+        if *actor == Actor::Socket && self.meta().has(Feature::ConsoleAdmins) {
             return self.ask_console(ConsoleRequest::Change(request)).await;
         }
         self.change(request).await

@@ -8,7 +8,7 @@ use conclave_cluster::meta::{
     AccountInvitation, Actor, ApiToken, FullName, InvitationId, InvitationKind, InvitationUse, Issuer, MetaRequest,
     PendingInvitation, TeamId,
 };
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Feature};
 use tokio::sync::SemaphorePermit;
 use tokio::time::timeout;
 use tracing::info;
@@ -132,7 +132,9 @@ impl AccountStore {
     /// Takes no turn, so that clients cannot keep an operator waiting.
     pub async fn withdraw_invitation(&self, id: InvitationId) -> Result<(), AccountError> {
         // An older leader could not decode the request.
-        self.meta().check_level_of_withdrawal().map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
+        self.meta()
+            .check_level(Feature::InvitationWithdrawal)
+            .map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
         self.ask(MetaRequest::WithdrawInvitation(id)).await?;
         info!(name: "account_uninvited", %id, "invitation withdrawn");
         Ok(())

@@ -126,7 +126,7 @@ impl Meta {
     /// Whether the settings `admins` and `who_invites` let this account create invitations.
     pub fn may_invite(&self, account: &BareJid) -> bool {
         let users_invite = self.service.get("who_invites").is_some_and(|who| who == "users");
-        self.check_level_of_logins().is_ok() && (users_invite || self.is_admin(account))
+        self.has(Feature::OutsideLogins) && (users_invite || self.is_admin(account))
     }
 
     /// Returns the invitation if it can create or reset `account` now.
@@ -160,11 +160,6 @@ impl Meta {
         })
     }
 
-    /// Fails unless the cluster's feature level has the withdrawal of invitations.
-    pub fn check_level_of_withdrawal(&self) -> Result<(), MetaRefusal> {
-        self.check_level(Feature::InvitationWithdrawal)
-    }
-
     /// Fails unless the cluster's feature level has all fields of the invitation.
     pub fn check_level_of_invitation(&self, invitation: &AccountInvitation) -> Result<(), MetaRefusal> {
         if invitation.full_name.is_some() {
@@ -172,11 +167,11 @@ impl Meta {
         }
 
         let is_plain = invitation.kind == InvitationKind::Account && invitation.issuer.is_none() && invitation.teams.is_empty();
-        if is_plain { self.check_level_of_logins() } else { self.check_level(Feature::WebLinks) }
+        if is_plain { self.check_level(Feature::OutsideLogins) } else { self.check_level(Feature::WebLinks) }
     }
 
     pub(in crate::meta) fn withdraw_invitation(&self, id: InvitationId) -> Decided {
-        self.check_level_of_withdrawal()?;
+        self.check_level(Feature::InvitationWithdrawal)?;
         let digest =
             self.access.invitations.keys().find(|digest| InvitationId::of(digest) == id).ok_or(AccountRefusal::BadInvitation)?;
         Ok((vec![MetaChange::Invitation(*digest, None)], MetaDone::Done))

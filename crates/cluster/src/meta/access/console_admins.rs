@@ -38,13 +38,8 @@ impl From<ConsoleRequest> for MetaRequest {
 }
 
 impl Meta {
-    /// Fails unless the cluster's feature level has console admins.
-    pub fn check_level_of_console(&self) -> Result<(), MetaRefusal> {
-        self.check_level(Feature::ConsoleAdmins)
-    }
-
     pub(in crate::meta) fn decide_console(&self, request: &ConsoleRequest) -> Decided {
-        self.check_level_of_console()?;
+        self.check_level(Feature::ConsoleAdmins)?;
         let changes = match request {
             ConsoleRequest::Grant { account, credentials, replaces } => self.grant_admin(account, credentials, *replaces)?,
             ConsoleRequest::Revoke(account) => self.revoke_admin(account)?,

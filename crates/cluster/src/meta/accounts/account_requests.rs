@@ -8,16 +8,11 @@ use crate::meta::decide::Decided;
 use crate::meta::{Meta, MetaChange, MetaDone, MetaRefusal};
 
 impl Meta {
-    /// Fails unless the cluster's feature level has outside sources and invitations.
-    pub fn check_level_of_logins(&self) -> Result<(), MetaRefusal> {
-        self.check_level(Feature::OutsideLogins)
-    }
-
     /// Fails unless the cluster's feature level has this kind of request.
     pub fn check_level_of_account(&self, request: &AccountRequest) -> Result<(), MetaRefusal> {
         match request {
             AccountRequest::Add(..) | AccountRequest::SetPassword(..) | AccountRequest::Delete(_) => Ok(()),
-            AccountRequest::Admit(..) | AccountRequest::SetSource(..) => self.check_level_of_logins(),
+            AccountRequest::Admit(..) | AccountRequest::SetSource(..) => self.check_level(Feature::OutsideLogins),
             AccountRequest::SetSuspended(..) => self.check_level(Feature::Suspensions),
             AccountRequest::Import(..) => self.check_level(Feature::Imports),
         }
@@ -60,7 +55,7 @@ impl Meta {
             Err(AccountRefusal::Exists(jid.clone()))
         } else if self.is_being_deleted(jid) {
             Err(AccountRefusal::BeingDeleted(jid.clone()))
-        } else if (jid.has_guest_name() || jid.local().is_some_and(is_dot_segment)) && self.check_level_of_logins().is_ok() {
+        } else if (jid.has_guest_name() || jid.local().is_some_and(is_dot_segment)) && self.has(Feature::OutsideLogins) {
             Err(AccountRefusal::Reserved(jid.clone()))
         } else {
             Ok(())

@@ -48,13 +48,8 @@ pub enum TeamRefusal {
 }
 
 impl Meta {
-    /// Fails unless the cluster's feature level has teams.
-    pub fn check_level_of_teams(&self) -> Result<(), MetaRefusal> {
-        self.check_level(Feature::Teams)
-    }
-
     pub(in crate::meta) fn decide_team(&self, request: &TeamRequest) -> Decided {
-        self.check_level_of_teams()?;
+        self.check_level(Feature::Teams)?;
         let teams = &self.teams;
 
         let changes = match request {

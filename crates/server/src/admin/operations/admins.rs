@@ -7,6 +7,7 @@ use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::accounts::console_admins::AdminPassword;
 use conclave_node::accounts::links::web_url;
+use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
@@ -50,7 +51,7 @@ impl Operation for GrantAdmin {
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Grant> {
         let node = context.node();
-        node.cluster.meta().borrow().check_level_of_console()?;
+        node.cluster.meta().borrow().check_level(Feature::ConsoleAdmins)?;
 
         let account = node.accounts.account(&self.name)?;
         let found = node.accounts.get(&account);

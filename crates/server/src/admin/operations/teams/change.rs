@@ -9,6 +9,7 @@ use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::membership::MetaError;
 use conclave_node::sessions::hub::team_logins::HOMES_WAIT_MAX;
+use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 
 use super::replies::GroupShown;
@@ -75,7 +76,7 @@ pub(crate) async fn confirmed_meta(node: &Node) -> Result<Arc<Meta>, AdminError>
     let meta = confirmed.ok().flatten().ok_or_else(|| AdminError::unavailable(silent))?;
 
     // An older leader or home could not decode the requests.
-    meta.check_level_of_teams()?;
+    meta.check_level(Feature::Teams)?;
     Ok(meta)
 }
 
