@@ -119,11 +119,6 @@ impl RaftNode {
         self.0.id
     }
 
-    /// How many times a node has started on this data directory, including the current start.
-    pub fn incarnation(&self) -> u64 {
-        self.0.disk.life.incarnation
-    }
-
     /// Sets the allowed peers and their addresses (`host:port`). This node may be among them. A peer that is no longer listed is
     /// disconnected.
     ///

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use conclave_muc::ban_lists::BanLists;
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Timestamp};
 
 use super::super::net::AgendaEvent;
 use super::super::replica_task::ReplicaTask;
@@ -139,7 +139,7 @@ impl World {
     pub fn count(&self, node: u32, room: &str) -> Option<(usize, usize)> {
         let task = self.nodes.get(&node).filter(|node| node.alive)?.replica.as_ref()?;
         let room = BareJid::parse(room).ok()?;
-        let lines = task.replica().shard().room_lines(Some(&room));
+        let lines = task.replica().shard().room_lines_at(Some(&room), Timestamp(0));
         let line = lines.first();
         Some(line.map_or((0, 0), |line| (line.occupants as usize, line.detached as usize)))
     }

@@ -153,7 +153,7 @@ fn a_new_incarnation_ends_the_former() {
     assert!(meta.topology().is_current(second), "an end of the former is void");
     ask(&mut meta, MetaRequest::End { incarnation: second, why: EndReason::Silent }).unwrap();
     assert!(!meta.topology().is_current(second));
-    assert!((0..8).all(|shard| meta.topology().preferred_home(shard) != Some(2)));
+    assert!(meta.topology().preferred_homes().values().all(|home| *home != 2));
     assert_eq!(meta.topology().placement(0).unwrap().target, [1, 2, 3], "it may come back");
 }
 
@@ -269,7 +269,7 @@ proptest! {
         let mut meta = cluster_of(nodes);
         let count = |meta: &Meta| {
             let mut led = BTreeMap::new();
-            (0..8).filter_map(|shard| meta.topology().preferred_home(shard)).for_each(|home| *led.entry(home).or_insert(0) += 1);
+            (0..8).filter_map(|shard| meta.topology().preferred_homes().remove(&shard)).for_each(|home| *led.entry(home).or_insert(0) += 1);
             led
         };
         let led = count(&meta);

@@ -30,12 +30,6 @@ impl Shard {
         page
     }
 
-    /// Describes the room `one` for administrators, or all rooms if `one` is `None`. Takes the time of the newest log entry as
-    /// the current time.
-    pub fn room_lines(&self, one: Option<&BareJid>) -> Vec<RoomLine> {
-        self.room_lines_at(one, self.time)
-    }
-
     /// One room, or all rooms, as administrators see them at the time `now`. The time matters because a locked room unlocks after
     /// a timeout, and no log entry records that.
     pub fn room_lines_at(&self, one: Option<&BareJid>, now: Timestamp) -> Vec<RoomLine> {

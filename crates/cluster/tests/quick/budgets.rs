@@ -10,7 +10,7 @@ use conclave_cluster::ledger::Ledger;
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::wire::delivery::ToEdge;
 use conclave_muc::{Budgets, Holdings, Service};
-use conclave_xmpp::{BareJid, Element, ns};
+use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 
 use crate::bench::{Bench, HERE, admin, configure, item, join, open};
 use crate::released_log::releases;
@@ -161,7 +161,7 @@ fn what_a_replica_counts_entry_by_entry_is_what_its_rooms_hold() {
                 (replica, ledger)
             });
             replica.committed(index, entry, 0, &mut Vec::new()).unwrap();
-            let lines = replica.shard().room_lines(None);
+            let lines = replica.shard().room_lines_at(None, Timestamp(0));
             let rooms = lines.iter().filter_map(|line| replica.shard().room(&BareJid::from_stored(&line.jid)));
             let mut held = BTreeMap::<BareJid, u64>::new();
             for room in rooms {

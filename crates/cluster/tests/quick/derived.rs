@@ -6,7 +6,7 @@ use std::sync::Arc;
 use conclave_cluster::Shard;
 use conclave_muc::{RoomOrder, RoomQuery, Service};
 use conclave_xmpp::result_set::{PageAnchor, PageRequest};
-use conclave_xmpp::{Element, ns};
+use conclave_xmpp::{Element, Timestamp, ns};
 use proptest::prelude::*;
 
 use crate::bench::{Bench, HERE, admin, checkpoint, configure, item, join, open};
@@ -33,7 +33,10 @@ fn check_lists(shard: &Shard) {
             assert_eq!(shard.room_page(&query), query.page_of(shard.listings()));
         }
     }
-    assert_eq!(shard.occupant_count() as u64, shard.room_lines(None).iter().map(|room| room.occupants).sum::<u64>());
+    assert_eq!(
+        shard.occupant_count() as u64,
+        shard.room_lines_at(None, Timestamp(0)).iter().map(|room| room.occupants).sum::<u64>()
+    );
 }
 
 proptest! {

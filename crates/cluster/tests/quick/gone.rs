@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_cluster::Shard;
-use conclave_xmpp::{Element, ns};
+use conclave_xmpp::{Element, Timestamp, ns};
 
 use crate::bench;
 use crate::bench::{Bench, checkpoint, configure, iq, join, open, say};
@@ -27,7 +27,7 @@ fn keys(bench: &Bench) -> Vec<String> {
 fn a_tombstone_is_one_record_and_no_room() {
     let mut bench = destroyed(4);
     assert_eq!(keys(&bench), ["room/r@c\0grave"]);
-    assert_eq!((bench.replica.shard().room_count(), bench.replica.shard().room_lines(None).len()), (0, 0));
+    assert_eq!((bench.replica.shard().room_count(), bench.replica.shard().room_lines_at(None, Timestamp(0)).len()), (0, 0));
     assert!(bench.ask("bob", join("Bob"))[0].contains("<gone "));
 
     // The next home knows it from the records.

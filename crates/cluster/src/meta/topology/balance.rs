@@ -11,12 +11,6 @@ use super::placement::weight;
 use crate::meta::Topology;
 
 impl Topology {
-    /// The node that should be the home of a shard; `None` while none of its replicas can lead. This computes the homes of all
-    /// shards: if you need several, call [`Topology::preferred_homes`].
-    pub fn preferred_home(&self, shard: u16) -> Option<u32> {
-        self.preferred_homes().get(&shard).copied()
-    }
-
     /// The preferred home of every shard. First the shards are spread evenly, as if all nodes were up. Then the shards of the
     /// nodes that are down are divided among the running nodes. So an outage moves only the failed node's shards, and they move
     /// back when it returns.

@@ -296,7 +296,8 @@ impl LoopbackCluster {
             })
         };
         let led = |shard: u16| {
-            self.leads(shard).is_some_and(|leader| self.node(leader).0.meta().topology().preferred_home(shard) == Some(leader))
+            self.leads(shard)
+                .is_some_and(|leader| self.node(leader).0.meta().topology().preferred_homes().get(&shard) == Some(&leader))
         };
         self.until("every shard is where it should be", || (0..SHARDS).all(|shard| placed(shard) && led(shard))).await;
     }
