@@ -1,7 +1,7 @@
 //! Runs many Raft groups on one node. All replicas get a group's opaque entries in one order, and no committed entry is lost.
 //!
 //! ```text
-//! RaftNode::open(settings, listener)  verifies the data directory, and listens for peers
+//! RaftNode::open(settings, ...)       verifies the data directory, and listens for peers
 //!   .set_peers(..)                    lists the peers and their addresses
 //!   .create(group, voters)            creates a group, on one node; .start(group) on the others and after a restart
 //!        -> Group                     propose, read_barrier, leader, transfer, add_learner, promote, replace, remove, status

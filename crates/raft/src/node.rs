@@ -58,16 +58,11 @@ pub(crate) struct Inner {
 
 impl RaftNode {
     /// Opens the node's directory, verifies its data, and listens for peers on `listener`. Groups do not run yet, and no
-    /// peer is accepted before [`RaftNode::set_peers`].
+    /// peer is accepted before [`RaftNode::set_peers`]. The peer connections also serve the caller's gRPC `services`.
     ///
     /// # Errors
     /// [`OpenError`]; nothing is repaired silently. A corrupt state database is moved aside: the log or a peer rebuilds it.
-    pub fn open(settings: RaftSettings, listener: TcpListener) -> Later<'static, Result<Self, OpenError>> {
-        Self::open_with(settings, listener, Routes::default())
-    }
-
-    /// Opens the node like [`RaftNode::open`], and also serves the caller's gRPC `services` on the peer connections.
-    pub fn open_with(settings: RaftSettings, listener: TcpListener, services: Routes) -> Later<'static, Result<Self, OpenError>> {
+    pub fn open(settings: RaftSettings, listener: TcpListener, services: Routes) -> Later<'static, Result<Self, OpenError>> {
         Box::pin(async move {
             let to_open = settings.clone();
             let disk = tokio::task::spawn_blocking(move || Disk::open(&to_open)).await;
@@ -184,7 +179,7 @@ impl RaftNode {
         self.0.transport.strangers()
     }
 
-    /// The gRPC channel to a peer, for calling the services that the peer passed to `open_with`.
+    /// The gRPC channel to a peer, for calling the services that the peer passed to `open`.
     pub fn channel(&self, peer: NodeId) -> Option<Channel> {
         self.0.transport.channel(peer)
     }

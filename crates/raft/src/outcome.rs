@@ -7,7 +7,7 @@ use crate::NodeId;
 pub enum NotCommitted {
     /// The entry is not in the log and never will be, so a retry is safe.
     #[error("refused: {0}")]
-    Refused(GroupRefusal),
+    Refused(#[from] GroupRefusal),
     /// The entry may be committed, now or later. Only the stream of applied entries shows whether it was.
     #[error("unknown: {0}")]
     Unknown(String),
@@ -53,11 +53,5 @@ pub enum GroupRefusal {
 impl GroupRefusal {
     pub(crate) fn stopped() -> Self {
         Self::Stopped("the replica was stopped".to_owned())
-    }
-}
-
-impl From<GroupRefusal> for NotCommitted {
-    fn from(refusal: GroupRefusal) -> Self {
-        Self::Refused(refusal)
     }
 }

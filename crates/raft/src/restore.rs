@@ -137,7 +137,8 @@ mod tests {
         drop(stopped);
         for (start, first) in [(1, 701), (2, 703)] {
             let settings = settings(&around.join("raft"), TrialCa::new().identity("new", NODE));
-            let node = RaftNode::open(settings, TcpListener::bind("127.0.0.1:0").await.unwrap()).await.unwrap();
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let node = RaftNode::open(settings, listener, Default::default()).await.unwrap();
             assert_eq!(node.0.disk.life.incarnation, start);
             let (group, mut applied) = node.start(GROUP).await.unwrap();
             let Some(Step::State { index: Some(700), pairs: mut found }) = applied.next().await else { panic!("no state") };

@@ -91,7 +91,7 @@ async fn open(
     info!(node = identity.record.node, "listening for other nodes on {listening}; advertising {advertised}");
     let service = Service::default();
     let services = services.add_service(MetaServer::new(service.clone()));
-    let raft = conclave_raft::RaftNode::open_with(raft_settings(&settings, &identity), listener, services).await?;
+    let raft = conclave_raft::RaftNode::open(raft_settings(&settings, &identity), listener, services).await?;
     let peers = identity.record.peers.iter().map(|(node, address)| (raft_id(*node), address.clone())).collect();
     raft.set_peers(peers, None);
     let founding = identity::founding(&settings.dir)?;

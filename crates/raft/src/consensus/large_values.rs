@@ -39,7 +39,7 @@ async fn a_new_replica_gets_the_large_values_on_its_disk_only() {
     for id in [1, 2].map(NodeId) {
         let (dir, listener) = (root.path().join(format!("data/{}", id.0)), TcpListener::bind("127.0.0.1:0").await.unwrap());
         addresses.insert(id, listener.local_addr().unwrap().to_string());
-        nodes.push(RaftNode::open(settings(&dir, authority.identity("trial", id)), listener).await.unwrap());
+        nodes.push(RaftNode::open(settings(&dir, authority.identity("trial", id)), listener, Default::default()).await.unwrap());
     }
     nodes.iter().for_each(|node| node.set_peers(addresses.clone(), None));
     let ((old, mut of_old), (new, mut of_new)) = (nodes[0].start(GROUP).await.unwrap(), nodes[1].start(GROUP).await.unwrap());

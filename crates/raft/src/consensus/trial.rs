@@ -49,7 +49,7 @@ impl Trial {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             addresses.insert(NodeId(id), listener.local_addr().unwrap().to_string());
             let settings = settings(&root.path().join(id.to_string()), authority.identity("trial", NodeId(id)));
-            nodes.insert(id, RaftNode::open(settings, listener).await.unwrap());
+            nodes.insert(id, RaftNode::open(settings, listener, Default::default()).await.unwrap());
         }
         let mut lines = Vec::new();
         for (node, line) in behind {

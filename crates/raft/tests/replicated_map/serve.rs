@@ -61,7 +61,7 @@ enum Stop {
 async fn run(arguments: MapArguments) -> Result<ExitCode, Stop> {
     let peers = TcpListener::bind(&arguments.peer_listen).await.map_err(Stop::Listen)?;
     let control = TcpListener::bind(&arguments.control_listen).await.map_err(Stop::Listen)?;
-    let node = RaftNode::open(arguments.settings, peers).await.map_err(Stop::Open)?;
+    let node = RaftNode::open(arguments.settings, peers, Default::default()).await.map_err(Stop::Open)?;
     let server = Server { node, groups: Arc::default(), quit: Arc::new(Notify::new()) };
     println!("ready");
     loop {
