@@ -81,10 +81,7 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         From::Node(node) => MetaChange::Node(node.node, decode_node(node)?),
         From::Forget(node) => MetaChange::Forget(node),
         From::MetaVoters(meta) => MetaChange::MetaVoters(meta.voters),
-        From::Place(place) => {
-            let (shard, placement) = decode_place(place)?;
-            MetaChange::Place(shard, placement)
-        }
+        From::Place(place) => MetaChange::Place(shard(place.shard)?, decode_placement(place)),
         From::FeatureLevel(level) => MetaChange::FeatureLevel(level),
         From::Account(change) => MetaChange::Account(accounts::decode_change(&change).map_err(Undecodable::garbled)?),
         From::Team(team) => MetaChange::Team(TeamChange::Create(teams::decode_team(team))),
@@ -203,8 +200,8 @@ fn encode_place(shard: u16, placement: &Placement) -> proto::Place {
     proto::Place { shard: shard.into(), target, voters, maker }
 }
 
-fn decode_place(place: proto::Place) -> Decoded<(u16, Placement)> {
-    Ok((shard(place.shard)?, Placement { target: place.target, voters: place.voters, maker: place.maker }))
+fn decode_placement(place: proto::Place) -> Placement {
+    Placement { target: place.target, voters: place.voters, maker: place.maker }
 }
 
 fn encode_deletion(account: &BareJid, deletion: &Deletion) -> proto::Departed {

@@ -115,30 +115,22 @@ pub(super) fn encode_invitation(digest: &InvitationDigest, invitation: &AccountI
 }
 
 pub(super) fn decode_invitation(invitation: proto::AccountInvitation) -> Decoded<(InvitationDigest, AccountInvitation)> {
-    let proto::AccountInvitation {
-        digest,
-        created,
-        inviter,
-        generation,
-        account,
-        subscribes,
-        is_reset,
-        issuer,
-        teams,
-        full_name,
-    } = invitation;
-    let inviter = inviter.map(|jid| (BareJid::from_stored(&jid), generation));
-    let account = account.as_deref().map(BareJid::from_stored);
-    let full_name = full_name.map(FullName::from_stored);
-    let kind = if is_reset { InvitationKind::Reset } else { InvitationKind::Account };
-    let issuer = issuer.map(|issuer| match issuer {
+    let issuer = invitation.issuer.map(|issuer| match issuer {
         proto::account_invitation::Issuer::Token(name) => Issuer::Token(name),
         proto::account_invitation::Issuer::Admin(account) => Issuer::Admin(BareJid::from_stored(&account)),
     });
-    Ok((
-        decode_digest(digest)?,
-        AccountInvitation { created: UnixSeconds(created), inviter, account, subscribes, kind, issuer, teams, full_name },
-    ))
+
+    let decoded = AccountInvitation {
+        created: UnixSeconds(invitation.created),
+        inviter: invitation.inviter.map(|jid| (BareJid::from_stored(&jid), invitation.generation)),
+        account: invitation.account.as_deref().map(BareJid::from_stored),
+        subscribes: invitation.subscribes,
+        kind: if invitation.is_reset { InvitationKind::Reset } else { InvitationKind::Account },
+        issuer,
+        teams: invitation.teams,
+        full_name: invitation.full_name.map(FullName::from_stored),
+    };
+    Ok((decode_digest(invitation.digest)?, decoded))
 }
 
 pub(super) fn encode_first_login(login: &FirstLogin) -> proto::FirstLogin {
