@@ -168,17 +168,6 @@ impl HomeContext<'_> {
         self.shared.barrier.push(unlogged, self.shared.ahead.proposed());
     }
 
-    pub fn push_soft(
-        &mut self,
-        room: BareJid,
-        effects: Vec<Effect>,
-        answers: Vec<(Answer, Attachment)>,
-        asker: Option<(Session, Attachment)>,
-    ) {
-        let unlogged = Unlogged { room: Some((room, effects)), answers, asker, ..Unlogged::default() };
-        self.queue(unlogged);
-    }
-
     pub fn begin_barrier(&mut self) {
         if self.shared.barrier.begin(self.shared.ahead.proposed()) {
             self.out.push(HomeOutput::Barrier);

@@ -14,6 +14,7 @@ use crate::delivery::answer::Verdict;
 use crate::delivery::request::Request;
 use crate::home::ahead::RequestId;
 use crate::home::answers::{Asking, origin};
+use crate::home::barrier::Unlogged;
 use crate::home::consultations;
 use crate::home::context::HomeContext;
 use crate::home::full_disk;
@@ -171,7 +172,13 @@ impl Rooms {
                 let (is_new, given_up) = self.questions.ask(room, iq, request.number, at);
                 let answer = asking.answer(Verdict::Relayed);
                 let question = is_new.then_some(question).into_iter().collect();
-                home.push_soft(room.clone(), question, vec![answer], Some((request.session.clone(), at)));
+                let asker = Some((request.session.clone(), at));
+                home.queue(Unlogged {
+                    room: Some((room.clone(), question)),
+                    answers: vec![answer],
+                    asker,
+                    ..Unlogged::default()
+                });
                 self.settle(home, given_up);
             }
             Outcome::Answered { asked, id, answer, .. } => {

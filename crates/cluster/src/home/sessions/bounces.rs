@@ -7,6 +7,7 @@ use conclave_xmpp::{Attachment, Feature, Nick, Session};
 use super::Sessions;
 use crate::delivery::frame::{Direct, Frame};
 use crate::edge::{Bounce, Undelivered};
+use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
 use crate::home::{HomeOutput, Notice};
 use crate::incarnation::Incarnation;
@@ -84,7 +85,7 @@ impl Sessions {
 
             let errors: Vec<Effect> = errors.collect();
             if !errors.is_empty() {
-                home.push_soft(section.room.clone(), errors, Vec::new(), None);
+                home.queue(Unlogged { room: Some((section.room.clone(), errors)), ..Unlogged::default() });
             }
         }
     }
