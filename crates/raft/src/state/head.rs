@@ -18,7 +18,7 @@ pub(super) const SWEEP_TAG: &[u8] = b"w";
 pub(super) const SAVES_KEY: &[u8] = b"n";
 
 /// A group's header, which describes its last checkpoint.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Head {
     /// The number of the current copy of the group's state. Records with another number belong to an obsolete or unfinished copy.
     pub(super) generation: u32,
@@ -46,16 +46,7 @@ pub(super) struct Verified {
 impl Head {
     /// The header of a group without a checkpoint.
     pub(super) fn empty(generation: u32) -> Head {
-        Head {
-            generation,
-            index: 0,
-            note: Bytes::new(),
-            count: 0,
-            hash: StateHash::default(),
-            bytes: Some(0),
-            values: Some(Sum::default()),
-            verified: Verified::default(),
-        }
+        Head { generation, bytes: Some(0), values: Some(Sum::default()), ..Head::default() }
     }
 
     pub(super) fn add(&mut self, key: &[u8], pair: Sum) {

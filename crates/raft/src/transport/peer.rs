@@ -28,9 +28,10 @@ pub(super) enum Event {
 }
 
 /// Our connection to the peer.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) enum Link {
     /// This node is connecting, either for the first time or after it closed the previous connection itself.
+    #[default]
     Connecting,
     Up(SendRequest<Body>),
     /// The connection was just lost; we are checking whether the peer is down.
@@ -40,7 +41,7 @@ pub(super) enum Link {
 }
 
 /// The state of our connection to a peer, and what we know of its process.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct PeerCondition {
     pub link: Link,
     /// When the peer was proven dead; cleared when it connects again.
@@ -81,13 +82,7 @@ impl Peer {
             revoked: local.stop.child_token(),
             address: watch::Sender::new(address),
             hints: Mutex::default(),
-            standing: watch::Sender::new(PeerCondition {
-                link: Link::Connecting,
-                dead: None,
-                met: None,
-                came_from: None,
-                reached_at: None,
-            }),
+            standing: watch::Sender::new(PeerCondition::default()),
             calls: Arc::new(Semaphore::new(local.limits.calls_max)),
             long_bytes: Arc::new(Semaphore::new(local.limits.long_bytes_max)),
             events,
