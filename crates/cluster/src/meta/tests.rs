@@ -269,7 +269,7 @@ proptest! {
         let mut meta = cluster_of(nodes);
         let count = |meta: &Meta| {
             let mut led = BTreeMap::new();
-            (0..8).filter_map(|shard| meta.topology().preferred_homes().remove(&shard)).for_each(|home| *led.entry(home).or_insert(0) += 1);
+            meta.topology().preferred_homes().into_values().for_each(|home| *led.entry(home).or_insert(0) += 1);
             led
         };
         let led = count(&meta);
