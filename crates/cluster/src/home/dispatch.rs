@@ -82,14 +82,8 @@ impl Parts {
             RequestKind::DirectStanza(to, stanza) => self.accounts.ask_user(home, to, stanza, asking, context.now),
             RequestKind::Session(asked) => self.sessions.ask_session(home, &mut self.accounts, asked, asking, context.now),
             RequestKind::AccountIq(iq) => self.accounts.ask_account(home, iq, asking, context),
-            RequestKind::VCardOf(account) => {
-                self.accounts.query(home, Query::VCard(account.clone()), asking);
-                home.begin_barrier();
-            }
-            RequestKind::Export(account, page) => {
-                self.accounts.query(home, Query::Export(account.clone(), *page), asking);
-                home.begin_barrier();
-            }
+            RequestKind::VCardOf(account) => self.accounts.query(home, Query::VCard(account.clone()), asking),
+            RequestKind::Export(account, page) => self.accounts.query(home, Query::Export(account.clone(), *page), asking),
             RequestKind::Import(request) => self.accounts.import_account(home, request, asking, context),
             RequestKind::SetVCard(vcard) => {
                 self.accounts.set_vcard(home, &request.session.jid.to_bare(), vcard.clone(), asking, context)

@@ -187,8 +187,7 @@ impl Accounts {
                 return home.answer_user(Some(result), asking);
             }
 
-            self.query(home, Query::OfSession(request), asking);
-            return home.begin_barrier();
+            return self.query(home, Query::OfSession(request), asking);
         }
 
         let mut decision = self.decision(home, context.disk_full);
@@ -217,8 +216,7 @@ impl Accounts {
         }
 
         if let Some(request) = remote.account_iq().filter(AccountIq::is_query) {
-            self.query(home, Query::OfSession(request), asking);
-            return home.begin_barrier();
+            return self.query(home, Query::OfSession(request), asking);
         }
 
         let mut decision = self.decision(home, context.disk_full);

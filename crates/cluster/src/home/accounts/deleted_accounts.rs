@@ -85,7 +85,7 @@ impl Accounts {
     /// meta is stale.
     pub fn declines_deleted(&mut self, home: &mut HomeContext, from: Incarnation, request: &Request) -> bool {
         let account = request.session.jid.to_bare();
-        let is_over = home.speculative_accounts().generations().get(&account).is_some_and(|next| request.generation < *next);
+        let is_over = home.speculative_accounts().has_ended(&account, request.generation);
         if !is_over && self.deleted_accounts.open.get(&account).is_none_or(|deletion| request.generation >= deletion.number) {
             return false;
         }

@@ -70,32 +70,24 @@ impl Accounts {
         self.fetches.running.insert(account.clone(), rounds);
         debug_assert!(self.fetches.running.len() <= RUNNING_MAX);
         self.queue_reader(home, Reader::Offline(account));
-        home.begin_barrier();
     }
 
     pub(super) fn read_offline(&mut self, home: &mut HomeContext, account: BareJid) {
         let data = home.shard.sessions.data(&account);
-        if data.offline.entries().is_empty() && data.tracked_since.is_some() {
-            return self.read_offline_page(home, account, data.archive.unwrap_or(0));
-        }
+        let listed = data.offline.entries();
+        let now = home.shared.clock.0;
 
-        let bytes = data.offline.entries().iter().map(|(_, bytes)| u64::from(*bytes)).sum();
-        if !self.charges.allows_offline(&account, bytes, home.shared.clock.0) {
-            return self.end_fetch(home, &account);
-        }
+        let wanted = if listed.is_empty() && data.tracked_since.is_some() {
+            let is_allowed = self.charges.allows_page(&account, now);
+            is_allowed.then(|| ArchiveWanted::Offline(OfflinePage::of(&home.shard.sessions, &account)))
+        } else {
+            let bytes = listed.iter().map(|(_, bytes)| u64::from(*bytes)).sum();
+            let is_allowed = self.charges.allows_offline(&account, bytes, now);
+            is_allowed.then(|| ArchiveWanted::Indexes(listed.iter().map(|(index, _)| *index).collect()))
+        };
+        let Some(wanted) = wanted else { return self.end_fetch(home, &account) };
 
-        let wanted = ArchiveWanted::Indexes(data.offline.entries().iter().map(|(index, _)| *index).collect());
         let job = ArchiveJob { account: account.clone(), archive: data.archive.unwrap_or(0), wanted };
-        self.read_for(home, Reader::Offline(account), ReadJob::Archive(job));
-    }
-
-    fn read_offline_page(&mut self, home: &mut HomeContext, account: BareJid, archive: u64) {
-        if !self.charges.allows_page(&account, home.shared.clock.0) {
-            return self.end_fetch(home, &account);
-        }
-
-        let wanted = ArchiveWanted::Offline(OfflinePage::of(&home.shard.sessions, &account));
-        let job = ArchiveJob { account: account.clone(), archive, wanted };
         self.read_for(home, Reader::Offline(account), ReadJob::Archive(job));
     }
 

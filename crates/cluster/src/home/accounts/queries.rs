@@ -2,7 +2,6 @@
 //! earlier could follow a newer push, and set the client's roster or bookmarks back.
 
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
 
 use conclave_accounts::features::archive::OwnArchiveQuery;
 use conclave_accounts::features::direct_chats::DirectChats;
@@ -19,7 +18,6 @@ use crate::home::Job;
 use crate::home::answers::{Asking, direct};
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
-use crate::shard::Shard;
 
 /// While this many reads wait for the disk, further ones get `wait`. A session whose query has timed out may send the next, so
 /// a stalled disk would collect them without end.
@@ -163,26 +161,19 @@ impl ArchiveJob {
 }
 
 impl Accounts {
-    /// Queues a query behind the entries in flight, and behind a barrier. The caller must call `begin_barrier`.
     pub fn query(&mut self, home: &mut HomeContext, query: Query, Asking { request, at }: Asking<'_>) {
         let session = request.session.clone();
         let number = request.number;
         home.shared.reading.insert((session.id, number));
-        self.queue_reader(
-            home,
-            Reader::Query(Box::new(OpenQuery {
-                query,
-                session,
-                sender: request.sender().clone(),
-                number,
-                at,
-                values: BTreeMap::new(),
-            })),
-        );
+
+        let open = OpenQuery { query, session, sender: request.sender().clone(), number, at, values: BTreeMap::new() };
+        self.queue_reader(home, Reader::Query(Box::new(open)));
     }
 
+    /// Queues a reader behind the entries in flight, and behind a barrier.
     pub(super) fn queue_reader(&mut self, home: &mut HomeContext, reader: Reader) {
         home.queue(Unlogged { reader: Some(reader), ..Unlogged::default() });
+        home.begin_barrier();
     }
 
     pub fn start_reader(&mut self, home: &mut HomeContext, reader: Reader) {
@@ -224,28 +215,37 @@ impl Accounts {
                 self.deliver_page(home, *page);
             }
             (Reader::OfflineValues(page), _) => self.end_fetch(home, &page.account),
-            (Reader::Query(mut open), Ok(ReadResult::Values(values))) => {
-                open.values.extend(values);
-                self.run_query(home, open);
-            }
-            (Reader::Query(open), Ok(ReadResult::Page(stanzas))) => {
-                self.finish_query(home, &open, Ok(QueryReply::of_stanzas(stanzas)))
-            }
-            (Reader::Query(open), Ok(ReadResult::Exported(page))) => {
-                self.finish_query(home, &open, Ok(QueryReply::of_verdict(Verdict::Exported(page))))
-            }
-            (Reader::Query(open), other) => self.finish_query(home, &open, Err(other.err().unwrap_or_else(unreadable))),
+            (Reader::Query(open), result) => self.continue_query(home, open, result),
         }
+    }
+
+    fn continue_query(&mut self, home: &mut HomeContext, mut open: Box<OpenQuery>, result: Result<ReadResult, StanzaError>) {
+        let reply = match result {
+            Ok(ReadResult::Values(values)) => {
+                open.values.extend(values);
+                return self.run_query(home, open);
+            }
+            Ok(ReadResult::Page(stanzas)) => Ok(QueryReply::of_stanzas(stanzas)),
+            Ok(ReadResult::Exported(page)) => Ok(QueryReply::of_verdict(Verdict::Exported(page))),
+            other => Err(other.err().unwrap_or_else(unreadable)),
+        };
+        self.finish_query(home, &open, reply);
     }
 
     fn run_query(&mut self, home: &mut HomeContext, open: Box<OpenQuery>) {
         let find = |serial| home.shard.values.get(serial).or_else(|| open.values.get(&serial)?.clone());
         let payloads = Payloads::new(&find);
         let reply = match &open.query {
-            Query::Export(account, page) => match export(home.shard, account, *page, &payloads) {
-                ControlFlow::Break(page) => Ok(QueryReply::of_verdict(Verdict::Exported(page))),
-                ControlFlow::Continue(job) => return self.read_for_query(home, open.clone(), ReadJob::Archive(job)),
-            },
+            Query::Export(account, cursor) => {
+                let data = home.shard.sessions.data(account);
+                let page = match *cursor {
+                    ExportCursor::Contacts => ExportPage::contacts(account, &data),
+                    ExportCursor::Storage => ExportPage::storage(&data, &payloads),
+                    ExportCursor::Archive(at) => return self.read_archive(home, &open, account, ArchiveWanted::ExportAfter(at)),
+                    ExportCursor::Reports(at) => return self.read_archive(home, &open, account, ArchiveWanted::Reports(at)),
+                };
+                Ok(QueryReply::of_verdict(Verdict::Exported(page)))
+            }
             Query::VCard(account) => {
                 Ok(QueryReply::of_verdict(Verdict::VCard(home.shard.sessions.data(account).vcard_for(None, &payloads))))
             }
@@ -254,10 +254,11 @@ impl Accounts {
                 match home.shard.sessions.query(request, &*home.shared.directory, &payloads, home.shared.time, level) {
                     Ok(QueryOutcome::Reply(result)) => Ok(QueryReply::of_stanzas(vec![result])),
                     Ok(QueryOutcome::Archive(asked)) => {
-                        return self.read_page(home, request.clone(), asked, open.clone());
+                        let wanted = ArchiveWanted::Page(Box::new(request.clone()), asked);
+                        return self.read_archive(home, &open, &request.account, wanted);
                     }
                     Ok(QueryOutcome::DirectChats(asked)) => {
-                        return self.read_direct_chats(home, request.account.clone(), asked, open.clone());
+                        return self.read_archive(home, &open, &request.account, ArchiveWanted::DirectChats(asked));
                     }
                     Err(error) => Err(error),
                 }
@@ -273,24 +274,17 @@ impl Accounts {
         }
     }
 
-    fn read_page(&mut self, home: &mut HomeContext, request: AccountIq, asked: ArchiveRequest, open: Box<OpenQuery>) {
-        let account = request.account.clone();
-        let Some(archive) = home.shard.sessions.data(&account).archive else {
-            let query = OwnArchiveQuery { request: &request, archive: 0 };
-            let Ok(stanzas) = archive::answer(&query, &asked, Retention::default(), &InMemory(&[]));
-            return self.finish_query(home, &open, Ok(QueryReply::of_stanzas(stanzas)));
-        };
-        let job = ArchiveJob { account, archive, wanted: ArchiveWanted::Page(Box::new(request), asked) };
-        self.read_for_query(home, open, ReadJob::Archive(job));
-    }
+    /// An account without an archive gets the answer of an empty one, which needs no disk.
+    fn read_archive(&mut self, home: &mut HomeContext, open: &OpenQuery, account: &BareJid, wanted: ArchiveWanted) {
+        let open = Box::new(open.clone());
+        let archive = home.shard.sessions.data(account).archive;
+        let job = ArchiveJob { account: account.clone(), archive: archive.unwrap_or(0), wanted };
+        if archive.is_some() {
+            return self.read_for_query(home, open, ReadJob::Archive(job));
+        }
 
-    fn read_direct_chats(&mut self, home: &mut HomeContext, account: BareJid, asked: Box<DirectChats>, open: Box<OpenQuery>) {
-        let Some(archive) = home.shard.sessions.data(&account).archive else {
-            let Ok(list) = asked.answer(&InMemory(&[]), Retention::default());
-            return self.finish_query(home, &open, Ok(QueryReply::of_stanzas(vec![list])));
-        };
-        let job = ArchiveJob { account, archive, wanted: ArchiveWanted::DirectChats(asked) };
-        self.read_for_query(home, open, ReadJob::Archive(job));
+        let Ok(result) = job.run(&InMemory(&[]), Retention::default());
+        self.continue_query(home, open, Ok(result));
     }
 
     fn finish_query(&mut self, home: &mut HomeContext, open: &OpenQuery, reply: Result<QueryReply, StanzaError>) {
@@ -315,23 +309,6 @@ impl Accounts {
             stanzas.iter().map(|stanza| (direct(session.clone(), *at, stanza.for_receiver(sender.as_str())), *at)).collect();
         let answers = vec![(Answer { session: session.id, number: *number, verdict }, *at)];
         home.send_now(Unlogged { direct, answers, ..Unlogged::default() });
-    }
-}
-
-/// A page of an export, or the job that reads it from the archive.
-fn export(shard: &Shard, account: &BareJid, page: ExportCursor, payloads: &Payloads) -> ControlFlow<ExportPage, ArchiveJob> {
-    let data = shard.sessions.data(account);
-    match (page, data.archive) {
-        (ExportCursor::Contacts, _) => ControlFlow::Break(ExportPage::contacts(account, &data)),
-        (ExportCursor::Storage, _) => ControlFlow::Break(ExportPage::storage(&data, payloads)),
-        (ExportCursor::Reports(_), None) => ControlFlow::Break(ExportPage { xml: String::new(), next: None }),
-        (ExportCursor::Reports(cursor), Some(archive)) => {
-            ControlFlow::Continue(ArchiveJob { account: account.clone(), archive, wanted: ArchiveWanted::Reports(cursor) })
-        }
-        (ExportCursor::Archive(_), None) => ControlFlow::Break(ExportPage::last(String::new())),
-        (ExportCursor::Archive(after), Some(archive)) => {
-            ControlFlow::Continue(ArchiveJob { account: account.clone(), archive, wanted: ArchiveWanted::ExportAfter(after) })
-        }
     }
 }
 

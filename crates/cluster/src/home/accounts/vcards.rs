@@ -18,8 +18,7 @@ impl Accounts {
         }
 
         if request.is_query() {
-            self.query(home, Query::OfNode(request.clone()), asking);
-            return home.begin_barrier();
+            return self.query(home, Query::OfNode(request.clone()), asking);
         }
 
         let reply = match vcard::validate(request) {
