@@ -2,6 +2,7 @@
 
 use conclave_xmpp::{Condition, Element, Iq, IqKind, Presence, PresenceKind, StanzaError, ns};
 
+use crate::features::discovery::{feature, identity};
 use crate::features::roster;
 
 /// Answers a session's IQ to its own account. A session from before feature level 10 also gets an empty roster here.
@@ -30,10 +31,8 @@ pub fn items_of_another(iq: &Iq) -> Option<Element> {
 
 /// The disco#info of an account without features. `kind` is the type of its identity.
 pub fn info(kind: &str) -> Element {
-    let identity = Element::new("identity", ns::DISCO_INFO).with("category", "account").with("type", kind);
     let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING];
-    let feature = |var| Element::new("feature", ns::DISCO_INFO).with("var", var);
-    Element::new("query", ns::DISCO_INFO).with_child(identity).with_children(features.map(feature))
+    Element::new("query", ns::DISCO_INFO).with_child(identity("account", kind)).with_children(features.map(feature))
 }
 
 /// Reads the session's new priority from a presence without `to`. Returns `Some(Some(priority))` for an available presence,

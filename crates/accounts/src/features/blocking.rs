@@ -144,7 +144,7 @@ fn cut_off(decision: &mut Decision, account: &BareJid, after: &AccountData) {
 pub(crate) fn withdraw_presences(decision: &mut Decision, account: &BareJid, blocker: &BareJid) {
     let is_subscribed = decision.data(account).subscription(blocker).from;
     let is_seen = |bound: &BoundSession| {
-        bound.is(|state| (is_subscribed && state.presence.is_some()) || state.directed.iter().any(|to| to.to_bare() == *blocker))
+        (is_subscribed && bound.is(|state| state.presence.is_some())) || bound.has_directed_presence(blocker)
     };
 
     for session in decision.sessions(account, is_seen) {

@@ -9,7 +9,7 @@ use super::pep::publishing::{self, INLINE_BYTES_MAX};
 use super::pep::{self, Item, NodeConfig, Payload, events};
 use super::push::Notify;
 use super::{bad_request, jid_of, private_xml, teams};
-use crate::{AccountData, DataChange, Decision};
+use crate::{AccountData, Decision};
 
 /// The id of the only item of the old node.
 pub(super) const LIST_ID: &str = "current";
@@ -148,7 +148,7 @@ pub(super) fn replace_all(decision: &mut Decision, account: &BareJid, list: &Ele
         Some(others) => {
             check_one(&publishing::store(decision, account, (private_xml::NODE, OTHERS_ID), Fragment::standalone(&others))?)?
         }
-        None => decision.change(account, DataChange::Item((private_xml::NODE.into(), OTHERS_ID.into()), None)),
+        None => publishing::remove(decision, account, private_xml::NODE, OTHERS_ID),
     }
     if decision.steps.len() > steps || !kept.is_empty() {
         note_change(decision, account, ns::BOOKMARKS);

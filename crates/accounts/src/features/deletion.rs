@@ -11,7 +11,7 @@ impl BoundSessions {
     /// The accounts of this shard that have granted something to `deleted`, or expect something from it.
     pub fn acquaintances(&self, deleted: &BareJid) -> Vec<BareJid> {
         let by_data = self.all_data().filter(|(_, data)| has_trace(data, deleted));
-        let by_session = self.iter().filter(|bound| has_directed_presence(bound, deleted));
+        let by_session = self.iter().filter(|bound| bound.has_directed_presence(deleted));
         let all = by_data.map(|(account, _)| account.clone()).chain(by_session.map(|bound| bound.session.jid.to_bare()));
         let found: Vec<BareJid> = all.filter(|account| account != deleted).collect();
 
@@ -25,7 +25,7 @@ impl BoundSessions {
     /// Whether `account` is one of the [acquaintances](Self::acquaintances) of `deleted`.
     pub fn is_acquainted(&self, account: &BareJid, deleted: &BareJid) -> bool {
         let by_data = self.stored_data(account).is_some_and(|data| has_trace(data, deleted));
-        let by_session = self.of(account).any(|bound| has_directed_presence(bound, deleted));
+        let by_session = self.of(account).any(|bound| bound.has_directed_presence(deleted));
         account != deleted && (by_data || by_session)
     }
 
@@ -47,10 +47,6 @@ fn has_trace(data: &AccountData, deleted: &BareJid) -> bool {
     data.own_subscription(deleted) != Subscription::default()
         || data.requests.get(deleted).is_some()
         || data.subscribers.entries().iter().any(|((_, subscriber), _)| subscriber == deleted)
-}
-
-fn has_directed_presence(bound: &BoundSession, deleted: &BareJid) -> bool {
-    bound.is(|state| state.directed.iter().any(|to| to.to_bare() == *deleted))
 }
 
 impl Decision {

@@ -22,11 +22,11 @@ pub(super) const ITEMS: AccountFeature = AccountFeature {
     ..AccountFeature::new(ns::DISCO_ITEMS)
 };
 
-fn identity(category: &str, kind: &str) -> Element {
+pub(crate) fn identity(category: &str, kind: &str) -> Element {
     Element::new("identity", ns::DISCO_INFO).with("category", category).with("type", kind)
 }
 
-fn feature(var: &str) -> Element {
+pub(crate) fn feature(var: &str) -> Element {
     Element::new("feature", ns::DISCO_INFO).with("var", var)
 }
 

@@ -48,7 +48,7 @@ pub(crate) fn check_idle_query(decision: &Decision, from: &Jid, to: &Jid, iq: &I
     }
     let (account, asker) = (to.to_bare(), from.to_bare());
     let session = to.to_full().and_then(|to| decision.state.holder(&to));
-    let is_directed = session.is_some_and(|bound| bound.is(|state| state.directed.iter().any(|to| to.to_bare() == asker)));
+    let is_directed = session.is_some_and(|bound| bound.has_directed_presence(&asker));
     if asker == account || is_directed || decision.data(&account).subscription(&asker).from {
         Ok(())
     } else {

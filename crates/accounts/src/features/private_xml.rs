@@ -5,7 +5,7 @@ use conclave_xmpp::{Condition, Element, Fragment, StanzaError, ns};
 use super::pep::publishing;
 use super::{AccountFeature, bookmarks, check_name};
 use crate::query::AccountQuery;
-use crate::{AccountIq, DataChange, Decision, QueryOutcome};
+use crate::{AccountIq, Decision, QueryOutcome};
 
 pub(super) const FEATURE: AccountFeature = AccountFeature {
     of_domain: &[ns::PRIVATE],
@@ -48,7 +48,7 @@ fn set(decision: &mut Decision, request: &AccountIq, query: &Element) -> Result<
     } else if !element.nodes().is_empty() || !element.attributes().is_empty() {
         publishing::store(decision, account, (NODE, &id), Fragment::standalone(element))?;
     } else if decision.data(account).item(NODE, &id).is_some() {
-        decision.change(account, DataChange::Item((NODE.into(), id.into()), None));
+        publishing::remove(decision, account, NODE, &id);
     }
     publishing::check_storage(decision, account).map(|()| None)
 }

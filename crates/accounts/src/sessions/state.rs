@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_xmpp::urgency::Urgency;
-use conclave_xmpp::{Encoded, Jid, Timestamp};
+use conclave_xmpp::{BareJid, Encoded, Jid, Timestamp};
 
 use super::{BoundSession, SessionChange};
 use crate::features::remote_rooms::{HeldLine, SeatAbroad};
@@ -71,6 +71,10 @@ impl BoundSession {
     /// See [`SessionState::is_orphaned`].
     pub fn is_orphaned(&self) -> bool {
         self.is(|state| state.is_orphaned)
+    }
+
+    pub(crate) fn has_directed_presence(&self, receiver: &BareJid) -> bool {
+        self.is(|state| state.directed.iter().any(|to| to.to_bare() == *receiver))
     }
 
     pub(super) fn orphaned(mut self, is_orphaned: bool) -> BoundSession {
