@@ -20,14 +20,13 @@ use conclave_config::Need;
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
 use crate::admin::operations::accounts::{
-    UserAdd, UserCheck, UserDel, UserExport, UserList, UserPasswd, UserPassword, UserRooms,
+    UserAdd, UserCheck, UserDel, UserExport, UserList, UserPasswd, UserPassword, UserRooms, WhichAccount,
 };
 use crate::admin::operations::conversations::UserConversations;
 use crate::admin::operations::lockouts::UserLockout;
 use crate::admin::operations::logins::{SourceKind, UserSetSource, UserSource};
 use crate::admin::operations::names::UserNames;
-use crate::admin::operations::resets::UserReset;
-use crate::admin::operations::suspensions::{UserLines, UserSuspend, UserSuspension, UserUnsuspend};
+use crate::admin::operations::suspensions::{UserLines, UserSuspend, UserUnsuspend};
 use crate::admin::{Done, Exported, Page, SocketRequest};
 use crate::args::{AsJson, ListArgs, NodeArgs, WhichNode, WithJson};
 use crate::cli::moving::user_import::{self, UserImport};
@@ -47,7 +46,7 @@ pub enum UserCommand {
     /// Make an account a console admin, and create it if needed. Prints a link for its new password; without `web_url`, asks for one
     Admin(admins::UserAdmin),
     /// Delete an account and close its sessions
-    Del(UserDel),
+    Del(WhichAccount),
     /// List all accounts, one per line
     List(ListArgs),
     /// Show or set the full name of an account, which its groups' members see
@@ -55,9 +54,9 @@ pub enum UserCommand {
     /// List the accounts that have a full name
     Names(WithJson<UserNames>),
     /// Close the sessions of an account and refuse its logins. Its data and affiliations stay
-    Suspend(UserSuspension),
+    Suspend(WhichAccount),
     /// Let a suspended account log in again
-    Unsuspend(UserSuspension),
+    Unsuspend(WhichAccount),
     /// Check the password of an account. Exits with 0 if it matches, otherwise with 1
     Check(WithPassword),
     /// List the rooms that an account has joined or is affiliated with
@@ -71,7 +70,7 @@ pub enum UserCommand {
     /// Print a link with which one person can create an account within 7 days, or save such links for a spreadsheet of people
     Invite(WithJson<links::InviteArgs>),
     /// Print a link with which a person chooses a new password within a day. Its use closes the sessions of the account
-    Reset(WithJson<UserReset>),
+    Reset(WithJson<WhichAccount>),
     /// After the loss of a phone: end the account's password, sessions and pushes at once, and print a link for a new password
     Lockout(WithJson<UserLockout>),
     /// List the unused invitations, without their links
@@ -110,7 +109,7 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<UserCommand>, out: &mut impl Wr
         UserCommand::Add(account) => change(&UserAdd(account.read(Typed::Twice)?), "added", node)?,
         UserCommand::Passwd(account) => change(&UserPasswd(account.read(Typed::Twice)?), "has a new password", node)?,
         UserCommand::Admin(asked) => admins::run(asked, node)?,
-        UserCommand::Del(request) => change(request, "deleted", node)?,
+        UserCommand::Del(request) => change(&UserDel(request.clone()), "deleted", node)?,
         UserCommand::Suspend(request) => change(&UserSuspend(request.clone()), "suspended", node)?,
         UserCommand::Unsuspend(request) => change(&UserUnsuspend(request.clone()), "can log in again", node)?,
         UserCommand::List(ListArgs { prefix, form }) if form.json => {
@@ -165,7 +164,7 @@ fn source(WithJson { request, form }: &WithJson<WithSource>, node: &WhichNode) -
     let WithSource { name, source, subject } = request.clone();
     let shown = match source {
         Some(source) => obtain(node, &UserSetSource { name, source, subject })?,
-        None => obtain(node, &UserSource { name })?,
+        None => obtain(node, &UserSource(WhichAccount { name }))?,
     };
     if form.json {
         return listing::json(&shown);

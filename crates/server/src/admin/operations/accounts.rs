@@ -89,19 +89,22 @@ impl Query for UserCheck {
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct UserDel {
+pub struct WhichAccount {
     /// romeo or romeo@example.org
     #[schemars(with = "AccountName")]
     pub name: String,
 }
 
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct UserDel(pub WhichAccount);
+
 impl Operation for UserDel {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("delete the account {:?}", self.name))
+        Audit::Always(format!("delete the account {:?}", self.0.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
-        Ok(done(&context.node().accounts.delete(&self.name, context.actor).await?))
+        Ok(done(&context.node().accounts.delete(&self.0.name, context.actor).await?))
     }
 }
 

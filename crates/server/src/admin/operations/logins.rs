@@ -11,6 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::accounts::WhichAccount;
 use super::teams::{self, WhichGroup};
 use super::{listed, names};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Query};
@@ -47,16 +48,11 @@ pub struct SourceShown {
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct UserSource {
-    /// romeo or romeo@example.org
-    #[schemars(with = "AccountName")]
-    pub name: String,
-}
+pub struct UserSource(pub WhichAccount);
 
 impl Query for UserSource {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<SourceShown> {
-        let account = context.node().accounts.find(&self.name)?;
+        let account = context.node().accounts.find(&self.0.name)?;
         let stored = context.node().accounts.get(&account).map(|found| found.source).unwrap_or_default();
         let (source, (issuer, subject)) = match &stored {
             Source::Password => (SourceKind::Password, ("", "")),
@@ -105,7 +101,7 @@ impl Operation for UserSetSource {
             (SourceKind::Token, Some(sub)) => Source::Token(node.outside.token_subject(&sub).ok_or_else(no_issuer)?),
         };
         node.accounts.set_source(&self.name, source, context.actor).await?;
-        UserSource { name: self.name }.read(context).await
+        UserSource(WhichAccount { name: self.name }).read(context).await
     }
 }
 

@@ -10,6 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::accounts::WhichAccount;
 use super::teams::WhichGroup;
 use crate::admin::pages::row;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Page, Query};
@@ -39,16 +40,11 @@ impl NameLine {
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct UserName {
-    /// romeo or romeo@example.org
-    #[schemars(with = "AccountName")]
-    pub name: String,
-}
+pub struct UserName(pub WhichAccount);
 
 impl Query for UserName {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<NameLine> {
-        let account = context.node().accounts.find(&self.name)?;
+        let account = context.node().accounts.find(&self.0.name)?;
         Ok(NameLine::of(context.node().cluster.meta().borrow().teams(), &account))
     }
 }
@@ -73,7 +69,7 @@ impl Operation for UserSetName {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<NameLine> {
         let account = context.node().accounts.account(&self.name)?;
         context.node().accounts.rename(&account, parse(self.full_name.as_deref())?).await?;
-        UserName { name: self.name }.read(context).await
+        UserName(WhichAccount { name: self.name }).read(context).await
     }
 }
 

@@ -1,6 +1,5 @@
 //! Creates the link with which a person chooses a new password.
 
-use clap::Args;
 use conclave_accounts::AccountRefusal;
 use conclave_cluster::meta::ApiRight;
 use conclave_node::Node;
@@ -11,9 +10,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::accounts::WhichAccount;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::AccountName;
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct ResetMade {
@@ -29,17 +28,12 @@ pub struct ResetMade {
     pub expires: u64,
 }
 
-#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct UserReset {
-    /// romeo or romeo@example.org
-    #[schemars(with = "AccountName")]
-    pub name: String,
-}
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct UserReset(pub WhichAccount);
 
 impl Operation for UserReset {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("create a reset link for the account {:?}", self.name))
+        Audit::Always(format!("create a reset link for the account {:?}", self.0.name))
     }
 
     fn link(made: &ResetMade) -> Option<&str> {
@@ -48,7 +42,7 @@ impl Operation for UserReset {
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<ResetMade> {
         check_has_accounts(context.node())?;
-        context.node().accounts.offer_reset(&self.name, context.actor).await.map(ResetMade::from).map_err(refusal)
+        context.node().accounts.offer_reset(&self.0.name, context.actor).await.map(ResetMade::from).map_err(refusal)
     }
 }
 

@@ -1,6 +1,5 @@
 //! Suspends accounts, and shows which ones are suspended.
 
-use clap::Args;
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{AccountRefusal, Source};
 use conclave_cluster::meta::{Actor, ApiRight};
@@ -11,13 +10,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::accounts::UserList;
+use super::accounts::{UserList, WhichAccount};
 use super::logins::SourceKind;
 use super::names;
 use crate::admin::pages::row;
 use crate::admin::{AdminContext, AdminResult, Audit, Done, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{AccountName, SourceName};
+use crate::http::api::schema::SourceName;
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct AccountLine {
@@ -68,17 +67,12 @@ impl Query for UserLines {
     }
 }
 
-#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct UserSuspension {
-    /// romeo or romeo@example.org
-    #[schemars(with = "AccountName")]
-    pub name: String,
-}
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct UserSuspension(pub WhichAccount);
 
 impl Query for UserSuspension {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<AccountLine> {
-        let jid = context.node().accounts.account(&self.name)?;
+        let jid = context.node().accounts.account(&self.0.name)?;
         let line =
             AccountLine::of(context.node(), &jid, context.actor).ok_or(AccountError::Refused(AccountRefusal::Absent(jid)))?;
         Ok(line)
@@ -86,7 +80,7 @@ impl Query for UserSuspension {
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
-pub struct UserSuspend(pub UserSuspension);
+pub struct UserSuspend(pub WhichAccount);
 
 impl Operation for UserSuspend {
     fn audit(&self) -> Audit {
@@ -101,7 +95,7 @@ impl Operation for UserSuspend {
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
-pub struct UserUnsuspend(pub UserSuspension);
+pub struct UserUnsuspend(pub WhichAccount);
 
 impl Operation for UserUnsuspend {
     fn audit(&self) -> Audit {

@@ -12,7 +12,7 @@ use super::account_table::NewAccount;
 use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, account_table, ask, progress};
 use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::accounts::{UserAdd, UserCheck, UserPassword};
+use crate::admin::operations::accounts::{UserAdd, UserCheck, UserPassword, WhichAccount};
 use crate::admin::operations::names::{UserName, UserSetName};
 use crate::admin::operations::upkeep::GetStatus;
 use crate::args::WhichNode;
@@ -73,7 +73,7 @@ fn add_full_name(node: &WhichNode, NewAccount { name, full_name, .. }: NewAccoun
     FullName::parse(text)?;
 
     let failed = |cause| format!("the full name: {cause}");
-    if obtain(node, &UserName { name: name.clone() }).map_err(failed)?.full_name.is_none() {
+    if obtain(node, &UserName(WhichAccount { name: name.clone() })).map_err(failed)?.full_name.is_none() {
         obtain(node, &UserSetName { name, full_name }).map_err(failed)?;
     }
     Ok(())

@@ -7,6 +7,7 @@ use conclave_node::accounts::links::qr_code;
 
 use super::spreadsheet::SheetArgs;
 use crate::admin::call::{CliError, obtain};
+use crate::admin::operations::accounts::WhichAccount;
 use crate::admin::operations::lockouts::UserLockout;
 use crate::admin::operations::logins::UserInvite;
 use crate::admin::operations::resets::UserReset;
@@ -46,8 +47,8 @@ pub(super) fn invite(WithJson { request, form }: &WithJson<InviteArgs>, node: &W
     Ok(show(&url.unwrap_or(made.uri)))
 }
 
-pub(super) fn reset(WithJson { request, form }: &WithJson<UserReset>, node: &WhichNode) -> Result<String, CliError> {
-    let made = obtain(node, request)?;
+pub(super) fn reset(WithJson { request, form }: &WithJson<WhichAccount>, node: &WhichNode) -> Result<String, CliError> {
+    let made = obtain(node, &UserReset(request.clone()))?;
     if form.json { listing::json(&made) } else { Ok(show(&made.url.unwrap_or(made.uri))) }
 }
 

@@ -3,6 +3,7 @@
 use clap::Args;
 
 use crate::admin::call::{CliError, obtain};
+use crate::admin::operations::accounts::WhichAccount;
 use crate::admin::operations::names::{NameLine, UserName, UserNames, UserSetName};
 use crate::args::{WhichNode, WithJson};
 use crate::cli::listing;
@@ -24,7 +25,7 @@ pub(super) fn show_or_set(WithJson { request, form }: &WithJson<NameArgs>, node:
     let line = if remove || full_name.is_some() {
         obtain(node, &UserSetName { name, full_name })?
     } else {
-        obtain(node, &UserName { name })?
+        obtain(node, &UserName(WhichAccount { name }))?
     };
 
     if form.json { listing::json(&line) } else { Ok(terminal::line(&describe(&line))) }
