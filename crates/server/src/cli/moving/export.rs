@@ -54,36 +54,28 @@ pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
     }
     terms(&asked.node)?;
     let report = Report::default();
-    note_groups(&asked.node, &report)?;
-    note_bans(&asked.node, &report)?;
+    note_groups_and_bans(&asked.node, &report)?;
     let ended = export_accounts(asked, &report).and_then(|()| export_rooms(asked, &report));
     report.print(ended, out)
 }
 
-fn note_groups(node: &WhichNode, report: &Report) -> Result<(), CliError> {
-    let groups = match listing::all(node, |after| GroupList { account: None, after }) {
-        // An older node does not know the request, and has no groups.
-        Err(CliError::Refused(_)) => return Ok(()),
-        listed => listed?,
-    };
-
-    for group in groups {
+fn note_groups_and_bans(node: &WhichNode, report: &Report) -> Result<(), CliError> {
+    for group in empty_if_unknown(listing::all(node, |after| GroupList { account: None, after }))? {
         report.note(Remark::Loss, group.name, "groups, and the contacts, bookmarks and room memberships that they give");
+    }
+
+    for ban in empty_if_unknown(ban::all(node))? {
+        report.note(Remark::Loss, ban.jid, "bans of remote addresses; `conclave ban list` shows them");
     }
     Ok(())
 }
 
-fn note_bans(node: &WhichNode, report: &Report) -> Result<(), CliError> {
-    let bans = match ban::all(node) {
-        // An older node has no bans either.
-        Err(CliError::Refused(_)) => return Ok(()),
-        listed => listed?,
-    };
-
-    for ban in bans {
-        report.note(Remark::Loss, ban.jid, "bans of remote addresses; `conclave ban list` shows them");
+/// An older node does not know the request, and has no groups or bans.
+fn empty_if_unknown<T>(listed: Result<Vec<T>, CliError>) -> Result<Vec<T>, CliError> {
+    match listed {
+        Err(CliError::Refused(_)) => Ok(Vec::new()),
+        listed => listed,
     }
-    Ok(())
 }
 
 fn export_accounts(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {

@@ -29,8 +29,7 @@ pub(super) fn path_of(dir: &Path, jid: &BareJid) -> PathBuf {
 pub(super) fn files_in(dir: &Path) -> Result<Vec<PathBuf>, CliError> {
     let mut paths: Vec<PathBuf> = match fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect()) {
         Err(cause) if cause.kind() == ErrorKind::NotFound => Vec::new(),
-        listed => listed
-            .map_err(|cause| CliError::Refused(format!("cannot list {}: {}", dir.display(), Need::Read.explain(dir, &cause))))?,
+        listed => listed.map_err(|cause| unlisted(dir, &cause))?,
     };
     paths.retain(|path| !matches!(path.file_name().unwrap_or_default().as_encoded_bytes(), [b'.', ..] | [.., b'~']));
     paths.sort();
@@ -72,6 +71,10 @@ impl NewFile {
     pub fn keep(self) -> Result<(), CliError> {
         crate::cli::backup::output::keep(self.file, &self.path).map_err(|cause| unwritten(&self.path, &cause))
     }
+}
+
+pub(super) fn unlisted(dir: &Path, cause: &io::Error) -> CliError {
+    CliError::Refused(format!("cannot list {}: {}", dir.display(), Need::Read.explain(dir, cause)))
 }
 
 fn unwritten(path: &Path, cause: &io::Error) -> CliError {

@@ -4,10 +4,9 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use conclave_config::Need;
 
 use super::fetch::{self, FetchArgs};
-use super::folder::{ACCOUNTS, ROOMS, files_in};
+use super::folder::{ACCOUNTS, ROOMS, files_in, unlisted};
 use super::report::Report;
 use super::{account_import, room_import, terms};
 use crate::admin::call::CliError;
@@ -55,9 +54,7 @@ pub fn run(asked: &ImportArgs, out: &mut impl Write) -> Result<(), CliError> {
 }
 
 fn import(asked: &ImportArgs, folder: &std::path::Path, report: &Report) -> Result<(), CliError> {
-    std::fs::read_dir(folder).map_err(|cause| {
-        CliError::Refused(format!("cannot list {}: {}", folder.display(), Need::Read.explain(folder, &cause)))
-    })?;
+    std::fs::read_dir(folder).map_err(|cause| unlisted(folder, &cause))?;
     let (account_files, room_files) = (files_in(&folder.join(ACCOUNTS))?, files_in(&folder.join(ROOMS))?);
     if account_files.is_empty() && room_files.is_empty() {
         return Err(CliError::Refused(format!(

@@ -61,13 +61,18 @@ impl Report {
         self.remarks.locked().entry((remark, text.into())).or_default().insert(subject.to_string());
     }
 
-    /// Counts and names a refusal, and passes a fatal error on.
+    /// Counts and names a refusal.
+    pub fn refuse(&self, kind: Kind, subject: impl Display, text: String) {
+        self.count(kind, Fate::Refused, 1);
+        self.note(Remark::Refusal, subject, text);
+    }
+
+    /// Reports a refusal, and passes a fatal error on.
     pub fn settle<T>(&self, kind: Kind, subject: impl Display, result: Result<T, Failure>) -> Result<Option<T>, CliError> {
         match result {
             Ok(done) => Ok(Some(done)),
             Err(Failure::Refused(text)) => {
-                self.count(kind, Fate::Refused, 1);
-                self.note(Remark::Refusal, subject, text);
+                self.refuse(kind, subject, text);
                 Ok(None)
             }
             Err(Failure::Fatal(error)) => Err(error),

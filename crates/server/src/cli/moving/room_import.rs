@@ -73,11 +73,7 @@ pub(super) fn check<'a>(
     let (single, double): (Vec<_>, Vec<_>) =
         std::mem::take(&mut *by_jid.locked()).into_values().partition(|files| files.len() == 1);
     for room in double.iter().flatten() {
-        report.settle::<()>(
-            Kind::Rooms,
-            room.path.display(),
-            Err(format!("several files hold {}; keep one", room.jid).into()),
-        )?;
+        report.refuse(Kind::Rooms, room.path.display(), format!("several files hold {}; keep one", room.jid));
     }
     let rooms: Vec<_> = single.into_iter().flatten().collect();
     let new = rooms.iter().filter(|room| room.fate == Fate::New).count() as u64;
@@ -137,12 +133,8 @@ fn check_messages(
         let message = match check_message(room, &result, &mut ids) {
             Ok(ImportedMessage { message, .. }) => message,
             Err(why) => {
-                report.count(Kind::Messages, Fate::Refused, 1);
-                report.note(
-                    Remark::Refusal,
-                    format!("{room}, {}", reader.here(format!("id {:.64}", result.attribute("id").unwrap_or_default()))),
-                    why,
-                );
+                let place = reader.here(format!("id {:.64}", result.attribute("id").unwrap_or_default()));
+                report.refuse(Kind::Messages, format!("{room}, {place}"), why);
                 report.note(
                     Remark::Warning,
                     room,

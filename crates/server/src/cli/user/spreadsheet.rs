@@ -14,7 +14,7 @@ use crate::admin::{LINE_BYTES_MAX, SocketRequest};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};
-use crate::cli::moving::{Failure, ask, progress};
+use crate::cli::moving::{ask, progress};
 use crate::{sheet, terminal};
 
 /// The arguments that describe a single invitation.
@@ -50,7 +50,7 @@ impl SheetArgs {
         let report = Report::default();
         preview.warnings.iter().for_each(|warning| report.note(Remark::Warning, from.display(), warning));
         let saved = SavedLinks::read(&self.out).map_err(|cause| self.unwritable(&cause))?;
-        let invitees = self.choose(&preview.rows, &saved, &report)?;
+        let invitees = self.choose(&preview.rows, &saved, &report);
         if self.dry_run || invitees.is_empty() {
             report.count(Kind::Invitations, Fate::New, invitees.len() as u64);
             writeln!(out, "nothing was changed").map_err(CliError::Output)?;
@@ -66,7 +66,7 @@ impl SheetArgs {
     }
 
     /// Returns the rows that get a link, and reports the others.
-    fn choose<'a>(&self, rows: &'a [PreviewRow], saved: &SavedLinks, report: &Report) -> Result<Vec<&'a PreviewRow>, CliError> {
+    fn choose<'a>(&self, rows: &'a [PreviewRow], saved: &SavedLinks, report: &Report) -> Vec<&'a PreviewRow> {
         let skip = |row, why: &str| {
             report.count(Kind::Invitations, Fate::Skipped, 1);
             report.note(Remark::Loss, subject(row), why);
@@ -80,13 +80,10 @@ impl SheetArgs {
                 RowState::Invited if !self.renew => skip(row, &unsaved),
                 RowState::Invited | RowState::New => invitees.push(row),
                 RowState::Exists => skip(row, "the account exists"),
-                RowState::Wrong => {
-                    let refusal = Failure::Refused(row.problem.clone().unwrap_or_default());
-                    report.settle::<()>(Kind::Invitations, subject(row), Err(refusal))?;
-                }
+                RowState::Wrong => report.refuse(Kind::Invitations, subject(row), row.problem.clone().unwrap_or_default()),
             }
         }
-        Ok(invitees)
+        invitees
     }
 
     fn invite(&self, invitees: &[&PreviewRow], saved: SavedLinks, report: &Report, node: &WhichNode) -> Result<(), CliError> {
