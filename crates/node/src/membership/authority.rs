@@ -5,6 +5,8 @@ use rcgen::{
     KeyUsagePurpose,
 };
 
+use super::identity::{NodeRecord, StoredIdentity};
+
 /// A CA with its key. The certificates that it issues need not expire: nodes refuse a peer that was removed from the cluster,
 /// even if the peer's certificate is valid.
 pub(crate) struct Authority {
@@ -13,14 +15,6 @@ pub(crate) struct Authority {
     /// The CA's private key, in PEM.
     pub key: String,
     issuer: Issuer<'static, KeyPair>,
-}
-
-/// A node's certificate and private key. The certificate proves the node's id to its peers.
-pub(crate) struct Certified {
-    /// The node's certificate, in PEM.
-    pub certificate: String,
-    /// The node's private key, in PEM.
-    pub key: String,
 }
 
 impl Authority {
@@ -37,9 +31,9 @@ impl Authority {
         Ok(Authority { certificate: certificate.to_owned(), key: key.to_owned(), issuer })
     }
 
-    /// Issues a key and a certificate for a node of the cluster.
-    pub fn certify(&self, cluster: &str, node: u32) -> Result<Certified, rcgen::Error> {
-        let name = format!("node-{node}.{cluster}");
+    /// Issues a key and a certificate for a node of the cluster. The certificate proves the node's id to its peers.
+    pub fn certify(&self, record: NodeRecord) -> Result<StoredIdentity, rcgen::Error> {
+        let name = format!("node-{}.{}", record.node, record.cluster);
         let mut params = CertificateParams::new(vec![name.clone()])?;
         params.distinguished_name = named(&name);
         params.use_authority_key_identifier_extension = true;
@@ -47,7 +41,7 @@ impl Authority {
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certificate = params.signed_by(&key, &self.issuer)?.pem();
-        Ok(Certified { certificate, key: key.serialize_pem() })
+        Ok(StoredIdentity { record, ca: self.certificate.clone(), certificate, key: key.serialize_pem() })
     }
 }
 

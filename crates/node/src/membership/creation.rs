@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::authority::Authority;
 use super::error::IdentityError;
-use super::identity::{self, Founding, NodeRecord, StoredIdentity};
+use super::identity::{self, Founding, NodeRecord};
 use crate::seed;
 
 pub(crate) const FIRST: u32 = 1;
@@ -19,7 +19,8 @@ pub fn init(dir: &Path, shards: Option<u16>, initial_nodes: Option<u32>, address
     let cluster = cluster_name();
     let authority = Authority::new(&cluster).map_err(IdentityError::Certificate)?;
     let founding = Founding::new(shards, initial_nodes, authority.key.clone(), BTreeMap::new());
-    let identity = identity_of(&authority, NodeRecord::new(cluster, FIRST, address, BTreeMap::new()))?;
+    let record = NodeRecord::new(cluster, FIRST, address, BTreeMap::new());
+    let identity = authority.certify(record).map_err(IdentityError::Certificate)?;
     identity::store(dir, &identity, Some(&founding))
 }
 
@@ -42,14 +43,10 @@ pub fn prepare(dirs: &[(PathBuf, String)], shards: Option<u16>) -> Result<(), Id
         let record = NodeRecord::new(cluster.clone(), *node, Some(address.clone()), others.clone());
         let wait_for = u32::try_from(dirs.len()).ok();
         let founding = Founding::new(shards, wait_for, authority.key.clone(), others);
-        identity::store(dir, &identity_of(&authority, record)?, Some(&founding).filter(|_| *node == FIRST))?;
+        let identity = authority.certify(record).map_err(IdentityError::Certificate)?;
+        identity::store(dir, &identity, Some(&founding).filter(|_| *node == FIRST))?;
     }
     Ok(())
-}
-
-pub(crate) fn identity_of(authority: &Authority, record: NodeRecord) -> Result<StoredIdentity, IdentityError> {
-    let certified = authority.certify(&record.cluster, record.node).map_err(IdentityError::Certificate)?;
-    Ok(StoredIdentity { record, ca: authority.certificate.clone(), certificate: certified.certificate, key: certified.key })
 }
 
 /// Generates a cluster name. The name is random, so that no node mistakes another cluster for its own. It has the form of a DNS

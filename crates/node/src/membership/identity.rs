@@ -90,18 +90,14 @@ pub(crate) fn directory(dir: &Path) -> PathBuf {
 /// Reads the identity; `None` if the directory has none.
 pub(crate) fn load(dir: &Path) -> Result<Option<StoredIdentity>, IdentityError> {
     let folder = directory(dir);
-    let path = folder.join(NODE);
-    let Some(text) = read_if_there(&path)? else { return Ok(None) };
-    let record: NodeRecord = parse(&path, &text)?;
+    let Some(record) = read_json(&folder.join(NODE))? else { return Ok(None) };
     let file = |name: &str| read(&folder.join(name));
     Ok(Some(StoredIdentity { record, ca: file("ca.pem")?, certificate: file("cert.pem")?, key: file("key.pem")? }))
 }
 
 /// Reads `founding.json`; `None` if this node has no cluster to create.
 pub(crate) fn founding(dir: &Path) -> Result<Option<Founding>, IdentityError> {
-    let path = directory(dir).join(FOUNDING);
-    let Some(text) = read_if_there(&path)? else { return Ok(None) };
-    parse(&path, &text).map(Some)
+    read_json(&directory(dir).join(FOUNDING))
 }
 
 /// Deletes `founding.json`. Call it once the cluster is initialized.
@@ -197,9 +193,10 @@ fn read(path: &Path) -> Result<String, IdentityError> {
     fs::read_to_string(path).map_err(|cause| IdentityError::File("read", path.to_owned(), cause))
 }
 
-fn read_if_there(path: &Path) -> Result<Option<String>, IdentityError> {
+/// `None` if there is no such file.
+fn read_json<T: for<'de> Deserialize<'de>>(path: &Path) -> Result<Option<T>, IdentityError> {
     match fs::read_to_string(path) {
-        Ok(text) => Ok(Some(text)),
+        Ok(text) => parse(path, &text).map(Some),
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(cause) => Err(IdentityError::File("read", path.to_owned(), cause)),
     }

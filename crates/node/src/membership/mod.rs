@@ -219,7 +219,7 @@ impl Cluster {
     /// # Errors
     /// [`InviteError`]. No node is invited, but a node number may have been used up.
     pub async fn invite(&self, address: String) -> Result<JoinToken, InviteError> {
-        registration::invite(self, address).await
+        registration::invite(&self.0, address).await
     }
 
     /// The replica of a shard, if one runs here.
@@ -234,8 +234,8 @@ impl Cluster {
     }
 
     /// This node's replica of meta. Every node has one.
-    pub fn meta_group(&self) -> Option<Group> {
-        Some(self.0.meta_group.clone())
+    pub fn meta_group(&self) -> Group {
+        self.0.meta_group.clone()
     }
 
     /// The Raft node, which owns all groups (including meta) and the peer connections.

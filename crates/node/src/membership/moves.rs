@@ -77,7 +77,7 @@ pub async fn supervise(cluster: Cluster, capacities: impl Capacities, metrics: A
     loop {
         let mut obstacles = Vec::new();
         let mut pause = LOOK;
-        if let Some(Leader::Us(leadership)) = cluster.meta_group().map(|group| group.leader().now()) {
+        if let Leader::Us(leadership) = cluster.meta_group().leader().now() {
             let due = timers.tick(cluster.meta().borrow().topology(), leadership.term(), began.elapsed());
             mark_absences(&cluster, due.requests).await;
 

@@ -11,11 +11,11 @@ use tracing::{info, warn};
 
 use super::authority::Authority;
 use super::error::{ClusterError, IdentityError, InviteError, MetaError};
-use super::identity::{NodeRecord, StoredIdentity};
+use super::identity::NodeRecord;
 use super::peers::addresses;
 use super::requests::{ask, decided};
 use super::watches::send_if_new;
-use super::{ASK_MAX, Cluster, Inner, JoinToken, OnWait};
+use super::{ASK_MAX, Inner, JoinToken, OnWait};
 
 /// The message that a node logs before it exits because it was removed from the cluster.
 const REMOVED: &str = "this node was removed from its cluster; you can shut it down and delete its directory";
@@ -132,8 +132,7 @@ pub(super) async fn stay_registered(inner: Arc<Inner>) {
 }
 
 /// Invites a new node: allocates its node number, and creates its key and certificate.
-pub(super) async fn invite(cluster: &Cluster, address: String) -> Result<JoinToken, InviteError> {
-    let inner = &cluster.0;
+pub(super) async fn invite(inner: &Inner, address: String) -> Result<JoinToken, InviteError> {
     if !conclave_config::is_host_and_port(&address) {
         return Err(InviteError::Address(address));
     }
@@ -150,15 +149,13 @@ fn unexpected_answer() -> InviteError {
 /// cluster accepts only the first data directory that uses one.
 pub(super) fn certify(inner: &Inner, node: u32, address: String) -> Result<JoinToken, InviteError> {
     let meta = inner.meta();
-    let authority = meta.topology().authority().ok_or_else(unexpected_answer)?;
+    let key = &meta.topology().authority().ok_or_else(unexpected_answer)?.key;
     let name = &inner.identity.record.cluster;
-    let authority = Authority::of(name, &authority.certificate, &authority.key);
-    let certified = authority.and_then(|authority| authority.certify(name, node));
-    let certified = certified.map_err(IdentityError::Certificate)?;
+    let authority = Authority::of(name, &inner.identity.ca, key).map_err(IdentityError::Certificate)?;
+
     let mut peers = addresses(&meta);
     peers.remove(&node);
     let record = NodeRecord::new(name.clone(), node, None, peers);
-    let ca = inner.identity.ca.clone();
-    let identity = StoredIdentity { record, ca, certificate: certified.certificate, key: certified.key };
+    let identity = authority.certify(record).map_err(IdentityError::Certificate)?;
     Ok(JoinToken::new(identity, address))
 }

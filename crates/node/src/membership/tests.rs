@@ -96,7 +96,7 @@ async fn a_node_that_lost_its_state_and_was_removed_meanwhile_does_not_start() {
     cluster.log_entries_kept = Some(0);
     cluster.start_all().await;
     cluster.settled(&[1, 2, 3]).await;
-    let meta = cluster.node(3).meta_group().unwrap();
+    let meta = cluster.node(3).meta_group();
     meta.checkpoint().await;
     cluster.until("node 3 drops the first entries of its log", || meta.status().purged.is_some()).await;
     cluster.kill(3).await;

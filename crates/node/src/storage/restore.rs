@@ -17,7 +17,7 @@ use conclave_files::restore_piece;
 use conclave_raft::{GroupId, OpenError, Pair, Restoring};
 
 use crate::membership::authority::Authority;
-use crate::membership::creation::{cluster_name, identity_of};
+use crate::membership::creation::cluster_name;
 use crate::membership::error::IdentityError;
 use crate::membership::group_of;
 use crate::membership::identity::{self, NodeRecord};
@@ -92,7 +92,8 @@ pub fn restore(dir: &Path, peer: Option<String>, from: impl Read) -> Result<Rest
     }
 
     let record = NodeRecord::new(restored.cluster.clone(), restored.node, peer, BTreeMap::new());
-    identity::store(&unfinished.path().join(NODE), &identity_of(&restored.authority, record)?, None)?;
+    let identity = restored.authority.certify(record).map_err(IdentityError::Certificate)?;
+    identity::store(&unfinished.path().join(NODE), &identity, None)?;
     unfinished.put_in_place()?;
     Ok(restored)
 }

@@ -32,7 +32,7 @@ struct Duties<'a> {
 
 /// Does the duties whenever this node leads meta.
 pub(crate) async fn follow(node: &Node, ca: &Ca) {
-    let Some(group) = node.cluster.meta_group() else { return };
+    let group = node.cluster.meta_group();
     let mut leader = group.leader();
     let mut duties = Duties { node, ca, next_window_request: Instant::now() };
     let mut notices = Notices::default();

@@ -125,8 +125,8 @@ pub(super) async fn own_view(node: &Node) -> ClusterStatus {
         by_leaders.remove(&number).unwrap_or_else(|| group_line(shard, group.as_ref(), voters, home))
     };
     let preferred = meta.topology().preferred_homes();
-    let of_meta =
-        with_incoming(line(None, node.cluster.meta_group(), meta.topology().meta_voters(), None), meta.topology().meta_voters());
+    let meta_voters = meta.topology().meta_voters();
+    let of_meta = with_incoming(line(None, Some(node.cluster.meta_group()), meta_voters.clone(), None), meta_voters);
     let shards = (0..meta.topology().shards()).map(|shard| {
         let placement = meta.topology().placement(shard).cloned().unwrap_or_default();
         let line = line(Some(shard), node.cluster.group(shard), placement.voters, node.hub.home_of(shard));

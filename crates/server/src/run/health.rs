@@ -62,14 +62,14 @@ pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
 
 /// The statistics of the meta group. Meta has no home, so `is_home` means that this node is meta's leader.
 fn meta_figures(cluster: &Cluster) -> ShardFigures {
-    let status = cluster.meta_group().map(|group| group.status());
-    let leader = status.as_ref().and_then(|status| u32::try_from(status.leader?.0).ok());
+    let group = cluster.meta_group();
+    let status = group.status();
     ShardFigures {
         shard: None,
-        leader,
-        is_home: cluster.meta_group().is_some_and(|group| leads(&group)),
-        applied: status.as_ref().and_then(|status| status.applied),
-        committed: status.and_then(|status| status.committed),
+        leader: status.leader.and_then(|leader| u32::try_from(leader.0).ok()),
+        is_home: leads(&group),
+        applied: status.applied,
+        committed: status.committed,
         ..ShardFigures::default()
     }
 }

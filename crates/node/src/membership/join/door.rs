@@ -22,7 +22,7 @@ use crate::listeners::listen;
 use crate::locks::Locked;
 use crate::membership::error::ClusterError;
 use crate::membership::registration::certify;
-use crate::membership::{Cluster, ClusterSettings, Inner, registration};
+use crate::membership::{ClusterSettings, Inner, registration};
 use crate::tasks;
 
 /// The limits on concurrent connections to the join port: in total, and per IP address. They can be low, because few nodes join
@@ -216,7 +216,7 @@ impl Door {
         }
         let token = match self.place(&meta, &new.peer, inner.settings.timing.succeed_after)? {
             Some(node) => certify(inner, node, new.peer.clone()).map_err(|error| error.to_string())?,
-            None => registration::invite(&Cluster(inner.clone()), new.peer.clone()).await.map_err(|error| error.to_string())?,
+            None => registration::invite(inner, new.peer.clone()).await.map_err(|error| error.to_string())?,
         };
         info!(name: "node_enters", node = token.node(), peer = new.peer, "a new node is joining");
         Ok(token.to_string())

@@ -56,7 +56,7 @@ fn votes(cluster: &Cluster, meta: &Meta) -> Vec<Votes> {
         meta.topology().nodes().get(node).is_some_and(|entry| entry.runs()) && !is_cut_off && !gray.contains(node)
     };
 
-    let of_meta = cluster.meta_group().into_iter().flat_map(|group| group.status().voters);
+    let of_meta = cluster.meta_group().status().voters.into_iter();
     let of_meta: Vec<u32> = of_meta.filter_map(|node| node.0.try_into().ok()).collect();
     let of_shards = (0..meta.topology().shards())
         .map(|shard| meta.topology().placement(shard).map(|at| at.voters.clone()).unwrap_or_default());
