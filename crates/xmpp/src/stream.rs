@@ -341,6 +341,13 @@ impl Stream {
         }
     }
 
+    /// Emits `action`, and parses nothing until the caller has answered it.
+    fn ask(&mut self, question: Question, action: Action, out: &mut Vec<Action>) -> Done {
+        self.stage = Stage::Waiting(question);
+        out.push(action);
+        Ok(())
+    }
+
     fn go_on(&mut self, done: Done, out: &mut Vec<Action>) {
         match done {
             Ok(()) => self.proceed(out),
@@ -428,9 +435,7 @@ impl Stream {
         }
 
         out.push(send(&Element::new("proceed", ns::TLS)));
-        out.push(Action::StartTls);
-        self.stage = Stage::Waiting(Question::Tls);
-        Ok(())
+        self.ask(Question::Tls, Action::StartTls, out)
     }
 
     /// RFC 6120 §4.3.3: the stream restarts after TLS and after SASL.

@@ -88,14 +88,15 @@ impl Stream {
 
     /// Whether [`Stream::credentials`] will run a slow key derivation. It does not depend on whether the account exists.
     pub fn derives_keys(&self) -> bool {
-        self.negotiation
-            .as_ref()
-            .and_then(|negotiation| negotiation.exchange.as_ref())
-            .is_some_and(|exchange| exchange.is_plain())
+        self.exchange().is_some_and(Exchange::is_plain)
+    }
+
+    fn exchange(&self) -> Option<&Exchange> {
+        self.negotiation.as_ref()?.exchange.as_ref()
     }
 
     fn sasl(&mut self, element: &Element, out: &mut Vec<Action>) -> Done {
-        let running = self.negotiation.as_ref().is_some_and(|negotiation| negotiation.exchange.is_some());
+        let running = self.exchange().is_some();
         let is_inline = element.namespace() == ns::SASL2;
         let begins = if is_inline { "authenticate" } else { "auth" };
         if let Some(negotiation) = self.negotiation.as_mut().filter(|_| is_inline && !running) {
@@ -174,9 +175,7 @@ impl Stream {
             return self.take_step(result, out);
         };
         negotiation.withheld = Some(result);
-        self.stage = Stage::Waiting(Question::Admit);
-        out.push(Action::Admit(attempt));
-        Ok(())
+        self.ask(Question::Admit, Action::Admit(attempt), out)
     }
 
     fn take_step(&mut self, result: Result<SaslStep, Failure>, out: &mut Vec<Action>) -> Done {
@@ -185,16 +184,8 @@ impl Stream {
                 out.push(send(&Element::new("challenge", self.profile()).with_text(&STANDARD.encode(data))));
                 Ok(())
             }
-            Ok(SaslStep::LookUp { account }) => {
-                self.stage = Stage::Waiting(Question::Credentials);
-                out.push(Action::LookUp { account });
-                Ok(())
-            }
-            Ok(SaslStep::Verify(claim)) => {
-                self.stage = Stage::Waiting(Question::Verify);
-                out.push(Action::Verify(claim));
-                Ok(())
-            }
+            Ok(SaslStep::LookUp { account }) => self.ask(Question::Credentials, Action::LookUp { account }, out),
+            Ok(SaslStep::Verify(claim)) => self.ask(Question::Verify, Action::Verify(claim), out),
             Ok(SaslStep::Success { account, additional }) => {
                 self.logged_in(account, additional.map(|data| STANDARD.encode(data)), out)
             }
@@ -224,9 +215,7 @@ impl Stream {
             let wish = self.token_wish(&account).filter(|wish| may_get_token && wish.requested.is_some());
             out.push(Action::Authenticated { account });
             let Some(wish) = wish else { return self.begin_inline(out) };
-            self.stage = Stage::Waiting(Question::Token);
-            out.push(Action::IssueToken(wish));
-            return Ok(());
+            return self.ask(Question::Token, Action::IssueToken(wish), out);
         }
         out.push(send(&Element::new("success", ns::SASL).with_text(&additional.unwrap_or_default())));
         if self.frames.is_none() {

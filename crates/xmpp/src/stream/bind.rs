@@ -1,7 +1,7 @@
 //! Resource binding (RFC 6120 §7).
 
 use super::authentication::unknown;
-use super::{Action, BIND_TRIES_MAX, Done, Question, Stage, Stream, error, send};
+use super::{Action, BIND_TRIES_MAX, Done, Question, Stream, error, send};
 use crate::element::Element;
 use crate::jid::{BareJid, FullJid, Jid};
 use crate::limit::Limit;
@@ -60,22 +60,17 @@ impl Stream {
 
     fn bind(&mut self, account: &BareJid, iq: &Iq, out: &mut Vec<Action>) -> Done {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
-        let pending = negotiation.bind.insert(PendingIq::of(iq));
+        negotiation.bind = Some(PendingIq::of(iq));
         let resource = match wish(iq) {
             None => Ok(negotiation.nonces.make("resource")),
             Some(wish) => prepared(account, &wish),
         };
         match resource {
-            Ok(resource) => {
-                self.stage = Stage::Waiting(Question::Bind);
-                out.push(Action::Bind { resource });
-                Ok(())
-            }
+            Ok(resource) => self.ask(Question::Bind, Action::Bind { resource }, out),
             Err(text) => {
                 // RFC 6120 §7.7.2.1 prescribes `bad-request` for an invalid resource.
                 let refusal = StanzaError::new(Condition::BadRequest).kind(ErrorKind::Modify).text(text);
-                out.push(pending.answer("error", refusal.to_element()));
-                self.bind_refused(&refusal)
+                self.answer_bind(Err(refusal), out)
             }
         }
     }

@@ -3,7 +3,7 @@
 //! outcomes, and the stream does not restart.
 
 use super::management::Managing;
-use super::{Action, Done, Question, Stage, Stream, features, send};
+use super::{Action, Done, Question, Stream, features, send};
 use crate::element::Element;
 use crate::jid::{BareJid, FullJid};
 use crate::sasl::{Failure, FailureCondition};
@@ -58,9 +58,8 @@ impl Stream {
     pub(super) fn begin_inline(&mut self, out: &mut Vec<Action>) -> Done {
         let Some(inline) = self.inline() else { return Ok(()) };
         let Some(resume) = inline.request.child("resume", ns::SM) else { return self.bind_inline(out) };
-        out.push(Action::Manage(Managing::resume(resume)?));
-        self.stage = Stage::Waiting(Question::Resume);
-        Ok(())
+        let step = Managing::resume(resume)?;
+        self.ask(Question::Resume, Action::Manage(step), out)
     }
 
     /// Continues a SASL2 login after its attempt to resume a session. If `session` is `Some`, the login is complete. Otherwise
@@ -101,9 +100,7 @@ impl Stream {
         let tag = bind.child("tag", ns::BIND2).map(Element::text).unwrap_or_default();
         let own = installation.map_or_else(|| negotiation.nonces.make("resource"), Installation::into_resource);
         let tagged = super::bind::prepared(account, &format!("{tag}/{own}")).ok().filter(|_| !tag.is_empty());
-        out.push(Action::Bind { resource: tagged.unwrap_or(own) });
-        self.stage = Stage::Waiting(Question::Bind);
-        Ok(())
+        self.ask(Question::Bind, Action::Bind { resource: tagged.unwrap_or(own) }, out)
     }
 
     /// Continues after the inline bind. If `session` is `None`, the bind has failed, and so does the whole login (XEP-0386 §3.3).
@@ -118,9 +115,8 @@ impl Stream {
         let Some(bind) = self.inline().and_then(|inline| inline.bind().cloned()) else { return Ok(()) };
         out.extend(bind.child("inactive", ns::CSI).map(|_| Action::Active(false)));
         let Some(enable) = bind.child("enable", ns::SM) else { return self.enabled_inline(None, out) };
-        (self.is_managed, self.stage) = (true, Stage::Waiting(Question::Enable));
-        out.push(Action::Manage(Managing::enable(enable)));
-        Ok(())
+        self.is_managed = true;
+        self.ask(Question::Enable, Action::Manage(Managing::enable(enable)), out)
     }
 
     pub(super) fn enabled_inline(&mut self, enabled: Option<Element>, out: &mut Vec<Action>) -> Done {
@@ -130,16 +126,9 @@ impl Stream {
     fn succeed_with_features(&mut self, bound: Option<Element>, out: &mut Vec<Action>) -> Done {
         let caps = self.caps().cloned();
         self.succeed(bound, out);
-        self.say(
-            &[&features::after_login(
-                &self.settings,
-                self.session.is_some(),
-                self.is_managed,
-                caps.as_ref(),
-                self.limits_feature(),
-            )],
-            out,
-        );
+        let limits = self.limits_feature();
+        let offered = features::after_login(&self.settings, self.session.is_some(), self.is_managed, caps.as_ref(), limits);
+        self.say(&[&offered], out);
         Ok(())
     }
 

@@ -51,9 +51,7 @@ impl Stream {
                 Managing::enable(element)
             }
             ("resume", false, _) if self.is_authenticated() => {
-                let step = Managing::resume(element)?;
-                self.stage = Stage::Waiting(Question::Resume);
-                step
+                return self.ask(Question::Resume, Action::Manage(Managing::resume(element)?), out);
             }
             ("r", _, true) => Managing::Request,
             ("a", _, true) => Managing::Acknowledged(count(element)?),

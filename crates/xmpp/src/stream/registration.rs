@@ -56,8 +56,7 @@ impl Stream {
             }
             Ok(Some(enrolment)) => {
                 negotiation.enrolling = Some((pending, enrolment.account.is_none().then(|| enrolment.token.clone())));
-                self.stage = Stage::Waiting(Question::Enrol);
-                out.push(Action::Enrol(Box::new(enrolment)));
+                return self.ask(Question::Enrol, Action::Enrol(Box::new(enrolment)), out);
             }
             Err(refusal) => return self.refuse_enrolment(&pending, &refusal, out),
         }
