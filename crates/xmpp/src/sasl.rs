@@ -113,8 +113,9 @@ impl Exchange {
         let step = match &mut self.mechanism {
             Running::Plain(plain) => plain.respond(data, &self.domain),
             Running::Scram(scram) => scram.respond(data, &self.domain),
-            Running::OutsidePlain => plain::parse(data, &self.domain)
-                .map(|(account, password)| verify(Claim::Password(account.into_jid(), Hidden(password)))),
+            Running::OutsidePlain => {
+                plain::parse(data, &self.domain).map(|(account, password)| verify(Claim::Password(account, Hidden(password))))
+            }
             Running::Bearer => bearer::parse(data, &self.domain)?.map(verify).map_or_else(|| self.denied(Denial::Refused), Ok),
             Running::BearerRefused => Err(Failure::new(FailureCondition::NotAuthorized, "the token is not valid here")),
             Running::HashedToken(kind, bound_to) => hashed_token::parse(data, &self.domain, *kind, bound_to).map(verify),
@@ -177,39 +178,26 @@ impl Exchange {
     }
 }
 
-/// The account that a client claims, before it is authenticated.
-pub(crate) struct Account(BareJid);
+/// Maps a SASL user name to the account with that localpart (RFC 6120 §6.3.7). An invalid name fails at once. This leaks
+/// nothing, because no account can have such a name.
+fn account_named(name: &str, domain: &str) -> Result<BareJid, Failure> {
+    let name = saslprep(name).map_err(|_| Failure::REJECTED)?;
+    let account = BareJid::parse(&format!("{name}@{domain}")).map_err(|_| Failure::REJECTED)?;
+    // An `@` or `/` in the name could have changed the parsed domain.
+    if account.domain() == domain && account.local().is_some() { Ok(account) } else { Err(Failure::REJECTED) }
+}
 
-impl Account {
-    /// Maps a SASL user name to the account with that localpart (RFC 6120 §6.3.7). An invalid name fails at once. This leaks
-    /// nothing, because no account can have such a name.
-    fn named(name: &str, domain: &str) -> Result<Account, Failure> {
-        let name = saslprep(name).map_err(|_| Failure::REJECTED)?;
-        let account = BareJid::parse(&format!("{name}@{domain}")).map_err(|_| Failure::REJECTED)?;
-        // An `@` or `/` in the name could have changed the parsed domain.
-        if account.domain() == domain && account.local().is_some() { Ok(Account(account)) } else { Err(Failure::REJECTED) }
+/// Refuses an authorization identity that names another user, because impersonation is not supported. RFC 6120 §6.3.8 asks for
+/// the bare JID, but libraries also send the user name, the full JID or the domain.
+fn check_authzid(account: &BareJid, authzid: &str) -> Result<(), Failure> {
+    let domain = account.domain();
+    let is_own_jid = Jid::parse(authzid).is_ok_and(|jid| jid.to_bare().is_same(account));
+    let is_own_name = account_named(authzid, domain).is_ok_and(|named| named == *account);
+
+    if authzid.is_empty() || authzid == domain || is_own_jid || is_own_name {
+        return Ok(());
     }
-
-    /// Refuses an authorization identity that names another user, because impersonation is not supported. RFC 6120 §6.3.8 asks for
-    /// the bare JID, but libraries also send the user name, the full JID or the domain.
-    fn check_authzid(&self, authzid: &str) -> Result<(), Failure> {
-        let domain = self.0.domain();
-        let is_own_jid = Jid::parse(authzid).is_ok_and(|jid| jid.to_bare().is_same(&self.0));
-        let is_own_name = Account::named(authzid, domain).is_ok_and(|named| named.0 == self.0);
-
-        if authzid.is_empty() || authzid == domain || is_own_jid || is_own_name {
-            return Ok(());
-        }
-        Err(Failure::new(FailureCondition::InvalidAuthzid, "the authorization identity is not the bare JID of the user"))
-    }
-
-    fn jid(&self) -> &BareJid {
-        &self.0
-    }
-
-    fn into_jid(self) -> BareJid {
-        self.0
-    }
+    Err(Failure::new(FailureCondition::InvalidAuthzid, "the authorization identity is not the bare JID of the user"))
 }
 
 #[cfg(test)]

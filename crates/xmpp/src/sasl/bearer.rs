@@ -1,6 +1,6 @@
 //! The messages of the SASL mechanism OAUTHBEARER (RFC 7628).
 
-use super::{Account, Claim, Failure, FailureCondition, Hidden};
+use super::{Claim, Failure, FailureCondition, Hidden, account_named};
 use crate::jid::BareJid;
 
 /// Parses the client's first message (§3.1). `None` if it has no token: the client then asks where to get one (§4.3).
@@ -38,7 +38,7 @@ fn account(authzid: &str, domain: &str) -> Result<BareJid, Failure> {
     let authzid = authzid.replace("=2C", ",").replace("=3D", "=");
     let account = match authzid.contains('@') {
         true => BareJid::parse(&authzid).ok().map(|jid| jid.spelt_like([domain]).to_bare()).filter(|jid| jid.domain() == domain),
-        false => Account::named(&authzid, domain).ok().map(Account::into_jid),
+        false => account_named(&authzid, domain).ok(),
     };
     account.ok_or(Failure::new(FailureCondition::InvalidAuthzid, "the authorization identity is not an account of this server"))
 }

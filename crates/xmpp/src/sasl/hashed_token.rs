@@ -2,7 +2,7 @@
 
 use subtle::ConstantTimeEq;
 
-use super::{Account, ChannelBinding, Claim, Failure, Hash, Hidden};
+use super::{ChannelBinding, Claim, Failure, Hash, Hidden, account_named};
 
 /// The channel binding of a FAST mechanism. A token works only with the one for which it was issued (XEP-0484 §3.4).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,5 +66,5 @@ pub(super) fn parse(data: &[u8], domain: &str, binding: TokenBinding, bound_to: 
         return Err(Failure::malformed("the message must have the form name NUL hashed-token"));
     };
     let proof = TokenProof { binding, bound_to: Hidden(bound_to.to_vec()), hashed: Hidden(hashed.to_vec()) };
-    Ok(Claim::Fast(Account::named(name, domain)?.into_jid(), proof))
+    Ok(Claim::Fast(account_named(name, domain)?, proof))
 }

@@ -4,14 +4,15 @@ use subtle::{Choice, ConstantTimeEq};
 
 use super::credentials::{Credentials, Decoy};
 use super::failure::Failure;
-use super::{Account, SaslStep};
+use super::{SaslStep, account_named, check_authzid};
+use crate::jid::BareJid;
 
 /// The state of one PLAIN exchange.
 pub(crate) enum Plain {
     /// The server waits for the client's message with the user name and password.
     Start,
     /// The server has the client's password, and waits for the lookup of the account's credentials.
-    LookedUp { account: Account, password: String },
+    LookedUp { account: BareJid, password: String },
     /// The exchange has ended.
     Over,
 }
@@ -22,7 +23,7 @@ impl Plain {
             return Err(Failure::malformed("unexpected SASL response"));
         }
         let (account, password) = parse(data, domain)?;
-        let look_up = SaslStep::LookUp { account: account.jid().clone() };
+        let look_up = SaslStep::LookUp { account: account.clone() };
         *self = Plain::LookedUp { account, password };
         Ok(look_up)
     }
@@ -31,23 +32,19 @@ impl Plain {
         let Plain::LookedUp { account, password } = std::mem::replace(self, Plain::Over) else {
             return Err(Failure::REJECTED);
         };
-        let decoy = decoy.credentials(account.jid());
+        let decoy = decoy.credentials(&account);
         let known = Choice::from(u8::from(found.is_some()));
         let fits = u8::from(found.unwrap_or(&decoy).verify_plain(&password)).ct_eq(&1);
-        if bool::from(known & fits) {
-            Ok(SaslStep::Success { account: account.into_jid(), additional: None })
-        } else {
-            Err(Failure::REJECTED)
-        }
+        if bool::from(known & fits) { Ok(SaslStep::Success { account, additional: None }) } else { Err(Failure::REJECTED) }
     }
 }
 
 /// The account and the password in the client's message.
-pub(super) fn parse(data: &[u8], domain: &str) -> Result<(Account, String), Failure> {
+pub(super) fn parse(data: &[u8], domain: &str) -> Result<(BareJid, String), Failure> {
     let message = std::str::from_utf8(data).map_err(|_| Failure::malformed("the message is not UTF-8"))?;
     let (authzid, name, password) = parts(message)?;
-    let account = Account::named(name, domain)?;
-    account.check_authzid(authzid)?;
+    let account = account_named(name, domain)?;
+    check_authzid(&account, authzid)?;
     Ok((account, password.to_owned()))
 }
 

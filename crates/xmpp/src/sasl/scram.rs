@@ -9,7 +9,8 @@ use super::credentials::{Credentials, Decoy, ScramKeys};
 use super::failure::{Failure, FailureCondition};
 use super::hash::Hash;
 use super::scram_message::{BindingFlag, ClientFinal, ClientFirst};
-use super::{Account, SaslStep};
+use super::{SaslStep, account_named, check_authzid};
+use crate::jid::BareJid;
 
 /// One SCRAM exchange.
 pub(crate) struct Scram {
@@ -27,9 +28,9 @@ enum State {
     /// Waits for client-first-message.
     First,
     /// Waits for the account's credentials.
-    LookUp { account: Account, opening: Opening },
+    LookUp { account: BareJid, opening: Opening },
     /// Waits for client-final-message.
-    Final { account: Account, opening: Opening, server_first: String, keys: ScramKeys, known: Choice },
+    Final { account: BareJid, opening: Opening, server_first: String, keys: ScramKeys, known: Choice },
     /// The exchange has ended.
     Over,
 }
@@ -54,7 +55,7 @@ impl Scram {
             State::Final { account, opening, server_first, keys, known } => {
                 let signature = self.prove(data, &opening, &server_first, &keys, known)?;
                 let additional = format!("v={}", STANDARD.encode(signature)).into_bytes();
-                Ok(SaslStep::Success { account: account.into_jid(), additional: Some(additional) })
+                Ok(SaslStep::Success { account, additional: Some(additional) })
             }
             State::LookUp { .. } | State::Over => Err(Failure::malformed("unexpected SASL response")),
         }
@@ -66,7 +67,7 @@ impl Scram {
         };
         // An unknown account gets fake credentials. Compute them for known accounts too, so that timing does not reveal whether
         // an account exists.
-        let decoy = decoy.credentials(account.jid());
+        let decoy = decoy.credentials(&account);
         let found = found.filter(|found| found.keys(self.hash).is_some());
         let credentials = found.unwrap_or(&decoy);
         let salt = STANDARD.encode(&credentials.salt);
@@ -81,12 +82,12 @@ impl Scram {
     fn first(&mut self, data: &[u8], domain: &str) -> Result<SaslStep, Failure> {
         let first = ClientFirst::parse(data)?;
         let bound_to = self.binding_data(first.flag)?;
-        let account = Account::named(&first.name, domain)?;
-        account.check_authzid(&first.authzid)?;
+        let account = account_named(&first.name, domain)?;
+        check_authzid(&account, &first.authzid)?;
         let binding_input = [first.header.as_bytes(), bound_to].concat();
         let nonce = format!("{}{}", first.nonce, self.nonce);
         let opening = Opening { binding_input, bare: first.bare.to_owned(), nonce };
-        let look_up = SaslStep::LookUp { account: account.jid().clone() };
+        let look_up = SaslStep::LookUp { account: account.clone() };
         self.state = State::LookUp { account, opening };
         Ok(look_up)
     }
