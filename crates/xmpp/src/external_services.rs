@@ -5,9 +5,8 @@ use std::net::Ipv6Addr;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hmac::{Hmac, KeyInit, Mac};
-use sha1::Sha1;
 
+use crate::sasl::Hash;
 use crate::{Condition, Element, StanzaError, Timestamp, ns};
 
 /// How long credentials are valid. Some clients fetch them only at the login.
@@ -115,8 +114,8 @@ impl TurnCredentials {
     pub fn new(secret: &str, pseudonym: &[u8], now: Timestamp) -> TurnCredentials {
         let until = now.0 / 1000 + VALID_SECONDS;
         let username = format!("{until}:{}", hex::encode(pseudonym));
-        let mac = <Hmac<Sha1> as KeyInit>::new_from_slice(secret.as_bytes()).expect("HMAC takes any key").chain_update(&username);
-        TurnCredentials { username, password: STANDARD.encode(mac.finalize().into_bytes()), expires: Timestamp(until * 1000) }
+        let mac = Hash::Sha1.hmac(secret.as_bytes(), username.as_bytes());
+        TurnCredentials { username, password: STANDARD.encode(mac), expires: Timestamp(until * 1000) }
     }
 }
 

@@ -217,7 +217,7 @@ macro_rules! text_of_jid {
         }
     )*};
 }
-text_of_jid!(Jid, BareJid, FullJid);
+text_of_jid!(Jid, BareJid, FullJid, Nick);
 
 // Only the text is hashed, because `BareJid` borrows as `str`. The offsets follow from it.
 impl std::hash::Hash for Jid {

@@ -1,6 +1,5 @@
 //! Nicks (XEP-0045 §17.1). A nick must be visible, and must not look the same as another one.
 
-use std::fmt;
 use std::sync::Arc;
 
 use crate::jid::{Jid, JidError, prepared_resource};
@@ -73,18 +72,6 @@ impl Nick {
             stands
         });
         in_place && !after_blank
-    }
-}
-
-impl fmt::Display for Nick {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
-
-impl fmt::Debug for Nick {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
     }
 }
 

@@ -118,29 +118,21 @@ impl StreamError {
         self.specific = Some(Box::new(Element::new("stanza-too-big", ns::ERRORS)));
         self
     }
-
-    /// Writes `<stream:error>…</stream:error>`.
-    pub fn write(&self, out: &mut String) {
-        let namespace = ns::STREAM_ERRORS;
-        out.push_str("<stream:error>");
-        Element::new(self.condition.as_str(), namespace).write(out, ns::CLIENT);
-        if let Some(text) = &self.text {
-            out.push_str("<text xmlns='");
-            out.push_str(namespace);
-            out.push_str("' xml:lang='en'>");
-            escape_text(out, text);
-            out.push_str("</text>");
-        }
-        self.specific.iter().for_each(|specific| specific.write(out, ns::CLIENT));
-        out.push_str("</stream:error>");
-    }
 }
 
 impl fmt::Display for StreamError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = String::new();
-        self.write(&mut out);
-        f.write_str(&out)
+        let namespace = ns::STREAM_ERRORS;
+        write!(f, "<stream:error>{}", Element::new(self.condition.as_str(), namespace))?;
+
+        if let Some(text) = &self.text {
+            let mut escaped = String::new();
+            escape_text(&mut escaped, text);
+            write!(f, "<text xmlns='{namespace}' xml:lang='en'>{escaped}</text>")?;
+        }
+
+        self.specific.iter().try_for_each(|specific| write!(f, "{specific}"))?;
+        f.write_str("</stream:error>")
     }
 }
 

@@ -45,9 +45,7 @@ impl Stanza {
 
     /// Validates an element, and converts it to a stanza.
     pub fn from_element(element: Element) -> Result<Stanza, StanzaFault> {
-        let Some(name) = stanza_name(&element) else {
-            return Err(StanzaFault::Unsupported);
-        };
+        let name = stanza_name(&element).ok_or(StanzaFault::Unsupported)?;
         match Stanza::read(name, &element) {
             Ok(build) => Ok(build.with_payloads(element.into_children().collect())),
             Err(error) => Err(StanzaFault::Faulty(faulty_reply(name, &element, error))),
