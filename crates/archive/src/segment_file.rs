@@ -33,28 +33,20 @@ pub fn header(first: u64) -> [u8; HEADER_BYTES] {
     bytes
 }
 
-enum BadHeader {
-    Damaged(&'static str),
-    Newer(u32),
-}
-
-fn check_header(bytes: &[u8], first: u64) -> Result<(), BadHeader> {
-    let header: &[u8; HEADER_BYTES] = bytes.first_chunk().ok_or(BadHeader::Damaged("the file is truncated in its header"))?;
+/// The format version in an intact header.
+fn version(bytes: &[u8], first: u64) -> Result<u32, &'static str> {
+    let header: &[u8; HEADER_BYTES] = bytes.first_chunk().ok_or("the file is truncated in its header")?;
     if header[..8] != *MAGIC || word(header, 12) != header_sum(header, first) {
-        return Err(BadHeader::Damaged("the segment header does not match the file name"));
+        return Err("the segment header does not match the file name");
     }
-    match word(header, 8) {
-        VERSION => Ok(()),
-        later if later > VERSION => Err(BadHeader::Newer(later)),
-        _ => Err(BadHeader::Damaged("unknown format version in the header")),
-    }
+    Ok(word(header, 8))
 }
 
 /// Fails if a newer version of this program wrote the segment. Ignores damage, which loading detects later.
 pub fn check_format(path: &Path, first: u64) -> io::Result<()> {
     let header = File::open(path).and_then(|file| file.read(0, HEADER_BYTES)).unwrap_or_default();
-    match check_header(&header, first) {
-        Err(BadHeader::Newer(version)) => Err(newer(path, version).into()),
+    match version(&header, first) {
+        Ok(later) if later > VERSION => Err(newer(path, later).into()),
         _ => Ok(()),
     }
 }
@@ -102,10 +94,11 @@ impl Scan {
         let mut scan = Self { reader, path: path.to_owned(), first, offset: 0, length, last: None };
 
         let header = scan.read(HEADER_BYTES)?;
-        check_header(&header, first).map_err(|bad| match bad {
-            BadHeader::Damaged(what) => Damage::new(path, 0, what),
-            BadHeader::Newer(version) => newer(path, version),
-        })?;
+        match version(&header, first).map_err(|what| Damage::new(path, 0, what))? {
+            VERSION => {}
+            later if later > VERSION => return Err(newer(path, later).into()),
+            _ => return Err(Damage::new(path, 0, "unknown format version in the header").into()),
+        }
         scan.offset = HEADER_BYTES as u64;
         Ok(scan)
     }
