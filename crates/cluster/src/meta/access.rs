@@ -11,9 +11,9 @@ mod lockouts;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::NewCluster;
-use super::part::{MetaHead, Part, Records, Table};
-use crate::wire::meta::records::{self, API_TOKENS, CONSOLE_LOGINS, INVITATIONS};
+use super::part::{Part, Records, Table};
+use super::{MetaChange, NewCluster};
+use crate::wire::meta::records::{API_TOKENS, CONSOLE_LOGINS, INVITATIONS};
 
 pub use account_invitations::{
     AccountInvitation, InvitationDigest, InvitationId, InvitationKind, InvitationUse, PendingInvitation,
@@ -55,17 +55,15 @@ impl Part for Access {
         let Access { api_tokens, console_logins, invitations } = self;
 
         for (name, token) in api_tokens.iter() {
-            out.put(&API_TOKENS, name, records::encode_api_token(name, token));
+            out.put(&API_TOKENS, name, &MetaChange::ApiToken(name.clone(), Some(token.clone())));
         }
         for (digest, login) in console_logins.iter() {
-            out.put(&CONSOLE_LOGINS, digest, records::encode_console_login(digest, login));
+            out.put(&CONSOLE_LOGINS, digest, &MetaChange::ConsoleLogin(*digest, Some(login.clone())));
         }
         for (digest, invitation) in invitations.iter() {
-            out.put(&INVITATIONS, digest, records::encode_invitation(digest, invitation));
+            out.put(&INVITATIONS, digest, &MetaChange::Invitation(*digest, Some(invitation.clone())));
         }
     }
-
-    fn load(&mut self, _head: &MetaHead) {}
 
     /// Logins and invitations may have been ended, used or withdrawn since the backup. Applications keep their tokens.
     fn restore(&mut self, _new: &NewCluster) {

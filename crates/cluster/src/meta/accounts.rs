@@ -10,9 +10,8 @@ use conclave_accounts::{AccountChange, Accounts};
 use conclave_xmpp::BareJid;
 
 use super::part::{MetaHead, Part, Records, Table};
-use super::{Meta, NewCluster, UnixSeconds};
-use crate::wire;
-use crate::wire::meta::records::{self, ACCOUNTS, DELETIONS, SECRET, TOKEN_DELETIONS};
+use super::{Meta, MetaChange, NewCluster, UnixSeconds};
+use crate::wire::meta::records::{ACCOUNTS, DELETIONS, SECRET, TOKEN_DELETIONS};
 use token_deletions::TokenDeletions;
 
 pub use deleted_accounts::{Deletion, OpenDeletions};
@@ -60,19 +59,19 @@ impl Part for AccountTables {
         out.head.deletions = *deletions;
 
         if let Some(secret) = accounts.beginning() {
-            out.put(&SECRET, "", wire::accounts::encode_change(&secret));
+            out.put(&SECRET, "", &MetaChange::Account(secret));
         }
         for jid in out.keys(accounts.after(None), |changed| &changed.addresses) {
             let Some(account) = accounts.get(jid) else { continue };
-            out.put(&ACCOUNTS, jid.as_str(), wire::accounts::encode_change(&AccountChange::Put(jid.clone(), account.clone())));
+            out.put(&ACCOUNTS, jid.as_str(), &MetaChange::Account(AccountChange::Put(jid.clone(), account.clone())));
         }
 
         for (jid, deletion) in deleted_accounts.iter() {
-            out.put(&DELETIONS, jid.as_str(), records::encode_deletion(jid, deletion));
+            out.put(&DELETIONS, jid.as_str(), &MetaChange::Deletion(jid.clone(), deletion.clone()));
         }
         for jid in out.keys(token_deletions.accounts(), |changed| &changed.addresses) {
             let Some(time) = token_deletions.get(jid) else { continue };
-            out.put(&TOKEN_DELETIONS, jid.as_str(), records::encode_token_deletion(jid, time));
+            out.put(&TOKEN_DELETIONS, jid.as_str(), &MetaChange::TokenDeletion(jid.clone(), Some(time)));
         }
     }
 

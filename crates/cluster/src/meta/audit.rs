@@ -6,9 +6,9 @@ use conclave_xmpp::Timestamp;
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use super::decide::Decided;
-use super::part::{MetaHead, Part, Records, Table};
+use super::part::{Part, Records, Table};
 use super::{Actor, InvitationId, MetaChange, MetaDone, NewCluster};
-use crate::wire::meta::records::{self, AUDIT_ROWS};
+use crate::wire::meta::records::AUDIT_ROWS;
 
 /// The number of rows kept for each kind of actor. Every node has them in memory. A setting would let an admin erase them.
 pub(super) const ROWS_MAX: usize = 5_000;
@@ -169,11 +169,9 @@ impl Part for AuditTrail {
         let AuditTrail { rows, numbers_by_nonce: _, numbers_by_kind: _ } = self;
         for number in out.keys(rows.keys(), |changed| &changed.audit_rows) {
             let Some(row) = rows.get(number) else { continue };
-            out.put(&AUDIT_ROWS, number.to_be_bytes(), records::encode_audit(*number, row));
+            out.put(&AUDIT_ROWS, number.to_be_bytes(), &MetaChange::AuditRow(*number, Some(row.clone())));
         }
     }
-
-    fn load(&mut self, _head: &MetaHead) {}
 
     /// The rows stay.
     fn restore(&mut self, _new: &NewCluster) {

@@ -9,9 +9,9 @@ use conclave_xmpp::{BareJid, Feature};
 use rpds::RedBlackTreeSetSync;
 
 use super::decide::Decided;
-use super::part::{MetaHead, Part, Records, Table};
+use super::part::{Part, Records, Table};
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster};
-use crate::wire::meta::records::{self, BAN_LISTS};
+use crate::wire::meta::records::BAN_LISTS;
 
 const SETTING: &str = "ban_lists";
 
@@ -175,13 +175,11 @@ impl Part for BanListCopies {
         let BanListCopies { by_name } = self;
         for list in out.keys(by_name.keys(), |changed| &changed.ban_lists) {
             let Some(copy) = by_name.get(list) else { continue };
-            for (number, part) in copy.parts(list).iter().enumerate() {
-                out.put(&BAN_LISTS, format!("{list} {number}"), records::encode_ban_list(part));
+            for (number, part) in copy.parts(list).into_iter().enumerate() {
+                out.put(&BAN_LISTS, format!("{list} {number}"), &MetaChange::BanList(part));
             }
         }
     }
-
-    fn load(&mut self, _head: &MetaHead) {}
 
     /// The copies stay in force until the gateway has fetched the lists again.
     fn restore(&mut self, _new: &NewCluster) {

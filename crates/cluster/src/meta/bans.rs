@@ -7,9 +7,9 @@ use conclave_xmpp::{BareJid, Jid};
 use rpds::RedBlackTreeMapSync;
 
 use super::decide::Decided;
-use super::part::{MetaHead, Part, Records, Table};
+use super::part::{Part, Records, Table};
 use super::{MetaChange, MetaDone, MetaRefusal, NewCluster, UnixSeconds};
-use crate::wire::meta::records::{self, BANS};
+use crate::wire::meta::records::BANS;
 
 /// The maximum number of bans. Every node keeps all of them in memory.
 const BANS_MAX: u32 = 10_000;
@@ -78,11 +78,9 @@ impl Part for Bans {
         let Bans(bans) = self;
         for jid in out.keys(bans.keys(), |changed| &changed.addresses) {
             let Some(ban) = bans.get(jid) else { continue };
-            out.put(&BANS, jid.as_str(), records::encode_ban(jid, ban));
+            out.put(&BANS, jid.as_str(), &MetaChange::Ban(jid.clone(), Some(ban.clone())));
         }
     }
-
-    fn load(&mut self, _head: &MetaHead) {}
 
     /// The bans stay.
     fn restore(&mut self, _new: &NewCluster) {

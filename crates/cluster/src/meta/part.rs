@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use conclave_xmpp::BareJid;
 
-use super::{Acme, NewCluster, ServiceSettings, TeamId, TopologyHead};
+use super::{Acme, MetaChange, NewCluster, ServiceSettings, TeamId, TopologyHead};
 use crate::shard::stored::StoredPair;
+use crate::wire::meta::records;
 pub(super) use crate::wire::meta::records::Table;
 
 /// `store` and `restore` name every field of their part, without `..`. So a new field does not compile until both handle it.
@@ -17,8 +18,8 @@ pub(super) trait Part {
     /// Writes the part's records, and its fields of the head.
     fn store(&self, out: &mut Records<'_>);
 
-    /// Reads the part's fields of the head.
-    fn load(&mut self, head: &MetaHead);
+    /// Reads the part's fields of the head, if it has any.
+    fn load(&mut self, _head: &MetaHead) {}
 
     /// Turns the part of a backup into that of a new cluster.
     fn restore(&mut self, new: &NewCluster);
@@ -53,8 +54,9 @@ pub(super) struct Records<'a> {
 }
 
 impl<'a> Records<'a> {
-    pub fn put(&mut self, table: &Table, key: impl AsRef<[u8]>, value: Vec<u8>) {
-        self.pairs.push(([table.prefix, key.as_ref()].concat(), value));
+    /// Writes the record that `change` creates.
+    pub fn put(&mut self, table: &Table, key: impl AsRef<[u8]>, change: &MetaChange) {
+        self.pairs.push(([table.prefix, key.as_ref()].concat(), records::encode(change)));
     }
 
     /// The keys of a large table that the part must look up: `all`, or only the changed ones.

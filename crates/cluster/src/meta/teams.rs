@@ -12,9 +12,9 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Timestamp};
 use rpds::RedBlackTreeMapSync;
 
-use super::NewCluster;
 use super::part::{MetaHead, Part, Records, Table};
-use crate::wire::meta::records::{self, NAMES, TEAMS};
+use super::{MetaChange, NewCluster};
+use crate::wire::meta::records::{NAMES, TEAMS};
 use names::Names;
 
 pub use names::{NameRecord, Renames};
@@ -223,11 +223,11 @@ impl Part for Teams {
 
         for id in out.keys(by_id.keys(), |changed| &changed.teams) {
             let Some(team) = by_id.get(id) else { continue };
-            out.put(&TEAMS, id.to_be_bytes(), records::encode_team(team));
+            out.put(&TEAMS, id.to_be_bytes(), &MetaChange::Team(TeamChange::Create(Team::clone(team))));
         }
         for account in out.keys(names.by_account.keys(), |changed| &changed.addresses) {
             let Some(record) = names.by_account.get(account) else { continue };
-            out.put(&NAMES, account.as_str(), records::encode_name(account, record));
+            out.put(&NAMES, account.as_str(), &MetaChange::Team(TeamChange::Name(account.clone(), Some(record.clone()))));
         }
     }
 

@@ -25,7 +25,7 @@ use super::lives::Lives;
 use super::part::{MetaHead, Part, Records, Table};
 use super::{MetaChange, NewCluster, ServiceSettings, UnixSeconds};
 use crate::incarnation::Incarnation;
-use crate::wire::meta::records::{self, NODES, PLACEMENTS};
+use crate::wire::meta::records::{NODES, PLACEMENTS};
 
 pub use absence::{Absence, AbsenceTimers, DueAbsences};
 pub use drain::StopWishes;
@@ -202,10 +202,10 @@ impl Part for Topology {
         out.head.topology.clone_from(head);
 
         for (node, entry) in nodes {
-            out.put(&NODES, node.to_be_bytes(), records::encode_node(*node, entry));
+            out.put(&NODES, node.to_be_bytes(), &MetaChange::Node(*node, entry.clone()));
         }
         for (shard, placement) in placements {
-            out.put(&PLACEMENTS, shard.to_be_bytes(), records::encode_place(*shard, placement));
+            out.put(&PLACEMENTS, shard.to_be_bytes(), &MetaChange::Place(*shard, placement.clone()));
         }
     }
 

@@ -1,14 +1,11 @@
 //! Meta's records in the state store. A record has the message of the change that creates it.
 
-use conclave_xmpp::BareJid;
 use prost::Message;
+use prost::encoding::{decode_key, decode_varint};
 
 use super::proto::change::Change;
-use super::{audit, ban_lists, bans, console, decode_change, logins, teams};
-use crate::meta::{
-    AccountInvitation, ApiToken, AuditRow, Ban, BanListEdit, ConsoleLogin, Deletion, InvitationDigest, LoginDigest, MetaChange,
-    NameRecord, NodeEntry, Placement, Team, UnixSeconds,
-};
+use super::{decode_change, encode_change};
+use crate::meta::MetaChange;
 use crate::wire::{Decoded, Undecodable};
 
 /// One kind of record.
@@ -37,50 +34,13 @@ fn decode<M: Message + Default>(bytes: &[u8], change: fn(M) -> Change) -> Decode
     decode_change(change(M::decode(bytes).map_err(Undecodable::garbled)?))
 }
 
-pub fn encode_node(node: u32, entry: &NodeEntry) -> Vec<u8> {
-    super::encode_node(node, entry).encode_to_vec()
-}
+/// Encodes the record that `change` creates: the change's field of a log entry, without its key and length.
+pub fn encode(change: &MetaChange) -> Vec<u8> {
+    let mut field = Vec::new();
+    encode_change(change).encode(&mut field);
 
-pub fn encode_place(shard: u16, placement: &Placement) -> Vec<u8> {
-    super::encode_place(shard, placement).encode_to_vec()
-}
-
-pub fn encode_deletion(account: &BareJid, deletion: &Deletion) -> Vec<u8> {
-    super::encode_deletion(account, deletion).encode_to_vec()
-}
-
-pub fn encode_token_deletion(account: &BareJid, time: UnixSeconds) -> Vec<u8> {
-    logins::encode_token_deletion(account, Some(time)).encode_to_vec()
-}
-
-pub fn encode_team(team: &Team) -> Vec<u8> {
-    teams::encode_team(team).encode_to_vec()
-}
-
-pub fn encode_name(account: &BareJid, record: &NameRecord) -> Vec<u8> {
-    teams::encode_name(account, record).encode_to_vec()
-}
-
-pub fn encode_api_token(name: &str, token: &ApiToken) -> Vec<u8> {
-    super::encode_api_token(name, token).encode_to_vec()
-}
-
-pub fn encode_console_login(digest: &LoginDigest, login: &ConsoleLogin) -> Vec<u8> {
-    console::encode_login(digest, login).encode_to_vec()
-}
-
-pub fn encode_invitation(digest: &InvitationDigest, invitation: &AccountInvitation) -> Vec<u8> {
-    logins::encode_invitation(digest, invitation).encode_to_vec()
-}
-
-pub fn encode_ban(jid: &BareJid, ban: &Ban) -> Vec<u8> {
-    bans::encode(jid, Some(ban)).encode_to_vec()
-}
-
-pub fn encode_ban_list(part: &BanListEdit) -> Vec<u8> {
-    ban_lists::encode(part).encode_to_vec()
-}
-
-pub fn encode_audit(number: u64, row: &AuditRow) -> Vec<u8> {
-    audit::encode_change(number, row).encode_to_vec()
+    let mut record = field.as_slice();
+    let length = decode_key(&mut record).and_then(|_| decode_varint(&mut record));
+    debug_assert_eq!(length, Ok(record.len() as u64), "only a message or bytes can be a record");
+    record.to_vec()
 }

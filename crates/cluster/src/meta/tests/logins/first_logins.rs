@@ -75,7 +75,7 @@ fn only_the_last_deletion_of_a_token_account_is_kept_until_it_expires() {
     site.delete_at("user", DELETED + WEEK);
     assert_eq!(
         site.stored("token-deletion/"),
-        [wire::meta::records::encode_token_deletion(&jid("ann"), UnixSeconds(DELETED + WEEK))]
+        [wire::meta::records::encode(&MetaChange::TokenDeletion(jid("ann"), Some(UnixSeconds(DELETED + WEEK))))]
     );
 
     site.admit(login("bob", "2", None), DELETED + 2 * WEEK);
