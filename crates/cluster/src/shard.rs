@@ -378,13 +378,9 @@ impl Shard {
 
     /// Marks every room without a last-used time as used now. Rooms did not record that time before feature level 3.
     fn begin_to_note_use(&mut self) {
-        let lacking: Vec<BareJid> =
-            counted(self.rooms.values()).filter(|room| room.lacks_time_of_use()).map(|room| room.jid().clone()).collect();
-        for jid in lacking {
-            if let Some(room) = self.rooms.get_mut(&jid) {
-                self.dirty.room(&jid, room);
-                room.take_for_used(self.time);
-            }
+        for (jid, room) in counted(self.rooms.iter_mut()).filter(|(_, room)| room.lacks_time_of_use()) {
+            self.dirty.room(jid, room);
+            room.take_for_used(self.time);
         }
         self.may_lack_time_of_use = false;
     }
@@ -392,15 +388,12 @@ impl Shard {
     /// Starts an archive for each room that was created before feature level 4. Returns the recent history of those rooms, to be
     /// archived. The messages are in log order, as the archive requires.
     fn begin_to_archive(&mut self) -> Vec<ArchivedMessage> {
-        let lacking: Vec<BareJid> =
-            self.rooms.values().filter(|room| room.lacks_archive()).map(|room| room.jid().clone()).collect();
         let mut kept = Vec::new();
-        for jid in lacking {
-            if let Some(room) = self.rooms.get_mut(&jid) {
-                self.dirty.room(&jid, room);
-                kept.extend(room.begin_archive());
-            }
+        for (jid, room) in self.rooms.iter_mut().filter(|(_, room)| room.lacks_archive()) {
+            self.dirty.room(jid, room);
+            kept.extend(room.begin_archive());
         }
+
         kept.sort_by_key(|kept| kept.index);
         kept
     }
