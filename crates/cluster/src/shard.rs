@@ -30,7 +30,7 @@ use conclave_muc::archive::{Archived, ArchivedMessage};
 use conclave_muc::events::{Event, Transition};
 use conclave_muc::steps::counted;
 use conclave_muc::{Change, Directory, Effect, Entry, Origin, Room, SeatChange, Seats};
-use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
+use conclave_xmpp::{Attachment, BareJid, FullJid, Timestamp};
 
 use crate::delivery::frame::{Direct, Frame};
 use crate::incarnation::Incarnation;
@@ -214,23 +214,18 @@ impl Shard {
                 self.answer(entry.origin.as_ref(), noted, &mut frame);
             }
             ShardChange::Ended(attachment) => {
-                let change = Change::Detach { attachment: *attachment };
-                self.apply_all(*attachment, (index, entry.notes_use), &mut frame, &mut applied, |_| vec![change.clone()]);
+                self.apply_all(*attachment, index, entry, &mut frame, &mut applied);
                 self.apply_session(&SessionChange::Ended { attachment: *attachment }, &mut frame);
             }
             ShardChange::Lost(attachment) => {
-                let change = Change::Lost { attachment: *attachment };
-                self.apply_all(*attachment, (index, entry.notes_use), &mut frame, &mut applied, |_| vec![change.clone()]);
+                self.apply_all(*attachment, index, entry, &mut frame, &mut applied);
                 // Send the frame even if no seat was removed. The edge has missed frames, so it may still list seats that are
                 // gone.
                 frame.unseated = Some(Incarnation::of(*attachment));
                 frame.concern(*attachment);
             }
             ShardChange::Moved { from, to } => {
-                let moved = |session: Session| Change::Reattach { session, attachment: *to };
-                self.apply_all(*from, (index, entry.notes_use), &mut frame, &mut applied, |sessions| {
-                    sessions.into_iter().map(moved).collect()
-                });
+                self.apply_all(*from, index, entry, &mut frame, &mut applied);
                 for session in self.sessions.of_attachment(*from) {
                     self.apply_session(&SessionChange::Moved { session, attachment: *to }, &mut frame);
                 }
@@ -356,20 +351,19 @@ impl Shard {
         archives
     }
 
-    /// Applies changes to every room that has sessions of `attachment`. Calls `changes` once per room with those sessions, and
-    /// applies the result.
+    /// Applies a shard-wide entry to every room that has sessions of `attachment`.
     fn apply_all(
         &mut self,
         attachment: Attachment,
-        (index, notes_use): (u64, bool),
+        index: u64,
+        entry: &ShardEntry,
         frame: &mut Frame,
         applied: &mut AppliedEntry,
-        changes: impl Fn(Vec<Session>) -> Vec<Change>,
     ) {
+        let notes_use = entry.notes_use;
         for jid in self.rooms_of(attachment) {
             let Some(room) = self.rooms.get(&jid) else { continue };
-            let seats = room.seats().filter(|(_, seat)| seat.attachment == attachment);
-            for change in changes(seats.map(|(_, seat)| seat.session.clone()).collect()) {
+            for change in entry.change.changes_of(room) {
                 let entry = Entry { index, time: self.time, origin: None, notes_use, archives: false, change };
                 self.apply_room(&jid, &entry, frame, applied);
             }

@@ -1,7 +1,7 @@
 //! Entries of a shard's log: changes of its rooms, of the bound sessions of its accounts, and of the shard itself.
 
 use conclave_accounts::{AccountStep, SessionChange};
-use conclave_muc::{BackendSettings, Change, ClockTime, Origin};
+use conclave_muc::{BackendSettings, Change, ClockTime, Origin, Room};
 use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
 
 use crate::incarnation::Incarnation;
@@ -116,4 +116,27 @@ pub enum ShardChange {
         /// The change to apply to the account's bound sessions.
         change: SessionChange,
     },
+}
+
+impl ShardChange {
+    /// Translates a shard-wide change into changes of `room`. For example, when a node stops, its sessions' seats are detached.
+    pub(crate) fn changes_of(&self, room: &Room) -> Vec<Change> {
+        match self {
+            ShardChange::Ended(attachment) => vec![Change::Detach { attachment: *attachment }],
+            ShardChange::Lost(attachment) => vec![Change::Lost { attachment: *attachment }],
+            ShardChange::Moved { from, to } => {
+                let seats = room.seats().filter(|(_, seat)| seat.attachment == *from);
+                seats.map(|(_, seat)| Change::Reattach { session: seat.session.clone(), attachment: *to }).collect()
+            }
+            ShardChange::Activate { .. }
+            | ShardChange::Pack { .. }
+            | ShardChange::BackendSettings(_)
+            | ShardChange::TeamRevision(_)
+            | ShardChange::Room { .. }
+            | ShardChange::Resumed { .. }
+            | ShardChange::Session { .. }
+            | ShardChange::Account { .. }
+            | ShardChange::User { .. } => Vec::new(),
+        }
+    }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use conclave_accounts::SessionChange;
-use conclave_muc::{Change, Room};
+use conclave_muc::Room;
 use conclave_xmpp::{Attachment, BareJid, Feature};
 
 use super::Sessions;
@@ -111,7 +111,7 @@ fn change_all(home: &mut HomeContext, change: ShardChange, attachment: Attachmen
 
     for jid in rooms {
         let room = home.speculative_room(&jid);
-        for change in changes_of(&change, &room) {
+        for change in change.changes_of(&room) {
             home.shared.ahead.change_room(home.shard, &jid, &change, home.shared.time);
         }
     }
@@ -131,25 +131,4 @@ fn change_all(home: &mut HomeContext, change: ShardChange, attachment: Attachmen
 
 fn sits_in(room: &Room, attachment: Attachment) -> bool {
     room.seats().any(|(_, seat)| seat.attachment == attachment)
-}
-
-/// Translates a shard-wide change into changes of `room`. For example, when a node stops, its sessions' seats are detached.
-fn changes_of(change: &ShardChange, room: &Room) -> Vec<Change> {
-    match change {
-        ShardChange::Ended(attachment) => vec![Change::Detach { attachment: *attachment }],
-        ShardChange::Lost(attachment) => vec![Change::Lost { attachment: *attachment }],
-        ShardChange::Moved { from, to } => {
-            let seats = room.seats().filter(|(_, seat)| seat.attachment == *from);
-            seats.map(|(_, seat)| Change::Reattach { session: seat.session.clone(), attachment: *to }).collect()
-        }
-        ShardChange::Activate { .. }
-        | ShardChange::Pack { .. }
-        | ShardChange::BackendSettings(_)
-        | ShardChange::TeamRevision(_)
-        | ShardChange::Room { .. }
-        | ShardChange::Resumed { .. }
-        | ShardChange::Session { .. }
-        | ShardChange::Account { .. }
-        | ShardChange::User { .. } => Vec::new(),
-    }
 }
