@@ -4,7 +4,7 @@
 //! seeds, the lexicographically first seed creates the cluster. A seed that does not reply may be a member, so the node waits for
 //! it. No timeout ever makes a node create a cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a new node tells others about itself.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -137,13 +137,7 @@ impl Forming {
     /// Checks `new`, the node that replied at the address `seed`. Its peer address must have the same host as `seed`, and its
     /// seeds and domains must equal this node's.
     fn check(&self, seed: &str, new: &Newcomer) -> Result<(), String> {
-        let sorted = |seeds: &[String]| {
-            let mut seeds = seeds.to_vec();
-            seeds.sort();
-            seeds.dedup();
-            seeds
-        };
-        if sorted(&new.seeds) != sorted(&self.me.seeds) {
+        if BTreeSet::from_iter(&new.seeds) != BTreeSet::from_iter(&self.me.seeds) {
             return Err(format!("because {seed} has different `seeds`: {}; all nodes need the same list", new.seeds.join(", ")));
         }
         if (&new.domain, &new.service_domain) != (&self.me.domain, &self.me.service_domain) {

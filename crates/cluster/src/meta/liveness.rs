@@ -17,7 +17,7 @@ pub struct Liveness {
     looked: Option<Duration>,
     /// The timeouts that applied when the leader last checked the nodes.
     limits: LivenessLimits,
-    nodes: BTreeMap<u32, Heard>,
+    nodes: BTreeMap<Incarnation, Heard>,
 }
 
 /// How long the leader waits before it ends an incarnation.
@@ -32,7 +32,6 @@ pub struct LivenessLimits {
 
 #[derive(Debug)]
 struct Heard {
-    incarnation: u32,
     last: Duration,
     /// When the leader first had proof that the node's process is dead; `None` without such proof.
     dead: Option<Duration>,
@@ -50,7 +49,7 @@ pub enum DeathCause {
 impl Liveness {
     /// Records a heartbeat.
     pub fn heard(&mut self, from: Incarnation, now: Duration) {
-        if let Some(heard) = self.nodes.get_mut(&from.node).filter(|heard| heard.incarnation == from.number) {
+        if let Some(heard) = self.nodes.get_mut(&from) {
             heard.last = now;
         }
     }
@@ -72,7 +71,7 @@ impl Liveness {
             self.nodes.clear();
         }
         (self.term, self.looked, self.limits) = (Some(term), Some(now), limits);
-        self.nodes.retain(|node, heard| living.contains(&Incarnation { node: *node, number: heard.incarnation }));
+        self.nodes.retain(|incarnation, _| living.contains(incarnation));
         let over = |incarnation: &Incarnation| {
             Some((*incarnation, self.death_cause(*incarnation, now, dead.contains(&incarnation.node))?))
         };
@@ -80,7 +79,7 @@ impl Liveness {
     }
 
     fn death_cause(&mut self, of: Incarnation, now: Duration, dead: bool) -> Option<DeathCause> {
-        let heard = self.nodes.entry(of.node).or_insert(Heard { incarnation: of.number, last: now, dead: None });
+        let heard = self.nodes.entry(of).or_insert(Heard { last: now, dead: None });
         heard.dead = dead.then(|| heard.dead.unwrap_or(now));
         let silent = now.saturating_sub(heard.last);
         if heard.dead.is_some_and(|dead| now.saturating_sub(dead) >= self.limits.dead) {

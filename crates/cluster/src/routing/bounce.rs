@@ -71,10 +71,9 @@ pub fn way_back(context: &BounceContext, session: Session, text: &[u8], why: Und
     let remote_receiver = stanza.head().to.as_ref().filter(|to| domains.is_remote(to));
     let receiver = remote_receiver.unwrap_or(&session.jid);
     if let Some(WayBack { from, at, kind }) = invitations::to_inviter(&stanza, receiver, context.service_domain, why) {
-        let kind = if let RequestKind::DirectStanza(to, error) = kind {
-            request_to_user(context.service, &from.to_bare(), to, error)
-        } else {
-            kind
+        let kind = match kind {
+            RequestKind::DirectStanza(to, error) => request_to_user(context.service, &from.to_bare(), to, error),
+            kind => kind,
         };
         return Some(WayBack { from, at, kind });
     }

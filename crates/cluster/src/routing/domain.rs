@@ -26,18 +26,13 @@ pub(super) fn gives_external_services(iq: &Iq, context: &RoutingContext) -> bool
 /// The answer to a stanza that is addressed to the server itself. The server answers IQ requests. A message gets an error, and
 /// presence gets no answer.
 pub(super) fn answer(stanza: &Stanza, context: &RoutingContext) -> Option<Encoded> {
-    let Stanza::Iq(iq) = stanza else {
-        return match stanza {
-            Stanza::Message(_) => stanza.error_reply(&StanzaError::new(Condition::ServiceUnavailable)),
-            _ => None,
-        };
-    };
-    if !iq.is_request() {
-        return None;
-    }
-    match payload(iq, context) {
-        Ok(payload) => Some(iq.result(payload.as_ref())),
-        Err(condition) => stanza.error_reply(&StanzaError::new(condition)),
+    match stanza {
+        Stanza::Iq(iq) if iq.is_request() => match payload(iq, context) {
+            Ok(payload) => Some(iq.result(payload.as_ref())),
+            Err(condition) => stanza.error_reply(&StanzaError::new(condition)),
+        },
+        Stanza::Message(_) => stanza.error_reply(&StanzaError::new(Condition::ServiceUnavailable)),
+        Stanza::Iq(_) | Stanza::Presence(_) => None,
     }
 }
 

@@ -151,7 +151,11 @@ impl Rooms {
     ) {
         let Asking { request, at } = asking;
         match outcome {
-            Outcome::Log(change) => self.log_room(home, room, change, stanza, asking),
+            Outcome::Log(change) => {
+                if !self.change_room(home, room, Some(origin(asking)), change) {
+                    home.refuse_size(room, stanza, asking);
+                }
+            }
             Outcome::LogEach { changes, reply } => {
                 if changes.into_iter().all(|change| self.change_room(home, room, None, change)) {
                     home.answer(room, vec![Effect::answer(&request.session, reply)], asking);
@@ -194,12 +198,6 @@ impl Rooms {
                 }
             }
             Outcome::Nothing => home.done(asking),
-        }
-    }
-
-    fn log_room(&mut self, home: &mut HomeContext, room: &BareJid, change: Change, stanza: &Stanza, asking: Asking<'_>) {
-        if !self.change_room(home, room, Some(origin(asking)), change) {
-            home.refuse_size(room, stanza, asking);
         }
     }
 
