@@ -1,11 +1,12 @@
 //! Events for nodes that join, start, stop and leave, derived from meta.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Instant;
 
 use conclave_cluster::meta::{NodeEntry, NodeState};
 use conclave_node::Node;
+use conclave_node::locks::Locked;
 
 use super::{NODE_ENDED, News, note};
 
@@ -17,11 +18,11 @@ pub(super) struct Ended(Mutex<BTreeMap<u32, Instant>>);
 impl Ended {
     /// When `node` last went down; `None` if it has not gone down since the local node started.
     pub fn of(&self, node: u32) -> Option<Instant> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&node).copied()
+        self.0.locked().get(&node).copied()
     }
 
     fn note(&self, node: u32) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(node, Instant::now());
+        self.0.locked().insert(node, Instant::now());
     }
 }
 
