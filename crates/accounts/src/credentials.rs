@@ -118,35 +118,58 @@ pub enum AccountChange {
 }
 
 /// Why a request is refused.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum AccountRefusal {
     /// The account exists already.
+    #[error("the account {0} already exists; use `conclave user passwd` to change its password")]
     Exists(BareJid),
     /// The account does not exist.
+    #[error("there is no account {0}")]
     Absent(BareJid),
     /// An account of this name was deleted, and some rooms still hold its affiliations. The name cannot be reused yet.
+    #[error(
+        "the account {0} was deleted, but some unreachable rooms still hold its affiliations, which a new \
+         account of that name would inherit; `conclave cluster status` shows what is unavailable"
+    )]
     BeingDeleted(BareJid),
     /// The account has another source or subject than the request needs.
+    #[error("another source verifies the logins of {0}; change the password there")]
     OtherSource(BareJid),
     /// The name is `.` or `..`, or that of an admin or a guest, or an invitation or the directory holds it.
+    #[error("the name {0} is reserved; choose another one")]
     Reserved(BareJid),
     /// The account is a console admin, which only the admin socket may check or change.
+    #[error(
+        "{0} is a console admin, so this needs the command `conclave user` on a node; admins change their own \
+         password in the console"
+    )]
     ConsoleAdmin(BareJid),
     /// The account would be a console admin whose source is tokens.
+    #[error(
+        "{0} cannot be a console admin with the source token, because the issuer can sign for any name; use another \
+         account, or an API token"
+    )]
     AdminByToken(BareJid),
     /// The account of a console admin has changed since a node checked its password, or its login has ended.
+    #[error("the account has just changed; log in again")]
     StaleLogin,
     /// The invitation is unknown, used or expired.
+    #[error("the invitation is unknown, used or expired; ask for a new one")]
     BadInvitation,
     /// The invitation is only for this account.
+    #[error("the invitation is only valid for the account {0}")]
     InvitedAs(BareJid),
     /// The account may not create this invitation.
+    #[error("only the admins of this server may create such an invitation")]
     MayNotInvite,
     /// This maximum of open invitations is reached.
+    #[error("the maximum of {0} open invitations is reached; wait until one is used or expires")]
     TooManyInvitations(u32),
     /// The account is suspended, so it gets no reset.
+    #[error("the account {0} is suspended; end the suspension first")]
     Suspended(BareJid),
     /// The session that asks logged in before the last reset of the password.
+    #[error("the password was reset after this session began; log in again")]
     ResetSinceLogin,
 }
 
@@ -288,47 +311,6 @@ fn update_index(index: &mut AccountSet, jid: &BareJid, belongs: bool) {
         _ => {}
     }
 }
-
-impl fmt::Display for AccountRefusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AccountRefusal::Exists(jid) => {
-                write!(f, "the account {jid} already exists; use `conclave user passwd` to change its password")
-            }
-            AccountRefusal::Absent(jid) => write!(f, "there is no account {jid}"),
-            AccountRefusal::BeingDeleted(jid) => write!(
-                f,
-                "the account {jid} was deleted, but some unreachable rooms still hold its affiliations, which a new \
-                 account of that name would inherit; `conclave cluster status` shows what is unavailable"
-            ),
-            AccountRefusal::OtherSource(jid) => {
-                write!(f, "another source verifies the logins of {jid}; change the password there")
-            }
-            AccountRefusal::ConsoleAdmin(jid) => write!(
-                f,
-                "{jid} is a console admin, so this needs the command `conclave user` on a node; admins change their own \
-                 password in the console"
-            ),
-            AccountRefusal::AdminByToken(jid) => write!(
-                f,
-                "{jid} cannot be a console admin with the source token, because the issuer can sign for any name; use another \
-                 account, or an API token"
-            ),
-            AccountRefusal::StaleLogin => f.write_str("the account has just changed; log in again"),
-            AccountRefusal::Reserved(jid) => write!(f, "the name {jid} is reserved; choose another one"),
-            AccountRefusal::BadInvitation => f.write_str("the invitation is unknown, used or expired; ask for a new one"),
-            AccountRefusal::InvitedAs(jid) => write!(f, "the invitation is only valid for the account {jid}"),
-            AccountRefusal::MayNotInvite => f.write_str("only the admins of this server may create such an invitation"),
-            AccountRefusal::Suspended(jid) => write!(f, "the account {jid} is suspended; end the suspension first"),
-            AccountRefusal::ResetSinceLogin => f.write_str("the password was reset after this session began; log in again"),
-            AccountRefusal::TooManyInvitations(max) => {
-                write!(f, "the maximum of {max} open invitations is reached; wait until one is used or expires")
-            }
-        }
-    }
-}
-
-impl std::error::Error for AccountRefusal {}
 
 /// Omits the secret's bytes, so that they never reach a log.
 impl fmt::Debug for Secret {

@@ -23,18 +23,11 @@ pub(crate) type Decoded<T> = Result<T, Undecodable>;
 
 /// Bytes that this version cannot decode: a log entry, a stored record, or a peer's message. A replica stops at an undecodable
 /// entry, because no entry may be skipped.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("could not decode a stored record or peer message: {what}; was it written by a newer version?")]
 pub struct Undecodable {
     what: String,
 }
-
-impl fmt::Display for Undecodable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "could not decode a stored record or peer message: {}; was it written by a newer version?", self.what)
-    }
-}
-
-impl std::error::Error for Undecodable {}
 
 impl Undecodable {
     /// The error for encoded data that lacks the required part `what`.

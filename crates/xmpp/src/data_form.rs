@@ -1,7 +1,5 @@
 //! Data forms (XEP-0004).
 
-use std::fmt;
-
 use crate::element::Element;
 use crate::{Condition, StanzaError, ns};
 
@@ -256,7 +254,8 @@ impl DataForm {
 }
 
 /// An error in a form. It names the field at fault.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{field} {reason}")]
 pub struct FormError {
     field: String,
     reason: String,
@@ -279,14 +278,6 @@ impl FormError {
         self.is_malformed
     }
 }
-
-impl fmt::Display for FormError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.field, self.reason)
-    }
-}
-
-impl std::error::Error for FormError {}
 
 impl From<FormError> for StanzaError {
     fn from(error: FormError) -> StanzaError {

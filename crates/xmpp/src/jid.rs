@@ -15,7 +15,8 @@ use crate::nick::Nick;
 pub use spelling::{a_labels, is_same_domain};
 
 /// Why a string is not a valid JID.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{reason}")]
 pub struct JidError {
     reason: String,
 }
@@ -53,14 +54,6 @@ fn refused(part: &str, place: &str, is_allowed: impl Fn(&str) -> bool) -> String
         None => format!("right-to-left letters {place} cannot be mixed with left-to-right letters, or start or end with a digit"),
     }
 }
-
-impl fmt::Display for JidError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.reason)
-    }
-}
-
-impl std::error::Error for JidError {}
 
 /// Any JID: `domain` or `local@domain`, with or without a `/resource`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

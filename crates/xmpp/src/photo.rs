@@ -1,7 +1,5 @@
 //! Pictures in vCards (XEP-0054 `PHOTO`), and the hashes that identify them (XEP-0153 §3.1).
 
-use std::fmt;
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sha1::{Digest, Sha1};
@@ -108,27 +106,18 @@ fn hash(bytes: &[u8]) -> String {
 }
 
 /// Why a `PHOTO` is rejected.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum PhotoError {
     /// The `PHOTO` links to the picture (`EXTVAL`) instead of embedding it.
+    #[error("PHOTO with a URL (EXTVAL) is not supported; send the picture itself (BINVAL)")]
     Elsewhere,
     /// The picture's `BINVAL` element is not valid base64.
+    #[error("the BINVAL of PHOTO is not base64")]
     NotBase64,
     /// The data is not PNG, JPEG, GIF or WebP.
+    #[error("the picture in PHOTO must be PNG, JPEG, GIF or WebP")]
     UnknownFormat,
 }
-
-impl fmt::Display for PhotoError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            PhotoError::Elsewhere => f.write_str("PHOTO with a URL (EXTVAL) is not supported; send the picture itself (BINVAL)"),
-            PhotoError::NotBase64 => f.write_str("the BINVAL of PHOTO is not base64"),
-            PhotoError::UnknownFormat => f.write_str("the picture in PHOTO must be PNG, JPEG, GIF or WebP"),
-        }
-    }
-}
-
-impl std::error::Error for PhotoError {}
 
 #[cfg(test)]
 mod tests {

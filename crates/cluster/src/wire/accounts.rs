@@ -1,7 +1,5 @@
 //! The protobuf encoding of account changes (`proto/accounts.proto`). Only this file uses the generated types.
 
-use std::fmt;
-
 use conclave_accounts::{Account, AccountChange, Secret, Source};
 use conclave_xmpp::{BareJid, Credentials, ScramKeys};
 use prost::Message;
@@ -13,18 +11,11 @@ mod proto {
 
 /// The error for an account record that this version cannot decode. Records must not be skipped, so the node stops if it finds
 /// one in its log or state.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("could not decode an account record: {what}; was it written by a newer version?")]
 pub struct UndecodableAccount {
     what: String,
 }
-
-impl fmt::Display for UndecodableAccount {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "could not decode an account record: {}; was it written by a newer version?", self.what)
-    }
-}
-
-impl std::error::Error for UndecodableAccount {}
 
 fn lacks(what: &str) -> UndecodableAccount {
     UndecodableAccount { what: format!("it lacks {what}") }

@@ -26,12 +26,16 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "sha2",
             "stringprep",
             "subtle",
+            "thiserror",
             "unicode-normalization",
         ],
     ),
     ("conclave-muc", &["compact_str", "conclave-xmpp", "hex", "rpds", "sha2", "unicode-normalization"]),
-    ("conclave-accounts", &["conclave-xmpp", "hex", "rpds", "sha2"]),
-    ("conclave-cluster", &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "hex", "prost", "rpds", "sha2"]),
+    ("conclave-accounts", &["conclave-xmpp", "hex", "rpds", "sha2", "thiserror"]),
+    (
+        "conclave-cluster",
+        &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "hex", "prost", "rpds", "sha2", "thiserror"],
+    ),
 ];
 
 /// What must not be reached by any way: runtimes, sockets, disks, threads, clocks, chance.

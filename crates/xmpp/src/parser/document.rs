@@ -1,6 +1,5 @@
 //! Reads an XML document piece by piece, such as the export of another server. Unlike a stream, it may have comments.
 
-use std::fmt;
 use std::io::{self, BufRead, Read};
 
 use quick_xml::errors::Error;
@@ -33,7 +32,8 @@ pub struct Document<R> {
 }
 
 /// What is wrong with a document, and where.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("line {line} (byte {byte}): {what}")]
 pub struct DocumentError {
     line: u64,
     byte: u64,
@@ -158,14 +158,6 @@ fn describe(error: &Error, is_at_end: impl FnOnce() -> bool) -> String {
         _ => with_cause(),
     }
 }
-
-impl fmt::Display for DocumentError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {} (byte {}): {}", self.line, self.byte, self.what)
-    }
-}
-
-impl std::error::Error for DocumentError {}
 
 /// Counts lines and bytes, and fails after the byte `end`.
 struct Counted<R> {

@@ -50,15 +50,19 @@ pub struct ScramKeys {
 }
 
 /// Why a password cannot be stored.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum CredentialsError {
     /// SASLprep (RFC 4013) rejects the password. Without that normalization, clients might encode the password in different ways.
+    #[error("the password cannot be used with every client: {0}")]
     Unpreparable(String),
     /// The password is empty, before or after SASLprep.
+    #[error("the password is empty")]
     EmptyPassword,
     /// The salt is empty.
+    #[error("the salt is empty")]
     EmptySalt,
     /// The PBKDF2 iteration count is below [`ITERATIONS_MIN`].
+    #[error("{0} iterations are too few; the minimum is {ITERATIONS_MIN}")]
     TooFewIterations(u32),
 }
 
@@ -164,21 +168,6 @@ impl fmt::Debug for Decoy {
 fn prepared(password: &str) -> Result<String, stringprep::Error> {
     crate::unassigned::prepare_query(password, |text| saslprep(text).map(String::from))
 }
-
-impl fmt::Display for CredentialsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            CredentialsError::Unpreparable(cause) => write!(f, "the password cannot be used with every client: {cause}"),
-            CredentialsError::EmptyPassword => f.write_str("the password is empty"),
-            CredentialsError::EmptySalt => f.write_str("the salt is empty"),
-            CredentialsError::TooFewIterations(given) => {
-                write!(f, "{given} iterations are too few; the minimum is {ITERATIONS_MIN}")
-            }
-        }
-    }
-}
-
-impl std::error::Error for CredentialsError {}
 
 #[cfg(test)]
 mod tests {
