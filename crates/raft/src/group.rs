@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use crate::consensus::{self, Proposed, Replica};
 use crate::opaque::Opaque;
-use crate::{GroupId, GroupRefusal, Later, LeaderWatch, Leadership, NodeId, NotCommitted, StateHash};
+use crate::{GroupId, GroupRefusal, Later, Leader, LeaderWatch, Leadership, NodeId, NotCommitted, StateHash};
 
 /// A replica of a group. Cheap to clone. A follower refuses the operations that only a leader can perform.
 #[derive(Clone)]
@@ -57,6 +57,12 @@ impl Group {
     /// Returns a watch of the group's leader.
     pub fn leader(&self) -> LeaderWatch {
         LeaderWatch::new(Arc::clone(&self.0))
+    }
+
+    /// Whether this node leads the group and has a quorum. A leader without a quorum does not count, because it
+    /// commits nothing.
+    pub fn leads(&self) -> bool {
+        matches!(self.leader().now(), Leader::Us(_))
     }
 
     /// Transfers the leadership to another voter, and returns the new leader. Tries `to` first, then the other voters, longest

@@ -24,7 +24,9 @@ use crate::stall::ProgressCounter;
 use crate::state::verify_values;
 use crate::tasks;
 use crate::transport::{Channel, Death, Transport, TransportLimits, says_old_copy};
-use crate::{Applied, Group, GroupId, GroupStartError, Later, LogStats, NodeId, OpenError, PeerStatus, RaftSettings, refused};
+use crate::{
+    Applied, Group, GroupId, GroupStartError, Later, LogStats, NodeId, OpenError, PeerState, PeerStatus, RaftSettings, refused,
+};
 
 /// A node with all its groups. Cheap to clone.
 #[derive(Clone)]
@@ -160,6 +162,11 @@ impl RaftNode {
     /// The connection status of each peer.
     pub fn peers(&self) -> Vec<PeerStatus> {
         self.0.transport.status()
+    }
+
+    /// The peers to which this node is connected now.
+    pub fn connected_peers(&self) -> Vec<NodeId> {
+        self.peers().into_iter().filter(|peer| peer.state == PeerState::Connected).map(|peer| peer.node).collect()
     }
 
     /// The peers that came with an old or foreign data directory, and have not returned with their own since.

@@ -114,7 +114,7 @@ pub(super) async fn has_archive(inner: &Inner, shard: Option<u16>, node: u32) ->
 async fn transfer(inner: &Inner, group: &Group, to: u32) {
     // `acquire` cannot fail, because the semaphore is never closed.
     let Ok(_turn) = inner.transfers.acquire().await else { return };
-    if !matches!(group.leader().now(), Leader::Us(_)) {
+    if !group.leads() {
         return;
     }
     match group.transfer(Some(raft_id(to)), draining(&inner.meta())).await {

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use conclave_cluster::Incarnation;
 use conclave_cluster::meta::MetaRequest;
 use conclave_cluster::wire::meta as codec;
-use conclave_raft::{Caller, Channel, GroupId, Leader, NodeId, RaftNode};
+use conclave_raft::{Caller, Channel, GroupId, NodeId, RaftNode};
 use tonic::{Request, Response, Status};
 
 use super::decisions::{Outcome, decide};
@@ -69,7 +69,7 @@ impl wire::meta_server::Meta for Service {
     async fn alive(&self, request: Request<wire::AliveRequest>) -> Result<Response<wire::AliveReply>, Status> {
         let inner = self.inner()?;
         let node = caller(&request)?;
-        let leads = matches!(inner.meta_group.leader().now(), Leader::Us(_));
+        let leads = inner.meta_group.leads();
         if leads {
             let from = Incarnation { node, number: request.get_ref().incarnation };
             inner.liveness.locked().heard(from, inner.now());
@@ -80,7 +80,7 @@ impl wire::meta_server::Meta for Service {
     async fn members(&self, request: Request<wire::MembersRequest>) -> Result<Response<wire::MembersReply>, Status> {
         let inner = self.inner()?;
         let group = inner.raft.group(GroupId(request.get_ref().group));
-        let Some(group) = group.filter(|group| matches!(group.leader().now(), Leader::Us(_))) else {
+        let Some(group) = group.filter(|group| group.leads()) else {
             return Ok(Response::new(wire::MembersReply::default()));
         };
         // The member list may include uncommitted changes, which the next leader could undo. So set `leads` only after a barrier.

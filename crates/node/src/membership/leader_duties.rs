@@ -7,7 +7,7 @@ use std::time::Duration;
 use conclave_cluster::meta::membership::{GroupView, Leaving, MembershipStep};
 use conclave_cluster::meta::{Meta, MetaRequest, Move};
 use conclave_cluster::wholeness::LAG_MAX;
-use conclave_raft::{Group, GroupRefusal, Leader, NotCommitted, PeerState, ReplicaStatus};
+use conclave_raft::{Group, GroupRefusal, Leader, NotCommitted, ReplicaStatus};
 use tokio::time::sleep_until;
 use tracing::{debug, info, warn};
 
@@ -232,8 +232,7 @@ fn wanted_of_meta(meta: &Meta) -> (BTreeSet<u32>, BTreeSet<u32>) {
 
 /// This node, and the nodes that it has a connection to.
 pub(super) fn reached(inner: &Inner) -> BTreeSet<u32> {
-    let peers = inner.raft.peers().into_iter().filter(|peer| peer.state == PeerState::Connected);
-    peers.filter_map(|peer| number_of(peer.node)).chain([inner.node]).collect()
+    inner.raft.connected_peers().into_iter().filter_map(number_of).chain([inner.node]).collect()
 }
 
 pub(super) fn caught_up(inner: &Inner, status: &ReplicaStatus) -> BTreeSet<u32> {

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_raft::{Group, Leader};
+use conclave_raft::Group;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
@@ -20,7 +20,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
 
     let mut verdicts = inner.scoreboard.verdict.subscribe();
     while verdicts.wait_for(|verdict| !verdict.successors.is_empty()).await.is_ok() {
-        for (group, shard) in local_groups(&inner).filter(|(group, _)| leads(group)) {
+        for (group, shard) in local_groups(&inner).filter(|(group, _)| group.leads()) {
             inner.spawn(step_down(inner.clone(), group, shard));
         }
         sleep(AGAIN_AFTER).await;
@@ -36,12 +36,8 @@ async fn share_low_scores(inner: Arc<Inner>) {
     }
 }
 
-fn leads(group: &Group) -> bool {
-    matches!(group.leader().now(), Leader::Us(_))
-}
-
 async fn step_down(inner: Arc<Inner>, group: Group, shard: Option<u16>) {
-    let Some(to) = successor(&inner, &group, shard).await.filter(|_| leads(&group)) else { return };
+    let Some(to) = successor(&inner, &group, shard).await.filter(|_| group.leads()) else { return };
 
     info!(name: "stepping_down", group = %group.id(), to, "handing the leadership to a node with better links or a better disk");
     if let Err(error) = group.step_down(raft_id(to)).await {

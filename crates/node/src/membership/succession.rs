@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::meta::MetaRequest;
-use conclave_raft::Leader;
 use tracing::{debug, info};
 
 use super::Inner;
@@ -20,7 +19,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
     let mut ticks = ticks::every(LOOK);
     loop {
         ticks.tick().await;
-        if !matches!(inner.meta_group.leader().now(), Leader::Us(_)) {
+        if !inner.meta_group.leads() {
             continue;
         }
         let Some(node) = inner.meta().topology().succeeded() else { continue };

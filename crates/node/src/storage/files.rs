@@ -29,7 +29,6 @@ use bytes::Bytes;
 use conclave_accounts::files::{CopyFate, FileId, FileRecord, FileRecords, FileStage, LogPosition};
 use conclave_config::{Need, Settings};
 use conclave_files::{Blob, Bucket, BucketSettings, Space, Store};
-use conclave_raft::PeerState;
 use conclave_raft::directory::Volume;
 use conclave_raft::fatal::explained;
 use tokio::sync::Semaphore;
@@ -194,9 +193,9 @@ impl Files {
 
     /// The present and future voters in the order in which to ask them: this node first, and those without a connection last.
     fn sources(&self, shard: u16) -> Vec<u32> {
-        let (mut voters, peers) = (Vec::from_iter(self.quorum(shard).nodes()), self.cluster.raft().peers());
-        let is_connected = |node| peers.iter().any(|peer| peer.node == raft_id(node) && peer.state == PeerState::Connected);
-        voters.sort_by_key(|node| (*node != self.me, !is_connected(*node)));
+        let mut voters = Vec::from_iter(self.quorum(shard).nodes());
+        let connected = self.cluster.raft().connected_peers();
+        voters.sort_by_key(|node| (*node != self.me, !connected.contains(&raft_id(*node))));
         voters
     }
 }

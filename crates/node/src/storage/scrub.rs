@@ -16,7 +16,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use conclave_cluster::meta::NodeEntry;
-use conclave_raft::{NodeId, PeerState};
+use conclave_raft::NodeId;
 use conclave_xmpp::Timestamp;
 use tokio::sync::{Semaphore, watch};
 
@@ -173,5 +173,5 @@ pub(crate) fn is_down(cluster: &Cluster, node: u32) -> bool {
 
 pub(crate) fn is_connected(cluster: &Cluster, node: u32) -> bool {
     let raft = cluster.raft();
-    raft_id(node) == raft.id() || raft.peers().iter().any(|peer| peer.node == raft_id(node) && peer.state == PeerState::Connected)
+    raft_id(node) == raft.id() || raft.connected_peers().contains(&raft_id(node))
 }

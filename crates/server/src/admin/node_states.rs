@@ -18,7 +18,7 @@ use conclave_node::shards::probes::Probes;
 use conclave_node::storage::space;
 use conclave_node::telemetry::about::{EVENTS_MAX, NodeEvent};
 use conclave_node::ticks::wall_clock;
-use conclave_raft::{Group, GroupId, Leader, NodeId, RaftNode};
+use conclave_raft::{Group, GroupId, NodeId, RaftNode};
 use futures_util::future::join_all;
 use rustix::fs::statvfs;
 use tokio::time::timeout;
@@ -300,7 +300,7 @@ impl From<NodeEvent> for wire::Event {
 
 fn led(raft: &RaftNode) -> Vec<wire::Group> {
     let running = raft.stored_groups().into_iter().filter_map(|group| raft.group(group));
-    running.filter(|group| matches!(group.leader().now(), Leader::Us(_))).map(|group| said(&group)).collect()
+    running.filter(|group| group.leads()).map(|group| said(&group)).collect()
 }
 
 fn said(group: &Group) -> wire::Group {

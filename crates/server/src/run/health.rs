@@ -13,7 +13,6 @@ use conclave_cluster::meta::NodeEntry;
 use conclave_node::membership::Cluster;
 use conclave_node::shards::shard_task::{ReplicaFigures, Replicas};
 use conclave_node::telemetry::metrics::{Metrics, ShardFigures};
-use conclave_raft::{Group, Leader};
 
 pub use readiness::{Health, StartStage};
 
@@ -67,16 +66,11 @@ fn meta_figures(cluster: &Cluster) -> ShardFigures {
     ShardFigures {
         shard: None,
         leader: status.leader.and_then(|leader| u32::try_from(leader.0).ok()),
-        is_home: leads(&group),
+        is_home: group.leads(),
         applied: status.applied,
         committed: status.committed,
         ..ShardFigures::default()
     }
-}
-
-/// Whether this node leads `group` and has a quorum. A leader without a quorum does not count, because it commits nothing.
-fn leads(group: &Group) -> bool {
-    matches!(group.leader().now(), Leader::Us(_))
 }
 
 fn shard_figures(cluster: &Cluster, shard: u16, figures: Option<&ReplicaFigures>) -> ShardFigures {
@@ -84,7 +78,7 @@ fn shard_figures(cluster: &Cluster, shard: u16, figures: Option<&ReplicaFigures>
     ShardFigures {
         shard: Some(shard),
         leader: status.as_ref().and_then(|status| u32::try_from(status.leader?.0).ok()),
-        is_home: figures.is_some_and(|figures| figures.serves) && cluster.group(shard).is_some_and(|group| leads(&group)),
+        is_home: figures.is_some_and(|figures| figures.serves) && cluster.group(shard).is_some_and(|group| group.leads()),
         epoch: figures.map(|figures| figures.epoch).filter(|epoch| *epoch != 0),
         applied: figures.map(|figures| figures.applied),
         committed: status.and_then(|status| status.committed),

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use conclave_archive::{Merge, Record, SegmentInfo};
-use conclave_raft::{NodeId, PeerState, RaftNode};
+use conclave_raft::{NodeId, RaftNode};
 use futures_util::future::join_all;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -98,7 +98,7 @@ impl Archives {
 
     /// The archives that connected nodes other than the `voters` have of a shard.
     async fn other_copies(&self, raft: &RaftNode, shard: u16, voters: &[NodeId]) -> Vec<Replica> {
-        let connected = raft.peers().into_iter().filter(|peer| peer.state == PeerState::Connected).map(|peer| peer.node);
+        let connected = raft.connected_peers().into_iter();
         let others: Vec<NodeId> = connected.chain([raft.id()]).filter(|node| !voters.contains(node)).collect();
 
         let lists = join_all(others.into_iter().map(|node| self.replica(raft, shard, node))).await;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use conclave_node::Node;
-use conclave_raft::{GroupId, PeerState};
+use conclave_raft::GroupId;
 
 use crate::admin::node_states;
 
@@ -83,8 +83,8 @@ pub(super) async fn observe(node: &Node) -> BTreeMap<u32, Observation> {
     let gathered = node_states::gather(raft).await;
     let me = node.cluster.me().borrow().node;
 
-    let mut connected = raft.peers().into_iter().filter(|peer| peer.state == PeerState::Connected);
-    let have_all_answered = connected.all(|peer| u32::try_from(peer.node.0).is_ok_and(|peer| gathered.nodes.contains_key(&peer)));
+    let mut connected = raft.connected_peers().into_iter();
+    let have_all_answered = connected.all(|peer| u32::try_from(peer.0).is_ok_and(|peer| gathered.nodes.contains_key(&peer)));
     let without_leader = if have_all_answered { Observation::Leaderless } else { Observation::Silence };
     let mut observations: BTreeMap<_, _> = raft.stored_groups().into_iter().map(|group| (group.0, without_leader)).collect();
 

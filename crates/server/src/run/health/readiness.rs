@@ -9,7 +9,7 @@ use conclave_cluster::scores::ScoreVerdict;
 use conclave_config::Settings;
 use conclave_node::Node;
 use conclave_node::telemetry::metrics::Metrics;
-use conclave_raft::{Leader, PeerState};
+use conclave_raft::PeerState;
 use conclave_streams::tls::Tls;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -197,7 +197,7 @@ fn reaches_majority(node: &Node) -> bool {
 /// Whether this node is the shard's home but has lost its quorum, and so commits nothing. This state can last, because electing
 /// another leader needs a quorum too.
 fn is_home_in_vain(node: &Node, shard: u16) -> bool {
-    let leads = || node.cluster.group(shard).is_some_and(|group| matches!(group.leader().now(), Leader::Us(_)));
+    let leads = || node.cluster.group(shard).is_some_and(|group| group.leads());
     node.hub.home_of(shard) == Some(node.cluster.me().borrow().node) && !leads()
 }
 
