@@ -1,6 +1,5 @@
 //! Requests to the meta group, and their outcomes.
 
-use std::fmt;
 use std::sync::Arc;
 
 use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
@@ -253,21 +252,35 @@ pub enum MetaDone {
 }
 
 /// Why meta refuses a request.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum MetaRefusal {
     /// The cluster already exists.
+    #[error("the cluster is already initialized")]
     HasBegun,
     /// The cluster has not been created yet.
+    #[error("the cluster is not initialized yet; try again when its first node is running")]
     NotBegun,
     /// No node has this id.
+    #[error("there is no node {0}: it was removed, or its invitation has expired; `conclave cluster status` lists the nodes")]
     NoSuchNode(u32),
     /// The node with this id is the last one, so no other node could take over its work.
+    #[error("node {0} is the only running node that can serve; start or join another node first")]
     LastNode(u32),
     /// The node with this id was chosen to create a shard's Raft group, and has not reported success yet.
+    #[error("node {0} is about to create the replicas of a shard; start it if it is down, and try again in a moment")]
     Making(u32),
     /// The node with this id has no shards left, so its removal cannot be cancelled.
+    #[error(
+        "it is too late to cancel the removal of node {0}, because all its shards have moved; when it has exited, empty its \
+         directory and add it as a new node"
+    )]
     RemovalEnds(u32),
     /// The node cannot be removed, because some shards would lack a running majority. Only leaders up to 0.20.0 say so.
+    #[error(
+        "node {node} cannot be removed now: some shards would lose their majority, because other nodes are down ({}); start \
+         or remove those nodes first",
+        listed(.silent)
+    )]
     TooFewRun {
         /// The node that was to be removed.
         node: u32,
@@ -275,20 +288,28 @@ pub enum MetaRefusal {
         silent: Vec<u32>,
     },
     /// Too many invited nodes have not joined the cluster yet.
+    #[error(
+        "{max} invitations are pending, which is the maximum; withdraw one with `conclave cluster remove`, or wait until one \
+         expires (after an hour at the earliest)"
+    )]
     TooManyInvited {
         /// The maximum number of nodes that are invited to the cluster but have not joined yet.
         max: u32,
     },
     /// The node ids, or a node's incarnation numbers, are exhausted.
+    #[error("the cluster has run out of node ids or incarnation numbers; create a new cluster")]
     NoNumberLeft,
     /// The parameters for the new cluster are invalid. The string says why.
+    #[error("cannot initialize the cluster: {0}")]
     BadBeginning(String),
     /// The feature level cannot be lowered.
+    #[error("the feature level is {is} and cannot be lowered")]
     Level {
         /// The cluster's current feature level.
         is: u32,
     },
     /// Some nodes run a version that is too old for a feature level.
+    #[error("{} not support feature level {level}: upgrade the program there first", nodes_do(.nodes))]
     Behind {
         /// The ids of the nodes whose version is too old, in ascending order.
         nodes: Vec<u32>,
@@ -296,6 +317,10 @@ pub enum MetaRefusal {
         level: u32,
     },
     /// A node's value differs from the cluster's, for a setting that must be the same everywhere.
+    #[error(
+        "`{key}` is {theirs:?} on node {node}, but the cluster's value is {ours:?} and cannot be changed: use that value, or \
+         create a new cluster"
+    )]
     Differs {
         /// The id of the node whose setting differs.
         node: u32,
@@ -307,10 +332,13 @@ pub enum MetaRefusal {
         ours: String,
     },
     /// The service has no setting of this name.
+    #[error("the service has no setting `{0}`; `conclave settings list` shows all settings")]
     NoSuchSetting(String),
     /// The setting of this name cannot be changed after the cluster is created.
+    #[error("`{0}` cannot be changed after the cluster is created: it is part of every account or room address")]
     Lasting(String),
     /// A setting does not have the value that the request names as the old one.
+    #[error("`{key}` was changed meanwhile, and is {value:?} now; check that value, and try again")]
     SettingChanged {
         /// The name of the setting.
         key: String,
@@ -318,21 +346,28 @@ pub enum MetaRefusal {
         value: String,
     },
     /// The node with this id is down or has not joined, so it cannot be drained.
+    #[error("node {0} is not running, so it cannot be drained")]
     NotServing(u32),
     /// The record of ACME has changed since the sender read it.
+    #[error("another node or a command has changed the order of the certificate")]
     AcmeChanged,
     /// The ban list has changed since the sender read it, or is no longer followed.
+    #[error("another gateway or the setting has changed the ban list")]
     BanListChanged,
     /// The cluster cannot hold another ban.
+    #[error("the maximum of {max} bans is reached; lift some, or refuse whole servers with `s2s_deny`")]
     TooManyBans {
         /// How many it holds.
         max: u32,
     },
     /// Meta refuses an `AccountRequest`, for the given reason.
+    #[error("{0}")]
     Account(AccountRefusal),
     /// Meta refuses a `TeamRequest`, for the given reason.
+    #[error("{0}")]
     Team(TeamRefusal),
     /// A node cannot be drained yet: other nodes are down or draining, or its shards need it for a majority.
+    #[error("node {node} cannot be drained now{}", why_not_drained(.away))]
     Away {
         /// The id of the node that cannot be drained yet.
         node: u32,
@@ -340,15 +375,22 @@ pub enum MetaRefusal {
         away: Vec<u32>,
     },
     /// An API token of this name already exists.
+    #[error("a token named {0:?} already exists; choose another name, or delete that token first")]
     ApiTokenExists(String),
     /// There is no API token of this name.
+    #[error("there is no token {0:?}; `conclave token list` shows all tokens")]
     NoSuchApiToken(String),
     /// The cluster already has the maximum number of API tokens.
+    #[error("the maximum of {max} tokens is reached; delete some first")]
     TooManyApiTokens {
         /// The maximum number of tokens.
         max: u32,
     },
     /// The cluster's feature level is too low for this request.
+    #[error(
+        "this needs feature level {needs}, but the cluster is at level {is}; once all nodes run this version, raise it with \
+         `conclave cluster upgrade`"
+    )]
     LevelTooLow {
         /// The cluster's current feature level.
         is: u32,
@@ -357,107 +399,21 @@ pub enum MetaRefusal {
     },
 }
 
-impl fmt::Display for MetaRefusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            MetaRefusal::HasBegun => f.write_str("the cluster is already initialized"),
-            MetaRefusal::NotBegun => f.write_str("the cluster is not initialized yet; try again when its first node is running"),
-            MetaRefusal::NoSuchNode(node) => {
-                write!(
-                    f,
-                    "there is no node {node}: it was removed, or its invitation has expired; `conclave cluster status` \
-                     lists the nodes"
-                )
-            }
-            MetaRefusal::LastNode(node) => {
-                write!(f, "node {node} is the only running node that can serve; start or join another node first")
-            }
-            MetaRefusal::Making(node) => {
-                write!(
-                    f,
-                    "node {node} is about to create the replicas of a shard; start it if it is down, and try again in a moment"
-                )
-            }
-            MetaRefusal::RemovalEnds(node) => write!(
-                f,
-                "it is too late to cancel the removal of node {node}, because all its shards have moved; when it has exited, \
-                 empty its directory and add it as a new node"
-            ),
-            MetaRefusal::TooFewRun { node, silent } => {
-                write!(
-                    f,
-                    "node {node} cannot be removed now: some shards would lose their majority, because other nodes are \
-                     down ({}); start or remove those nodes first",
-                    listed(silent)
-                )
-            }
-            MetaRefusal::TooManyInvited { max } => {
-                write!(
-                    f,
-                    "{max} invitations are pending, which is the maximum; withdraw one with `conclave cluster remove`, or \
-                     wait until one expires (after an hour at the earliest)"
-                )
-            }
-            MetaRefusal::NoNumberLeft => {
-                f.write_str("the cluster has run out of node ids or incarnation numbers; create a new cluster")
-            }
-            MetaRefusal::BadBeginning(what) => write!(f, "cannot initialize the cluster: {what}"),
-            MetaRefusal::Level { is } => write!(f, "the feature level is {is} and cannot be lowered"),
-            MetaRefusal::Behind { nodes, level } => {
-                let (which, speak) = if nodes.len() == 1 { ("node", "does") } else { ("nodes", "do") };
-                write!(f, "{which} {} {speak} not support feature level {level}: upgrade the program there first", listed(nodes))
-            }
-            MetaRefusal::Differs { node, key, theirs, ours } => {
-                write!(
-                    f,
-                    "`{key}` is {theirs:?} on node {node}, but the cluster's value is {ours:?} and cannot be changed: use \
-                     that value, or create a new cluster"
-                )
-            }
-            MetaRefusal::NoSuchSetting(key) => {
-                write!(f, "the service has no setting `{key}`; `conclave settings list` shows all settings")
-            }
-            MetaRefusal::SettingChanged { key, value } => {
-                write!(f, "`{key}` was changed meanwhile, and is {value:?} now; check that value, and try again")
-            }
-            MetaRefusal::BanListChanged => f.write_str("another gateway or the setting has changed the ban list"),
-            MetaRefusal::AcmeChanged => f.write_str("another node or a command has changed the order of the certificate"),
-            MetaRefusal::TooManyBans { max } => {
-                write!(f, "the maximum of {max} bans is reached; lift some, or refuse whole servers with `s2s_deny`")
-            }
-            MetaRefusal::NotServing(node) => write!(f, "node {node} is not running, so it cannot be drained"),
-            MetaRefusal::Lasting(key) => {
-                write!(f, "`{key}` cannot be changed after the cluster is created: it is part of every account or room address")
-            }
-            MetaRefusal::Account(refusal) => refusal.fmt(f),
-            MetaRefusal::Team(refusal) => refusal.fmt(f),
-            MetaRefusal::Away { node, away } if away.is_empty() => {
-                write!(f, "node {node} cannot be drained now: some of its shards need it for a majority")
-            }
-            MetaRefusal::Away { node, away } => {
-                let verb = if away.len() == 1 { "another node is" } else { "other nodes are" };
-                write!(f, "node {node} cannot be drained now, because {verb} down or drained: {}", listed(away))
-            }
-            MetaRefusal::ApiTokenExists(name) => {
-                write!(f, "a token named {name:?} already exists; choose another name, or delete that token first")
-            }
-            MetaRefusal::NoSuchApiToken(name) => {
-                write!(f, "there is no token {name:?}; `conclave token list` shows all tokens")
-            }
-            MetaRefusal::TooManyApiTokens { max } => {
-                write!(f, "the maximum of {max} tokens is reached; delete some first")
-            }
-            MetaRefusal::LevelTooLow { is, needs } => write!(
-                f,
-                "this needs feature level {needs}, but the cluster is at level {is}; once all nodes run this version, \
-                 raise it with `conclave cluster upgrade`"
-            ),
-        }
+fn nodes_do(nodes: &[u32]) -> String {
+    match nodes {
+        [node] => format!("node {node} does"),
+        _ => format!("nodes {} do", listed(nodes)),
+    }
+}
+
+fn why_not_drained(away: &[u32]) -> String {
+    match away {
+        [] => ": some of its shards need it for a majority".to_owned(),
+        [node] => format!(", because another node is down or drained: {node}"),
+        _ => format!(", because other nodes are down or drained: {}", listed(away)),
     }
 }
 
 fn listed(nodes: &[u32]) -> String {
     nodes.iter().map(u32::to_string).collect::<Vec<_>>().join(", ")
 }
-
-impl std::error::Error for MetaRefusal {}

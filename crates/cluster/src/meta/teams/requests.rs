@@ -1,7 +1,5 @@
 //! Decides requests about teams, and what the creation or deletion of an account means for them.
 
-use std::fmt;
-
 use conclave_accounts::AccountRefusal;
 use conclave_xmpp::{BareJid, Feature, Timestamp};
 
@@ -37,13 +35,16 @@ pub enum TeamRequest {
 }
 
 /// Why meta refuses a `TeamRequest`.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum TeamRefusal {
     /// No team has this id.
+    #[error("there is no group {0}; `conclave group list` shows all groups")]
     Absent(TeamId),
     /// Another team has this name.
+    #[error("a group named {0:?} already exists")]
     Exists(String),
     /// The name is invalid, or a limit would be exceeded. The string says which.
+    #[error("{0}")]
     Invalid(String),
 }
 
@@ -183,15 +184,5 @@ impl From<TeamRequest> for MetaRequest {
 impl From<TeamRefusal> for MetaRefusal {
     fn from(refusal: TeamRefusal) -> MetaRefusal {
         MetaRefusal::Team(refusal)
-    }
-}
-
-impl fmt::Display for TeamRefusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TeamRefusal::Absent(id) => write!(f, "there is no group {id}; `conclave group list` shows all groups"),
-            TeamRefusal::Exists(name) => write!(f, "a group named {name:?} already exists"),
-            TeamRefusal::Invalid(text) => f.write_str(text),
-        }
     }
 }
