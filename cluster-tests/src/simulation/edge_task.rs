@@ -73,6 +73,12 @@ pub fn bytes_for(session: &Session, stanza: &Outgoing) -> Vec<u8> {
     }
 }
 
+impl Bound {
+    pub fn new(session: Session) -> Bound {
+        Bound { session, inbox: Rc::default(), replaced: Rc::default(), is_reset: Rc::default(), taken: 0.into() }
+    }
+}
+
 impl Receiver for Bound {
     fn session(&self) -> &Session {
         &self.session

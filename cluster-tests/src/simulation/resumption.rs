@@ -29,6 +29,7 @@ mod phone;
 mod play;
 mod private_group;
 mod process;
+mod remote_room;
 mod replication;
 mod router;
 mod session;
@@ -40,6 +41,7 @@ pub(super) use mailboxes::Mailboxes;
 pub(super) use meta::CREDENTIALS;
 pub(super) use play::{Play, Talk};
 pub(super) use private_group::PrivateGroup;
+pub(super) use remote_room::RemoteRoomPlay;
 
 /// The room of each shard.
 const ROOMS: [&str; 2] = ["second@rooms.example.org", "first@rooms.example.org"];

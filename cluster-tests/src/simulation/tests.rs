@@ -59,6 +59,7 @@ trials! {
     contacts_talk_while_everything_goes_wrong
     a_private_group_reaches_its_absent_members
     a_blocked_user_gets_through_no_room
+    seats_in_a_remote_room_are_repaired_after_each_gap
     clients_resume_at_any_node_while_homes_change
     sessions_survive_the_crash_of_their_node
     sessions_survive_a_stop_and_the_crash_of_the_target

@@ -101,13 +101,7 @@ impl Process {
         let to = message.head().to.clone().expect("a letter has a receiver");
         let shard = shard_of(&to.to_bare());
         let session = Session { jid: room.with_resource("administration").expect("it is a resource"), id };
-        let receiver = Rc::new(Bound {
-            session: session.clone(),
-            inbox: Rc::default(),
-            replaced: Rc::default(),
-            is_reset: Rc::default(),
-            taken: 0.into(),
-        });
+        let receiver = Rc::new(Bound::new(session.clone()));
 
         self.with_edge(shard, |edge, _| edge.sessions().bound.insert(id, receiver.clone()));
         filled(self.ask_as(session, 1, shard, request_to_user(&self.cluster.service, room, to, message))).await;

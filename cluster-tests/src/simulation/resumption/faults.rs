@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::edge::PATIENCE_MS;
 use futures_util::future::join_all;
 
 use super::Play;
@@ -21,6 +22,16 @@ impl Play {
     pub fn delay_shard(&self) {
         let fault = *self.cluster.pick(&[SimulatedFault::Stall, SimulatedFault::Lag, SimulatedFault::Install]);
         self.cluster.pick(&self.cluster.shards).borrow_mut().strike(fault);
+    }
+
+    /// A shard commits nothing until requests have timed out at the edges.
+    pub fn stall_past_timeout(&self) {
+        self.begin(async move |cluster| {
+            let world = cluster.pick(&cluster.shards);
+            world.borrow_mut().stall(true);
+            cluster.tasks.sleep(PATIENCE_MS + 500 + cluster.up_to(2000)).await;
+            world.borrow_mut().stall(false);
+        });
     }
 
     /// The node with the most sessions crashes, or vanishes with its machine.

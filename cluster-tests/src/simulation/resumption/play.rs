@@ -15,7 +15,7 @@ use crate::simulation::job_faults::JobFaults;
 const PHONES: [&str; 4] = ["ann", "bob", "don", "cat"];
 
 /// The grace period, in milliseconds. It outlasts a play, so no client comes too late.
-const GRACE_MS: u64 = 120_000;
+pub const GRACE_MS: u64 = 120_000;
 
 /// A grace period that a play can outlast, in milliseconds. It allows a standby to hear late of a death.
 const SHORT_GRACE_MS: u64 = 6000;

@@ -8,6 +8,7 @@ use conclave_accounts::SessionRequest;
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::answer::{BoundAt, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind, WhichSessions};
+use conclave_cluster::gateway::GENERATION;
 use conclave_cluster::journal::counts::{Begun, Numbered};
 use conclave_cluster::journal::fetch::NotResumed;
 use conclave_cluster::journal::standby::Journals;
@@ -133,6 +134,12 @@ impl Process {
     /// Sends a request of a session that has no client.
     pub fn ask_as(&self, session: Session, number: u64, shard: u16, kind: RequestKind) -> Slot<Option<Verdict>> {
         self.send(shard, Request { session, generation: 0, number, floor: number, kind }, None)
+    }
+
+    /// Sends a request of one of the gateway's sessions.
+    pub fn ask_as_gateway(&self, session: Session, shard: u16, kind: RequestKind) -> Slot<Option<Verdict>> {
+        let number = self.next_number();
+        self.send(shard, Request { session, generation: GENERATION, number, floor: number, kind }, None)
     }
 
     pub fn next_number(&self) -> u64 {

@@ -13,6 +13,7 @@ mod gateway;
 mod jobs;
 mod packing;
 mod reach;
+mod remote_rooms;
 mod resuming;
 mod rivals;
 mod talk;
@@ -93,6 +94,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(accounts::contacts_talk_while_everything_goes_wrong, 3),
     trial!(accounts::a_private_group_reaches_its_absent_members, 5),
     trial!(blocking::a_blocked_user_gets_through_no_room, 4),
+    trial!(remote_rooms::seats_in_a_remote_room_are_repaired_after_each_gap, 5),
     trial!(resuming::clients_resume_at_any_node_while_homes_change, 15),
     trial!(resuming::sessions_survive_the_crash_of_their_node, 15),
     trial!(resuming::sessions_survive_a_stop_and_the_crash_of_the_target, 15),
