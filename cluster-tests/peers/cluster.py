@@ -5,6 +5,7 @@ import json
 import signal
 import subprocess
 from contextlib import closing
+from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,8 @@ Settings = dict[str, object]
 # The domain of a cluster that has accounts.
 DOMAIN = "conclave.example"
 OWN_ACCOUNTS: Settings = {"domain": DOMAIN, "certificate": "conclave.pem", "key": "conclave.key"}
+
+HTTP_PORT = 9222
 
 # Such a cluster starts sooner.
 FEW_SHARDS: Settings = {"shards": 3}
@@ -39,7 +42,7 @@ class Cluster:
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         # The node that takes the test's own requests. A fault must spare it.
         self.bystander = NODES[0]
-        shared = LIMITS | {"initial_nodes": len(NODES), "http": ["0.0.0.0:9222"]} | settings
+        shared = LIMITS | {"initial_nodes": len(NODES), "http": [f"0.0.0.0:{HTTP_PORT}"]} | settings
         write("secret", SECRET)
         for node in NODES:
             own = shared | {"dir": f"data/{self.name(node)}"}
@@ -138,6 +141,13 @@ class Cluster:
         """How many connections of other servers the node has accepted."""
         sockets = call(*on_machine(self.machine(node)), "ss", "-Htn", "state", "established", f"sport = {STARTTLS[1]}")
         return len(sockets.splitlines())
+
+    def counter(self, metric: str, node: int) -> int:
+        with closing(HTTPConnection(self.address(node), HTTP_PORT, timeout=WAIT_SECONDS_MAX)) as connection:
+            connection.request("GET", "/metrics")
+            lines = connection.getresponse().read().decode().splitlines()
+        (value,) = [line.split()[1] for line in lines if line.startswith(f"{metric} ")]
+        return int(value)
 
     def log(self, node: int) -> str:
         return Path(f"{self.name(node)}.log").read_text()

@@ -11,7 +11,8 @@ ROOMS = f"conference.{DOMAIN}"
 
 
 def is_room(jid: str) -> bool:
-    return jid.endswith(f"@{ROOMS}")
+    """Ours, or one of a peer or a bridge."""
+    return jid.partition("@")[2].startswith(("conference.", "rooms.", "irc."))
 
 
 def local_part(jid: str) -> str:
@@ -89,9 +90,17 @@ class Client(ABC):
     def say(self, jid: str, text: str) -> None:
         """Sends the text with OMEMO to a contact or room whose chat is open."""
 
+    def say_more(self, jid: str, text: str) -> None:
+        """Follows a `say` in the same chat, as fast as the driver can."""
+        self.say(jid, text)
+
     @abstractmethod
     def decrypted(self, jid: str) -> list[str]:
         """The texts of the OMEMO messages in the open chat with this contact or room."""
+
+    def transcript(self, room: str) -> list[str]:
+        """The plain texts of the open room, in the order of the window."""
+        return self.decrypted(room)
 
     @abstractmethod
     def set_avatar(self, picture: Path) -> None: ...
@@ -111,3 +120,7 @@ class Client(ABC):
 
     @abstractmethod
     def shown_text(self) -> str: ...
+
+    def scrollback(self) -> str:
+        """The window's text, with the messages that have scrolled out of view if the client still draws them."""
+        return self.shown_text()

@@ -9,6 +9,9 @@ from .waiting import PATIENCE, end, until
 
 WIDTH, HEIGHT = 1280, 1000
 
+# Gajim refuses to run as root, and xterm fails as the root of a user namespace.
+AS_USER = ["unshare", "--map-user=1000", "--map-group=1000"] if os.getuid() == 0 else []
+
 # Unlike the standard configuration, this starts no services such as keyrings and portals.
 # A client in its own user namespace cannot prove its user. Only the owner of the home directory reaches the socket.
 BUS = """<busconfig>

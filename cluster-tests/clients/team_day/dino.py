@@ -161,7 +161,8 @@ class Dino(GtkClient):
         self.desktop.press("Return")
 
     def decrypted(self, jid: str) -> list[str]:
-        statement = "SELECT body FROM message JOIN jid ON jid.id = counterpart_id WHERE bare_jid = ? AND encryption = ?"
+        statement = """SELECT body FROM message JOIN jid ON jid.id = counterpart_id
+            WHERE bare_jid = ? AND encryption = ? ORDER BY time, message.id"""
         return query(self.database, statement, jid, OMEMO if self.uses_omemo else PLAIN)
 
     def set_avatar(self, picture: Path) -> None:

@@ -1,18 +1,15 @@
 """Gajim 1.7 with its OMEMO plugin."""
 
 import json
-import os
 from pathlib import Path
 from typing import Any
 
 from .client import DOMAIN, Device, is_room, local_part
-from .gtk import ON_SCREEN, ROOT, SHOWING, GtkClient, Widget, query
+from .desktop import AS_USER
+from .gtk import ON_SCREEN, ROOT, SHOWING, VISIBLE, GtkClient, Widget, query
 from .waiting import until
 
 ACCOUNT = "team"
-
-# Gajim refuses to run as root.
-AS_USER = ["unshare", "--map-user=1000", "--map-group=1000"] if os.getuid() == 0 else []
 
 # Gajim's own code writes its settings, because their format is private.
 SET_UP = """
@@ -166,7 +163,7 @@ class Gajim(GtkClient):
 
     def decrypted(self, jid: str) -> list[str]:
         statement = """SELECT message FROM logs JOIN jids USING (jid_id)
-            WHERE jid = ? AND json_extract(additional_data, '$.encrypted.name') IS ?"""
+            WHERE jid = ? AND json_extract(additional_data, '$.encrypted.name') IS ? ORDER BY time, log_line_id"""
         return query(self.data / "logs.db", statement, jid, "OMEMO" if self.uses_omemo else None)
 
     def send_file(self, file: Path) -> None:
@@ -205,6 +202,11 @@ class Gajim(GtkClient):
     def chat_text(self) -> str:
         """`shown_text` lacks the messages that are in text views."""
         return "\n".join(self.ask(widget.path, "Text.GetText", "ii", 0, -1) or "" for widget in self.matching("text|label"))
+
+    def scrollback(self) -> str:
+        # A list that has scrolled does not count as showing.
+        texts = [widget for widget in self.widgets(state=VISIBLE) if widget.role in ("text", "label")]
+        return "\n".join(self.ask(widget.path, "Text.GetText", "ii", 0, -1) or "" for widget in texts)
 
     def change_password(self, password: str) -> None:
         self.activate("accounts", ("s", ACCOUNT))

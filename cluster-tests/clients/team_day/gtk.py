@@ -92,24 +92,24 @@ class GtkClient(Client):
     def attribute(self, path: str, name: str) -> Any:
         return self.call(self.peer, path, "org.freedesktop.DBus.Properties.Get", "ss", f"{ATSPI}.Accessible", name)[1]
 
-    def children(self, parent: str) -> Iterator[Widget]:
+    def children(self, parent: str, state: int = 0) -> Iterator[Widget]:
         assert self.process.poll() is None, f"{self} has exited with status {self.process.returncode}"
         # A widget can be destroyed between two calls.
         with suppress(DBusErrorResponse):
             for _, path in self.ask(parent, "Accessible.GetChildren"):
                 states = self.ask(path, "Accessible.GetState")[0]
-                if states & self.shown:
+                if states & (state or self.shown):
                     name = self.attribute(path, "Name")
                     # Icons have only a tooltip. GTK 4 names them after their class.
                     if not name or name.startswith("Gtk"):
                         name = self.attribute(path, "Description") or name
                     yield Widget(path, self.ask(path, "Accessible.GetRoleName"), name, states)
 
-    def widgets(self, parent: str = ROOT) -> Iterator[Widget]:
-        """All shown widgets below the parent, depth first."""
-        for child in self.children(parent):
+    def widgets(self, parent: str = ROOT, state: int = 0) -> Iterator[Widget]:
+        """All widgets below the parent that are shown, or that have the given state. Depth first."""
+        for child in self.children(parent, state):
             yield child
-            yield from self.widgets(child.path)
+            yield from self.widgets(child.path, state)
 
     def matching(self, role: str, name: str = ".*", within: Widget | None = None) -> Iterator[Widget]:
         """The usable widgets whose role and name match these patterns."""
@@ -154,6 +154,11 @@ class GtkClient(Client):
         self.desktop.type(str(file))
         self.push(button, chooser)
         self.await_closed(chooser)
+
+    def say_more(self, jid: str, text: str) -> None:
+        # The field still has the focus. A search for it takes seconds in a full window.
+        self.desktop.type(text)
+        self.desktop.press("Return")
 
     def screenshot(self, path: Path) -> None:
         self.desktop.screenshot(path)

@@ -5,8 +5,10 @@ import re
 from pathlib import Path
 
 from .client import ROOMS, Client, Device, is_room, local_part
-from .desktop import Desktop, write
+from .desktop import AS_USER, Desktop, write
 from .waiting import PATIENCE, until
+
+ROWS, TALL_ROWS = 72, 500
 
 PREFERENCES = """[ui]
 splash=false
@@ -62,9 +64,9 @@ class Profanity(Client):
         self.starts += 1
         self.log = self.device.log.with_name(f"{self}-start{self.starts}.log")
         command = ["profanity", "--account", self.jid, "--log", "DEBUG", "--logfile", str(self.log)]
-        self.desktop.run(*self.tmux, "new", "-d", "-x", "180", "-y", "72", *command)
+        self.desktop.run(*self.tmux, "new", "-d", "-x", "180", "-y", str(ROWS), *command)
         look = ["-geometry", "180x73", "-rv", "-fa", "Mono", "-fs", "7"]
-        self.terminal = self.desktop.start("xterm", *look, "-e", *self.tmux, "attach")
+        self.terminal = self.desktop.start(*AS_USER, "xterm", *look, "-e", *self.tmux, "attach")
         until(f"{self} is online", self.is_online)
         if not has_keys:
             self.console("/omemo gen", "materials generated")
@@ -159,10 +161,11 @@ class Profanity(Client):
         self.settle()
 
     def is_in(self, room: str) -> bool:
-        # The console's side panel lists the joined rooms.
+        # The console's side panel lists the joined rooms. biboumi names `#hall%server` "#hall on server".
+        name = local_part(room).partition("%")[0]
         self.enter("/win 1")
         self.echo()
-        return bool(re.search(rf"(?m)^.{{130}} +{local_part(room)}\b", self.shown_text()))
+        return bool(re.search(rf"(?m)^.{{130}} +{name}\b", self.shown_text()))
 
     def open_chat(self, jid: str) -> None:
         # In a room, /msg takes a nick.
@@ -171,16 +174,33 @@ class Profanity(Client):
         self.echo()
         self.sees(rf"\A +{local_part(jid)}\b")
 
-    def say(self, jid: str, text: str) -> None:
+    def turn_omemo_on(self) -> None:
         if "[OMEMO]" not in self.shown_text():
             self.enter("/omemo start")
             self.sees(r"\[OMEMO\]")
         self.settle()
+
+    def say(self, jid: str, text: str) -> None:
+        if self.uses_omemo:
+            self.turn_omemo_on()
         self.enter(text)
 
     def decrypted(self, jid: str) -> list[str]:
         # "~" marks OMEMO. The side panel follows after a gap.
         return re.findall(r"(?m)^[\d:]+ ~ \S+: (.*?)(?:  |$)", self.shown_text())
+
+    def transcript(self, room: str) -> list[str]:
+        # The chat log lacks delayed lines, so the window grows until it has room for all.
+        self.resize(TALL_ROWS)
+        screen = self.shown_text()
+        self.resize(ROWS)
+        return re.findall(r"(?m)^[\d:]+ - \S+: (.*?)(?:  |$)", screen)
+
+    def resize(self, rows: int) -> None:
+        self.desktop.run(*self.tmux, "resize-window", "-y", str(rows))
+        # The status bar begins with the time, and lies above the input line.
+        self.sees(rf"\A(.*\n){{{rows - 2}}} \[\d\d:\d\d\]")
+        self.echo()
 
     def set_avatar(self, picture: Path) -> None:
         self.console(f"/avatar set {picture}", "Avatar updated successfully")

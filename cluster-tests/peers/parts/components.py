@@ -28,10 +28,10 @@ IRC_LINES_PER_SECOND = 2
 
 
 class IrcUser:
-    async def join(self) -> None:
+    async def join(self, nick: str = "ivy") -> None:
         await until("the IRC server", lambda: listening(PEER, 6667))
         self.reader, self.writer = await asyncio.open_connection(PEER, 6667)
-        self.send("NICK ivy\r\nUSER ivy 0 * :Ivy")
+        self.send(f"NICK {nick}\r\nUSER {nick} 0 * :{nick}")
         await self.hear(" 001 ")
         self.send("JOIN #hall")
         await self.hear(" 366 ")
