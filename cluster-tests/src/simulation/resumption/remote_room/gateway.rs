@@ -113,9 +113,14 @@ impl Gateway {
             process.with_edge(shard, |edge, _| edge.sessions().bound.insert(session.id, own.clone()));
 
             let bind = SessionRequest::Bind { session: session.clone(), attachment: Default::default(), options: None };
-            if filled(process.ask_as_gateway(session, shard, RequestKind::Session(bind))).await == Some(Verdict::Done) {
+            if filled(process.ask_as_gateway(session.clone(), shard, RequestKind::Session(bind))).await == Some(Verdict::Done) {
                 return own;
             }
+
+            // A bind that has timed out may still commit, and the home would then refuse all later ones.
+            process.with_edge(shard, |edge, _| edge.sessions().bound.remove(&session.id));
+            let unbind = SessionRequest::Unbind { session: session.clone() };
+            filled(process.ask_as_gateway(session, shard, RequestKind::Session(unbind))).await;
         }
     }
 
