@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{Condition, Encoded, Jid, Limit, PresenceKind, Session, Stanza, StanzaError, ns};
 
-use crate::features::{avatar, blocking, caps, messages, presence, spellings, subscription};
+use crate::features::{avatar, blocking, caps, messages, presence, remote_rooms, spellings, subscription};
 use crate::remote::is_of_room;
 use crate::sessions::{relayed, relayed_abroad};
 use crate::{AccountIq, AccountStep, Content, Decision, Delivery};
@@ -88,6 +88,11 @@ impl Decision {
             && !(is_remote && is_of_room(message))
         {
             messages::file_sent(self, &session.jid, to, message, &encoded)?;
+        }
+        if let Stanza::Message(message) = stanza
+            && is_remote
+        {
+            remote_rooms::note_said(self, session, to, message, &encoded);
         }
         self.post(&session.jid, [to.clone()], &Content::Stanza(encoded));
         Ok(())

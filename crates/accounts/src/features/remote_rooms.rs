@@ -7,6 +7,7 @@ mod archive;
 mod change;
 mod cursor;
 mod held_lines;
+mod own_lines;
 mod removal;
 mod repair;
 mod requests;
@@ -23,6 +24,8 @@ use crate::{Decision, SessionState};
 pub use change::SeatChange;
 pub use cursor::{Cursor, moves_cursor};
 pub use held_lines::HeldLine;
+pub use own_lines::OwnLine;
+pub(crate) use own_lines::note_said;
 pub use removal::is_leave_after_gap;
 use removal::remove_from_room;
 use repair::Repairing;
@@ -60,6 +63,8 @@ pub struct SeatAbroad {
     pub cursor: Option<Cursor>,
     /// The repair in progress. Only a seat that is `Joined` has one. Since feature level 21.
     pub repair: Option<Box<Repair>>,
+    /// The user's lines that the room has not reflected yet, oldest first. Since feature level 21.
+    pub own_lines: Vec<OwnLine>,
 }
 
 /// What a client believes of its seat.
@@ -212,7 +217,11 @@ impl SeatAbroad {
 
     /// The estimated size in the log.
     pub(crate) fn bytes(&self) -> usize {
-        self.limited_bytes() + self.cursor.as_ref().map_or(0, Cursor::bytes) + self.repair.as_ref().map_or(0, |_| repair::BYTES)
+        let cursor = self.cursor.as_ref().map_or(0, Cursor::bytes);
+        let repair = self.repair.as_ref().map_or(0, |_| repair::BYTES);
+        let own_lines: usize = self.own_lines.iter().map(OwnLine::bytes).sum();
+
+        self.limited_bytes() + cursor + repair + own_lines
     }
 }
 
@@ -220,6 +229,14 @@ impl SeatAbroad {
 pub(crate) fn note_sent(decision: &mut Decision, session: &Session, to: &Jid, sent: &Presence) {
     let now = decision.at.clock;
     let join = sent.payloads.iter().find(|payload| payload.is("x", ns::MUC));
+
+    // The client's join or leave ends the repair that would send them.
+    if (join.is_some() || sent.kind == PresenceKind::Unavailable)
+        && let Some(mut seat) = decision.seat(session, to).cloned()
+    {
+        own_lines::send_refused(decision, session, &mut seat);
+        decision.replace_seat(session, seat);
+    }
     decision.change_session(session, |state| follow_client(state, to, sent.kind, join.is_some(), now));
 
     let is_remote_join = sent.kind == PresenceKind::Available && to.resource().is_some() && decision.at.directory.is_remote(to);
@@ -256,6 +273,9 @@ pub(crate) fn note_received(decision: &mut Decision, from: &Jid, to: &Jid, stanz
     let session = to.to_full().and_then(|to| decision.state.holder(&to)).map(|bound| bound.session.clone());
     let Some(session) = session.filter(|_| decision.has(Feature::RemoteRooms)) else { return true };
 
+    if own_lines::takes_answer(decision, &session, from, stanza) {
+        return false;
+    }
     if Repairing::of(decision, &session, from).is_some_and(|repairing| repairing.takes(from, stanza)) {
         return false;
     }
@@ -337,7 +357,16 @@ fn sign_of(stanza: &Stanza) -> Option<Sign> {
 
 fn new_seat(decision: &Decision, occupant: &Jid, stage: SeatStage) -> SeatAbroad {
     let cursor = (stage == SeatStage::Joined && decision.has(Feature::SeatRepairs)).then(|| Cursor::at(decision.at.now));
-    SeatAbroad { occupant: occupant.clone(), stage, since: decision.at.clock, changes: 0, password: None, cursor, repair: None }
+    SeatAbroad {
+        occupant: occupant.clone(),
+        stage,
+        since: decision.at.clock,
+        changes: 0,
+        password: None,
+        cursor,
+        repair: None,
+        own_lines: Vec::new(),
+    }
 }
 
 /// Records what the room has said of the seat.
@@ -349,6 +378,7 @@ fn record(decision: &mut Decision, session: &Session, occupant: &Jid, stage: Sea
         if former.stage == stage {
             seat.cursor = former.cursor;
             seat.repair = former.repair;
+            seat.own_lines = former.own_lines;
         }
     }
     store(decision, session, seat);

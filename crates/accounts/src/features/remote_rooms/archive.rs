@@ -4,10 +4,9 @@ use conclave_xmpp::delay::delay;
 use conclave_xmpp::{Condition, Element, Iq, Jid, Message, MessageKind, Stamp, Stanza, Timestamp, ns, stamp::TIES_MAX};
 
 use super::cursor::{self, Cursor};
-use super::repair::ARRIVAL_MS_MAX;
 use super::{RepairStep, Repairing, is_same_room, requests};
 
-/// The lines that one repair fetches. A client that has missed more is better served by its own query.
+/// The lines that one repair fetches, besides the held ones. A client that has missed more is better served by its own query.
 const LINES_MAX: u32 = 500;
 
 /// The pages that one repair asks for. That is enough for an archive that gives ten lines a page.
@@ -19,6 +18,10 @@ const OLDER_MS_MAX: u64 = 600_000;
 
 /// An archive that lacks a line of this age has expired it, and still has the later ones.
 const EXPIRY_MS_MIN: u64 = 24 * 60 * 60 * 1000;
+
+/// A client stamps a live line when it reads it. On a busy machine or a mobile link, that is up to this much later than the cursor
+/// says.
+const ARRIVAL_MS_MAX: u64 = 10_000;
 
 const TIES: u64 = TIES_MAX as u64;
 
@@ -55,8 +58,14 @@ impl Archived<'_> {
 
 impl Repairing<'_> {
     pub(super) fn ask_archive(mut self) {
-        if self.seat.cursor.is_none() || self.repair.pages >= PAGES_MAX {
+        let Some(cursor) = self.seat.cursor.as_ref().filter(|_| self.repair.pages < PAGES_MAX) else {
             return self.finish_incomplete();
+        };
+
+        if self.repair.step != RepairStep::Archive {
+            let last_shown = cursor.time.plus(ARRIVAL_MS_MAX).min(self.decision.at.now);
+            self.repair.stamp_us = self.repair.stamp_us.max(last_shown.0.saturating_mul(TIES));
+            self.repair.early_held = self.held_lines().len() as u32;
         }
 
         // This page, or a later one, has the lines that did not fit.
@@ -73,15 +82,26 @@ impl Repairing<'_> {
 
         let oldest = self.seat.cursor.as_ref().map_or(Timestamp::default(), |cursor| cursor.time.minus(OLDER_MS_MAX));
         let line = Archived::read(result, &self.seat.occupant).filter(|line| line.time >= oldest);
-        let Some(line) = line.filter(|_| self.repair.lines < LINES_MAX) else { return self.finish_incomplete() };
+        let Some(mut line) = line else { return self.finish_incomplete() };
 
-        self.repair.lines += 1;
+        let place = self.place_of_held(line.id);
+        match place {
+            // The gap is closed. Further pages would only chase the talk, which the home has already.
+            Some(place) if place >= self.repair.early_held as usize => return self.finish(),
+            Some(_) => {}
+            None if self.repair.lines >= LINES_MAX => return self.finish_incomplete(),
+            None => self.repair.lines += 1,
+        }
+
         self.repair.failures = 0;
         self.await_answer();
 
         // Some archives begin with the line that `after` names.
         if self.cursor_id() != Some(line.id) {
-            self.release_before(line.id);
+            // biboumi's archive lacks the ids by which a client recognises its own line.
+            if let Some(Stanza::Message(live)) = place.and_then(|place| self.release_before(place)) {
+                line.message = live;
+            }
             self.show(line);
         }
         self.save();

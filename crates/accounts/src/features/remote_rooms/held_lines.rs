@@ -36,7 +36,8 @@ impl HeldLine {
 }
 
 impl Repairing<'_> {
-    /// Takes a live line. One that does not fit is dropped, and must come from the archive.
+    /// Takes a live line. The oldest ones make room for it, and must come from the archive. So all that is missing precedes the
+    /// held lines, and the notice stands in its place.
     pub(super) fn hold(&mut self, from: &Jid, line: &Stanza) {
         let id = stanza_id(from, line);
         let held = self.held_lines();
@@ -54,35 +55,57 @@ impl Repairing<'_> {
         let stanza = relayed_abroad(from, line, &*self.decision.at.directory);
         let new = HeldLine { room: from.to_bare(), id: id.map(Arc::from), stanza };
         let bytes: usize = self.all_held_lines().iter().map(HeldLine::bytes).sum();
+        let mut excess = (bytes + new.bytes()).saturating_sub(HELD_BYTES_MAX);
 
-        if !self.repair.has_dropped && bytes + new.bytes() <= HELD_BYTES_MAX {
+        if excess > 0 && id.is_none() {
+            self.repair.is_incomplete |= is_talk(line);
+            return;
+        }
+
+        let mut dropped = 0;
+        while excess > 0
+            && let Some(oldest) = held.get(dropped)
+        {
+            self.repair.is_incomplete |= oldest.id.is_none() && self.parse(oldest).is_some_and(|old| is_talk(&old.stanza));
+            excess = excess.saturating_sub(oldest.bytes());
+            dropped += 1;
+        }
+        self.forget_held(dropped);
+        self.repair.has_dropped |= dropped > 0 || excess > 0;
+
+        if excess == 0 {
             self.decision.change_seat(self.session, SeatChange::Hold(new));
-        } else if id.is_some() {
-            self.repair.has_dropped = true;
-        } else {
-            self.repair.is_incomplete |= matches!(line, Stanza::Message(message) if message.is_talk());
         }
     }
 
-    /// Takes the id of a line that the archive has given. If the line is held, the held lines before it are not in the archive,
-    /// and the client gets them now.
-    pub(super) fn release_before(&mut self, id: &str) {
-        let held = self.held_lines();
-        let Some(place) = held.iter().position(|line| line.id.as_deref() == Some(id)) else { return };
+    /// The place of a line among the room's held lines.
+    pub(super) fn place_of_held(&self, id: &str) -> Option<usize> {
+        let mut held = self.all_held_lines().iter().filter(|line| line.is_of(&self.seat.occupant));
+        held.position(|line| line.id.as_deref() == Some(id))
+    }
 
+    /// Takes out the held line at `place`, which the archive has given too. The held lines before it are not in the archive, and
+    /// the client gets them now.
+    pub(super) fn release_before(&mut self, place: usize) -> Option<Stanza> {
+        let held = self.held_lines();
         held[..place].iter().for_each(|line| self.release(line));
         self.forget_held(place + 1);
+        Some(self.parse(&held[place])?.stanza)
     }
 
     /// Sends a held line. The caller removes it.
     pub(super) fn release(&mut self, line: &HeldLine) {
-        // A home wrote the stanza from parsed elements, so it is well-formed.
-        let Some(parsed) = RemoteStanza::from_text(&line.stanza.for_receiver(self.session.jid.as_str())) else { return };
+        let Some(parsed) = self.parse(line) else { return };
 
         self.deliver(&parsed.from, &parsed.stanza);
         if let Some(cursor) = Cursor::after(&parsed.from, &parsed.stanza, self.decision.at.now) {
             self.seat.cursor = Some(cursor);
         }
+    }
+
+    /// A home wrote the stanza from parsed elements, so it is well-formed.
+    fn parse(&self, line: &HeldLine) -> Option<RemoteStanza> {
+        RemoteStanza::from_text(&line.stanza.for_receiver(self.session.jid.as_str()))
     }
 
     pub(super) fn held_lines(&self) -> Vec<HeldLine> {
@@ -96,7 +119,12 @@ impl Repairing<'_> {
 
     fn forget_held(&mut self, count: usize) {
         if count > 0 {
+            self.repair.early_held = self.repair.early_held.saturating_sub(count as u32);
             self.decision.change_seat(self.session, SeatChange::Release(self.seat.occupant.to_bare(), count as u32));
         }
     }
+}
+
+fn is_talk(line: &Stanza) -> bool {
+    matches!(line, Stanza::Message(message) if message.is_talk())
 }

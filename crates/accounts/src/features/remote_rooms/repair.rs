@@ -11,7 +11,7 @@
 use conclave_xmpp::{Condition, Element, Feature, Iq, IqKind, Jid, PresenceKind, Session, Stanza, StanzaError, ns};
 
 use super::cursor::Cursor;
-use super::{CHANGES_MAX, SeatAbroad, SeatStage, Sign, archive, is_occupant_of, new_seat, removal, requests, sign_of};
+use super::{CHANGES_MAX, SeatAbroad, SeatStage, Sign, archive, is_occupant_of, new_seat, own_lines, removal, requests, sign_of};
 use crate::remote::has_status;
 use crate::sessions::relayed_abroad;
 use crate::{Content, Decision};
@@ -34,9 +34,6 @@ const AGE_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
 /// A repair ends without the archive after this many failures at a room that is in reach. Its held lines must not wait longer.
 const FAILURES_MAX: u32 = 3;
-
-/// A client stamps a live line when it arrives, at most this much later than the cursor says.
-pub(super) const ARRIVAL_MS_MAX: u64 = 1000;
 
 /// A seat that has lasted this long gets a new budget of changes.
 const STABLE_MS: u64 = 60 * 60 * 1000;
@@ -67,8 +64,10 @@ pub struct Repair {
     pub stamp_us: u64,
     /// Whether a live line has come since the last failure or gap.
     pub has_heard_room: bool,
-    /// Whether a live line could not be held since the last query of the archive.
+    /// Whether a live line has had to be dropped since the last query of the archive.
     pub has_dropped: bool,
+    /// How many of the room's held lines came before the first query. A gap may follow any of these, but none of the others.
+    pub early_held: u32,
     /// Whether lines may be missing, whatever the archive gives.
     pub is_incomplete: bool,
     /// Whether the user knows that the room is out of reach.
@@ -116,11 +115,10 @@ impl Repair {
 /// Begins a repair, or takes it back to its start because an answer may be lost. Returns the seat as it is logged.
 pub(super) fn begin(decision: &mut Decision, session: &Session, mut seat: SeatAbroad) -> SeatAbroad {
     let now = decision.at.clock;
-    let last_shown = seat.cursor.as_ref().map_or(decision.at.now, |cursor| cursor.time.plus(ARRIVAL_MS_MAX).min(decision.at.now));
 
     let repair = seat.repair.get_or_insert_with(|| {
         decision.seat_counts.repairs += 1;
-        Box::new(Repair { began: now, stamp_us: last_shown.0.saturating_mul(1000), ..Repair::default() })
+        Box::new(Repair { began: now, ..Repair::default() })
     });
     // Gaps that never end must not silence the room.
     repair.count_failure();
@@ -287,6 +285,9 @@ impl<'a> Repairing<'a> {
         self.await_answer();
 
         self.send_request();
+        if matches!(step, RepairStep::Join | RepairStep::Features) {
+            own_lines::send_refused(self.decision, self.session, &mut self.seat);
+        }
         self.save();
     }
 
@@ -318,6 +319,7 @@ impl<'a> Repairing<'a> {
         }
 
         self.held_lines().iter().for_each(|line| self.release(line));
+        own_lines::send_refused(self.decision, self.session, &mut self.seat);
         self.decision.replace_seat(self.session, self.seat);
     }
 
@@ -329,8 +331,13 @@ impl<'a> Repairing<'a> {
     }
 
     /// Ends the repair of a seat that is lost. The client still gets the lines that have come.
-    fn abandon(self) {
-        if self.held_lines().is_empty() { self.decision.replace_seat(self.session, self.seat) } else { self.finish_incomplete() }
+    fn abandon(mut self) {
+        if !self.held_lines().is_empty() {
+            return self.finish_incomplete();
+        }
+
+        own_lines::send_refused(self.decision, self.session, &mut self.seat);
+        self.decision.replace_seat(self.session, self.seat);
     }
 
     fn give_up(self) {
@@ -373,7 +380,7 @@ fn error_in(payloads: &[Element]) -> Option<&Element> {
     payloads.iter().find(|payload| payload.is("error", ns::CLIENT))
 }
 
-fn condition_in(payloads: &[Element]) -> Option<Condition> {
+pub(super) fn condition_in(payloads: &[Element]) -> Option<Condition> {
     error_in(payloads).map(StanzaError::condition_of)
 }
 

@@ -1,7 +1,7 @@
 //! The seats of a session in remote rooms.
 
 use conclave_accounts::features::remote_rooms::{
-    Cursor, HeldLine, Repair, RepairStep, RoomPassword, SeatAbroad, SeatChange, SeatStage,
+    Cursor, HeldLine, OwnLine, Repair, RepairStep, RoomPassword, SeatAbroad, SeatChange, SeatStage,
 };
 use conclave_xmpp::{BareJid, Encoded, Jid, StanzaName, Timestamp};
 
@@ -27,6 +27,7 @@ pub(super) fn encode(seat: &SeatAbroad) -> proto::SeatAbroad {
         password: seat.password.as_ref().map(|password| password.0.to_string()),
         cursor: seat.cursor.as_ref().map(encode_cursor),
         repair: seat.repair.as_deref().map(encode_repair),
+        own_lines: seat.own_lines.iter().map(encode_own_line).collect(),
     }
 }
 
@@ -48,6 +49,7 @@ pub(super) fn decode(seat: proto::SeatAbroad) -> SeatAbroad {
         password: seat.password.map(|password| RoomPassword(password.into())),
         cursor: seat.cursor.map(|cursor| Cursor { id: cursor.id.map(Into::into), time: Timestamp(cursor.time_ms) }),
         repair: seat.repair.map(decode_repair).map(Box::new),
+        own_lines: seat.own_lines.into_iter().map(decode_own_line).collect(),
     }
 }
 
@@ -78,6 +80,15 @@ pub(super) fn decode_line(line: proto::HeldLine) -> HeldLine {
     HeldLine { room: BareJid::from_stored(&line.room), id: line.id.map(Into::into), stanza }
 }
 
+fn encode_own_line(line: &OwnLine) -> proto::OwnLine {
+    proto::OwnLine { id: line.id.to_string(), message: line.stanza.rest.clone(), sent_ms: line.sent, is_refused: line.is_refused }
+}
+
+fn decode_own_line(line: proto::OwnLine) -> OwnLine {
+    let stanza = Encoded { name: StanzaName::Message, rest: line.message };
+    OwnLine { id: line.id.into(), stanza, sent: line.sent_ms, is_refused: line.is_refused }
+}
+
 fn encode_repair(repair: &Repair) -> proto::Repair {
     let step = match repair.step {
         RepairStep::Waiting => proto::RepairStep::Waiting,
@@ -100,6 +111,7 @@ fn encode_repair(repair: &Repair) -> proto::Repair {
         stamp_us: repair.stamp_us,
         has_heard_room: repair.has_heard_room,
         has_dropped: repair.has_dropped,
+        early_held: repair.early_held,
         is_incomplete: repair.is_incomplete,
         has_warned: repair.has_warned,
     }
@@ -127,6 +139,7 @@ fn decode_repair(repair: proto::Repair) -> Repair {
         stamp_us: repair.stamp_us,
         has_heard_room: repair.has_heard_room,
         has_dropped: repair.has_dropped,
+        early_held: repair.early_held,
         is_incomplete: repair.is_incomplete,
         has_warned: repair.has_warned,
     }

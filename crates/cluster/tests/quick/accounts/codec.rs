@@ -9,7 +9,7 @@ use conclave_accounts::features::pending::{Fallback, Pending, PendingChange, Quo
 use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Payload};
 use conclave_accounts::features::push::PushRegistration;
 use conclave_accounts::features::remote_rooms::{
-    Cursor, HeldLine, Repair, RepairStep, RoomPassword, SeatAbroad, SeatChange, SeatStage,
+    Cursor, HeldLine, OwnLine, Repair, RepairStep, RoomPassword, SeatAbroad, SeatChange, SeatStage,
 };
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
@@ -150,7 +150,12 @@ fn seat(d: &mut Dice) -> SeatAbroad {
         password: d.some(|d| RoomPassword(d.text())),
         cursor: d.some(|d| Cursor { id: d.some(Dice::text), time: Timestamp(d.number()) }),
         repair: d.some(repair).map(Box::new),
+        own_lines: Vec::from_iter(d.some(own_line)),
     }
+}
+
+fn own_line(d: &mut Dice) -> OwnLine {
+    OwnLine { id: d.text(), stanza: d.stanza(StanzaName::Message), sent: d.number(), is_refused: d.flag() }
 }
 
 fn repair(d: &mut Dice) -> Repair {
@@ -168,6 +173,7 @@ fn repair(d: &mut Dice) -> Repair {
         stamp_us: d.number(),
         has_heard_room: d.flag(),
         has_dropped: d.flag(),
+        early_held: u32::from(d.flag()),
         is_incomplete: d.flag(),
         has_warned: d.flag(),
     }

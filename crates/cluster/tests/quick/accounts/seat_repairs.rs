@@ -370,6 +370,110 @@ fn a_repair_fetches_500_lines() {
 }
 
 #[test]
+fn lines_that_the_room_refuses_before_the_new_join_are_sent_again_in_order() {
+    for is_gap_known in [true, false] {
+        let mut scene = seated();
+        scene.talk(2);
+        scene.run();
+        scene.room.is_seated = false;
+        scene.talk(1);
+
+        scene.type_line(3);
+        if is_gap_known {
+            scene.break_stream();
+        }
+        scene.type_line(4);
+        scene.await_request("discovery");
+        scene.type_line(5);
+        scene.run();
+
+        assert_eq!(scene.room.bodies().len(), 6, "{:?}", scene.room.requests);
+        scene.assert_whole();
+        assert!(!scene.keeps_own_lines());
+    }
+}
+
+#[test]
+fn an_own_line_keeps_its_id_although_the_archive_lacks_it() {
+    let mut scene = seated();
+    scene.lose(1);
+    scene.type_line(3);
+    scene.run();
+
+    scene.assert_whole();
+    has(&scene.heard(), "id='own3'");
+}
+
+#[test]
+fn the_client_gets_the_second_refusal_of_a_line() {
+    for (is_banned, is_seated) in [(false, true), (true, false)] {
+        let mut scene = seated();
+        scene.room.refuses_lines = true;
+        scene.room.bans_ann = is_banned;
+        scene.room.is_seated = is_seated;
+
+        scene.type_line(0);
+        scene.run();
+
+        assert_eq!(scene.heard().matches("id='own0'").count(), 1, "{}", scene.heard());
+        assert_eq!(scene.room.requests.iter().filter(|request| **request == "line").count(), 2);
+        assert!(!scene.keeps_own_lines() && !scene.is_repairing());
+    }
+}
+
+#[test]
+fn a_seat_keeps_a_line_until_its_reflection_or_for_two_minutes() {
+    for (reach, seconds, is_kept) in [(Reach::Answers, 0, false), (Reach::Ignores, 119, true), (Reach::Ignores, 120, false)] {
+        let mut scene = seated();
+        scene.talk(1);
+        scene.room.reach = reach;
+
+        scene.type_line(1);
+        (0..seconds).for_each(|_| scene.tick(1000));
+        scene.talk(1);
+        scene.run();
+        assert_eq!(scene.keeps_own_lines(), is_kept, "{reach:?}, {seconds} s");
+    }
+}
+
+/// Runs a repair in a room that says `talk` lines before each answer.
+fn repair_during_talk(lost: usize, talk: usize, padding: usize) -> Scene {
+    let mut scene = seated();
+    scene.lose(lost);
+
+    for _ in 0..100 {
+        if scene.is_repairing() {
+            (0..talk).for_each(|_| scene.say("Puck", &".".repeat(padding)));
+            scene.tick(10);
+            scene.pass(usize::MAX);
+        }
+    }
+    scene.run();
+    scene
+}
+
+#[test]
+fn a_repair_ends_where_the_archive_meets_the_held_lines() {
+    let mut scene = repair_during_talk(300, 10, 0);
+    scene.assert_whole();
+
+    let pages = scene.room.requests.iter().filter(|request| **request == "page").count();
+    assert!(pages <= 15, "{pages} pages");
+}
+
+#[test]
+fn the_notice_stands_in_the_only_gap_although_held_lines_were_dropped() {
+    let mut scene = repair_during_talk(600, 3, 5000);
+    let story = scene.story();
+    let (before, after) = story.split_once(" missing ").unwrap();
+
+    let numbers = |text: &str| -> Vec<usize> { text.split(' ').map(|number| number.parse().unwrap()).collect() };
+    let after = numbers(after);
+    assert_eq!(numbers(before), Vec::from_iter(0..502));
+    assert_eq!(after, Vec::from_iter(after[0]..scene.room.bodies().len()));
+}
+
+#[test]
 fn live_lines_that_cannot_be_held_come_from_the_archive() {
     let mut scene = seated();
     scene.lose(1);

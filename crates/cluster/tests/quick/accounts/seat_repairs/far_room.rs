@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use conclave_xmpp::{Element, Iq, Presence, PresenceKind, Stanza, Timestamp, ns};
+use conclave_xmpp::{Element, Iq, Message, Presence, PresenceKind, Stanza, Timestamp, ns};
 
 pub const ROOM: &str = "den@far";
 pub const SEAT: &str = "den@far/Ann";
@@ -30,6 +30,7 @@ pub struct FarRoom {
     pub is_doomed: bool,
     pub is_bridge: bool,
     pub bans_ann: bool,
+    pub refuses_lines: bool,
     /// Such a room gives its lines no ids, and answers each query with an empty page.
     pub lacks_archive: bool,
     /// How many of the oldest lines the archive has dropped.
@@ -92,6 +93,7 @@ impl FarRoom {
             Stanza::Iq(iq) if !iq.is_request() => "pong",
             Stanza::Iq(iq) if iq.payload().unwrap().is("ping", ns::PING) => "ping",
             Stanza::Iq(iq) if iq.payload().unwrap().is("query", ns::MAM) => "page",
+            Stanza::Message(_) => "line",
             _ => "discovery",
         };
         self.requests.push(word);
@@ -102,8 +104,21 @@ impl FarRoom {
             (Reach::Answers, Stanza::Presence(_)) if word == "leave" => self.is_seated = false,
             (Reach::Answers, Stanza::Presence(join)) => self.admit(stanza, join),
             (Reach::Answers, Stanza::Iq(iq)) => self.answer(stanza, iq, word),
-            (Reach::Answers, Stanza::Message(_)) => panic!("{stanza:?}"),
+            (Reach::Answers, Stanza::Message(_)) if !self.is_seated || self.refuses_lines => {
+                self.refuse(stanza, "not-acceptable")
+            }
+            (Reach::Answers, Stanza::Message(line)) => self.reflect(line),
         }
+    }
+
+    fn reflect(&mut self, line: &Message) {
+        let body = line.payloads.iter().find(|payload| payload.is("body", ns::CLIENT)).unwrap().text();
+        let time = self.lines.last().unwrap().time;
+        self.say("Ann", body, time);
+
+        let id = format!("<message id='{}'", line.head.id.as_deref().unwrap());
+        let reflection = self.stream.back_mut().unwrap();
+        *reflection = reflection.replace("<message", &id);
     }
 
     fn admit(&mut self, stanza: &Stanza, join: &Presence) {

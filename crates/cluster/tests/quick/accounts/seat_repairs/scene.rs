@@ -5,7 +5,7 @@ use conclave_accounts::{Content, RemoteStanza, remote};
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::{Stanza, ns};
 
-use super::far_room::{FarRoom, SEAT};
+use super::far_room::{FarRoom, ROOM, SEAT};
 use crate::accounts::remote_rooms::federating;
 use crate::accounts::stanzas::bodies;
 use crate::accounts::world::World;
@@ -43,6 +43,17 @@ impl Scene {
     pub fn join(&mut self) {
         let password = self.room.password.map(|password| format!("<password>{password}</password>")).unwrap_or_default();
         self.world.send(ANN, &format!("<presence to='{SEAT}'><x xmlns='{}'>{password}</x></presence>", ns::MUC));
+    }
+
+    /// Ann's client sends a line with this number.
+    pub fn type_line(&mut self, number: usize) {
+        self.world
+            .send(ANN, &format!("<message to='{ROOM}' type='groupchat' id='own{number}'><body>line {number}</body></message>"));
+    }
+
+    pub fn keeps_own_lines(&self) -> bool {
+        let mut sessions = self.world.homes[0].replica.shard().accounts().iter();
+        sessions.any(|bound| bound.is(|state| state.seats.iter().any(|seat| !seat.own_lines.is_empty())))
     }
 
     /// Puck says this many numbered lines.
