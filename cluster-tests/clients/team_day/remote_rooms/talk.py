@@ -40,10 +40,6 @@ class Talk:
         in_loop(self.count(AFTER))
         self.await_lines([self.numbered[-1], *self.all_say("after")])
 
-        for client in self.clients:
-            await_room(client, self.place.room)
-            client.open_chat(self.place.room)
-
     async def count(self, lines: int) -> None:
         async for tick in ticks(self.place.lines_per_second):
             if tick == lines:
@@ -94,8 +90,13 @@ class Talk:
             yield f"{client} shows these lines so many times, unlike the room: {wrong}"
         if (stored := numbers_in("\n".join(shown))) != numbers_in("\n".join(self.numbered)):
             yield f"{client} has the numbers {stored}"
+
+        until(f"the window of {client} has the last number", lambda: self.numbered[-1] in client.scrollback())
         if (drawn := numbers_in(client.scrollback())) != stored:
             yield f"the window of {client} has the numbers {drawn}"
+
+        # This opens the chat again, and Gajim then draws only its last 20 lines.
+        await_room(client, self.place.room)
 
         if not late:
             yield f"{client} has no line from the archive"
