@@ -214,9 +214,13 @@ impl DataForm {
         if !x.is("x", ns::DATA) {
             return Err(FormError::new("x", "must be a jabber:x:data form"));
         }
-        let kinds = [FormKind::Form, FormKind::Submit, FormKind::Cancel, FormKind::Result];
-        let kind = kinds.into_iter().find(|kind| x.attribute("type") == Some(kind.as_str()));
-        let kind = kind.ok_or_else(|| FormError::new("type", "must be form, submit, cancel or result"))?;
+        let kind = match x.attribute("type") {
+            Some("form") => FormKind::Form,
+            Some("submit") => FormKind::Submit,
+            Some("cancel") => FormKind::Cancel,
+            Some("result") => FormKind::Result,
+            _ => return Err(FormError::new("type", "must be form, submit, cancel or result")),
+        };
         let mut form = DataForm { kind, title: None, instructions: None, fields: Vec::new(), form_type: None };
         for element in x.children().filter(|child| child.is("field", ns::DATA)) {
             form.take_field(element)?;

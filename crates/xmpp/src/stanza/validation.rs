@@ -45,7 +45,9 @@ impl Stanza {
 
     /// Validates an element, and converts it to a stanza.
     pub fn from_element(element: Element) -> Result<Stanza, StanzaFault> {
-        let name = stanza_name(&element).ok_or(StanzaFault::Unsupported)?;
+        let Some(name) = stanza_name(&element) else {
+            return Err(StanzaFault::Unsupported);
+        };
         match Stanza::read(name, &element) {
             Ok(build) => Ok(build.with_payloads(element.into_children().collect())),
             Err(error) => Err(StanzaFault::Faulty(faulty_reply(name, &element, error))),
