@@ -36,11 +36,15 @@ fn decode<M: Message + Default>(bytes: &[u8], change: fn(M) -> Change) -> Decode
 
 /// Encodes the record that `change` creates: the change's field of a log entry, without its key and length.
 pub fn encode(change: &MetaChange) -> Vec<u8> {
-    let mut field = Vec::new();
-    encode_change(change).encode(&mut field);
+    let change = encode_change(change);
+    let mut field = Vec::with_capacity(change.encoded_len());
+    change.encode(&mut field);
 
     let mut record = field.as_slice();
     let length = decode_key(&mut record).and_then(|_| decode_varint(&mut record));
     debug_assert_eq!(length, Ok(record.len() as u64), "only a message or bytes can be a record");
-    record.to_vec()
+
+    let header_bytes = field.len() - record.len();
+    field.drain(..header_bytes);
+    field
 }
