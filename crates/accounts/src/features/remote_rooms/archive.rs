@@ -80,7 +80,9 @@ impl Repairing<'_> {
             return self.ask_archive();
         }
 
-        let oldest = self.seat.cursor.as_ref().map_or(Timestamp::default(), |cursor| cursor.time.minus(OLDER_MS_MAX));
+        // After the first result, the cursor's id is the archive's own, and its time can be that of a line without a delay.
+        let live_cursor = self.seat.cursor.as_ref().filter(|_| self.repair.lines == 0);
+        let oldest = live_cursor.map_or(Timestamp::default(), |cursor| cursor.time.minus(OLDER_MS_MAX));
         let line = Archived::read(result, &self.seat.occupant).filter(|line| line.time >= oldest);
         let Some(mut line) = line else { return self.finish_incomplete() };
 

@@ -46,6 +46,7 @@ impl OwnLine {
 pub(crate) fn note_said(decision: &mut Decision, session: &Session, to: &Jid, message: &Message, encoded: &Encoded) {
     let is_line = message.kind == MessageKind::Groupchat && message.is_talk() && to.resource().is_none();
     let Some(id) = message.head.id.as_deref().filter(|id| is_line && is_usable(id)) else { return };
+    forget_expired(decision, session);
 
     let state = decision.state.get(session).and_then(|bound| bound.state.as_deref());
     let Some(state) = state.filter(|_| decision.has(Feature::SeatRepairs)) else { return };
@@ -56,6 +57,20 @@ pub(crate) fn note_said(decision: &mut Decision, session: &Session, to: &Jid, me
     if kept + line.bytes() <= KEPT_BYTES_MAX {
         let mut seat = seat.clone();
         seat.own_lines.push(line);
+        decision.replace_seat(session, seat);
+    }
+}
+
+/// Otherwise the lines for a silent room would use up the bytes of all rooms.
+fn forget_expired(decision: &mut Decision, session: &Session) {
+    let Some(state) = decision.state.get(session).and_then(|bound| bound.state.as_deref()) else { return };
+    let now = decision.at.clock;
+
+    let has_expired_lines = |seat: &&SeatAbroad| seat.own_lines.iter().any(|line| line.has_expired(now));
+    let seats: Vec<SeatAbroad> = state.seats.iter().filter(has_expired_lines).cloned().collect();
+
+    for mut seat in seats {
+        seat.own_lines.retain(|line| !line.has_expired(now));
         decision.replace_seat(session, seat);
     }
 }

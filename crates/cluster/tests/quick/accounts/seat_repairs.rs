@@ -436,6 +436,18 @@ fn a_seat_keeps_a_line_until_its_reflection_or_for_two_minutes() {
     }
 }
 
+#[test]
+fn the_lines_for_a_silent_room_expire_too() {
+    let mut scene = seated();
+    scene.room.reach = Reach::Ignores;
+
+    scene.type_line(1);
+    (0..120).for_each(|_| scene.tick(1000));
+    scene.type_line(2);
+    scene.run();
+    assert!(!scene.keeps_own_line(1) && scene.keeps_own_line(2));
+}
+
 /// Runs a repair in a room that says `talk` lines before each answer.
 fn repair_during_talk(lost: usize, talk: usize, padding: usize) -> Scene {
     let mut scene = seated();
@@ -530,6 +542,22 @@ fn lines_after_an_own_line_have_no_stamp_that_would_sort_before_it() {
     let heard = scene.heard();
     let are_delayed: Vec<_> = heard.lines().map(|line| line.contains("<delay")).collect();
     assert_eq!(are_delayed, [false, false, true, false, false, false]);
+}
+
+#[test]
+fn a_long_gap_is_filled_beyond_an_own_line() {
+    let mut scene = seated();
+    scene.talk(1);
+    scene.run();
+
+    scene.say("Ann", "");
+    scene.talk(3);
+    scene.room.stream.clear();
+    (0..15 * 60).for_each(|_| scene.tick(1000));
+
+    scene.break_stream();
+    scene.run();
+    scene.assert_whole();
 }
 
 #[test]

@@ -52,8 +52,17 @@ impl Scene {
     }
 
     pub fn keeps_own_lines(&self) -> bool {
+        self.keeps(|_| true)
+    }
+
+    pub fn keeps_own_line(&self, number: usize) -> bool {
+        self.keeps(|id| id == format!("own{number}"))
+    }
+
+    fn keeps(&self, is_wanted: impl Fn(&str) -> bool) -> bool {
         let mut sessions = self.world.homes[0].replica.shard().accounts().iter();
-        sessions.any(|bound| bound.is(|state| state.seats.iter().any(|seat| !seat.own_lines.is_empty())))
+        sessions
+            .any(|bound| bound.is(|state| state.seats.iter().flat_map(|seat| &seat.own_lines).any(|line| is_wanted(&line.id))))
     }
 
     /// Puck says this many numbered lines.
