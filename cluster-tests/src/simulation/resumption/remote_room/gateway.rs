@@ -180,6 +180,7 @@ impl Gateway {
 
         // The line would move the cursor past the gap.
         if is_line && self.gaps.borrow().is_unreported(&domain, shard) {
+            self.gaps.borrow_mut().note_refusal(&domain, shard, self.cluster.tasks.now());
             return;
         }
 
@@ -188,7 +189,7 @@ impl Gateway {
         process.spawn(async move |process| {
             if filled(verdict).await.is_none() && is_line {
                 gateway.timeouts.set(gateway.timeouts.get() + 1);
-                gateway.gaps.borrow_mut().note(Some(&domain), shard..shard + 1, process.cluster.tasks.now());
+                gateway.gaps.borrow_mut().note_refusal(&domain, shard, process.cluster.tasks.now());
             }
             drop(unanswered);
         });
