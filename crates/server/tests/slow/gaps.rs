@@ -147,8 +147,8 @@ fn three_nodes(settings: &[(&str, &str)]) -> DevServer {
     DevServer::start_in(dir, 3, &[&own, settings].concat())
 }
 
-/// Freezes all nodes but the gateway. The room then sends so many headlines, and a line of the same size. The line bounces with
-/// one of `errors`, and a repair must follow.
+/// Freezes all nodes but the gateway. The room then sends `headlines` headline messages and one line, each with a body of 50 kB.
+/// The gateway must bounce the line with one of `errors`, and the home must begin a repair.
 fn assert_repair_after_bounce(headlines: usize, errors: &[&str]) {
     let body = format!("<body>{}</body>", "x".repeat(50_000));
     let headline = format!("<message from='{ROOM}' to='user@localhost/gone' type='headline'>{body}</message>");
