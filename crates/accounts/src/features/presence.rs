@@ -95,6 +95,8 @@ pub(crate) fn leave(decision: &mut Decision, bound: &BoundSession, payloads: Vec
     decision.send(&decision.sessions(&account, is_told), Delivery::Account, &stanza);
 
     let Some(state) = &bound.state else { return };
+    state.seats.iter().for_each(|seat| remote_rooms::return_refused(decision, session, seat));
+
     let subscribers = data.contacts_with(&account, |subscription| subscription.from).filter(|_| bound.is_available());
     let is_covered = |to: BareJid| bound.is_available() && (to == account || data.subscription(&to).from);
     let directed = state.directed.iter().filter(|to| !is_covered(to.to_bare())).cloned();
@@ -111,6 +113,8 @@ pub(crate) fn note_directed(decision: &mut Decision, session: &Session, to: &Jid
         .get(session)
         .and_then(|bound| bound.state.clone())
         .ok_or_else(|| StanzaError::wait("your session has ended"))?;
+
+    remote_rooms::note_join_or_leave(decision, session, to, sent);
 
     let first = decision.steps.len();
     remote_rooms::note_sent(decision, session, to, sent);

@@ -25,7 +25,7 @@ pub use change::SeatChange;
 pub use cursor::{Cursor, moves_cursor};
 pub use held_lines::HeldLine;
 pub use own_lines::OwnLine;
-pub(crate) use own_lines::note_said;
+pub(crate) use own_lines::{note_join_or_leave, note_said, return_refused};
 pub use removal::is_leave_after_gap;
 use removal::remove_from_room;
 use repair::Repairing;
@@ -230,13 +230,6 @@ pub(crate) fn note_sent(decision: &mut Decision, session: &Session, to: &Jid, se
     let now = decision.at.clock;
     let join = sent.payloads.iter().find(|payload| payload.is("x", ns::MUC));
 
-    // The client's join or leave ends the repair that would send them.
-    if (join.is_some() || sent.kind == PresenceKind::Unavailable)
-        && let Some(mut seat) = decision.seat(session, to).cloned()
-    {
-        own_lines::send_refused(decision, session, &mut seat);
-        decision.replace_seat(session, seat);
-    }
     decision.change_session(session, |state| follow_client(state, to, sent.kind, join.is_some(), now));
 
     let is_remote_join = sent.kind == PresenceKind::Available && to.resource().is_some() && decision.at.directory.is_remote(to);

@@ -1,9 +1,13 @@
 //! The lines that a user says during a gap. A room that has removed the seat refuses them, because they arrive before the repair's
-//! join. So the seat keeps each line until the room reflects it, and the repair sends the refused ones again.
+//! join. So the seat keeps each line until the room reflects it, and the repair sends the refused ones again. If the
+//! session leaves before that, the account gets them back.
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, Encoded, Feature, Jid, Message, MessageKind, Session, Stanza};
+use conclave_xmpp::{
+    BareJid, Condition, Element, Encoded, Feature, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza,
+    StanzaName, StanzaWriter, ns,
+};
 
 use super::cursor::is_usable;
 use super::repair::{self, RepairStep, condition_in};
@@ -17,6 +21,9 @@ const KEPT_BYTES_MAX: usize = 16 * 1024;
 /// A room that has neither reflected nor refused a line after this time never will. It is twice the default of
 /// `remote_patience_seconds`.
 const KEPT_MS_MAX: u64 = 120_000;
+
+/// An encrypted line can lack a body.
+const WITHOUT_BODY: &str = "(a message that the server cannot read)";
 
 /// A line of the user that the room has not reflected yet. Since feature level 21.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -40,6 +47,11 @@ impl OwnLine {
     fn has_expired(&self, now: u64) -> bool {
         !self.is_refused && now >= self.sent.saturating_add(KEPT_MS_MAX)
     }
+
+    fn body(&self, room: &BareJid) -> Option<String> {
+        let stanza = Stanza::from_text(&self.stanza.for_receiver(room.as_str())).ok()?;
+        stanza.payloads().iter().find(|payload| payload.is("body", ns::CLIENT)).map(Element::text)
+    }
 }
 
 /// Keeps a message that the session sends, if it is a line for a remote room and fits.
@@ -58,6 +70,18 @@ pub(crate) fn note_said(decision: &mut Decision, session: &Session, to: &Jid, me
         let mut seat = seat.clone();
         seat.own_lines.push(line);
         decision.replace_seat(session, seat);
+    }
+}
+
+/// The client's own join or leave ends the repair that would send the refused lines again. The caller forgets the seat.
+pub(crate) fn note_join_or_leave(decision: &mut Decision, session: &Session, to: &Jid, sent: &Presence) {
+    let Some(mut seat) = decision.seat(session, to).cloned() else { return };
+    let asks_to_join = to.resource().is_some() && sent.payloads.iter().any(|payload| payload.is("x", ns::MUC));
+
+    match sent.kind {
+        PresenceKind::Available if asks_to_join => send_refused(decision, session, &mut seat),
+        PresenceKind::Unavailable => return_refused(decision, session, &seat),
+        _ => {}
     }
 }
 
@@ -115,4 +139,25 @@ pub(super) fn send_refused(decision: &mut Decision, session: &Session, seat: &mu
     for line in seat.own_lines.extract_if(.., |line| line.is_refused) {
         decision.post(&session.jid, [room.clone()], &Content::Stanza(line.stanza));
     }
+}
+
+/// Returns the refused lines to the account, because the session gives up the seat. An error would find no session, so the server
+/// writes a direct message, which can wait for the next login.
+pub(crate) fn return_refused(decision: &mut Decision, session: &Session, seat: &SeatAbroad) {
+    let room = seat.occupant.to_bare();
+    let refused = seat.own_lines.iter().filter(|line| line.is_refused);
+    let bodies: Vec<String> = refused.map(|line| line.body(&room).unwrap_or_else(|| WITHOUT_BODY.to_owned())).collect();
+    if bodies.is_empty() {
+        return;
+    }
+
+    let text = format!("The connection to {room} broke. The room has not got this from you:\n\n{}", bodies.join("\n\n"));
+    let domain = BareJid::from_stored(session.jid.domain());
+    let notice = StanzaWriter::new(StanzaName::Message)
+        .attribute("from", domain.as_str())
+        .attribute("id", &format!("notice-{:016x}", decision.random()))
+        .attribute("type", "chat")
+        .element(&Element::new("body", ns::CLIENT).with_text(&text));
+
+    decision.post(&domain, [session.jid.to_bare().into()], &Content::Stanza(notice.finish()));
 }

@@ -275,6 +275,7 @@ impl<'a> Repairing<'a> {
     pub fn ask(mut self, step: RepairStep) {
         // The user has blocked the room, and so has left it.
         if !self.has_joined() {
+            own_lines::return_refused(self.decision, self.session, &self.seat);
             let left = new_seat(self.decision, &self.seat.occupant, SeatStage::Left);
             return self.decision.replace_seat(self.session, left);
         }

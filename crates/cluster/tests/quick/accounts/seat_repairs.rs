@@ -1,6 +1,7 @@
 //! The repair of a seat in a remote room after a gap. Ann is in `den@far`, and never rejoins by herself.
 
 mod far_room;
+mod own_lines;
 mod scene;
 
 use conclave_accounts::features::remote_rooms::{Gap, SeatCounts, mark_gapless};
@@ -367,85 +368,6 @@ fn a_repair_fetches_500_lines() {
         scene.run();
         assert_eq!(scene.story().split(' ').count(), 503 + usize::from(!is_whole));
     }
-}
-
-#[test]
-fn lines_that_the_room_refuses_before_the_new_join_are_sent_again_in_order() {
-    for is_gap_known in [true, false] {
-        let mut scene = seated();
-        scene.talk(2);
-        scene.run();
-        scene.room.is_seated = false;
-        scene.talk(1);
-
-        scene.type_line(3);
-        if is_gap_known {
-            scene.break_stream();
-        }
-        scene.type_line(4);
-        scene.await_request("discovery");
-        scene.type_line(5);
-        scene.run();
-
-        assert_eq!(scene.room.bodies().len(), 6, "{:?}", scene.room.requests);
-        scene.assert_whole();
-        assert!(!scene.keeps_own_lines());
-    }
-}
-
-#[test]
-fn an_own_line_keeps_its_id_although_the_archive_lacks_it() {
-    let mut scene = seated();
-    scene.lose(1);
-    scene.type_line(3);
-    scene.run();
-
-    scene.assert_whole();
-    has(&scene.heard(), "id='own3'");
-}
-
-#[test]
-fn the_client_gets_the_second_refusal_of_a_line() {
-    for (is_banned, is_seated) in [(false, true), (true, false)] {
-        let mut scene = seated();
-        scene.room.refuses_lines = true;
-        scene.room.bans_ann = is_banned;
-        scene.room.is_seated = is_seated;
-
-        scene.type_line(0);
-        scene.run();
-
-        assert_eq!(scene.heard().matches("id='own0'").count(), 1, "{}", scene.heard());
-        assert_eq!(scene.room.requests.iter().filter(|request| **request == "line").count(), 2);
-        assert!(!scene.keeps_own_lines() && !scene.is_repairing());
-    }
-}
-
-#[test]
-fn a_seat_keeps_a_line_until_its_reflection_or_for_two_minutes() {
-    for (reach, seconds, is_kept) in [(Reach::Answers, 0, false), (Reach::Ignores, 119, true), (Reach::Ignores, 120, false)] {
-        let mut scene = seated();
-        scene.talk(1);
-        scene.room.reach = reach;
-
-        scene.type_line(1);
-        (0..seconds).for_each(|_| scene.tick(1000));
-        scene.talk(1);
-        scene.run();
-        assert_eq!(scene.keeps_own_lines(), is_kept, "{reach:?}, {seconds} s");
-    }
-}
-
-#[test]
-fn the_lines_for_a_silent_room_expire_too() {
-    let mut scene = seated();
-    scene.room.reach = Reach::Ignores;
-
-    scene.type_line(1);
-    (0..120).for_each(|_| scene.tick(1000));
-    scene.type_line(2);
-    scene.run();
-    assert!(!scene.keeps_own_line(1) && scene.keeps_own_line(2));
 }
 
 /// Runs a repair in a room that says `talk` lines before each answer.
