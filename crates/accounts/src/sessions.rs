@@ -64,8 +64,8 @@ pub struct BoundSession {
 pub struct Resumption {
     /// How many times the session has moved to another node.
     pub moves: u32,
-    /// How many shards may have state for the session. A node that takes the session over must notify all of them.
-    pub shards: u32,
+    /// The lowest revision of a session snapshot with which another node may take the session over.
+    pub revision: u32,
     /// Whether the session's node is down. The session stays bound for the grace period, and the replicas buffer its stanzas.
     pub is_detached: bool,
 }
@@ -108,15 +108,15 @@ pub enum SessionRequest {
         /// The priority of the session's presence; `None` if the session is unavailable.
         priority: Option<i8>,
     },
-    /// Makes the session resumable at any node. Before the session uses a new shard, its node repeats this request with a higher
-    /// `shards`. Since feature level 5.
+    /// Makes the session resumable at any node. Its node repeats this request with a higher `revision` when earlier snapshots
+    /// become outdated. Since feature level 5.
     Resumable {
         /// The session to make resumable.
         session: Session,
         /// How many times the session has moved to another node.
         moves: u32,
-        /// How many shards may have state for the session.
-        shards: u32,
+        /// The revision of the session's snapshots from now on.
+        revision: u32,
     },
 }
 
@@ -165,8 +165,8 @@ pub enum SessionChange {
         session: Session,
         /// How many times the session has moved to another node.
         moves: u32,
-        /// How many shards may have state for the session. The stored count never decreases.
-        shards: u32,
+        /// See [`Resumption::revision`]. The stored value never decreases.
+        revision: u32,
     },
     /// An account was deleted, and the shard's rooms have dropped all references to the account. Since feature level 6.
     Deleted {
@@ -221,10 +221,10 @@ impl BoundSessions {
                 .get(session)
                 .filter(|bound| bound.priority != *priority)
                 .map(|_| SessionChange::Priority { session: session.clone(), priority: *priority })),
-            SessionRequest::Resumable { session, moves, shards } => Ok(self
+            SessionRequest::Resumable { session, moves, revision } => Ok(self
                 .get(session)
-                .filter(|bound| bound.resumption.is_none_or(|resumption| resumption.shards < *shards))
-                .map(|_| SessionChange::Resumable { session: session.clone(), moves: *moves, shards: *shards })),
+                .filter(|bound| bound.resumption.is_none_or(|resumption| resumption.revision < *revision))
+                .map(|_| SessionChange::Resumable { session: session.clone(), moves: *moves, revision: *revision })),
         }
     }
 
@@ -300,11 +300,11 @@ impl BoundSessions {
                     }
                 }
             }
-            SessionChange::Resumable { session, moves, shards } => {
+            SessionChange::Resumable { session, moves, revision } => {
                 if let Some(bound) = self.get(session).cloned() {
-                    let shards = bound.resumption.unwrap_or_default().shards.max(*shards);
+                    let revision = bound.resumption.unwrap_or_default().revision.max(*revision);
                     self.put(BoundSession {
-                        resumption: Some(Resumption { moves: *moves, shards, is_detached: false }),
+                        resumption: Some(Resumption { moves: *moves, revision, is_detached: false }),
                         ..bound
                     });
                 }

@@ -88,6 +88,8 @@ pub struct SnapshotHeader {
     pub jid: FullJid,
     /// How many times the session has moved between nodes.
     pub moves: u32,
+    /// How many times a holder has revoked the snapshots that other nodes had fetched. Since feature level 21.
+    pub revocations: u32,
     /// How long the parked session waits for its client to resume it, in seconds.
     pub seconds: u32,
     /// The priority in the session's presence; `None` if the session is unavailable.
@@ -115,6 +117,19 @@ impl SnapshotHeader {
     /// Whether a client can resume the session. The other sessions are the gateway's, which moves them itself.
     pub fn has_client(&self) -> bool {
         self.seconds > 0
+    }
+
+    /// Rises whenever earlier snapshots become stale. The account's shard refuses a move with a lower revision than it knows.
+    ///
+    /// - A snapshot lacks a shard. That shard would not learn of the move, and would keep accepting the former holder's requests.
+    /// - The client has gone back to the holder. Its counts there would be ahead of the snapshot's.
+    pub fn revision(&self) -> u32 {
+        (self.shards.len() as u32).saturating_add(self.revocations)
+    }
+
+    /// Makes all earlier snapshots stale. The standby must learn this before the account's shard does.
+    pub fn revoke_snapshots(&mut self) {
+        self.revocations = self.revocations.saturating_add(1);
     }
 
     /// Counts a move of the session to another node. Returns how many milliseconds the rate limit delays the move. The delay is
@@ -211,6 +226,7 @@ mod tests {
             jid,
             generation: 2,
             resets: 4,
+            revocations: 5,
             moves: 3,
             seconds: 300,
             priority: Some(-1),

@@ -271,6 +271,8 @@ features! {
     AuditDescriptions = 21,
     /// The repair of seats in remote rooms.
     SeatRepairs = 21,
+    /// The revocation of session snapshots.
+    SnapshotRevocations = 21,
 }
 
 impl Feature {

@@ -116,7 +116,7 @@ impl Requests {
     }
 
     pub fn make_movable(&mut self, world: &mut World) {
-        let resumable = SessionRequest::Resumable { session: self.session(), moves: 0, shards: 1 };
+        let resumable = SessionRequest::Resumable { session: self.session(), moves: 0, revision: 1 };
         self.ask_as_gateway(RequestKind::Session(resumable), None, world);
     }
 
@@ -125,7 +125,7 @@ impl Requests {
         self.open(session, moves, world);
 
         let after = world.with_edge(self.node, |edge, _| edge.position()).unwrap_or(0);
-        let resume = Resume { moves, after, of_account: true, shards: 1 };
+        let resume = Resume { moves, after, of_account: true, revision: 1 };
         self.ask_as_gateway(RequestKind::Resume(resume), Some(Purpose::Move), world);
     }
 

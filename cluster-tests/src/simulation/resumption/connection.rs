@@ -3,10 +3,11 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
-use std::time::Duration;
 
 use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::journal::SnapshotHeader;
+use conclave_cluster::journal::arrival::MOVING_MAX;
 use conclave_cluster::journal::fetch::NotResumed;
 use conclave_cluster::journal::mirror::SessionParts;
 use conclave_xmpp::backlog::{Backlog, Outgoing};
@@ -16,9 +17,6 @@ use super::lifetime::Login;
 use super::process::Process;
 use super::session::{End, HeldSession, LIMITS, shard_of_account};
 use super::tasks::{unless, until};
-
-/// How long a session waits for the node that has fetched it before it is resumed here after all, as on a real node.
-const MOVING_MAX: Duration = Duration::from_secs(1);
 
 /// A connection. Whatever a side has not read when it leaves is lost.
 #[derive(Default)]
@@ -104,12 +102,38 @@ impl Process {
             }
         };
         let is_acknowledged = || held.counts(|counts| counts.acknowledged() >= counts.begun());
-        let may_move = || held.queue.borrow().given().is_some_and(|at| self.cluster.tasks.elapsed() < at + MOVING_MAX);
         let is_over = || held.is_ended() || line.is_closed.get() || self.is_stopping.get();
-        unless(is_over, until(|| is_acknowledged() && !may_move())).await.ok_or(NotResumed::NotNow)?;
+        let settled = async {
+            until(is_acknowledged).await;
+            self.outlast_moves(&held).await
+        };
+        if unless(is_over, settled).await != Some(true) {
+            return Err(NotResumed::NotNow);
+        }
+
         held.queue.borrow_mut().resume(has, session.jid.domain()).map_err(|_| NotResumed::Lost)?;
         held.touch();
         Ok(held)
+    }
+
+    async fn outlast_moves(&self, held: &Rc<HeldSession>) -> bool {
+        let last_given = || held.queue.borrow().given();
+
+        while let Some(given) = last_given() {
+            until(|| self.cluster.tasks.elapsed() >= given + MOVING_MAX).await;
+            if last_given() != Some(given) {
+                continue;
+            }
+
+            held.change_header(SnapshotHeader::revoke_snapshots);
+            if !self.publish_revision(held).await {
+                return false;
+            }
+            if last_given() == Some(given) {
+                break;
+            }
+        }
+        true
     }
 
     async fn serve(&self, held: &Rc<HeldSession>, line: &Line) {

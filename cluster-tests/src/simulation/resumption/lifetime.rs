@@ -38,6 +38,7 @@ impl Process {
             has_push: false,
             jid: session.jid.clone(),
             moves: 0,
+            revocations: 0,
             seconds: (self.cluster.parked_ms.get() / 1000) as u32,
             priority: None,
             shards: [(shard_of_account(&session), None)].into(),
@@ -62,7 +63,7 @@ impl Process {
             held.backlog(Backlog::begin_counting);
             self.journal.add(&held);
             // A node serves the client also if this fails. The session may then be unable to move.
-            self.register_shards(&held).await;
+            self.publish_revision(&held).await;
         }
         Some(held)
     }

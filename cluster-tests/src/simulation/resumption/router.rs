@@ -68,7 +68,7 @@ impl Process {
         let shard = shard_of(&room);
         if !held.shards.borrow().contains(&shard) {
             held.change_header(|header| header.shards.extend([(shard, None)]));
-            if !self.register_shards(held).await {
+            if !self.publish_revision(held).await {
                 return held.finish(begun);
             }
             held.shards.borrow_mut().insert(shard);
@@ -76,11 +76,11 @@ impl Process {
         self.ask(held, shard, RequestKind::Room(room, stanza.into()), Some(begun));
     }
 
-    /// Tells the standby, and then the account's shard, which shards the session uses.
-    pub async fn register_shards(&self, held: &Rc<HeldSession>) -> bool {
+    /// Tells the standby, and then the account's shard, the revision of the session's snapshots.
+    pub async fn publish_revision(&self, held: &Rc<HeldSession>) -> bool {
         self.journal.flush().await;
-        let shards = held.mirror.borrow().header().shards.len() as u32;
-        let request = SessionRequest::Resumable { session: held.session.clone(), moves: held.moves(), shards };
+        let revision = held.mirror.borrow().header().revision();
+        let request = SessionRequest::Resumable { session: held.session.clone(), moves: held.moves(), revision };
         filled(self.ask_account(held, request)).await == Some(Verdict::Done)
     }
 }

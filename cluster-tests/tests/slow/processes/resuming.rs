@@ -227,6 +227,36 @@ async fn is_not_ended_by_its_former_node(settings: &[(&str, &str)]) {
     train.goes_on().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_abandoned_attempt_does_not_move_the_session_with_an_outdated_snapshot() {
+    let mut train = Train::start(&[("CONCLAVE_NODE_SILENT_MS", "60000")]).await;
+    let [holder, next, last] = train.nodes;
+    let earlier = train.resume_at(holder).await;
+
+    // The holder is the standby of the last node. So that node needs a slow round trip between its fetch and its move.
+    let one_way = Duration::from_millis(400);
+    train.cluster.cut(holder, last, Passage::late(one_way, one_way));
+    let door = train.cluster.door(last);
+    let abandoned = tokio::spawn(async move { earlier.resume(&door).await.is_ok() });
+
+    // The fetch ends the connection at the holder.
+    train.phone.until_ended_by("conflict").await;
+    train.cluster.freeze(last);
+    train.resume_at(holder).await;
+
+    // An acknowledgement follows the reflection, so the phone reads it only with a later one.
+    for id in ["first", "second", "third"] {
+        train.phone.say_and_hear(ROOM, id).await;
+    }
+
+    train.cluster.mend();
+    train.cluster.thaw(last);
+    abandoned.await.unwrap();
+
+    train.resume_at(next).await;
+    train.goes_on().await;
+}
+
 /// Each story passes, and fails with the bug that it is there to find, with one of the given messages.
 macro_rules! stories {
     ($($story:ident finds $bug:literal by $symptoms:expr;)*) => {$(

@@ -193,7 +193,7 @@ fn the_server_announces_each_change_of_availability_that_no_client_does() {
     let (phone, attachment) = (session("ada@h/phone", 2), Attachment(2));
     let bound = |id, priority| SessionChange::Bound { session: session("ada@h/phone", id), attachment, priority, replaces: None };
     let (unbound, ended) = (SessionChange::Unbound { session: phone.clone() }, SessionChange::Ended { attachment });
-    let resumable = SessionChange::Resumable { session: phone.clone(), moves: 0, shards: 1 };
+    let resumable = SessionChange::Resumable { session: phone.clone(), moves: 0, revision: 1 };
     let cases = [
         ("ends", vec![unbound.clone()]),
         ("is replaced", vec![bound(4, None)]),

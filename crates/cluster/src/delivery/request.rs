@@ -134,8 +134,8 @@ pub struct Resume {
     /// Whether this request goes to the shard of the session's account. A resuming node asks that shard first. If several nodes
     /// try to resume the session at once, that shard accepts only one.
     pub of_account: bool,
-    /// The number of shards that the session uses. The resuming node sends this request to each.
-    pub shards: u32,
+    /// The revision of the snapshot that the resuming node has.
+    pub revision: u32,
 }
 
 /// The criterion by which an administrator searches all rooms.

@@ -171,6 +171,7 @@ impl FormerCopy {
 
         let mut snapshot = self.snapshot.clone();
         snapshot.header.moves = adopted.header.moves;
+        snapshot.header.revocations = snapshot.header.revocations.max(adopted.header.revocations);
         Some(snapshot)
     }
 
@@ -252,6 +253,7 @@ mod tests {
         for (later_moves, proven, replaces) in [(1, Some(4), true), (1, Some(5), false), (1, None, false), (2, Some(4), false)] {
             let mut adopted = snapshot(6);
             adopted.header.moves += later_moves;
+            adopted.header.revocations += 1;
             adopted.backlog = Excerpt { end: if proven.is_some() { 9 } else { 4 }, proven, ..Excerpt::default() };
 
             let expected = replaces.then(|| SessionSnapshot { header: adopted.header.clone(), ..snapshot(7) });

@@ -4,7 +4,7 @@
 //! 2. That node or its standby sends the session snapshot ([`super::fetch`]).
 //! 3. This node puts the session into its own journal. From here on, the session survives a crash of this node.
 //! 4. The shard of the account makes this node the holder. If two nodes ask at once, it refuses one. It also refuses a snapshot
-//!    that does not list every shard that the session uses.
+//!    with an outdated [`SnapshotHeader::revision`].
 //! 5. The shards of the session's rooms move its seats to this node. Each shard replays what it has sent since the snapshot.
 
 use std::collections::VecDeque;
@@ -21,6 +21,10 @@ use crate::planted::{self, Bug};
 /// The timeout for this node's standby to confirm an arriving session. Without a confirmation, this node may be cut off from the
 /// cluster. It must not take the session then, so the resumption fails.
 pub const ARRIVING_MAX: Duration = Duration::from_secs(5);
+
+/// How long another node may take to move a session after fetching its snapshot. During that time, an attempt to resume the
+/// session at its holder waits. Then the holder revokes the snapshot.
+pub const MOVING_MAX: Duration = Duration::from_secs(1);
 
 /// Actions for the node or the simulation, which must execute them in order.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -131,9 +135,9 @@ impl MoveDriver {
     }
 
     fn request(&self, shard: u16) -> (u16, Resume) {
-        let SnapshotHeader { moves, shards, .. } = &self.header;
-        let after = shards.get(&shard).copied().flatten().unwrap_or(0);
-        (shard, Resume { moves: *moves, after, of_account: shard == self.account, shards: shards.len() as u32 })
+        let header = &self.header;
+        let after = header.shards.get(&shard).copied().flatten().unwrap_or(0);
+        (shard, Resume { moves: header.moves, after, of_account: shard == self.account, revision: header.revision() })
     }
 
     fn finish(&mut self, outcome: Result<(), NotResumed>) {

@@ -150,7 +150,7 @@ pub(super) fn seats_lost(before: &Room, after: &Room, change: &Change) -> Vec<Se
 pub(crate) fn resumed(session: &Session, attachment: Attachment, moves: u32) -> [SessionChange; 2] {
     [
         SessionChange::Moved { session: session.clone(), attachment },
-        SessionChange::Resumable { session: session.clone(), moves, shards: 0 },
+        SessionChange::Resumable { session: session.clone(), moves, revision: 0 },
     ]
 }
 

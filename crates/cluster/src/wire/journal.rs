@@ -128,6 +128,7 @@ fn encode_header(header: &SnapshotHeader) -> Box<proto::Cover> {
     Box::new(proto::Cover {
         jid: header.jid.to_string(),
         moves: header.moves,
+        revocations: header.revocations,
         generation: header.generation,
         resets: header.resets,
         has_account_features: header.has_account_features,
@@ -143,6 +144,7 @@ fn decode_header(header: proto::Cover) -> Decoded<SnapshotHeader> {
     Ok(SnapshotHeader {
         jid: full_jid(&header.jid)?,
         moves: header.moves,
+        revocations: header.revocations,
         generation: header.generation,
         resets: header.resets,
         has_account_features: header.has_account_features,

@@ -35,8 +35,8 @@ pub fn encode_change(change: &SessionChange) -> Vec<u8> {
             To::Deleted(proto::Generation { account: account.to_string(), number: *generation })
         }
         SessionChange::VCard(account, vcard) => To::Vcard(from_vcard(account, vcard.as_ref())),
-        SessionChange::Resumable { session, moves, shards } => {
-            To::Resumable(proto::Resumable { session: Some(from_session(session)), moves: *moves, shards: *shards })
+        SessionChange::Resumable { session, moves, revision } => {
+            To::Resumable(proto::Resumable { session: Some(from_session(session)), moves: *moves, revision: *revision })
         }
     };
     proto::Change { change: Some(change) }.encode_to_vec()
@@ -59,7 +59,7 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<SessionChange> {
         From::Deleted(next) => SessionChange::Deleted { account: BareJid::from_stored(&next.account), generation: next.number },
         From::Vcard(card) => to_vcard(&card),
         From::Resumable(said) => {
-            SessionChange::Resumable { session: to_session(said.session)?, moves: said.moves, shards: said.shards }
+            SessionChange::Resumable { session: to_session(said.session)?, moves: said.moves, revision: said.revision }
         }
         From::Ended(attachment) => SessionChange::Ended { attachment: Attachment(attachment) },
         From::Moved(moved) => {
@@ -75,7 +75,7 @@ pub(crate) fn encode_bound(bound: &BoundSession) -> Vec<u8> {
         attachment: bound.attachment.0,
         priority: bound.priority.map(i32::from),
         moves: bound.resumption.map(|resumption| resumption.moves),
-        shards: bound.resumption.unwrap_or_default().shards,
+        revision: bound.resumption.unwrap_or_default().revision,
         detached: bound.resumption.unwrap_or_default().is_detached,
         state: bound.state.as_deref().map(account_steps::encode_state),
     }
@@ -89,7 +89,7 @@ pub(crate) fn decode_bound(bytes: &[u8]) -> Decoded<BoundSession> {
         session: to_session(stored.session)?,
         attachment: Attachment(stored.attachment),
         priority: to_priority(stored.priority)?,
-        resumption: stored.moves.map(|moves| Resumption { moves, shards: stored.shards, is_detached: stored.detached }),
+        resumption: stored.moves.map(|moves| Resumption { moves, revision: stored.revision, is_detached: stored.detached }),
         state: stored.state.map(account_steps::decode_state),
     })
 }

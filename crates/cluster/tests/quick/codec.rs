@@ -133,7 +133,7 @@ fn a_request_to_all_shards_survives_its_encoding() {
         RequestKind::Sessions(WhichSessions { of: None, after: None, max: 1 }),
         RequestKind::Sessions(WhichSessions { of: of("a@h"), after: FullJid::parse("a@h/1").ok(), max: 200 }),
         RequestKind::EndSessions(vec![session.clone(), session.clone()]),
-        RequestKind::Resume(Resume { moves: 2, after: 40, of_account: true, shards: 3 }),
+        RequestKind::Resume(Resume { moves: 2, after: 40, of_account: true, revision: 3 }),
     ] {
         let request = ToHome::Request(Box::new(Request { session: session.clone(), generation: 0, number: 3, floor: 2, kind }));
         assert_eq!(ToHome::decode(&request.encode()), Ok(request));

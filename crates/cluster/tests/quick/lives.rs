@@ -252,7 +252,7 @@ fn an_earlier_grace_period_leaves_a_seat_that_entries_in_flight_detach_again() {
     bench.living(&[(1, 1), (2, 2)]);
     bench.commit_all();
 
-    let resume = Resume { moves: 1, after: bench.index, of_account: false, shards: 2 };
+    let resume = Resume { moves: 1, after: bench.index, of_account: false, revision: 2 };
     bench.put_by(SECOND, session("bob"), RequestKind::Resume(resume));
     bench.living(&[(1, 1), (2, 3)]);
     bench.after_grace();

@@ -91,7 +91,7 @@ fn a_message_that_a_phone_resends_hours_after_a_move_is_logged_once() {
         bench.ask_together([("ann", join("Ann")), ("ann", open()), ("bob", join("Bob"))]);
         let last = request("bob", 50, to_room(say("good night")));
         bench.repeat(&last);
-        bench.put("bob", RequestKind::Resume(Resume { moves: 1, after: 0, of_account: false, shards: 1 }));
+        bench.put("bob", RequestKind::Resume(Resume { moves: 1, after: 0, of_account: false, revision: 1 }));
         bench.commit_all();
         let pass_an_hour = |bench: &mut Bench| {
             bench.restart();

@@ -113,7 +113,7 @@ proptest! {
 fn after_a_move_only_the_new_node_speaks_for_a_session() {
     let mut bench = with_an_open_room();
     let after = bench.index;
-    bench.put_by(THERE, session("ann"), RequestKind::Resume(Resume { moves: 1, after, of_account: false, shards: 2 }));
+    bench.put_by(THERE, session("ann"), RequestKind::Resume(Resume { moves: 1, after, of_account: false, revision: 2 }));
     for is_committed in [false, true] {
         bench.ask("ann", say("stale"));
         bench.leave("ann");
@@ -123,7 +123,7 @@ fn after_a_move_only_the_new_node_speaks_for_a_session() {
     bench.ask_by(THERE, "ann", "r@c", say("fresh"));
     assert!(bench.commit_all().iter().any(|sent| sent.contains("fresh")));
     // A late attempt of another node has an old count of moves.
-    bench.put_by(HERE, session("ann"), RequestKind::Resume(Resume { moves: 1, after, of_account: false, shards: 2 }));
+    bench.put_by(HERE, session("ann"), RequestKind::Resume(Resume { moves: 1, after, of_account: false, revision: 2 }));
     assert!(bench.log.is_empty());
 }
 
@@ -131,7 +131,7 @@ fn after_a_move_only_the_new_node_speaks_for_a_session() {
 fn with_a_session_whose_node_has_restarted() -> Bench {
     let mut bench = with_an_open_room();
     let bind = SessionRequest::Bind { session: session("bob"), attachment: Attachment::default(), options: None };
-    for asked in [bind, SessionRequest::Resumable { session: session("bob"), moves: 0, shards: 2 }] {
+    for asked in [bind, SessionRequest::Resumable { session: session("bob"), moves: 0, revision: 2 }] {
         bench.put_by(THERE, session("bob"), RequestKind::Session(asked));
         bench.commit_all();
     }
@@ -205,7 +205,7 @@ fn a_message_to_a_detached_session_bounces_unless_it_resumes() {
             let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat");
             bench.put("ann", RequestKind::DirectStanza(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
             if is_resumed {
-                bench.put("bob", RequestKind::Resume(Resume { moves: 1, after, of_account: true, shards: 2 }));
+                bench.put("bob", RequestKind::Resume(Resume { moves: 1, after, of_account: true, revision: 2 }));
             }
             bench.commit_all();
             bench.replica.tick(5000, bench.context.now, &mut out);
@@ -236,7 +236,7 @@ fn no_session_or_seat_of_a_dead_node_expires_while_its_other_sessions_keep_movin
     let mut bench = with_an_open_room();
     for (who, nick) in [("bob", "B"), ("dora", "C")] {
         let bind = SessionRequest::Bind { session: session(who), attachment: Attachment::default(), options: None };
-        for asked in [bind, SessionRequest::Resumable { session: session(who), moves: 0, shards: 1 }] {
+        for asked in [bind, SessionRequest::Resumable { session: session(who), moves: 0, revision: 1 }] {
             bench.put_by(THERE, session(who), RequestKind::Session(asked));
             bench.commit_all();
         }
@@ -256,7 +256,7 @@ fn no_session_or_seat_of_a_dead_node_expires_while_its_other_sessions_keep_movin
     };
     assert_eq!(waits_at(&mut bench, GRACE_MS - 1), [true; 2]);
 
-    bench.put("bob", RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 1 }));
+    bench.put("bob", RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, revision: 1 }));
     bench.commit_all();
 
     let stalled_at = GRACE_MS + GRACE_MS / 3;
@@ -269,15 +269,15 @@ fn an_administrator_ends_a_session_that_waits_for_its_client() {
     let mut bench = with_a_session_whose_node_has_restarted();
     bench.put("node", RequestKind::EndSessions(vec![session("bob")]));
     bench.commit_all();
-    bench.put("bob", RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 2 }));
+    bench.put("bob", RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, revision: 2 }));
     assert!(bench.log.is_empty(), "it does not move");
 }
 
 #[test]
-fn a_session_does_not_move_with_a_snapshot_that_lacks_one_of_its_shards() {
+fn a_session_does_not_move_with_a_snapshot_of_an_outdated_revision() {
     let mut bench = with_an_open_room();
-    let resumable = |shards| RequestKind::Session(SessionRequest::Resumable { session: session("bob"), moves: 0, shards });
-    let resume = |shards| RequestKind::Resume(Resume { moves: 1, after: 0, of_account: true, shards });
+    let resumable = |revision| RequestKind::Session(SessionRequest::Resumable { session: session("bob"), moves: 0, revision });
+    let resume = |revision| RequestKind::Resume(Resume { moves: 1, after: 0, of_account: true, revision });
     let bind =
         RequestKind::Session(SessionRequest::Bind { session: session("bob"), attachment: Attachment::default(), options: None });
     // Each step with whether it is logged.
@@ -300,7 +300,7 @@ fn a_session_does_not_move_with_a_snapshot_that_lacks_one_of_its_shards() {
 #[test]
 fn of_two_nodes_that_resume_a_session_at_once_the_later_one_is_told_so() {
     let mut bench = with_a_session_whose_node_has_restarted();
-    let kind = RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 2 });
+    let kind = RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, revision: 2 });
     let (request, mut out) = (Request { session: session("bob"), generation: 0, number: 1 << 32, floor: 1, kind }, Vec::new());
     for edge in [HERE, Incarnation { number: 2, ..THERE }] {
         bench.replica.request(edge, &request, &bench.context, &mut out);

@@ -53,7 +53,7 @@ fn the_last_of_thousands_who_resume_still_gets_what_it_missed() {
     let after = bench.index;
     bench.ask_each("ann", [say("meanwhile")]);
     for number in 1..7_500 {
-        commit(&mut bench, HERE, guest(number), RequestKind::Resume(Resume { moves: 1, after, of_account: false, shards: 2 }));
+        commit(&mut bench, HERE, guest(number), RequestKind::Resume(Resume { moves: 1, after, of_account: false, revision: 2 }));
     }
     assert_eq!(missed(&bench, 0, after), Some(1));
 }

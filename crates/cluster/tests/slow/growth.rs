@@ -43,7 +43,7 @@ fn steps_among(occupants: usize) -> Vec<(&'static str, u64)> {
     }
     bench.ask_by(Incarnation { node: 2, number: 1 }, "dan", "r@c", join("Dan"));
     count("a join at another node", &mut bench);
-    let resume = Resume { moves: 1, after: bench.index, of_account: false, shards: 2 };
+    let resume = Resume { moves: 1, after: bench.index, of_account: false, revision: 2 };
     bench.put_by(Incarnation { node: 2, number: 1 }, session("dan"), RequestKind::Resume(resume));
     count("a resumption", &mut bench);
     bench.living(&[(1, 1), (2, 2)]);

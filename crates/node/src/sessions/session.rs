@@ -25,10 +25,11 @@ use std::time::Duration;
 use conclave_accounts::BindOptions;
 use conclave_cluster::journal::SnapshotHeader;
 use conclave_cluster::journal::adoption::Adopted;
+use conclave_cluster::journal::arrival::MOVING_MAX;
 use conclave_xmpp::{BareJid, Feature, JidError, Timestamp};
 use futures_util::future::join;
 use tokio::runtime::Handle;
-use tokio::time::timeout;
+use tokio::time::{sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::sessions::bounce;
@@ -130,6 +131,7 @@ impl OpenSession {
             has_account_features: handle.has_account_features(),
             has_push: false,
             moves: 0,
+            revocations: 0,
             seconds,
             priority,
             shards,
@@ -138,6 +140,34 @@ impl OpenSession {
         handle.start_mirroring(&hub.journal, header, acks);
         handle.mirror_push();
         let _ = timeout(KEEPING_MAX, join(self.requests.note_at_account(), hub.journal.flush())).await;
+    }
+
+    /// Waits until no node can move the session with a snapshot that it has fetched from here. A client must not resume before
+    /// that. Returns false if the client must try again, for example because such a node has taken the session.
+    pub async fn outlast_moves(&self) -> bool {
+        let handle = self.handle();
+
+        while let Some(given) = handle.outbound().given() {
+            sleep_until(given + MOVING_MAX).await;
+            if handle.outbound().given() != Some(given) {
+                continue;
+            }
+
+            // A stopping node must not revoke the snapshot of its own migration.
+            if !self.is_heard() {
+                return false;
+            }
+            if self.requests.hub().service().has(Feature::SnapshotRevocations) {
+                handle.change_header(SnapshotHeader::revoke_snapshots);
+                if !self.requests.publish_revision().await {
+                    return false;
+                }
+            }
+            if handle.outbound().given() == Some(given) {
+                break;
+            }
+        }
+        true
     }
 
     pub fn handle(&self) -> &Arc<SessionHandle> {

@@ -14,7 +14,7 @@ use conclave_xmpp::management::{self, Miscount};
 use conclave_xmpp::stream::{Action, Managing, count_too_high};
 use conclave_xmpp::stream_error::StreamError;
 use futures_util::future::OptionFuture;
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::backpressure::Ahead;
 use super::refusals::session_ended;
@@ -28,13 +28,9 @@ const ACKNOWLEDGING_MAX: Duration = Duration::from_millis(25);
 /// The same for held signals, from their beat on. It is longer, because the signals of all clients commit at that moment.
 const ACKNOWLEDGING_SIGNALS_MAX: Duration = Duration::from_millis(100);
 
-/// The timeout for two steps of a resumption: answering the client's earlier stanzas, and getting their count confirmed by the
-/// standby. The stanzas have a shorter timeout of their own, so this one expires only if no standby is reachable.
+/// The timeout for three steps of a resumption: answering the client's earlier stanzas, getting their count confirmed by the
+/// standby, and revoking the snapshots that other nodes have fetched. It expires only if a standby or a home is out of reach.
 const CONFIRMING_MAX: Duration = Duration::from_secs(6);
-
-/// How long another node may take to move a session after fetching its snapshot. During that time, an attempt to resume the
-/// session on this node waits.
-const MOVING_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct Managed {
     pub acks: Arc<AckCounter>,
@@ -204,12 +200,10 @@ impl Connection {
         let begun = acks.begun();
         let settled = async {
             acks.reaches(begun).await;
-            while let Some(until) = handle.outbound().given().map(|at| at + MOVING_MAX).filter(|until| *until > Instant::now()) {
-                sleep_until(until).await;
-            }
+            parked.session.outlast_moves().await
         };
         let is_settled = tokio::select! {
-            settled = timeout(CONFIRMING_MAX, settled) => settled.is_ok(),
+            settled = timeout(CONFIRMING_MAX, settled) => settled == Ok(true),
             _ = handle.ended() => false,
         };
         if !is_settled || !parked.session.is_heard() {

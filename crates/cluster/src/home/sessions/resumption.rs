@@ -42,9 +42,9 @@ impl Sessions {
         let (holder, may_move) = if resume.of_account {
             let bound = home.speculative_accounts().get(session);
             let holder = bound.and_then(|bound| Some(Holder { node: bound.attachment.node(), moves: bound.resumption?.moves }));
-            // The session snapshot is stale if it lists fewer shards than the session has used. An unlisted shard would not learn
-            // of the move, and would keep accepting requests from the former holder.
-            let is_stale = bound.and_then(|bound| bound.resumption).is_some_and(|resumption| resumption.shards > resume.shards);
+            // `SnapshotHeader::revision` says what makes a snapshot stale.
+            let is_stale =
+                bound.and_then(|bound| bound.resumption).is_some_and(|resumption| resumption.revision > resume.revision);
             (holder, !is_stale && holder.is_some_and(|holder| holder.moves.checked_add(1) == Some(next.moves)))
         } else {
             let holder = self.holder(home, session);

@@ -35,11 +35,11 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
         RequestKind::Session(SessionRequest::Presence { priority, .. }) => {
             To::Priority(proto::Priority { priority: priority.map(i32::from) })
         }
-        &RequestKind::Session(SessionRequest::Resumable { moves, shards, .. }) => {
-            To::Resumable(proto::Resumable { moves, shards })
+        &RequestKind::Session(SessionRequest::Resumable { moves, revision, .. }) => {
+            To::Resumable(proto::Resumable { moves, revision })
         }
-        &RequestKind::Resume(Resume { moves, after, of_account, shards }) => {
-            To::Resume(proto::Resume { moves, after, of_account, shards })
+        &RequestKind::Resume(Resume { moves, after, of_account, revision }) => {
+            To::Resume(proto::Resume { moves, after, of_account, revision })
         }
         RequestKind::EdgeEnds => To::EdgeEnds(proto::Nothing {}),
         RequestKind::LegacyRoomList => To::Listings(proto::Nothing {}),
@@ -137,11 +137,11 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::Priority(said) => {
             RequestKind::Session(SessionRequest::Presence { session: session.clone(), priority: to_priority(said.priority)? })
         }
-        From::Resumable(proto::Resumable { moves, shards }) => {
-            RequestKind::Session(SessionRequest::Resumable { session: session.clone(), moves, shards })
+        From::Resumable(proto::Resumable { moves, revision }) => {
+            RequestKind::Session(SessionRequest::Resumable { session: session.clone(), moves, revision })
         }
-        From::Resume(proto::Resume { moves, after, of_account, shards }) => {
-            RequestKind::Resume(Resume { moves, after, of_account, shards })
+        From::Resume(proto::Resume { moves, after, of_account, revision }) => {
+            RequestKind::Resume(Resume { moves, after, of_account, revision })
         }
         From::EdgeEnds(_) => RequestKind::EdgeEnds,
         From::Listings(_) => RequestKind::LegacyRoomList,

@@ -86,7 +86,7 @@ fn an_untaken_message_arrives_at_the_next_login_with_the_same_id() {
             let mut world = World::with(&["ann/1", "bob/2"]);
             world.set_level(level);
             if is_resumable {
-                world.change_binding("bob/2", |session| SessionRequest::Resumable { session, moves: 0, shards: 1 });
+                world.change_binding("bob/2", |session| SessionRequest::Resumable { session, moves: 0, revision: 1 });
             }
             world.settle();
             world.held.push((1, Lane::Frames));

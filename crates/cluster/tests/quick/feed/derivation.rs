@@ -91,7 +91,7 @@ fn a_failover_and_a_second_device_make_no_event_but_an_expired_seat_does() {
     bench.commit_all();
 
     bench.put_by(HERE, Session { id: 9000, ..session("bob") }, to_room(join("bob")));
-    bench.put("cy", RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: false, shards: 2 }));
+    bench.put("cy", RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: false, revision: 2 }));
     bench.put_by(HERE, Session { jid: FullJid::parse("ann@h/2").unwrap(), id: 9001 }, to_room(join("Ann")));
     bench.leave("ann");
     bench.commit_all();

@@ -65,7 +65,7 @@ fn a_resumption_does_not_wait_for_the_backend() {
     let held = [60, 61].map(|number| request("bob", number, to_room(say("hi"))));
     held.iter().for_each(|request| are(bench.repeat(request), &[]));
 
-    let resume = Resume { moves: 1, after: bench.index, of_account: false, shards: 1 };
+    let resume = Resume { moves: 1, after: bench.index, of_account: false, revision: 1 };
     are([bench.put_by(there, session("bob"), RequestKind::Resume(resume)), bench.commit_all()].concat(), &[WAIT, WAIT]);
     assert!(matches!(bench.last_frame.answers[0].verdict, Verdict::CaughtUp { .. }));
 

@@ -42,6 +42,7 @@ impl Bench {
                 generation: 0,
                 resets: 0,
                 moves: 0,
+                revocations: 0,
                 seconds: 1,
                 priority: None,
                 shards,

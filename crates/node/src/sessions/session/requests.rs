@@ -19,7 +19,7 @@ use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::PATIENCE_MS;
 use conclave_cluster::edge::signals::HeldSignals;
 use conclave_cluster::journal::fetch::SETTLING_MAX;
-use conclave_cluster::journal::{SnapshotHeader, numbers};
+use conclave_cluster::journal::numbers;
 use conclave_cluster::routing::bounce;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::backlog::Outgoing;
@@ -145,17 +145,12 @@ impl Requests {
     /// Adds `shard` to the list of shards in the session snapshot. If the session moves, the next holder contacts only the listed
     /// shards. So call this before the first request to a room in `shard`.
     ///
-    /// Informs the standby first, and then the account's shard. From then on, the account's shard refuses a snapshot that lacks
-    /// `shard`. Returns false if either fails to confirm in time.
+    /// Returns false unless the standby and the account's shard confirm in time.
     async fn register_shard(&mut self, shard: u16) -> bool {
         if !self.shards.contains(&shard) && self.handle.is_mirrored() {
             self.handle.change_header(|header| header.shards.extend([(shard, None)]));
-            let listed = async {
-                self.hub.journal.flush().await;
-                self.note_at_account().await
-            };
             // Boxed, so that the future of each connection stays small.
-            if Box::pin(timeout(Duration::from_millis(PATIENCE_MS), listed)).await != Ok(true) {
+            if Box::pin(timeout(Duration::from_millis(PATIENCE_MS), self.publish_revision())).await != Ok(true) {
                 return false;
             }
         }
@@ -163,12 +158,21 @@ impl Requests {
         true
     }
 
-    /// Tells the account's shard how often the session has moved, and how many shards it uses. Returns true if the shard
+    /// Makes the account's shard refuse earlier snapshots. The standby comes first, so that its snapshot stays valid.
+    pub(super) async fn publish_revision(&self) -> bool {
+        self.hub.journal.flush().await;
+        self.note_at_account().await
+    }
+
+    /// Tells the account's shard how often the session has moved, and the revision of its snapshots. Returns true if the shard
     /// confirms. The shard refuses if another node holds the session.
     pub(super) async fn note_at_account(&self) -> bool {
-        let Some(SnapshotHeader { jid, moves, shards, .. }) = self.handle.header() else { return false };
-        let asked = SessionRequest::Resumable { session: self.handle.session.clone(), moves, shards: shards.len() as u32 };
-        let answer = self.hub.ask(&self.handle, self.hub.shard_of(&jid.to_bare()), RequestKind::Session(asked), Turn::default());
+        let Some(header) = self.handle.header() else { return false };
+        let session = self.handle.session.clone();
+        let shard = self.hub.shard_of(&session.jid.to_bare());
+
+        let asked = SessionRequest::Resumable { session, moves: header.moves, revision: header.revision() };
+        let answer = self.hub.ask(&self.handle, shard, RequestKind::Session(asked), Turn::default());
         answer.await == Ok(Some(Verdict::Done))
     }
 
