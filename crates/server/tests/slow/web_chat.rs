@@ -66,18 +66,6 @@ fn the_chat_works_under_its_policy_and_outlives_its_node() {
     assert!(!heard.contains("type='unavailable'"), "{heard}");
 
     assert_eq!(page.eval("blocked.filter((url) => !url.includes('/media/logos/'))"), json!([]));
-
-    log_out(&mut page);
-    assert_eq!(page.eval("one('input[name=jid]').value + one('input[name=password]').value"), "");
-}
-
-fn log_out(page: &mut Chromium) {
-    let menu_entry = "[...document.querySelectorAll('.modal.show :is(a, button)')].find((it) => /Log out/.test(it.textContent))";
-    for control in ["one('.show-profile')", menu_entry, "one('converse-confirm-modal button[type=submit]')"] {
-        page.until(control);
-        page.eval(&format!("{control}.click()"));
-    }
-    page.until("one('input[name=password]')");
 }
 
 fn bookmark(client: &mut RawClient, room: &str) {

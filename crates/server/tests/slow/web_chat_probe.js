@@ -49,16 +49,18 @@ window.hasCaughtUp = () => {
   return socket.received.includes(query.match(/ id="(.*?)"/)[1]);
 };
 
-/** Whether an earlier call has found the text in IndexedDB. Converse writes with a delay, which a test's reload could beat. */
-window.isStored = (text) => {
+/** The records that an earlier call has found in IndexedDB. Converse writes with a delay, which a test's reload could beat. */
+window.storedRecords = () => {
   indexedDB.open("converse-persistent").onsuccess = ({ target: { result: database } }) => {
     const account = [...database.objectStoreNames].find((name) => name.includes("localhost"));
     const request = database.transaction(account).objectStore(account).getAll();
     request.onsuccess = () => (window.stored = request.result);
     database.close();
   };
-  return window.stored?.some((record) => record?.message === text);
+  return window.stored;
 };
+window.isStored = (text) => storedRecords()?.some((record) => record?.message === text);
+window.hasStoredKeys = () => storedRecords().some((record) => record?.scram_keys);
 
 window.attachPicture = () =>
   document.createElement("canvas").toBlob((picture) => {

@@ -372,13 +372,29 @@ function openLinkedRoom({ api }) {
 }
 
 /**
- * Converse keeps the typed login in its settings and in the connection, and fills the form with it after a logout.
+ * Converse keeps the typed login in its settings, and fills the next form with it. A reconnection needs only the connection's copy.
  * @param {Client} client
  */
-function forgetLoginAtLogout({ api }) {
-  api.listen.on("beforeLogout", () => {
-    api.settings.set({ jid: "", password: "" });
-    delete api.connection.get()?.pass;
+function keepLoginOutOfForm({ api }) {
+  api.listen.on("connected", () => api.settings.set({ jid: "", password: "" }));
+}
+
+/**
+ * Converse keeps the password and its stored keys when it stops reconnecting, whatever the cause. A reload would log in with them.
+ * @param {Client} client
+ */
+function forgetLoginWithSession({ api, state }) {
+  api.listen.on("clearSession", () => {
+    api.settings.set({ password: "" });
+    localStorage.removeItem("conversejs-session-jid");
+
+    // Each later status of this connection would store the keys again.
+    const connection = api.connection.get();
+    delete connection?.scram_keys;
+    delete connection?.pass;
+
+    state.login_info?.destroy();
+    delete state.login_info;
   });
 }
 
@@ -451,7 +467,8 @@ const PATCHES = [
   decryptRoomArchives,
   withholdPrekeyZero,
   openLinkedRoom,
-  forgetLoginAtLogout,
+  keepLoginOutOfForm,
+  forgetLoginWithSession,
   preparePasswords,
 ];
 

@@ -16,6 +16,8 @@ interface Client {
     chatboxes: Collection<Chat>;
     roster: Collection<Model<{ jid: string; subscription?: string; requesting?: boolean }>>;
     bookmarks?: Collection<Model<Bookmark>> & { fetchBookmarksFromServer(): void };
+    /** The SCRAM keys that a trusted device stores. */
+    login_info?: Model;
   };
   exports: Record<"ChatBox" | "MUC" | "MUCOccupant", { prototype: Chat }> & {
     MUCOccupants: { prototype: Occupants };
@@ -52,6 +54,7 @@ interface Connection {
   authzid: string;
   /** The password, or the keys that SCRAM has derived from it. */
   pass?: unknown;
+  scram_keys?: unknown;
   mechanisms: Record<string, { mechname: string; onChallenge(connection: Connection, challenge: string): unknown }>;
   reconnecting?: boolean;
   status?: number;

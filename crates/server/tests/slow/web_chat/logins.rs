@@ -1,10 +1,10 @@
-//! The web chat accepts the passwords that the server does.
+//! The web chat accepts the passwords that the server does, and keeps them no longer than its session.
 
 use conclave_testkit::Execute;
 
 use super::tab::{Tab, Team};
 use crate::chromium::Chromium;
-use crate::common::CONCLAVE;
+use crate::common::{CONCLAVE, between};
 
 #[test]
 fn a_password_that_saslprep_changes_logs_in() {
@@ -17,6 +17,56 @@ fn a_password_that_saslprep_changes_logs_in() {
     tab.log_in("user", PASSWORD);
 
     // This login uses the stored keys.
+    tab.reload_after(|| ());
+    tab.await_frame("<success");
+}
+
+#[test]
+fn a_logout_forgets_the_login() {
+    forgets_the_login(|_, tab| tab.log_out());
+}
+
+#[test]
+fn a_lockout_forgets_the_login() {
+    forgets_the_login(|team, _| team.run("user lockout user"));
+}
+
+#[test]
+fn a_suspension_forgets_the_login() {
+    forgets_the_login(|team, _| team.run("user suspend user"));
+}
+
+#[test]
+fn a_deletion_forgets_the_login() {
+    forgets_the_login(|team, _| team.run("user del user"));
+}
+
+#[track_caller]
+fn forgets_the_login(end: impl FnOnce(&Team, &mut Tab)) {
+    let team = Team::start();
+    let mut tab = team.tab();
+    tab.page.until("hasStoredKeys()");
+
+    end(&team, &mut tab);
+
+    tab.page.until("!hasStoredKeys() && one('input[name=password]')");
+    assert_eq!(tab.page.eval("one('input[name=jid]').value + one('input[name=password]').value"), "");
+    assert_eq!(tab.page.eval("'conversejs-session-jid' in localStorage"), false);
+}
+
+#[test]
+fn each_kind_of_reconnection_keeps_the_login() {
+    let team = Team::start();
+    let mut tab = team.tab();
+
+    tab.resume();
+    tab.lose_session(&team);
+
+    let frames = tab.page.eval("window.broken = socket; socket.received");
+    let resource = between(frames.as_str().unwrap(), "<jid>user@localhost/", "<");
+    let _usurper = team.0.bind("user", &resource);
+    tab.await_reconnection("<enabled");
+
     tab.reload_after(|| ());
     tab.await_frame("<success");
 }

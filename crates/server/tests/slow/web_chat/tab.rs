@@ -65,6 +65,14 @@ impl Tab {
         self.page.until("hasCaughtUp()");
     }
 
+    pub fn log_out(&mut self) {
+        let entry = "[...document.querySelectorAll('.modal.show :is(a, button)')].find((it) => /Log out/.test(it.textContent))";
+        for control in ["one('.show-profile')", entry, "one('converse-confirm-modal button[type=submit]')"] {
+            self.page.until(control);
+            self.page.eval(&format!("{control}.click()"));
+        }
+    }
+
     /// Waits for a frame from the node on the present connection, even if the page then loses it.
     #[track_caller]
     pub fn await_frame(&mut self, part: &str) {
@@ -125,7 +133,7 @@ impl Tab {
     }
 
     #[track_caller]
-    fn await_reconnection(&mut self, frame: &str) {
+    pub fn await_reconnection(&mut self, frame: &str) {
         self.page.until("socket !== broken");
         self.await_frame(frame);
         self.await_frame("<subject");
