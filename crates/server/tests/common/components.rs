@@ -10,13 +10,14 @@ use super::peer::SECRET;
 use super::{DevServer, RawClient};
 
 pub fn start(settings: &[(&str, &str)]) -> (DevServer, SocketAddr) {
-    start_for("bridge.localhost", settings)
+    start_for(&["bridge.localhost"], settings)
 }
 
-pub fn start_for(domain: &str, settings: &[(&str, &str)]) -> (DevServer, SocketAddr) {
+pub fn start_for(domains: &[&str], settings: &[(&str, &str)]) -> (DevServer, SocketAddr) {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("components");
-    std::fs::write(&file, format!("{domain} {SECRET}\n")).unwrap();
+    let lines: String = domains.iter().map(|domain| format!("{domain} {SECRET}\n")).collect();
+    std::fs::write(&file, lines).unwrap();
     let own = [("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0"), ("CONCLAVE_COMPONENTS_FILE", file.to_str().unwrap())];
     let server = DevServer::start_in(dir, 1, &[&own, settings].concat());
     within(STEP_LIMIT, "a gateway", || {

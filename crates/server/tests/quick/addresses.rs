@@ -21,7 +21,7 @@ fn chat(from: &str, to: &str, text: &str) -> String {
 #[test]
 fn a_remote_user_with_an_emoji_talks_joins_and_is_blocked() {
     const FOX: &str = "🦊@böt.example/🌱";
-    let (server, address) = start_for("böt.example", &[("CONCLAVE_ROOM_CREATION", "world")]);
+    let (server, address) = start_for(&["böt.example"], &[("CONCLAVE_ROOM_CREATION", "world")]);
     let mut desk = server.bind("user", "desk");
     let mut bridge = RawClient::component(address, "xn--bt-fka.example", SECRET);
     bridge.until("urn:xmpp:ping");

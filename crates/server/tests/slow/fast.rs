@@ -61,6 +61,15 @@ fn log_in(mut client: Secure, mechanism: &str, token: &str, more: &str) -> Outco
     Ok(success)
 }
 
+/// A token of `user` without a channel binding.
+pub fn issue_plain(server: &DevServer) -> String {
+    issue(server, NONE)
+}
+
+pub fn is_accepted(server: &DevServer, plain_token: &str) -> bool {
+    log_in(connect(server, 0), NONE, plain_token, FAST).is_ok()
+}
+
 #[test]
 fn a_token_works_with_its_own_mechanism_until_the_password_changes() {
     let server = DevServer::start_with(&[("CONCLAVE_LOG", "debug")]);
