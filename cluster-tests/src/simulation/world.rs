@@ -422,6 +422,11 @@ impl World {
         lines.join("\n")
     }
 
+    /// Whether the edge of each running node has delivered the whole log.
+    pub fn have_edges_caught_up(&self) -> bool {
+        self.nodes.values().all(|node| !node.alive || node.edge.position() == Some(self.log.last()))
+    }
+
     /// Whether nothing is under way: every request is answered, and every replica has every entry.
     pub fn is_quiet(&self) -> bool {
         let last = self.log.last();

@@ -152,7 +152,9 @@ impl Stage {
         self.begin(Phase::Heal);
         self.world.heal();
         // A false failure detection lasts until its node has registered again, which can take longer than the grace.
-        let quiet = self.run_until(20_000, |world| world.are_all_registered() && world.is_quiet());
+        // The frames that its edge then catches up on can end sessions.
+        let quiet =
+            self.run_until(20_000, |world| world.are_all_registered() && world.is_quiet() && world.have_edges_caught_up());
         assert!(quiet, "I13: something is not everywhere 20000 ms after the last fault: {}", self.world.unrest());
         self.hear();
     }
