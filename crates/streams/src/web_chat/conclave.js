@@ -376,7 +376,7 @@ function openLinkedRoom({ api }) {
  * @param {Client} client
  */
 function keepLoginOutOfForm({ api }) {
-  api.listen.on("connected", () => api.settings.set({ jid: "", password: "" }));
+  api.listen.on("afterResourceBinding", () => api.settings.set({ jid: "", password: "" }));
 }
 
 /**
