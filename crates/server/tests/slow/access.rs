@@ -9,13 +9,11 @@ mod sanctions;
 mod site;
 mod table;
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
+use crate::common::LIMIT;
 use site::Site;
 use table::{GRANTS, Grant, Holder, Phase, Sanction};
-
-/// Rooms and the gateway learn of a sanction after its command has ended.
-const SETTLING_MAX: Duration = Duration::from_secs(5);
 
 /// A marker that the subject has not got, and must not get later by any way.
 struct Withheld {
@@ -44,10 +42,11 @@ impl Trial {
         self.open.extend(leaks.map(|text| text.grant));
     }
 
+    /// Rooms and the gateway learn of a sanction after its command has ended.
     fn try_until_settled(&mut self, grant: Grant, phase: Phase) {
         let is_owed = self.sanction.fate_of(grant).works(phase);
         let may_repeat = !grant.is_used_up() && !self.sanction.open_cells().contains(&grant);
-        let deadline = Instant::now() + SETTLING_MAX;
+        let deadline = Instant::now() + LIMIT;
 
         let mut outcome = self.site.probe(grant);
         while outcome.works != is_owed && may_repeat && Instant::now() < deadline {

@@ -37,7 +37,7 @@ pub enum Grant {
     Session,
     Password,
     FastToken,
-    /// A second session, which is parked.
+    /// A second session, which is parked. The device needs a valid password to resume it.
     Resumption,
     Seat,
     Archive,
