@@ -1,9 +1,10 @@
 //! Removes the traces of a deleted account, so that the next account of that name inherits nothing. Every shard cleans its own
-//! accounts. Messages in their archives stay, and so do blocklist entries and roster items without a subscription.
+//! accounts. Messages in their archives stay, and so do blocklist entries, and roster items without a subscription or a group.
 
 use conclave_xmpp::{BareJid, Jid, PresenceKind};
 
 use super::presence;
+use super::roster::{self, Contact};
 use super::subscription::{self, Subscription};
 use crate::{AccountData, BoundSession, BoundSessions, DataChange, Decision, Delivery};
 
@@ -45,12 +46,14 @@ impl BoundSessions {
 
 fn has_trace(data: &AccountData, deleted: &BareJid) -> bool {
     data.own_subscription(deleted) != Subscription::default()
+        || data.contacts.get(deleted).is_some_and(|contact| !contact.groups.is_empty())
         || data.requests.get(deleted).is_some()
         || data.subscribers.entries().iter().any(|((_, subscriber), _)| subscriber == deleted)
 }
 
 impl Decision {
-    /// Cancels all subscriptions, requests and pre-approvals between `account` and `deleted`.
+    /// Cancels all subscriptions, requests and pre-approvals between `account` and `deleted`. Takes `deleted` out of its roster
+    /// groups, because they open PEP nodes.
     pub fn forget(&mut self, account: &BareJid, deleted: &BareJid) {
         let data = self.data(account);
         let Subscription { to, from, is_asked, .. } = data.own_subscription(deleted);
@@ -62,6 +65,11 @@ impl Decision {
             self.send(&self.sessions(account, BoundSession::is_available), Delivery::Account, &presence::plain(deleted, kind));
         }
         subscription::store(self, account, deleted, Default::default(), None);
+
+        if let Some(contact) = self.data(account).contacts.get(deleted).filter(|contact| !contact.groups.is_empty()) {
+            roster::store(self, account, deleted, Some(Contact { groups: Default::default(), ..contact.clone() }));
+        }
+
         for (key, _) in data.subscribers.entries().iter().filter(|((_, subscriber), _)| subscriber == deleted) {
             self.change(account, DataChange::Subscriber(key.clone(), None));
         }

@@ -172,7 +172,7 @@ impl Sanction {
         use Grant::*;
 
         match self {
-            Sanction::None | Sanction::RoomBan | Sanction::Block => &[],
+            Sanction::None | Sanction::RoomBan | Sanction::Block | Sanction::Deletion => &[],
             Sanction::LostMembership | Sanction::LeavingGroup => &[OlderToken],
             Sanction::LeavingAdmins => &[Seat],
             Sanction::ServiceBan => {
@@ -195,7 +195,6 @@ impl Sanction {
                 MessageFromSubject,
                 UploadSlot,
             ],
-            Sanction::Deletion => &[RosterItem],
         }
     }
 }
