@@ -47,7 +47,7 @@ impl FromIterator<Jid> for Blocklist {
 }
 
 /// The sender addresses of a stanza: `from`, and the author of an invitation, a decline or a mention that a room relays.
-pub(crate) fn sender_of(from: &Jid, stanza: &Stanza) -> Vec<Jid> {
+pub fn sender_of(from: &Jid, stanza: &Stanza) -> Vec<Jid> {
     let Stanza::Message(message) = stanza else { return vec![from.clone()] };
     let authors = message.payloads.iter().flat_map(authors_in).filter_map(|author| Jid::parse_lenient(author).ok());
     authors.chain([from.clone()]).collect()

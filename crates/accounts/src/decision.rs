@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use conclave_xmpp::access::Sanctions;
 use conclave_xmpp::{
     BareJid, Element, Encoded, Feature, Jid, Session, StanzaError, StanzaName, StanzaWriter, Timestamp, keyed_hash,
 };
@@ -34,6 +35,8 @@ pub trait AccountDirectory: Send + Sync {
     fn generation_of(&self, account: &BareJid) -> Option<u64>;
     /// Whether the account is deleted, and some shard has yet to remove its traces.
     fn is_being_deleted(&self, account: &BareJid) -> bool;
+    /// The service's sanctions.
+    fn sanctions(&self) -> &Sanctions;
     /// The key that makes ids unpredictable.
     fn secret(&self) -> [u8; 32];
 }

@@ -31,7 +31,7 @@ pub mod sessions;
 mod shared_map;
 mod step;
 
-pub use blocklist::Blocklist;
+pub use blocklist::{Blocklist, sender_of};
 pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret, Source};
 pub use data::{AccountData, DataChange, Profile};
 pub use decision::{AccountDirectory, Circumstances, Decision, disk_full};

@@ -84,6 +84,8 @@ pub enum Undelivered {
     NoServer,
     /// `s2s_push_only` keeps the stanza from the receiver's domain.
     PushOnly,
+    /// The receiver is banned, or its domain is denied.
+    Banned,
     /// The receiver's server would end the stream for a stanza of this size.
     TooLong,
 }

@@ -1,5 +1,8 @@
 //! The checks of the settings for peers: the host, components and other servers.
 
+use conclave_xmpp::BareJid;
+use conclave_xmpp::access::DomainLists;
+
 use crate::{AccountsAt, ServiceTerms, Settings};
 
 impl Settings {
@@ -31,6 +34,7 @@ impl Settings {
         let is_hosted = terms.accounts == AccountsAt::Host;
         let reason = |key: &str| match key {
             "host" | "host_secret_file" | "host_stanza_bytes_max" if !is_hosted => Some("while `accounts` is \"here\""),
+            "s2s_allow" | "s2s_deny" if is_hosted => None,
             _ if is_hosted && (key.starts_with("s2s") || key.starts_with("component")) => Some("while `accounts` is \"host\""),
             "components_file" if self.component_listen.is_empty() => Some("without `component_listen`"),
             _ if key.starts_with("s2s") && !self.has_s2s() => Some("without `s2s` or `s2s_tls`"),
@@ -41,10 +45,13 @@ impl Settings {
         if is_hosted && self.host.is_empty() {
             found.push("`accounts` is \"host\", but `host` is empty: this node cannot connect to the host".to_owned());
         }
-        for domain in terms.s2s_allow.iter().filter(|domain| !terms.allows_server(domain.domain())) {
+
+        let lists = terms.domain_lists(self, &[]);
+        let is_excluded = |domain: &&BareJid| lists.sanction_of(domain.as_str()).is_some();
+        for domain in terms.s2s_allow.iter().filter(is_excluded) {
             found.push(format!("`s2s_allow` has {domain}, but `s2s_deny` denies it"));
         }
-        for domain in self.s2s_push_only.iter().filter(|domain| !terms.allows_server(domain.domain())) {
+        for domain in self.s2s_push_only.iter().filter(is_excluded) {
             found.push(format!("`s2s_push_only` has {domain}, but `s2s_allow` or `s2s_deny` excludes it"));
         }
         found
@@ -52,11 +59,12 @@ impl Settings {
 }
 
 impl ServiceTerms {
-    /// Whether `s2s_allow` and `s2s_deny` permit streams to and from `domain`, which must be the domain of a parsed JID.
-    pub fn allows_server(&self, domain: &str) -> bool {
-        let covers = |listed: &conclave_xmpp::BareJid| {
-            domain.strip_suffix(listed.domain()).is_some_and(|labels| labels.is_empty() || labels.ends_with('.'))
-        };
-        (self.s2s_allow.is_empty() || self.s2s_allow.iter().any(covers)) && !self.s2s_deny.iter().any(covers)
+    /// `s2s_allow` and `s2s_deny`. They spare the site's domains, and those of the node's `components`.
+    pub fn domain_lists(&self, node: &Settings, components: &[BareJid]) -> DomainLists {
+        let mut own = vec![node.domain.clone(), node.service_domain.clone()];
+        if self.accounts == AccountsAt::Here {
+            own.extend_from_slice(components);
+        }
+        DomainLists::new(&self.s2s_allow, &self.s2s_deny, &own)
     }
 }

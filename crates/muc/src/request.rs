@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use conclave_xmpp::access::Sanctions;
 use conclave_xmpp::{Attachment, Condition, Element, Feature, Iq, Message, Session, Stanza, Timestamp};
-use rpds::RedBlackTreeSetSync;
 
 use crate::archive::Revision;
 use crate::budgets::Budgets;
@@ -131,8 +131,8 @@ pub struct Service {
     pub admins: Vec<conclave_xmpp::BareJid>,
     /// Whether the service admins have owner rights in every room.
     pub admins_own_rooms: bool,
-    /// The suspended accounts. They keep their affiliations, but their invite tokens admit nobody.
-    pub suspended: RedBlackTreeSetSync<conclave_xmpp::BareJid>,
+    /// The service's sanctions. Their subjects keep their affiliations.
+    pub sanctions: Sanctions,
     /// The shared block lists.
     pub ban_lists: crate::ban_lists::BanLists,
     /// The setting `guests`. See [`Service::has_guests`].
@@ -199,7 +199,7 @@ impl Default for Service {
             foreigners_create: false,
             admins: Vec::new(),
             admins_own_rooms: true,
-            suspended: RedBlackTreeSetSync::new_sync(),
+            sanctions: Sanctions::default(),
             ban_lists: Default::default(),
             guests: false,
             sasl_mechanisms: conclave_xmpp::Mechanism::selectable().collect(),

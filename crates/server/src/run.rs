@@ -193,7 +193,7 @@ impl Running {
             ended: ended.clone(),
         };
         let parts = tokio::select! {
-            parts = parts::start(&settings, &addresses, metrics, &health, backend.clone()) => parts.map_err(StartError::Cluster)?,
+            parts = parts::start(&settings, &addresses, metrics, &health, backend.clone(), setup.component_domains()) => parts.map_err(StartError::Cluster)?,
             never = early.serve(bound.as_ref().map(|(listener, _)| listener)) => match never {},
             Err(cause) = serve_console_while_waiting(&settings, &health, tls.as_ref()) => return Err(cause),
         };

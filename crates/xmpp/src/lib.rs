@@ -5,6 +5,7 @@
 
 #![warn(missing_docs)]
 
+pub mod access;
 pub mod archive;
 pub mod backlog;
 pub mod caps;

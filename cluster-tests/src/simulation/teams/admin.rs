@@ -43,7 +43,10 @@ impl Admin {
     pub fn known(&self) -> KnownAccounts {
         let rooms = BareJid::from_stored(&format!("rooms.{DOMAIN}"));
         let domains = OwnDomains { accounts: BareJid::from_stored(DOMAIN), rooms, ..OwnDomains::default() };
-        KnownAccounts { directory: Directory::of(&self.meta, 0, domains), deleted: self.meta.deleted_accounts().clone() }
+        KnownAccounts {
+            directory: Directory::of(&self.meta, 0, domains, Default::default()),
+            deleted: self.meta.deleted_accounts().clone(),
+        }
     }
 
     /// Does nothing if meta refuses, as it does for a member who is deleted.

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use conclave_accounts::RemoteStanza;
-use conclave_cluster::gateway::bans::enforce;
+use conclave_cluster::gateway::bans;
 use conclave_cluster::meta::{Ban, Meta, MetaChange, UnixSeconds};
+use conclave_xmpp::access::{DomainLists, Grant, Sanctions};
 use conclave_xmpp::{BareJid, Jid, Stanza};
 
 use super::with_light_faults;
@@ -27,6 +28,10 @@ impl Gateway {
         Gateway { node, clients: USERS.map(|name| world.connect(name, node)), meta }
     }
 
+    fn sanctions(&self) -> Sanctions {
+        self.meta.sanctions(DomainLists::default())
+    }
+
     /// Every user without a seat tries to join.
     fn pass_joins(&self, world: &mut World) {
         for (name, at) in USERS.into_iter().zip(self.clients) {
@@ -35,15 +40,16 @@ impl Gateway {
             let stanza = Stanza::from_element(join.clone()).expect("it is a stanza");
             let mut remote = RemoteStanza::new(client.session.jid.clone().into(), Jid::from_stored(ROOM), stanza);
 
-            if !client.is_in(ROOM) && client.pending.is_empty() && enforce(self.meta.bans(), &mut remote).is_ok() {
+            if !client.is_in(ROOM) && client.pending.is_empty() && bans::inwards(&self.sanctions(), &mut remote).is_ok() {
                 world.send(at, join);
             }
         }
     }
 
     fn end_banned_sessions(&mut self, world: &mut World) {
+        let sanctions = self.sanctions();
         for (name, at) in USERS.into_iter().zip(&mut self.clients) {
-            if world.clients[*at].is_in(ROOM) && self.meta.bans().of(&address(name)).is_some() {
+            if world.clients[*at].is_in(ROOM) && !sanctions.allows(&address(name), Grant::Session) {
                 world.disconnect(*at);
                 *at = world.connect(name, self.node);
             }

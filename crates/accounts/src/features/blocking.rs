@@ -170,7 +170,5 @@ fn reconnect(decision: &mut Decision, account: &BareJid, before: &AccountData) {
         caps::probe_items(decision, session, contacts.iter().filter(|contact| is_unblocked(contact)).cloned().map(Jid::from));
     }
 
-    for (_, request) in after.shown_requests(account).filter(|(contact, _)| is_unblocked(contact)) {
-        decision.send(&available, Delivery::Account, request);
-    }
+    subscription::show_requests(decision, account, &available, is_unblocked);
 }

@@ -66,9 +66,7 @@ fn announce(decision: &mut Decision, before: &BoundSession, sent: &Presence, pri
     tell_subscribers(decision, session, stanza);
     if !before.is_available() {
         probe(decision, session, |_| true);
-        for (_, request) in data.shown_requests(&account) {
-            decision.send(from_ref(session), Delivery::Account, request);
-        }
+        subscription::show_requests(decision, &account, from_ref(session), |_| true);
     }
     caps_query.inspect(|query| decision.send(from_ref(session), Delivery::Session, query));
     Ok(())

@@ -1,8 +1,9 @@
 //! Presence subscriptions (RFC 6121 §3), with pre-approval. `after_sending` and `after_receiving` are the tables of appendix A.
 
 use conclave_xmpp::PresenceKind::{Subscribe, Subscribed, Unsubscribe, Unsubscribed};
+use conclave_xmpp::access::Grant;
 use conclave_xmpp::urgency::Urgency;
-use conclave_xmpp::{BareJid, Encoded, Head, Jid, Presence, PresenceKind, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Encoded, Head, Jid, Presence, PresenceKind, Session, Stanza, StanzaError};
 
 use super::roster::{self, Contact};
 use super::{pep, presence, push};
@@ -44,12 +45,22 @@ impl Subscription {
     }
 }
 
-impl AccountData {
-    /// The unanswered requests that the user gets. One from a team's contact waits for the team's end: a client that sees the
-    /// subscription `both` may approve it without asking its user.
-    pub(super) fn shown_requests<'a>(&'a self, account: &'a BareJid) -> impl Iterator<Item = &'a (BareJid, Encoded)> {
-        self.requests.entries().iter().filter(move |(contact, _)| !self.blocks(account, contact) && !self.shares_team(contact))
+/// Sends the unanswered requests of the `chosen` senders to sessions of `account`.
+///
+/// One from a team's contact waits for the team's end: a client that sees the subscription `both` may approve it without asking its
+/// user.
+pub(super) fn show_requests(decision: &mut Decision, account: &BareJid, to: &[Session], chosen: impl Fn(&BareJid) -> bool) {
+    let data = decision.data(account);
+    for (sender, request) in data.requests.entries() {
+        if chosen(sender) && !is_silenced(decision, &data, account, sender) && !data.shares_team(sender) {
+            decision.send(to, Delivery::Account, request);
+        }
     }
+}
+
+/// Whether a block or a sanction hides the stored request of `sender`.
+fn is_silenced(decision: &Decision, data: &AccountData, account: &BareJid, sender: &BareJid) -> bool {
+    data.blocks(account, sender) || !decision.at.directory.sanctions().allows(sender, Grant::StoredRequest)
 }
 
 /// A subscription, and whether a request of the contact is unanswered ("Pending In").
@@ -174,16 +185,16 @@ pub(crate) fn inbound(
     }
 }
 
-/// A blocked sender's request gives way to a new one, because the user can neither see nor answer it.
+/// A silenced sender's request gives way to a new one, because the user can neither see nor answer it.
 fn admit_request(decision: &mut Decision, account: &BareJid, contact: &BareJid) -> Result<(), StanzaError> {
     let data = decision.data(account);
     let senders = data.requests.entries().iter().map(|(sender, _)| sender);
-    let (blocked, mut kept): (Vec<_>, Vec<_>) = senders.partition(|sender| data.blocks(account, sender));
+    let (silenced, mut kept): (Vec<_>, Vec<_>) = senders.partition(|sender| is_silenced(decision, &data, account, sender));
     if !has_place_for(&kept, account, contact) {
         return Err(too_many_requests());
     }
 
-    for sender in blocked {
+    for sender in silenced {
         kept.push(sender);
         if !has_place_for(&kept, account, contact) {
             kept.pop();

@@ -1,21 +1,60 @@
-//! What the gateway still takes from a banned address.
+//! What the gateway still passes from and to a banned address or a denied domain.
 //!
 //! Whatever ends something passes, without its text. Otherwise ghosts, open IQs and unequal rosters would remain (I14, I24, I27).
 
-use conclave_accounts::RemoteStanza;
+use conclave_accounts::{RemoteStanza, sender_of};
+use conclave_xmpp::access::{Grant, Sanctions};
 use conclave_xmpp::{
     Condition, Element, ErrorKind, Iq, IqKind, Message, MessageKind, Presence, PresenceKind, Stanza, StanzaError, ns,
 };
 
-use crate::meta::Bans;
+use crate::edge::Undelivered;
 
-/// Refuses or empties the stanza if its sender is banned.
-pub fn enforce(bans: &Bans, remote: &mut RemoteStanza) -> Result<(), StanzaError> {
-    if bans.of(&remote.from).is_none() {
-        return Ok(());
+/// Whose sanction has stopped a stanza from a remote.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Stopped {
+    /// That of its `from`.
+    Sender,
+    /// That of the user for whom a room has passed it on.
+    Author,
+}
+
+impl Stopped {
+    /// The error for the sender. A room gets none: anybody can name an author, and an error can cost our user the seat there.
+    pub fn error(self) -> Option<StanzaError> {
+        match self {
+            Stopped::Sender => Some(StanzaError::new(Condition::Forbidden).text("your address is banned from this server")),
+            Stopped::Author => None,
+        }
+    }
+}
+
+/// Passes, empties or stops a stanza from a remote.
+pub fn inwards(sanctions: &Sanctions, remote: &mut RemoteStanza) -> Result<(), Stopped> {
+    if !sanctions.allows(&remote.from, Grant::StanzaFrom) {
+        return if reduce_to_ending(&mut remote.stanza) { Ok(()) } else { Err(Stopped::Sender) };
     }
 
-    match &mut remote.stanza {
+    let authors = sender_of(&remote.from, &remote.stanza);
+    if authors.iter().all(|author| sanctions.allows(author, Grant::RelayedStanza)) { Ok(()) } else { Err(Stopped::Author) }
+}
+
+/// Judges a stanza to a remote. Returns the text to send in its place, if it must lose its content.
+pub fn outwards(sanctions: &Sanctions, remote: &RemoteStanza) -> Result<Option<Vec<u8>>, Undelivered> {
+    if sanctions.allows(&remote.to, Grant::StanzaTo) {
+        return Ok(None);
+    }
+
+    let mut stanza = remote.stanza.clone();
+    if !reduce_to_ending(&mut stanza) {
+        return Err(Undelivered::Banned);
+    }
+    Ok(Some(stanza.relayed_from(remote.from.as_str()).for_receiver(remote.to.as_str())))
+}
+
+/// Removes the text of a stanza that ends something. Returns false for any other stanza.
+fn reduce_to_ending(stanza: &mut Stanza) -> bool {
+    match stanza {
         Stanza::Presence(Presence { kind: PresenceKind::Unsubscribe | PresenceKind::Unsubscribed, payloads, .. }) => {
             payloads.clear()
         }
@@ -29,9 +68,9 @@ pub fn enforce(bans: &Bans, remote: &mut RemoteStanza) -> Result<(), StanzaError
             iq.kind = IqKind::Error;
             iq.payloads = vec![StanzaError::new(Condition::ServiceUnavailable).to_element()];
         }
-        _ => return Err(StanzaError::new(Condition::Forbidden).text("your address is banned from this server")),
+        _ => return false,
     }
-    Ok(())
+    true
 }
 
 /// A banned address can be a room. By these codes, its occupants here learn that they have left.
@@ -66,20 +105,43 @@ mod tests {
     use conclave_xmpp::BareJid;
 
     use super::*;
-    use crate::meta::{Ban, Meta, MetaChange, UnixSeconds};
 
-    /// The stanza as it passes, if `eve@spam` is banned.
-    fn passed(from: &str, name: &str, kind: &str, content: &str) -> Option<String> {
-        let mut meta = Meta::default();
-        meta.apply(&MetaChange::Ban(
-            BareJid::from_stored("eve@spam"),
-            Some(Ban { reason: None, actor: String::new(), time: UnixSeconds(0) }),
-        ));
+    fn ban_of_eve() -> Sanctions {
+        Sanctions { banned: [BareJid::from_stored("eve@spam")].into_iter().collect(), ..Sanctions::default() }
+    }
 
-        let text = format!("<{name} xmlns='jabber:client' from='{from}' to='ann@here/a' id='1' type='{kind}'>{content}</{name}>");
-        let mut remote = RemoteStanza::from_text(text.as_bytes()).unwrap();
-        enforce(meta.bans(), &mut remote).ok()?;
-        String::from_utf8(remote.stanza.relayed_from(from).for_receiver("ann@here/a")).ok()
+    fn stanza(from: &str, to: &str, name: &str, kind: &str, content: &str) -> RemoteStanza {
+        let text = format!("<{name} xmlns='jabber:client' from='{from}' to='{to}' id='1' type='{kind}'>{content}</{name}>");
+        RemoteStanza::from_text(text.as_bytes()).unwrap()
+    }
+
+    fn text_of(remote: &RemoteStanza) -> Vec<u8> {
+        remote.stanza.relayed_from(remote.from.as_str()).for_receiver(remote.to.as_str())
+    }
+
+    /// A stanza from `peer`, as it passes.
+    fn received(peer: &str, name: &str, kind: &str, content: &str) -> Option<String> {
+        let mut remote = stanza(peer, "ann@here/a", name, kind, content);
+        inwards(&ban_of_eve(), &mut remote).ok()?;
+        String::from_utf8(text_of(&remote)).ok()
+    }
+
+    /// A stanza to `peer`, as it passes.
+    fn sent(peer: &str, name: &str, kind: &str, content: &str) -> Option<String> {
+        let remote = stanza("ann@here/a", peer, name, kind, content);
+        let replacement = outwards(&ban_of_eve(), &remote).ok()?;
+        String::from_utf8(replacement.unwrap_or_else(|| text_of(&remote))).ok()
+    }
+
+    #[test]
+    fn a_room_passes_nothing_on_for_a_banned_author_and_gets_no_error() {
+        for (author, expected) in [("bob@spam/b", Ok(())), ("eve@spam/b", Err(None))] {
+            let invitation = format!("<x xmlns='{}'><invite from='{author}'/></x>", ns::MUC_USER);
+            let mut remote = stanza("den@rooms", "ann@here", "message", "normal", &invitation);
+
+            let outcome = inwards(&ban_of_eve(), &mut remote);
+            assert_eq!(outcome.map_err(|stopped| stopped.error().map(|error| error.condition)), expected);
+        }
     }
 
     #[test]
@@ -103,10 +165,12 @@ mod tests {
             ("iq", "error", &error, Some("<gone")),
             ("iq", "result", payload, Some("type='error'")),
         ] {
-            assert!(passed("bob@spam/b", name, kind, content).unwrap().contains("BUY"));
-            match (passed("eve@spam/b", name, kind, content), kept) {
-                (Some(text), Some(kept)) => assert!(text.contains(kept) && !text.contains("BUY"), "{text}"),
-                (text, kept) => assert_eq!(text.as_deref(), kept, "{name} {kind}"),
+            for passed in [received, sent] {
+                assert!(passed("bob@spam/b", name, kind, content).unwrap().contains("BUY"));
+                match (passed("eve@spam/b", name, kind, content), kept) {
+                    (Some(text), Some(kept)) => assert!(text.contains(kept) && !text.contains("BUY"), "{text}"),
+                    (text, kept) => assert_eq!(text.as_deref(), kept, "{name} {kind}"),
+                }
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use conclave_accounts::{AccountDirectory, Accounts, remote};
 use conclave_muc::OwnDomains;
+use conclave_xmpp::access::{DomainLists, Sanctions};
 use conclave_xmpp::{BareJid, Jid};
 
 use crate::ShardMap;
@@ -20,6 +21,8 @@ pub struct Directory {
     pub being_deleted: OpenDeletions,
     /// Which addresses are remote.
     pub domains: OwnDomains,
+    /// The service's sanctions.
+    pub sanctions: Sanctions,
     /// The groups of accounts.
     pub teams: Teams,
     /// The setting `activity_notices`.
@@ -30,7 +33,7 @@ pub struct Directory {
 
 impl Directory {
     /// The directory for `shard`.
-    pub fn of(meta: &Meta, shard: u16, domains: OwnDomains) -> Directory {
+    pub fn of(meta: &Meta, shard: u16, domains: OwnDomains, lists: DomainLists) -> Directory {
         let being_deleted = meta.deleted_accounts().clone();
         Directory {
             shard,
@@ -38,6 +41,7 @@ impl Directory {
             accounts: meta.accounts().clone(),
             being_deleted,
             domains,
+            sanctions: meta.sanctions(lists),
             teams: meta.teams().clone(),
             has_activity_notices: meta.service().get("activity_notices").is_some_and(|value| value == "true"),
             reports_to: meta.reports_to(),
@@ -60,6 +64,10 @@ impl AccountDirectory for Directory {
 
     fn is_being_deleted(&self, account: &BareJid) -> bool {
         self.being_deleted.get(account).is_some()
+    }
+
+    fn sanctions(&self) -> &Sanctions {
+        &self.sanctions
     }
 
     fn secret(&self) -> [u8; 32] {

@@ -1,14 +1,14 @@
-//! Bans of remote addresses from the whole service. The gateway enforces them.
+//! Bans of remote addresses from the whole service. They are enforced as [`Sanctions`].
 
 use std::ops::Bound;
 
-use conclave_xmpp::jid::a_labels;
+use conclave_xmpp::access::{DomainLists, Sanctions};
 use conclave_xmpp::{BareJid, Jid};
-use rpds::RedBlackTreeMapSync;
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use super::decide::Decided;
 use super::part::{Part, Records, Table};
-use super::{MetaChange, MetaDone, MetaRefusal, NewCluster, UnixSeconds};
+use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster, UnixSeconds};
 use crate::wire::meta::records::BANS;
 
 /// The maximum number of bans. Every node keeps all of them in memory.
@@ -32,41 +32,56 @@ impl Ban {
 
 /// The bans by bare JID, with A-labels. Clones share their memory, because each entry clones meta.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct Bans(RedBlackTreeMapSync<BareJid, Ban>);
+pub struct Bans {
+    records: RedBlackTreeMapSync<BareJid, Ban>,
+    /// The keys of `records`.
+    addresses: RedBlackTreeSetSync<BareJid>,
+}
+
+impl Meta {
+    /// The sanctions that are in force. The caller supplies `domains`, because only a node knows its components.
+    pub fn sanctions(&self, domains: DomainLists) -> Sanctions {
+        Sanctions { suspended: self.accounts().suspended(), banned: self.bans.addresses.clone(), domains }
+    }
+}
 
 impl Bans {
     /// The ban of an address, with any resource and in any spelling.
     pub fn of(&self, jid: &Jid) -> Option<&Ban> {
-        if self.0.is_empty() { None } else { self.0.get(&key(jid)) }
+        self.records.get(&jid.to_bare_with_a_labels())
     }
 
     /// The bans after this address, or all, sorted by address.
     pub fn after(&self, jid: Option<BareJid>) -> impl Iterator<Item = (&BareJid, &Ban)> {
-        self.0.range((jid.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
+        self.records.range((jid.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
     }
 
     pub(super) fn decide(&self, jid: &BareJid, ban: Option<&Ban>) -> Decided {
         let is_change = match (self.of(jid), ban) {
-            (None, Some(_)) if self.0.size() >= BANS_MAX as usize => return Err(MetaRefusal::TooManyBans { max: BANS_MAX }),
+            (None, Some(_)) if self.records.size() >= BANS_MAX as usize => {
+                return Err(MetaRefusal::TooManyBans { max: BANS_MAX });
+            }
             // A repeated ban keeps its actor and its time, unless it gives a new reason.
             (Some(old), Some(new)) => new.reason.is_some() && new.reason != old.reason,
             (old, new) => old != new,
         };
 
-        let change = is_change.then(|| MetaChange::Ban(key(jid), ban.cloned()));
+        let change = is_change.then(|| MetaChange::Ban(jid.to_bare_with_a_labels(), ban.cloned()));
         Ok((Vec::from_iter(change), MetaDone::Done))
     }
 
     pub(super) fn set(&mut self, jid: &BareJid, ban: Option<&Ban>) {
         match ban {
-            Some(ban) => self.0.insert_mut(jid.clone(), ban.clone()),
-            None => _ = self.0.remove_mut(jid),
+            Some(ban) => {
+                self.records.insert_mut(jid.clone(), ban.clone());
+                self.addresses.insert_mut(jid.clone());
+            }
+            None => {
+                self.records.remove_mut(jid);
+                self.addresses.remove_mut(jid);
+            }
         }
     }
-}
-
-fn key(jid: &Jid) -> BareJid {
-    jid.spelt_like([&*a_labels(jid.domain())]).to_bare()
 }
 
 impl Part for Bans {
@@ -75,7 +90,7 @@ impl Part for Bans {
     }
 
     fn store(&self, out: &mut Records<'_>) {
-        let Bans(bans) = self;
+        let Bans { records: bans, addresses: _ } = self;
         for jid in out.keys(bans.keys(), |changed| &changed.addresses) {
             let Some(ban) = bans.get(jid) else { continue };
             out.put(&BANS, jid.as_str(), &MetaChange::Ban(jid.clone(), Some(ban.clone())));
@@ -84,7 +99,7 @@ impl Part for Bans {
 
     /// The bans stay.
     fn restore(&mut self, _new: &NewCluster) {
-        let Bans(_) = self;
+        let Bans { records: _, addresses: _ } = self;
     }
 }
 
@@ -92,7 +107,7 @@ impl Part for Bans {
 mod tests {
     use super::*;
     use crate::meta::tests::{ask, cluster_of};
-    use crate::meta::{Meta, MetaRequest, StoredMeta};
+    use crate::meta::{MetaRequest, StoredMeta};
 
     fn ban(time: u64) -> Option<Ban> {
         Some(Ban { reason: Some("spam".to_owned()), actor: "bot".to_owned(), time: UnixSeconds(time) })

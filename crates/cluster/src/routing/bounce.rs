@@ -118,6 +118,9 @@ fn error(why: Undelivered) -> Option<StanzaError> {
         }
         Undelivered::PushOnly => StanzaError::new(Condition::RemoteServerNotFound)
             .text("this site does not federate, so you cannot reach users or rooms of other servers (`s2s_push_only`)"),
+        Undelivered::Banned => {
+            StanzaError::new(Condition::NotAllowed).text("the admins of this server have shut out the recipient or its server")
+        }
         Undelivered::TooLong => {
             StanzaError::new(Condition::PolicyViolation).text("the stanza is too long for the recipient's server")
         }

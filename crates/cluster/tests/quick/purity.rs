@@ -22,6 +22,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "jiff",
             "pbkdf2",
             "quick-xml",
+            "rpds",
             "sha1",
             "sha2",
             "stringprep",

@@ -33,6 +33,7 @@ fn a_gateway_setting_names_what_else_it_needs() {
 fn gateway_settings_without_effect_are_contradictions_but_remote_admins_are_not() {
     let found = |file: &str, flags| load(file, &[], flags).settings().contradictions(&BTreeMap::new());
     assert_eq!(found(HOSTED, &[("admins", "ada@example.net"), ("room_creation", "world")]), [""; 0]);
+    assert_eq!(found(HOSTED, &[("s2s_allow", "a"), ("s2s_deny", "b.a")]), [""; 0]);
     assert_eq!(found(HOSTED, &[("s2s_ca_file", "ca")]), ["`s2s_ca_file` has no effect while `accounts` is \"host\""]);
     assert_eq!(
         found(MINIMAL, &[("host_stanza_bytes_max", "100000")]),

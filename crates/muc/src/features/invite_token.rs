@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
+use conclave_xmpp::access::Grant;
 use conclave_xmpp::{BareJid, Condition, Element, Feature, IqKind, Presence, Timestamp, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
@@ -106,7 +107,7 @@ fn valid(existing: &RoomState, now: Timestamp) -> impl Iterator<Item = &InviteTo
 }
 
 /// Returns the invite token given in the join presence, if the token is valid and the user has no affiliation. A token becomes
-/// invalid when its creator loses the right to invite, and while its creator is suspended.
+/// invalid when its creator loses the right to invite, and while its creator is under a sanction.
 pub(crate) fn given<'a>(
     existing: &'a RoomState,
     stanza: &Presence,
@@ -117,9 +118,9 @@ pub(crate) fn given<'a>(
     let password = password::given(stanza).filter(|_| authority == Affiliation::None && takes_tokens)?;
     let token = valid(existing, context.now).find(|token| token.token == password)?;
 
-    let is_suspended = context.service.suspended.contains(&token.creator);
+    let is_allowed = context.service.sanctions.allows(&token.creator, Grant::RoomToken);
     let may_still_invite = may_invite(existing, existing.authority(&token.creator, &context.service));
-    (may_still_invite && !is_suspended).then_some(token)
+    (may_still_invite && is_allowed).then_some(token)
 }
 
 /// Revokes one token of a deleted account. It would work again once the next holder of the name may invite.

@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use conclave_accounts::credentials::AccountSet;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, OfferedRelays, ServiceSettings};
 use conclave_muc::ban_lists::BanLists;
 use conclave_muc::{BackendSettings, Budgets, ClockGaps, OwnDomains, Service};
-use conclave_xmpp::Feature;
+use conclave_xmpp::access::{DomainLists, Sanctions};
 use conclave_xmpp::external_services::IceServer;
 use conclave_xmpp::upload::UploadTerms;
+use conclave_xmpp::{BareJid, Feature};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -30,25 +30,29 @@ pub struct HomeTerms {
     pub node_silent_ms: u64,
 }
 
-/// Returns a receiver that follows the service settings in meta, and the `gaps`. `secret` is the key for occupant ids.
+/// Returns a receiver that follows the service settings in meta, the `gaps`, and the domains of the `components`. `secret` is the
+/// key for occupant ids.
 pub fn follow(
     settings: &Settings,
     node: u32,
     secret: [u8; 32],
     mut meta: watch::Receiver<Arc<Meta>>,
     mut gaps: watch::Receiver<ClockGaps>,
+    mut components: watch::Receiver<Vec<BareJid>>,
 ) -> watch::Receiver<HomeTerms> {
     let own = settings.clone();
     say_what_is_overruled(settings, &meta.borrow());
-    let mut last = Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update(), node, &own);
+    let mut last = Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update(), &components.borrow_and_update(), node, &own);
     let (terms, followed) = watch::channel(HomeTerms::read(&last, &own, secret));
     vital::spawn("the task that watches the service settings", async move {
         loop {
             tokio::select! {
                 changed = meta.changed() => if changed.is_err() { break },
                 Ok(()) = gaps.changed() => {}
+                Ok(()) = components.changed() => {}
             }
-            let now = Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update(), node, &own);
+            let now =
+                Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update(), &components.borrow_and_update(), node, &own);
             if now != last {
                 say_what_changed(&last.service, &now.service);
                 terms.send_replace(HomeTerms::read(&now, &own, secret));
@@ -72,18 +76,20 @@ struct Inputs {
     feature_level: u32,
     gaps: ClockGaps,
     upload_key: [u8; 32],
-    suspended: AccountSet,
+    /// Without the lists of domains, which follow from `service` and `components`.
+    sanctions: Sanctions,
+    components: Vec<BareJid>,
     ban_lists: BanLists,
     relays: OfferedRelays,
 }
 
 impl Inputs {
-    fn of(meta: &Meta, gaps: &ClockGaps, node: u32, own: &Settings) -> Inputs {
+    fn of(meta: &Meta, gaps: &ClockGaps, components: &[BareJid], node: u32, own: &Settings) -> Inputs {
         let upload_key = meta.accounts().secret("upload").unwrap_or_default();
-        let suspended = meta.accounts().suspended();
         Inputs {
             upload_key,
-            suspended,
+            sanctions: meta.sanctions(DomainLists::default()),
+            components: components.to_vec(),
             ban_lists: meta.ban_lists(),
             relays: meta.topology().offered_relays(node, &own.turn_urls),
             service: meta.service().clone(),
@@ -107,6 +113,7 @@ impl HomeTerms {
             warn!("`events`, `guarded_joins` and `guarded_messages` have no effect until you run `conclave cluster upgrade`");
         }
 
+        let sanctions = Sanctions { domains: terms.domain_lists(own, &inputs.components), ..inputs.sanctions.clone() };
         let uploads = upload_terms(&terms, inputs);
         let web_url = if Feature::WebLinks.exists_at(feature_level) { terms.web_url.clone() } else { String::new() };
         let links_to_own_chat = terms.web_chat.is_empty() && !web_url.is_empty() && own.web_chat_dir.is_some();
@@ -126,7 +133,7 @@ impl HomeTerms {
             foreigners_create: terms.room_creation == RoomCreation::World,
             admins,
             admins_own_rooms: admins_in_rooms == AdminsInRooms::Owners,
-            suspended: inputs.suspended.clone(),
+            sanctions,
             ban_lists: inputs.ban_lists.clone(),
             guests: terms.guests,
             sasl_mechanisms: terms.sasl_mechanisms,

@@ -324,8 +324,11 @@ impl ShardTask {
     }
 
     fn note_directory(&mut self) {
-        let domains = self.shared.terms.borrow().service.domains.clone();
-        self.driver.replica_mut().note_directory(Directory::of(&self.shared.meta.borrow_and_update(), self.shard, domains));
+        let service = self.shared.terms.borrow().service.clone();
+        let lists = service.sanctions.domains.clone();
+
+        let directory = Directory::of(&self.shared.meta.borrow_and_update(), self.shard, service.domains.clone(), lists);
+        self.driver.replica_mut().note_directory(directory);
     }
 
     fn note_backend_settings(&mut self) {

@@ -67,6 +67,7 @@ pub(super) async fn start(
     metrics: Arc<Metrics>,
     health: &Health,
     backend: Option<Backend>,
+    components: watch::Receiver<Vec<BareJid>>,
 ) -> Result<Parts, ClusterError> {
     let replicas = Arc::new(Replicas::default());
     // Queue the started replicas until their shard tasks can be spawned. The queue needs no bound, because a placement change
@@ -140,7 +141,8 @@ pub(super) async fn start(
     let (letters, letters_sent) = mpsc::channel(LETTERS_MAX);
     let (envelopes, dispatched) = mpsc::unbounded_channel();
     let number = cluster.me().borrow().node;
-    let terms = home_terms::follow(settings, number, accounts.secret("occupant ids"), cluster.meta(), probes.clock_gaps());
+    let terms =
+        home_terms::follow(settings, number, accounts.secret("occupant ids"), cluster.meta(), probes.clock_gaps(), components);
     let shard_shared = shard_task::ShardContext {
         bounces: bounces.clone(),
         letters: letters.clone(),

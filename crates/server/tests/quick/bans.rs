@@ -19,6 +19,9 @@ fn a_ban_covers_rooms_and_accounts_and_lifting_it_restores_the_membership() {
     bridge.seat(EVE, "Eve");
     bridge.seat("bob@bridge.localhost/pc", "Bob");
 
+    user.send(&format!("<iq type='get' id='open' to='{EVE}'><query xmlns='jabber:iq:version'/></iq>"));
+    bridge.until("id='open'");
+
     server.dev.on(1, &["ban", "add", "Eve@bridge.localhost"]);
     user.until(&format!("from='{ROOM}/Eve' type='unavailable'"));
 
@@ -27,8 +30,9 @@ fn a_ban_covers_rooms_and_accounts_and_lifting_it_restores_the_membership() {
         assert!(bridge.ask(&stanza, "banned from this server").contains("<forbidden"));
     }
 
-    user.send(&format!("<iq type='get' id='open' to='{EVE}'><query xmlns='jabber:iq:version'/></iq>"));
-    bridge.until("id='open'");
+    user.send(&format!("<message type='chat' id='late' to='{EVE}'><body>Hello</body></message>"));
+    assert!(user.until("shut out the recipient").contains("<not-allowed"));
+
     bridge
         .send(&format!("<iq type='result' id='open' from='{EVE}' to='user@localhost/desk'><q xmlns='urn:example'>BUY</q></iq>"));
     let mut heard = user.until("<service-unavailable");
@@ -65,6 +69,7 @@ fn calls_can_be_repeated_and_a_wrong_address_names_the_right_tool() {
     for (jid, advice) in [
         ("ann@localhost", "user suspend"),
         ("example.net", "s2s_deny"),
+        ("*@example.net", "s2s_deny"),
         ("a@example.net%2Fphone", "name a@example.net"),
         ("hall@conference.localhost%2FEve", "room occupants"),
         ("boss@example.net", "`admins`"),

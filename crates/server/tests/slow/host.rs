@@ -50,6 +50,23 @@ fn a_ban_of_a_host_s_user_outlasts_the_gateway() {
 }
 
 #[test]
+fn the_lists_of_domains_hold_behind_a_host_and_spare_its_users() {
+    for (key, value) in [("s2s_deny", "spam.example"), ("s2s_allow", "partner.example")] {
+        let (_host, dev, mut stream) = hall("1", &[]);
+        stream.seat("eve@spam.example/pc", "Eve");
+        stream.seat("bob@partner.example/pc", "Bob");
+
+        dev.on(1, &["settings", "set", key, value]);
+        let occupants = || dev.on(1, &["room", "occupants", "hall"]);
+        within(STEP_LIMIT, "the end of Eve's seat", || (!occupants().contains("eve@")).then_some(()));
+
+        stream.ask(&join("eve@spam.example/pc", "Eve"), "banned from this server");
+        stream.ask(&talk(ANN, "still here"), "still here</body>");
+        assert!(occupants().contains("ann@") && occupants().contains("bob@"), "{key}: {}", occupants());
+    }
+}
+
+#[test]
 fn a_seat_is_never_lost_in_silence() {
     let (host, dev, mut stream) = hall("1", &[("CONCLAVE_REMOTE_PATIENCE_SECONDS", "3")]);
     let hears = |stream: &mut RawClient, code: &str| {

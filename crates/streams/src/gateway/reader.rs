@@ -6,12 +6,14 @@ use conclave_accounts::RemoteStanza;
 use conclave_accounts::byte_rate::{self, Excess};
 use conclave_accounts::features::push::PushId;
 use conclave_accounts::remote::is_for_occupant;
+use conclave_cluster::gateway::bans::{self, Stopped};
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
-use conclave_cluster::gateway::{bans, needs_seat, session_for};
+use conclave_cluster::gateway::{needs_seat, session_for};
 use conclave_cluster::routing::addresses::check_remote;
 use conclave_node::locks::Locked;
 use conclave_node::telemetry::metrics::Refused;
 use conclave_node::ticks;
+use conclave_xmpp::access::Sanctions;
 use conclave_xmpp::peer::End;
 use conclave_xmpp::{BareJid, Condition, Encoded, Jid, Stanza, StanzaError, ns};
 use futures_util::future::BoxFuture;
@@ -59,8 +61,11 @@ impl Receiver for Reader {
         }
 
         // A banned address must not spend the budget of its domain.
-        if let Err(error) = self.0.enforce_bans(&mut remote) {
-            return self.refuse(&remote, &error, guard);
+        if let Err(stopped) = self.0.enforce_bans(&mut remote) {
+            if let Some(error) = stopped.error() {
+                self.refuse(&remote, &error, guard);
+            }
+            return;
         }
 
         let from = remote.from.clone();
@@ -135,9 +140,13 @@ impl Gateway {
         true
     }
 
-    pub(super) fn enforce_bans(&self, remote: &mut RemoteStanza) -> Result<(), StanzaError> {
-        bans::enforce(self.hub.peers.meta.borrow().bans(), remote)
-            .inspect_err(|_| self.hub.metrics.refused.count(Refused::Banned))
+    pub(super) fn sanctions(&self) -> Sanctions {
+        let domains = self.transport.domain_lists();
+        self.hub.peers.meta.borrow().sanctions(domains)
+    }
+
+    pub(super) fn enforce_bans(&self, remote: &mut RemoteStanza) -> Result<(), Stopped> {
+        bans::inwards(&self.sanctions(), remote).inspect_err(|_| self.hub.metrics.refused.count(Refused::Banned))
     }
 
     fn is_for_rooms(&self, remote: &RemoteStanza) -> bool {

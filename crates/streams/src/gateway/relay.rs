@@ -9,8 +9,8 @@ use conclave_accounts::RemoteStanza;
 use conclave_accounts::features::remote_rooms::is_leave_after_gap;
 use conclave_accounts::remote::can_bounce;
 use conclave_cluster::edge::{Bounce, PATIENCE_MS, Undelivered};
-use conclave_cluster::gateway::domain_session;
 use conclave_cluster::gateway::writing::KEEP_ALL;
+use conclave_cluster::gateway::{bans, domain_session};
 use conclave_node::locks::Locked;
 use conclave_xmpp::backlog::{Backlog, Outgoing};
 use conclave_xmpp::{BareJid, IqKind, Jid, Stanza};
@@ -37,6 +37,8 @@ struct Target {
     address: Arc<Address>,
     /// Whether the stanza could go back to its sender.
     can_bounce: bool,
+    /// What a banned receiver gets in place of the stanza.
+    replacement: Option<Bytes>,
 }
 
 struct Batch {
@@ -72,18 +74,20 @@ impl Gateway {
     }
 
     fn admit_target(self: &Arc<Self>, stanza: &[u8], opening: &mut Opening) -> Result<Target, Undelivered> {
-        let RemoteStanza { from, to, stanza } = RemoteStanza::from_text(stanza).ok_or(Undelivered::NoServer)?;
-        self.check_push_only(&to, &stanza)?;
+        let remote = RemoteStanza::from_text(stanza).ok_or(Undelivered::NoServer)?;
+        let RemoteStanza { from, to, stanza } = &remote;
+        self.check_push_only(to, stanza)?;
 
         // After a change of the setting `accounts`, the host would end the stream for a sender of its own domain.
-        let kind = self.transport.kind_of(to.domain()).filter(|_| !self.domains.is_remote(&from)).ok_or(Undelivered::NoServer)?;
+        let kind = self.transport.kind_of(to.domain()).filter(|_| !self.domains.is_remote(from)).ok_or(Undelivered::NoServer)?;
+        let replacement = bans::outwards(&self.sanctions(), &remote)?.map(Bytes::from);
 
-        let can_bounce = can_bounce(&stanza);
-        if kind == RemoteKind::Component && can_bounce && self.link(&from, &to).is_absent() {
+        let can_bounce = can_bounce(stanza);
+        if kind == RemoteKind::Component && can_bounce && self.link(from, to).is_absent() {
             return Err(Undelivered::Crowded);
         }
 
-        let jid = domain_session(&to, &from);
+        let jid = domain_session(to, from);
         let mut addresses = self.addresses.locked();
         let links = opening.entry(from.to_bare()).or_default();
         let is_new = addresses.get(&jid).is_none();
@@ -95,13 +99,13 @@ impl Gateway {
         if is_new {
             links.push(Arc::downgrade(&address.link));
         }
-        if kind == RemoteKind::Component && is_leave_after_gap(&stanza) {
+        if kind == RemoteKind::Component && is_leave_after_gap(stanza) {
             // The client's new join must wait for the component to reconnect.
             address.link.assume_reachable();
         }
 
         // A push may use the reserve of the queue, so that one user cannot crowd out the pushes of all.
-        Ok(Target { address, can_bounce: can_bounce && self.domains.accounts != from })
+        Ok(Target { address, can_bounce: can_bounce && self.domains.accounts != *from, replacement })
     }
 
     /// Only IQs pass, because neither an answer nor an error could come back for any other stanza.
@@ -129,7 +133,7 @@ impl Gateway {
         let mut bounces = Vec::new();
         for (stanza, target) in batch.stanzas.into_iter().zip(targets) {
             let why = match target {
-                Ok(target) if target.address.send(&stanza, target.can_bounce) => continue,
+                Ok(target) if target.address.send(target.replacement.as_ref().unwrap_or(&stanza), target.can_bounce) => continue,
                 Ok(_) => Undelivered::Crowded,
                 Err(why) => why,
             };

@@ -223,8 +223,11 @@ impl RemoteSession {
 
     async fn route(&self, session: &mut OpenSession, meter: &mut Meter, Inbound { mut remote, guard, .. }: Inbound) {
         // A spammer's inbox is full of stanzas from before the ban.
-        if let Err(error) = self.gateway.enforce_bans(&mut remote) {
-            return self.refuse(&remote.from, &remote.stanza, &error, guard);
+        if let Err(stopped) = self.gateway.enforce_bans(&mut remote) {
+            if let Some(error) = stopped.error() {
+                self.refuse(&remote.from, &remote.stanza, &error, guard);
+            }
+            return;
         }
 
         session.requests.routed = guard.as_ref().map(Arc::downgrade).unwrap_or_default();

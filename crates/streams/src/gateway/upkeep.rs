@@ -11,6 +11,7 @@ use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::telemetry::alarms::Alarm;
 use conclave_node::ticks;
 use conclave_xmpp::FullJid;
+use conclave_xmpp::access::Grant;
 
 use super::Gateway;
 use super::addresses::Address;
@@ -47,8 +48,8 @@ impl Gateway {
     }
 
     fn end_denied_sessions(&self, all: &[Arc<Address>]) {
-        let meta = self.hub.peers.meta.borrow().clone();
-        let is_denied = |jid: &FullJid| self.transport.kind_of(jid.domain()).is_none() || meta.bans().of(jid).is_some();
+        let sanctions = self.sanctions();
+        let is_denied = |jid: &FullJid| self.transport.kind_of(jid.domain()).is_none() || !sanctions.allows(jid, Grant::Session);
 
         let denied = all.iter().filter(|address| is_denied(&address.jid));
         for handle in denied.filter_map(|address| address.handle()).filter(|handle| handle.has_seats()) {

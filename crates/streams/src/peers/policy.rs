@@ -3,6 +3,7 @@
 use conclave_cluster::meta::ServiceSettings;
 use conclave_config::{AccountsAt, ServiceTerms, Settings};
 use conclave_xmpp::BareJid;
+use conclave_xmpp::access::DomainLists;
 use conclave_xmpp::component::Secrets;
 use conclave_xmpp::jid::a_labels;
 
@@ -11,6 +12,7 @@ use super::RemoteKind;
 /// Compares domains by their A-labels, so that the other spelling of an internationalised name evades no rule.
 pub(super) struct Policy {
     terms: ServiceTerms,
+    pub lists: DomainLists,
     ours: [BareJid; 2],
     has_s2s: bool,
     push_only: Vec<BareJid>,
@@ -20,13 +22,18 @@ pub(super) struct Policy {
 
 impl Policy {
     pub fn new(settings: &Settings, service: &ServiceSettings, secrets: Secrets) -> Policy {
-        let (mut terms, _) = ServiceTerms::read(service, &settings.of_the_service());
-        let mut ours = [settings.domain.clone(), settings.service_domain.clone()];
-        let mut push_only = settings.s2s_push_only.clone();
-        for domain in terms.s2s_allow.iter_mut().chain(&mut terms.s2s_deny).chain(&mut ours).chain(&mut push_only) {
-            *domain = BareJid::from_stored(&a_labels(domain.as_str()));
-        }
-        Policy { terms, ours, has_s2s: settings.has_s2s(), push_only, secrets }
+        let (terms, _) = ServiceTerms::read(service, &settings.of_the_service());
+        let lists = terms.domain_lists(settings, &Vec::from_iter(secrets.keys().cloned()));
+
+        let ours = [&settings.domain, &settings.service_domain].map(|domain| domain.to_bare_with_a_labels());
+        let push_only = settings.s2s_push_only.iter().map(|domain| domain.to_bare_with_a_labels()).collect();
+        Policy { terms, lists, ours, has_s2s: settings.has_s2s(), push_only, secrets }
+    }
+
+    /// Takes the new content of `components_file`.
+    pub fn set_secrets(&mut self, settings: &Settings, secrets: Secrets) {
+        self.lists = self.terms.domain_lists(settings, &Vec::from_iter(secrets.keys().cloned()));
+        self.secrets = secrets;
     }
 
     pub fn kind_of(&self, domain: &str) -> Option<RemoteKind> {
@@ -43,7 +50,7 @@ impl Policy {
     }
 
     fn allows_server(&self, name: &str) -> bool {
-        (self.push_only.is_empty() || self.is_push_service(name)) && self.terms.allows_server(name)
+        (self.push_only.is_empty() || self.is_push_service(name)) && self.lists.sanction_of(name).is_none()
     }
 
     fn is_push_service(&self, name: &str) -> bool {

@@ -12,6 +12,8 @@ use conclave_node::locks::Locked;
 use conclave_node::tasks;
 use conclave_node::telemetry::dependencies::Occasion;
 use conclave_node::telemetry::logging::Seldom;
+use conclave_xmpp::access::DomainLists;
+use conclave_xmpp::component::Secrets;
 use conclave_xmpp::peer::{End, PeerLimits};
 use conclave_xmpp::{BareJid, StreamCondition};
 use tokio::sync::watch;
@@ -27,6 +29,7 @@ use crate::port::Port;
 pub struct Transport {
     pub(super) settings: Arc<Settings>,
     pub(super) policy: watch::Sender<Policy>,
+    component_domains: watch::Sender<Vec<BareJid>>,
     pub(super) federation: Option<Federation>,
     pub(super) dialback_secret: [u8; 32],
     /// The node to which connections are forwarded.
@@ -63,6 +66,7 @@ impl Transport {
         Arc::new(Transport {
             policy: watch::Sender::new(Policy::new(&settings, service, setup.components)),
             settings,
+            component_domains: setup.component_domains,
             federation: setup.federation,
             dialback_secret: secret,
             gateway: watch::Sender::new(None),
@@ -76,6 +80,11 @@ impl Transport {
     /// Which kind of remote serves `domain`; `None` if there is no way to it, or if it is denied.
     pub fn kind_of(&self, domain: &str) -> Option<RemoteKind> {
         self.policy.borrow().kind_of(domain)
+    }
+
+    /// `s2s_allow` and `s2s_deny`. They also apply behind a host, where [`Transport::kind_of`] ignores them.
+    pub fn domain_lists(&self) -> DomainLists {
+        self.policy.borrow().lists.clone()
     }
 
     /// Whether `s2s_push_only` limits the stanzas to and from `domain`. It does not apply to the host or to components.
@@ -185,7 +194,10 @@ impl Transport {
         let components = async {
             self.settings.components_file.as_ref()?;
             let known = self.policy.borrow().secrets.clone();
-            let apply = |secrets| self.policy.send_modify(|policy| policy.secrets = secrets);
+            let apply = |secrets: Secrets| {
+                self.component_domains.send_replace(secrets.keys().cloned().collect());
+                self.policy.send_modify(|policy| policy.set_secrets(&self.settings, secrets));
+            };
             files::follow("components_file", &self.settings, files::components, known, apply).await
         };
         let authorities = async {

@@ -51,6 +51,11 @@ impl Jid {
         }
     }
 
+    /// The bare JID in the one spelling under which a table finds both.
+    pub fn to_bare_with_a_labels(&self) -> BareJid {
+        self.spelt_like([&*a_labels(self.domain())]).to_bare()
+    }
+
     fn at_domain(&self, domain: &str) -> Jid {
         let end = self.bare_end();
         let start = end - self.domain().len();

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use conclave_xmpp::access::Sanctions;
 use conclave_xmpp::{BareJid, Element, Fragment, Head, Iq, IqKind, Jid, PresenceKind, Stanza, StanzaError, Timestamp, ns};
 
 use super::{login, unread};
@@ -36,7 +37,10 @@ pub struct AccountPlan {
 }
 
 /// The directory of a plan, whose stanzas go nowhere.
-struct NoAccounts;
+#[derive(Default)]
+struct NoAccounts {
+    sanctions: Sanctions,
+}
 
 impl AccountDirectory for NoAccounts {
     fn is_remote(&self, _: &Jid) -> bool {
@@ -53,6 +57,10 @@ impl AccountDirectory for NoAccounts {
 
     fn is_being_deleted(&self, _: &BareJid) -> bool {
         false
+    }
+
+    fn sanctions(&self) -> &Sanctions {
+        &self.sanctions
     }
 
     fn secret(&self) -> [u8; 32] {
@@ -73,7 +81,7 @@ impl AccountPlan {
 
     /// Reads a `<user/>`. A part that a rule refuses becomes a loss, and costs no other part.
     pub fn of(account: BareJid, user: &Element, now: Timestamp, feature_level: u32) -> AccountPlan {
-        let (serial, directory) = (Serial::default(), Arc::new(NoAccounts));
+        let (serial, directory) = (Serial::default(), Arc::new(NoAccounts::default()));
         let at = Circumstances { now, clock: 0, serial, index: 0, node: 0, disk_full: false, feature_level, directory };
         let mut plan = AccountPlan { account, decision: Decision::new(Default::default(), at), losses: BTreeSet::new() };
         for item in inside(user, "query", ns::ROSTER) {

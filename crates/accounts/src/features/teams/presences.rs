@@ -5,9 +5,9 @@
 
 use conclave_xmpp::{BareJid, Jid};
 
-use crate::features::subscription::Subscription;
+use crate::features::subscription::{self, Subscription};
 use crate::features::{caps, pep, presence};
-use crate::{AccountData, BoundSession, Content, Decision, Delivery};
+use crate::{AccountData, BoundSession, Content, Decision};
 
 /// Whether a new contact may cause envelopes.
 pub(super) fn has_greeting(decision: &Decision, account: &BareJid) -> bool {
@@ -34,9 +34,7 @@ pub(super) fn follow(decision: &mut Decision, account: &BareJid, before: &Accoun
         caps::probe_items(decision, session, publishers.iter().cloned());
     }
 
-    for (_, request) in after.shown_requests(account).filter(|(contact, _)| before.shares_team(contact)) {
-        decision.send(&available, Delivery::Account, request);
-    }
+    subscription::show_requests(decision, account, &available, |contact| before.shares_team(contact));
 }
 
 /// The unblocked contacts that have such a subscription in `one`, but not in `other`.

@@ -78,7 +78,7 @@ fn a_shard_gets_the_open_deletions_without_a_copy() {
     delete(&mut meta).unwrap();
 
     let published = meta.clone();
-    let directory = crate::home::Directory::of(&published, 0, Default::default());
+    let directory = crate::home::Directory::of(&published, 0, Default::default(), Default::default());
     assert!(directory.being_deleted.is_clone_of(meta.deleted_accounts()));
     assert!(published.has_lives_of(&meta));
 

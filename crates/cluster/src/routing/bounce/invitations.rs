@@ -19,7 +19,9 @@ pub(super) fn to_inviter(stanza: &Stanza, invitee: &Jid, rooms: &BareJid, why: U
     let at = inviter.to_bare();
     let who = if at == room { "the invitee".to_owned() } else { invitee.to_bare().to_string() };
     let error = match why {
-        Undelivered::CopyGone | Undelivered::NoServer | Undelivered::PushOnly | Undelivered::TooLong => super::error(why)?,
+        Undelivered::CopyGone | Undelivered::NoServer | Undelivered::PushOnly | Undelivered::Banned | Undelivered::TooLong => {
+            super::error(why)?
+        }
         Undelivered::Crowded => {
             StanzaError::wait(format!("the queue of {who} is full (`outbound_queue_*_max`); send the invitation again later"))
         }

@@ -146,6 +146,9 @@ fn check_bannable(node: &Node, jid: &BareJid) -> Result<(), String> {
     if !service.domains.is_remote(jid) {
         return Err(format!("{jid} is a local address; use `conclave user suspend`"));
     }
+    if jid.local() == Some("*") {
+        return Err(format!("{jid} is no pattern; the setting `s2s_deny` refuses a whole server"));
+    }
     if service.admins.iter().any(|admin| admin.is_same(jid)) {
         return Err(format!("{jid} is a service admin; remove it from the setting `admins` first"));
     }

@@ -172,13 +172,14 @@ impl Sanction {
         use Grant::*;
 
         match self {
-            Sanction::None | Sanction::RoomBan | Sanction::Block | Sanction::Deletion => &[],
+            Sanction::None
+            | Sanction::RoomBan
+            | Sanction::Block
+            | Sanction::ServiceBan
+            | Sanction::Suspension
+            | Sanction::Deletion => &[],
             Sanction::LostMembership | Sanction::LeavingGroup => &[OlderToken],
             Sanction::LeavingAdmins => &[Seat],
-            Sanction::ServiceBan => {
-                &[Mention, OwnToken, Presence, RosterItem, MessageToSubject, RelayedInvitation, StoredRequest]
-            }
-            Sanction::Suspension => &[StoredRequest],
             Sanction::NewPassword => &[PasswordChange],
             Sanction::Reset => &[OwnToken, UploadSlot],
             // The link accepts the old password, so the device also gets all that needs only a login.
