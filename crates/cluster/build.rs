@@ -16,6 +16,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     config
         .bytes([".conclave.account_steps.v1", ".conclave.delivery.v1", ".conclave.journal.v1"])
         .btree_map([".conclave.journal.v1"]);
-    config.boxed(".conclave.journal.v1.Page.cover").compile_fds(descriptors)?;
+    config.boxed(".conclave.journal.v1.Page.cover").boxed(".conclave.accounts.v1.Change.change.put");
+    config.compile_fds(descriptors)?;
     Ok(())
 }

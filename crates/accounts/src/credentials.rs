@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use conclave_xmpp::access::{OUTDATED_LOGIN, Standing};
 use conclave_xmpp::{BareJid, Credentials};
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use sha2::{Digest, Sha256};
@@ -13,14 +14,14 @@ use sha2::{Digest, Sha256};
 pub struct Accounts {
     secret: Option<Secret>,
     accounts: RedBlackTreeMapSync<BareJid, Account>,
-    /// An index into `accounts`.
-    suspended: AccountSet,
+    /// An index into `accounts`: each standing that is not the default.
+    standings: RedBlackTreeMapSync<BareJid, Standing>,
     /// Another index: the console admins that are not suspended.
     admins: AccountSet,
 }
 
 /// A set of accounts whose clones share unchanged data.
-pub type AccountSet = RedBlackTreeSetSync<BareJid>;
+type AccountSet = RedBlackTreeSetSync<BareJid>;
 
 /// One account.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -40,6 +41,12 @@ pub struct Account {
     pub is_admin: bool,
     /// How often a link has reset the password. Sessions that logged in at a lower count end. Since feature level 19.
     pub resets: u64,
+    /// See [`Standing`]. Meta sets this and the next two fields for every request. Since feature level 21.
+    pub login_version: u64,
+    /// See [`Standing`].
+    pub reset_version: u64,
+    /// The keys of the password that a lockout has ended, until the account has a new one. The lost device knows that password.
+    pub locked_out_keys: Option<Arc<Credentials>>,
 }
 
 impl Account {
@@ -53,7 +60,15 @@ impl Account {
             is_imported: false,
             is_admin: false,
             resets: 0,
+            login_version: 0,
+            reset_version: 0,
+            locked_out_keys: None,
         }
+    }
+
+    /// What decides its sanctions.
+    pub fn standing(&self) -> Standing {
+        Standing { is_suspended: self.is_suspended, login_version: self.login_version, reset_version: self.reset_version }
     }
 }
 
@@ -168,8 +183,8 @@ pub enum AccountRefusal {
     /// The account is suspended, so it gets no reset.
     #[error("the account {0} is suspended; end the suspension first")]
     Suspended(BareJid),
-    /// The session that asks logged in before the last reset of the password.
-    #[error("the password was reset after this session began; log in again")]
+    /// The session that asks logged in before the last change or reset of the password.
+    #[error("{OUTDATED_LOGIN}")]
     ResetSinceLogin,
 }
 
@@ -235,14 +250,27 @@ impl Accounts {
             AccountChange::Begin(secret) => self.secret = Some(secret.clone()),
             AccountChange::Put(jid, account) => {
                 self.accounts.insert_mut(jid.clone(), account.clone());
-                update_index(&mut self.suspended, jid, account.is_suspended);
+                self.update_standing(jid, account.standing());
                 update_index(&mut self.admins, jid, account.is_admin && !account.is_suspended);
             }
             AccountChange::Delete(jid) => {
                 self.accounts.remove_mut(jid);
-                update_index(&mut self.suspended, jid, false);
+                self.update_standing(jid, Standing::default());
                 update_index(&mut self.admins, jid, false);
             }
+        }
+    }
+
+    /// Like `update_index`, this touches the index only if it changes.
+    fn update_standing(&mut self, jid: &BareJid, standing: Standing) {
+        if self.standings.get(jid).copied().unwrap_or_default() == standing {
+            return;
+        }
+
+        if standing == Standing::default() {
+            self.standings.remove_mut(jid);
+        } else {
+            self.standings.insert_mut(jid.clone(), standing);
         }
     }
 
@@ -251,9 +279,9 @@ impl Accounts {
         self.admins.iter()
     }
 
-    /// The suspended accounts.
-    pub fn suspended(&self) -> AccountSet {
-        self.suspended.clone()
+    /// Each standing that is not the default.
+    pub fn standings(&self) -> RedBlackTreeMapSync<BareJid, Standing> {
+        self.standings.clone()
     }
 
     /// The credentials of an account, if it exists.

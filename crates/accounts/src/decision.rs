@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use conclave_xmpp::access::Sanctions;
+use conclave_xmpp::access::{Grant, Sanctions, outdated_login};
 use conclave_xmpp::{
     BareJid, Element, Encoded, Feature, Jid, Session, StanzaError, StanzaName, StanzaWriter, Timestamp, keyed_hash,
 };
@@ -75,6 +75,8 @@ pub struct Decision {
     pub reports: Reports,
     /// What the steps do to seats in remote rooms.
     pub seat_counts: SeatCounts,
+    /// The version of the login of the session that asks, if one does. Its slots and registrations store it.
+    pub login_version: u64,
     pub(crate) at: Circumstances,
 }
 
@@ -86,7 +88,15 @@ pub fn disk_full() -> StanzaError {
 impl Decision {
     /// Begins a decision on `state`, which includes all entries in flight.
     pub fn new(state: BoundSessions, at: Circumstances) -> Decision {
-        Decision { state, steps: Vec::new(), dropped: 0, reports: Reports::default(), seat_counts: SeatCounts::default(), at }
+        Decision {
+            state,
+            steps: Vec::new(),
+            dropped: 0,
+            login_version: 0,
+            reports: Reports::default(),
+            seat_counts: SeatCounts::default(),
+            at,
+        }
     }
 
     /// Adds a step, and applies it to the decision's state.
@@ -195,6 +205,12 @@ impl Decision {
             return Ok(());
         }
         Err(StanzaError::wait("the recipient's nodes are busy or cannot be reached; try again later"))
+    }
+
+    /// Refuses a new grant to a session whose password has been replaced.
+    pub(crate) fn check_login(&self, account: &BareJid) -> Result<(), StanzaError> {
+        let is_current = self.at.directory.sanctions().allows_from_login(account, Grant::Login, self.login_version);
+        if is_current { Ok(()) } else { Err(outdated_login()) }
     }
 
     pub(crate) fn check_disk(&self) -> Result<(), StanzaError> {

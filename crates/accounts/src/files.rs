@@ -28,6 +28,8 @@ pub type LogPosition = (u64, u64);
 pub struct FileRecord {
     /// The uploader: an account, or the domain of a component.
     pub owner: BareJid,
+    /// The version of the login that asked for the slot. Since feature level 21.
+    pub login_version: u64,
     /// The entry that made the slot.
     pub slot: LogPosition,
     /// The size in bytes.

@@ -80,6 +80,8 @@ pub struct SnapshotHeader {
     pub generation: u64,
     /// How often the account's password had been reset when the client logged in.
     pub resets: u64,
+    /// The version of the session's login. Since feature level 21.
+    pub login_version: u64,
     /// Whether the session was bound with the account features of level 10.
     pub has_account_features: bool,
     /// Whether the session has enabled push. If so, the standby adopts it first when its node dies.
@@ -226,6 +228,7 @@ mod tests {
             jid,
             generation: 2,
             resets: 4,
+            login_version: 5,
             revocations: 5,
             moves: 3,
             seconds: 300,

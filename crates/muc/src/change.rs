@@ -428,6 +428,8 @@ pub struct InviteToken {
     pub token: CompactString,
     /// The account that issued the invite token.
     pub creator: BareJid,
+    /// The version of the creator's login. Since feature level 21.
+    pub login_version: u64,
     /// When the invite token expires.
     pub until: Timestamp,
     /// How many more times the invite token may be used; `None` means unlimited.

@@ -19,6 +19,8 @@ use crate::room::{Outcome, Room, RoomState, answer};
 pub struct RoomRequest {
     /// The session that asks.
     pub session: Session,
+    /// The version of the session's login. See [`conclave_xmpp::access::Standing`].
+    pub login_version: u64,
     /// The node incarnation that holds the session's connection.
     pub attachment: Attachment,
     /// The sequence number of this request within the session. Together with the session's id, it identifies retries.

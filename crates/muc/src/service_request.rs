@@ -185,6 +185,7 @@ impl ServiceRequest {
         room.decide(
             &RoomRequest {
                 session,
+                login_version: 0,
                 attachment: Attachment(0),
                 number: 0,
                 floor: 0,

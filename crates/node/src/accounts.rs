@@ -9,7 +9,6 @@ pub mod invitations;
 pub mod links;
 mod lockouts;
 pub mod outside_logins;
-mod own_accounts;
 mod teams;
 #[cfg(test)]
 mod tests;
@@ -52,6 +51,9 @@ pub enum AccountError {
     Name(String),
     #[error("{0}")]
     Password(CredentialsError),
+    /// A link was given the password that a lockout has ended.
+    #[error("the lost device knows this password; choose another one")]
+    LockedOutPassword,
     #[error("{0}")]
     Refused(AccountRefusal),
     /// Meta did not confirm the change. It may or may not have been applied.
@@ -185,7 +187,7 @@ impl AccountStore {
         self.meta().check_level(Feature::OutsideLogins).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))
     }
 
-    fn meta(&self) -> Arc<Meta> {
+    pub(crate) fn meta(&self) -> Arc<Meta> {
         self.meta.borrow().clone()
     }
 
@@ -232,7 +234,7 @@ impl AccountStore {
     }
 
     /// Derives credentials from a password.
-    async fn derive(&self, password: &str) -> Result<Credentials, AccountError> {
+    pub(crate) async fn derive(&self, password: &str) -> Result<Credentials, AccountError> {
         let (password, iterations) = (password.to_owned(), self.iterations);
         let derive = move || Credentials::derive(&password, &seed::fresh()[..SALT_BYTES], iterations);
         on_blocking_thread(derive).await.map_err(AccountError::Password)
@@ -246,7 +248,7 @@ impl AccountStore {
         Ok(())
     }
 
-    async fn ask(&self, request: MetaRequest) -> Result<(), AccountError> {
+    pub(crate) async fn ask(&self, request: MetaRequest) -> Result<(), AccountError> {
         match self.cluster.ask(request).await {
             Ok(_) => Ok(()),
             Err(MetaError::Refused(MetaRefusal::Account(refusal))) => Err(AccountError::Refused(refusal)),

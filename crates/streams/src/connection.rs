@@ -103,6 +103,7 @@ async fn served(tcp: TcpStream, client: &mut RemoteEnd, slot: Option<&mut Connec
         account: None,
         generation: 0,
         resets: 0,
+        login_version: 0,
         checked: None,
         session: None,
         managed: None,
@@ -135,6 +136,8 @@ struct Connection {
     generation: u64,
     /// How often that account's password had been reset at the login.
     resets: u64,
+    /// The account's `login_version` at the login.
+    login_version: u64,
     /// `None` again once the client has a session.
     checked: Option<Box<login::Checked>>,
     session: Option<OpenSession>,

@@ -4,9 +4,9 @@
 
 mod domain_lists;
 
-use rpds::RedBlackTreeSetSync;
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
-use crate::{BareJid, Jid};
+use crate::{BareJid, Condition, Jid, StanzaError};
 pub use domain_lists::DomainLists;
 
 /// A measure of the service's admins against an address. Rooms and blocklists judge their own measures.
@@ -14,6 +14,10 @@ pub use domain_lists::DomainLists;
 pub enum Sanction {
     /// A local account is suspended.
     Suspension,
+    /// The account has got another password or source since the login that made the grant.
+    NewPassword,
+    /// The account has had a reset or a lockout since the login that made the grant.
+    Reset,
     /// A remote address is banned.
     Ban,
     /// `s2s_deny` covers the domain.
@@ -25,6 +29,8 @@ pub enum Sanction {
 /// Something that an address may do, or has left behind.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Grant {
+    /// A login's right to bind a session, to change its account, and to make tokens, slots and registrations.
+    Login,
     /// A session, with its seats in rooms.
     Session,
     /// A stanza that the holder sends.
@@ -37,6 +43,10 @@ pub enum Grant {
     RoomToken,
     /// The holder's unanswered subscription request.
     StoredRequest,
+    /// A slot for an upload.
+    UploadSlot,
+    /// An app's registration for pushes.
+    PushRegistration,
 }
 
 /// What becomes of a grant.
@@ -56,29 +66,80 @@ pub fn fate(sanction: Sanction, grant: Grant) -> Fate {
 
     match sanction {
         Sanction::Suspension => match grant {
-            Session => Fate::Ends,
-            StanzaFrom | RelayedStanza | RoomToken | StoredRequest => Fate::Rests,
+            Session | PushRegistration => Fate::Ends,
+            Login | StanzaFrom | RelayedStanza | RoomToken | StoredRequest | UploadSlot => Fate::Rests,
             // The account collects offline messages.
             StanzaTo => Fate::Stays,
+        },
+        Sanction::NewPassword => match grant {
+            Login | PushRegistration => Fate::Ends,
+            Session | StanzaFrom | StanzaTo | RelayedStanza | RoomToken | StoredRequest | UploadSlot => Fate::Stays,
+        },
+        Sanction::Reset => match grant {
+            Login | Session | RoomToken | UploadSlot | PushRegistration => Fate::Ends,
+            StanzaFrom | StanzaTo | RelayedStanza | StoredRequest => Fate::Stays,
         },
         Sanction::Ban | Sanction::DeniedDomain => match grant {
             Session => Fate::Ends,
             StanzaFrom | StanzaTo | RelayedStanza | RoomToken | StoredRequest => Fate::Rests,
+            // A remote address has none of its own.
+            Login | UploadSlot | PushRegistration => Fate::Stays,
         },
         Sanction::UnlistedDomain => match grant {
             Session => Fate::Ends,
             StanzaFrom | StanzaTo | RoomToken | StoredRequest => Fate::Rests,
             // The partner's room answers for its occupants, as it does for their lines.
             RelayedStanza => Fate::Stays,
+            Login | UploadSlot | PushRegistration => Fate::Stays,
         },
     }
 }
 
+/// What decides the sanctions of a local account.
+///
+/// A session notes the account's `login_version` at its login, and its grants store that number. So one entry in meta outdates them
+/// all. Both versions stay 0 below feature level 21.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Standing {
+    /// Whether the account is suspended.
+    pub is_suspended: bool,
+    /// Rises with each new password, new source, reset or lockout.
+    pub login_version: u64,
+    /// What `login_version` was after the last reset or lockout.
+    pub reset_version: u64,
+}
+
+impl Standing {
+    /// Whether the account's grant works now, if a login of this version has made it.
+    pub fn allows(self, grant: Grant, login_version: u64) -> bool {
+        leave_alone(self.sanctions(login_version), grant)
+    }
+
+    /// A version above the account's is current, because this copy of meta may lag.
+    fn sanctions(self, login_version: u64) -> impl Iterator<Item = Sanction> {
+        debug_assert!(self.reset_version <= self.login_version, "a reset is ahead of its account: {self:?}");
+
+        let sanctions = [
+            self.is_suspended.then_some(Sanction::Suspension),
+            (login_version < self.login_version).then_some(Sanction::NewPassword),
+            (login_version < self.reset_version).then_some(Sanction::Reset),
+        ];
+        sanctions.into_iter().flatten()
+    }
+}
+
+fn leave_alone(mut sanctions: impl Iterator<Item = Sanction>, grant: Grant) -> bool {
+    sanctions.all(|sanction| fate(sanction, grant) == Fate::Stays)
+}
+
+/// The version of a grant that belongs to no single login.
+const OF_ANY_LOGIN: u64 = u64::MAX;
+
 /// The sanctions that are in force. Clones share their memory.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Sanctions {
-    /// The suspended accounts.
-    pub suspended: RedBlackTreeSetSync<BareJid>,
+    /// The local accounts whose standing is not the default.
+    pub accounts: RedBlackTreeMapSync<BareJid, Standing>,
     /// The banned addresses, each as [`Jid::to_bare_with_a_labels`] spells it.
     pub banned: RedBlackTreeSetSync<BareJid>,
     /// `s2s_allow` and `s2s_deny`.
@@ -86,19 +147,32 @@ pub struct Sanctions {
 }
 
 impl Sanctions {
-    /// Whether the grant of `holder` works now.
+    /// Whether a grant of `holder` works now, if it belongs to the address and not to one of its logins.
     pub fn allows(&self, holder: &Jid, grant: Grant) -> bool {
-        self.of(holder).all(|sanction| fate(sanction, grant) == Fate::Stays)
+        self.allows_from_login(holder, grant, OF_ANY_LOGIN)
     }
 
-    fn of(&self, holder: &Jid) -> impl Iterator<Item = Sanction> {
-        let is_suspended = !self.suspended.is_empty() && self.suspended.contains(&holder.to_bare());
-        let is_banned = !self.banned.is_empty() && self.banned.contains(&holder.to_bare_with_a_labels());
+    /// Whether a grant of `holder` works now, if a login of this version has made it.
+    pub fn allows_from_login(&self, holder: &Jid, grant: Grant, login_version: u64) -> bool {
+        leave_alone(self.of(holder, login_version), grant)
+    }
 
-        let of_domain = self.domains.sanction_of(holder.domain());
-        [is_suspended.then_some(Sanction::Suspension), is_banned.then_some(Sanction::Ban), of_domain].into_iter().flatten()
+    fn of(&self, holder: &Jid, login_version: u64) -> impl Iterator<Item = Sanction> {
+        let standing = if self.accounts.is_empty() { None } else { self.accounts.get(&holder.to_bare()) };
+        let of_account = standing.copied().unwrap_or_default().sanctions(login_version);
+
+        let is_banned = !self.banned.is_empty() && self.banned.contains(&holder.to_bare_with_a_labels());
+        of_account.chain(is_banned.then_some(Sanction::Ban)).chain(self.domains.sanction_of(holder.domain()))
     }
 }
+
+/// The error for a session whose [`Grant::Login`] has ended.
+pub fn outdated_login() -> StanzaError {
+    StanzaError::new(Condition::NotAllowed).text(OUTDATED_LOGIN)
+}
+
+/// The text of [`outdated_login`].
+pub const OUTDATED_LOGIN: &str = "the password was changed or reset after this login; log in again";
 
 #[cfg(test)]
 mod tests {
@@ -109,9 +183,19 @@ mod tests {
     }
 
     #[test]
+    fn a_reset_ends_the_tokens_of_earlier_logins_and_a_new_password_only_their_pushes() {
+        let standing = Standing { is_suspended: false, login_version: 3, reset_version: 2 };
+        let works = |grant| [1, 2, 3, 4].map(|login_version| standing.allows(grant, login_version));
+
+        assert_eq!(works(Grant::RoomToken), [false, true, true, true]);
+        assert_eq!(works(Grant::PushRegistration), [false, false, true, true]);
+    }
+
+    #[test]
     fn a_sanction_finds_its_subject_in_any_spelling_and_spares_the_site() {
+        let suspended = Standing { is_suspended: true, ..Standing::default() };
         let sanctions = Sanctions {
-            suspended: addresses("ann@site.example").into_iter().collect(),
+            accounts: [(BareJid::from_stored("ann@site.example"), suspended)].into_iter().collect(),
             banned: addresses("eve@xn--bcher-kva.example").into_iter().collect(),
             domains: DomainLists::new(
                 &addresses("example"),
@@ -135,7 +219,7 @@ mod tests {
             ("bob@other.test", Some(Sanction::UnlistedDomain)),
         ] {
             let holder = Jid::from_stored(holder);
-            assert_eq!(Vec::from_iter(sanctions.of(&holder)), Vec::from_iter(expected), "{holder}");
+            assert_eq!(Vec::from_iter(sanctions.of(&holder, 0)), Vec::from_iter(expected), "{holder}");
         }
     }
 }

@@ -273,6 +273,8 @@ features! {
     SeatRepairs = 21,
     /// The revocation of session snapshots.
     SnapshotRevocations = 21,
+    /// Grants that end with the login that made them.
+    LoginVersions = 21,
 }
 
 impl Feature {

@@ -103,7 +103,8 @@ impl Requests {
         self.sent += 1;
         self.awaited.insert(self.sent, purpose);
 
-        let request = Request { session: self.of_node.clone(), generation: 0, number: self.sent, floor: self.sent, kind };
+        let request =
+            Request { session: self.of_node.clone(), generation: 0, login_version: 0, number: self.sent, floor: self.sent, kind };
         world.with_edge(self.node, |edge, net| edge.ask(request, net));
     }
 
@@ -192,7 +193,8 @@ impl Requests {
             self.awaited.insert(number, purpose);
         }
 
-        let request = Request { session: self.session(), generation: gateway::GENERATION, number, floor: number, kind };
+        let request =
+            Request { session: self.session(), generation: gateway::GENERATION, login_version: 0, number, floor: number, kind };
         world.with_edge(self.node, |edge, net| edge.ask(request, net));
     }
 }

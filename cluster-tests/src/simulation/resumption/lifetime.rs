@@ -33,6 +33,7 @@ impl Process {
         let Login { session, options, is_resumable } = login;
         let header = SnapshotHeader {
             resets: 0,
+            login_version: 0,
             generation: self.generation_of(&session.jid.to_bare())?,
             has_account_features: true,
             has_push: false,

@@ -16,7 +16,7 @@ use crate::{AccountData, AccountIq, BoundSession, DataChange, Decision};
 pub use activity::ActivityNotices;
 pub use notifications::{PushId, PushOutcome};
 pub use rule::{Notify, PhoneRooms, WakeRule};
-pub use wakes::PushRequest;
+pub use wakes::{PushRequest, SparedSession};
 pub(crate) use wakes::{note_arrival, note_message, phone_rooms, wake_session};
 
 /// The most registrations of an account. Each costs a stanza for every push, and a reinstalled app leaves its old one behind.
@@ -41,6 +41,8 @@ pub struct PushRegistration {
     pub options: Fragment,
     /// The id of the session that enabled push; `None` if its client has closed the stream.
     pub session: Option<u64>,
+    /// The version of that session's login. Since feature level 21.
+    pub login_version: u64,
     /// When the registration ends.
     pub expires: u64,
     /// When the last push was sent.
@@ -71,6 +73,7 @@ fn set(decision: &mut Decision, request: &AccountIq, payload: &Element) -> Resul
 
 fn enable(decision: &mut Decision, request: &AccountIq, target: PushTarget, form: Option<&Element>) -> Result<(), StanzaError> {
     let (account, options) = (&request.account, form.map(Fragment::standalone).unwrap_or_default());
+    decision.check_login(account)?;
     NODE.check(&target.1)?;
     OPTIONS.check_len(options.as_str().len())?;
     if !decision.at.directory.is_remote(&target.0) {
@@ -88,6 +91,7 @@ fn enable(decision: &mut Decision, request: &AccountIq, target: PushTarget, form
     let registration = PushRegistration {
         options,
         session: decision.state.holder(&request.sender).map(|bound| bound.session.id),
+        login_version: decision.login_version,
         expires: decision.at.clock + LIFETIME_MS,
         sent: all.get(&target).and_then(|before| before.sent),
         ..PushRegistration::default()

@@ -21,6 +21,8 @@ impl Decision {
     /// Decides a request for a slot. `room` is how many more bytes of files the home's disk can take.
     pub fn give_slot(&mut self, session: &Session, iq: &Iq, terms: &UploadTerms, room: u64) -> Result<(), StanzaError> {
         let owner = session.jid.to_bare();
+        self.check_login(&owner)?;
+
         let shard = self.at.directory.shard_of(&owner);
         let result = self.make_slot(owner, shard, iq, terms, room)?;
 
@@ -41,6 +43,7 @@ impl Decision {
         let request = iq.payload().ok_or_else(|| bad_request("the IQ must have a <request/>"))?;
         let record = FileRecord {
             owner,
+            login_version: self.login_version,
             slot: (self.at.serial.epoch, self.at.serial.entry),
             name: name(request)?.into(),
             size: size(request, terms.file_bytes_max)?,

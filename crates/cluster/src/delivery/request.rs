@@ -24,6 +24,8 @@ pub struct Request {
     pub session: Session,
     /// The account's generation when the session logged in. Homes refuse the request if that account has since been deleted.
     pub generation: u64,
+    /// The version of the session's login, which its grants store. See [`conclave_xmpp::access::Standing`].
+    pub login_version: u64,
     /// The request's sequence number. It increases with each stanza of the client: see [`crate::journal::numbers`].
     pub number: u64,
     /// The lowest request number that the edge may still retry for this session at this shard. Before sending, the edge lowers
@@ -250,6 +252,7 @@ impl Request {
         let (session, number, floor) = (self.session.clone(), self.number, self.floor);
         conclave_muc::RoomRequest {
             session,
+            login_version: self.login_version,
             attachment,
             number,
             floor,
@@ -275,6 +278,7 @@ mod tests {
         Request {
             session,
             generation: 0,
+            login_version: 0,
             number: 1,
             floor: 1,
             kind: RequestKind::Room(BareJid::parse("r@c").unwrap(), stanza.into()),

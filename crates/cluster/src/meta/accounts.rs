@@ -3,6 +3,7 @@
 mod account_requests;
 mod deleted_accounts;
 mod first_logins;
+mod login_versions;
 mod resets;
 mod token_deletions;
 

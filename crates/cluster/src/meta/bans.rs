@@ -41,7 +41,11 @@ pub struct Bans {
 impl Meta {
     /// The sanctions that are in force. The caller supplies `domains`, because only a node knows its components.
     pub fn sanctions(&self, domains: DomainLists) -> Sanctions {
-        Sanctions { suspended: self.accounts().suspended(), banned: self.bans.addresses.clone(), domains }
+        // A host's users do not answer for the unused accounts of the same names here.
+        let is_hosted = self.service.get("accounts").is_some_and(|place| place == "host");
+        let accounts = if is_hosted { Default::default() } else { self.accounts().standings() };
+
+        Sanctions { accounts, banned: self.bans.addresses.clone(), domains }
     }
 }
 

@@ -14,6 +14,8 @@ impl Meta {
     /// Decides a request. The returned changes form one log entry; they are empty if the state is already as requested.
     pub fn decide(&self, request: &MetaRequest) -> Decided {
         let (mut changes, done) = self.dispatch(request)?;
+        self.set_login_versions(request, &mut changes);
+
         let ended_logins = self.protect_admins(request, &changes)?;
         changes.extend(ended_logins);
         Ok((changes, done))

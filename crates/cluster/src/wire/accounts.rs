@@ -32,18 +32,7 @@ pub fn encode_change(change: &AccountChange) -> Vec<u8> {
     use proto::change::Change as To;
     let change = match change {
         AccountChange::Begin(secret) => To::Begin(proto::Begin { secret: secret.0.to_vec() }),
-        AccountChange::Put(jid, Account { credentials, generation, source, is_suspended, is_imported, is_admin, resets }) => {
-            To::Put(proto::Account {
-                jid: jid.to_string(),
-                credentials: Some(from_credentials(credentials)),
-                generation: *generation,
-                source: from_source(source),
-                suspended: *is_suspended,
-                imported: *is_imported,
-                admin: *is_admin,
-                resets: *resets,
-            })
-        }
+        AccountChange::Put(jid, account) => To::Put(Box::new(encode_account(jid, account))),
         AccountChange::Delete(jid) => To::Delete(jid.to_string()),
     };
     proto::Change { change: Some(change) }.encode_to_vec()
@@ -55,20 +44,43 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<AccountChange> {
     let change = proto::Change::decode(bytes).map_err(malformed)?.change.ok_or_else(|| lacks("a known change type"))?;
     Ok(match change {
         From::Begin(begin) => AccountChange::Begin(to_secret(&begin.secret)?),
-        From::Put(proto::Account { jid, credentials, generation, source, suspended, imported, admin, resets }) => {
-            AccountChange::Put(
-                BareJid::from_stored(&jid),
-                Account {
-                    is_suspended: suspended,
-                    is_imported: imported,
-                    is_admin: admin,
-                    resets,
-                    ..Account::new(to_credentials(credentials)?, generation, to_source(source))
-                },
-            )
-        }
-
+        From::Put(account) => AccountChange::Put(BareJid::from_stored(&account.jid), decode_account(*account)?),
         From::Delete(jid) => AccountChange::Delete(BareJid::from_stored(&jid)),
+    })
+}
+
+fn encode_account(jid: &BareJid, account: &Account) -> proto::Account {
+    proto::Account {
+        jid: jid.to_string(),
+        credentials: Some(from_credentials(&account.credentials)),
+        generation: account.generation,
+        source: from_source(&account.source),
+        suspended: account.is_suspended,
+        imported: account.is_imported,
+        admin: account.is_admin,
+        resets: account.resets,
+        login_version: account.login_version,
+        reset_version: account.reset_version,
+        locked_out_keys: account.locked_out_keys.as_deref().map(from_credentials),
+    }
+}
+
+fn decode_account(account: proto::Account) -> Decoded<Account> {
+    if account.reset_version > account.login_version {
+        return Err(lacks("a login version that covers its last reset"));
+    }
+
+    Ok(Account {
+        credentials: to_credentials(account.credentials)?.into(),
+        generation: account.generation,
+        source: to_source(account.source),
+        is_suspended: account.suspended,
+        is_imported: account.imported,
+        is_admin: account.admin,
+        resets: account.resets,
+        login_version: account.login_version,
+        reset_version: account.reset_version,
+        locked_out_keys: account.locked_out_keys.map(|keys| to_credentials(Some(keys))).transpose()?.map(Into::into),
     })
 }
 
@@ -149,6 +161,15 @@ mod tests {
         for change in [
             AccountChange::Begin(Secret([3; 32])),
             AccountChange::Put(jid.clone(), Account { generation: 4, resets: 2, is_admin: true, ..first(credentials()) }),
+            AccountChange::Put(
+                jid.clone(),
+                Account {
+                    login_version: 3,
+                    reset_version: 2,
+                    locked_out_keys: Some(credentials().into()),
+                    ..first(credentials())
+                },
+            ),
             AccountChange::Put(jid.clone(), Account { is_suspended: true, ..first(Credentials { sha1: None, ..credentials() }) }),
             AccountChange::Put(
                 jid.clone(),

@@ -52,25 +52,25 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Verdict {
 }
 
 fn encode_record(record: &FileRecord) -> proto::Record {
-    let FileRecord { slot: (epoch, entry), size, since, .. } = *record;
+    let FileRecord { slot: (epoch, entry), login_version, size, since, .. } = *record;
     let stage = Some(match record.stage {
         FileStage::Slot => Stage::Slot(Nothing {}),
         FileStage::Stored(content) => Stage::Stored(encode_content(content)),
         FileStage::Ended => Stage::Ended(Nothing {}),
     });
     let (owner, name, media_type) = (record.owner.to_string(), record.name.to_string(), record.media_type.to_string());
-    proto::Record { owner, epoch, entry, size, name, media_type, since, stage }
+    proto::Record { owner, login_version, epoch, entry, size, name, media_type, since, stage }
 }
 
 fn decode_record(record: proto::Record) -> Decoded<FileRecord> {
-    let proto::Record { owner, epoch, entry, size, name, media_type, since, stage } = record;
+    let proto::Record { owner, login_version, epoch, entry, size, name, media_type, since, stage } = record;
     let stage = match stage.ok_or_else(|| Undecodable::lacks("a known stage of a file"))? {
         Stage::Slot(_) => FileStage::Slot,
         Stage::Stored(content) => FileStage::Stored(decode_content(content)?),
         Stage::Ended(_) => FileStage::Ended,
     };
     let (owner, name, media_type) = (BareJid::from_stored(&owner), name.into(), media_type.into());
-    Ok(FileRecord { owner, slot: (epoch, entry), size, name, media_type, stage, since })
+    Ok(FileRecord { owner, login_version, slot: (epoch, entry), size, name, media_type, stage, since })
 }
 
 fn encode_content(FileContent { hash, is_in_bucket }: FileContent) -> proto::Content {

@@ -46,6 +46,7 @@ impl Kept {
     fn ask(&mut self, session: Session, attachment: Attachment, what: RequestBody) {
         let request = RoomRequest {
             session: session.clone(),
+            login_version: 0,
             attachment,
             number: 1,
             floor: 1,

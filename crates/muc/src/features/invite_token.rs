@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::access::Grant;
+use conclave_xmpp::access::{Grant, OUTDATED_LOGIN};
 use conclave_xmpp::{BareJid, Condition, Element, Feature, IqKind, Presence, Timestamp, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
@@ -55,6 +55,10 @@ fn may_invite(existing: &RoomState, authority: Affiliation) -> bool {
 
 fn issue(iq: &RoomIq, asker: &Asker) -> Result<Outcome, Refusal> {
     let RoomIq { existing, payload: asked, request, context, .. } = *iq;
+    let login_version = request.login_version;
+    if !context.service.sanctions.allows_from_login(&asker.jid, Grant::Login, login_version) {
+        return Err(Refusal::not_allowed(OUTDATED_LOGIN));
+    }
     if existing.config.secret.is_some() {
         return Err(Refusal::not_allowed("a token cannot replace this room's password; send an invitation instead"));
     }
@@ -67,7 +71,7 @@ fn issue(iq: &RoomIq, asker: &Asker) -> Result<Outcome, Refusal> {
     let hash = keyed_hash(&existing.occupant_key, &secret);
     let token = hex::encode(&hash[..TOKEN_BYTES]).into();
     let until = context.now.plus(u64::from(delay) * 1000);
-    let issued = InviteToken { token, creator: asker.jid.clone(), until, left: number(asked, "counter")? };
+    let issued = InviteToken { token, creator: asker.jid.clone(), login_version, until, left: number(asked, "counter")? };
     Ok(Outcome::Log(Change::Token(TokenChange::Issued(issued))))
 }
 
@@ -118,7 +122,7 @@ pub(crate) fn given<'a>(
     let password = password::given(stanza).filter(|_| authority == Affiliation::None && takes_tokens)?;
     let token = valid(existing, context.now).find(|token| token.token == password)?;
 
-    let is_allowed = context.service.sanctions.allows(&token.creator, Grant::RoomToken);
+    let is_allowed = context.service.sanctions.allows_from_login(&token.creator, Grant::RoomToken, token.login_version);
     let may_still_invite = may_invite(existing, existing.authority(&token.creator, &context.service));
     (may_still_invite && is_allowed).then_some(token)
 }

@@ -168,6 +168,8 @@ impl AccountStore {
         let turn = self.turn().await?;
         // The leader checks this again. A refusal here saves the derivation of the keys.
         let invitation = self.meta().invitation_for(&digest, &account, now).map_err(AccountError::Refused)?.clone();
+        self.check_not_locked_out(&account, password).await?;
+
         let new = Some((account.clone(), self.derive(password).await?));
         self.ask(MetaRequest::UseInvitation(InvitationUse { digest, now, account: new, full_name })).await?;
         match invitation.kind {

@@ -6,7 +6,7 @@ use conclave_xmpp::{BareJid, Feature};
 use tracing::info;
 
 use super::invitations::{NewInvitation, new_reset, new_token};
-use super::{AccountError, AccountStore};
+use super::{AccountError, AccountStore, on_blocking_thread};
 
 const NO_LEADER: &str =
     "the cluster does not respond, and no device was locked out; make sure that a majority of the nodes is running";
@@ -47,5 +47,14 @@ impl AccountStore {
 
         self.cluster.wait_for_peers().await;
         Ok(link)
+    }
+
+    /// People type the password that they know, which would let the lost device in again.
+    pub(super) async fn check_not_locked_out(&self, account: &BareJid, password: &str) -> Result<(), AccountError> {
+        let Some(keys) = self.get(account).and_then(|found| found.locked_out_keys) else { return Ok(()) };
+
+        let password = password.to_owned();
+        let is_same = on_blocking_thread(move || keys.verify_plain(&password)).await;
+        if is_same { Err(AccountError::LockedOutPassword) } else { Ok(()) }
     }
 }

@@ -42,7 +42,14 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
         // connection may assign request numbers for that session.
         let number = hub.sessions.next_id();
 
-        let request = Request { session: Session { jid: from, id: hub.own.id }, generation: 0, number, floor: number, kind };
+        let request = Request {
+            session: Session { jid: from, id: hub.own.id },
+            generation: 0,
+            login_version: 0,
+            number,
+            floor: number,
+            kind,
+        };
         hub.put(hub.shard_of(&at), PendingRequest { request, turn: Turn { permit, ..Turn::default() }, done: None });
     }
 }

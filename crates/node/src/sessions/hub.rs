@@ -196,7 +196,9 @@ impl Hub {
             let number = handle.next_number.fetch_add(1, Ordering::Relaxed);
             Numbered { number, floor: number }
         });
-        let request = Request { session: handle.session.clone(), generation: handle.generation, number, floor, kind };
+        let login_version = handle.login_version();
+        let request =
+            Request { session: handle.session.clone(), generation: handle.generation, login_version, number, floor, kind };
         let (done, answer) = oneshot::channel();
         self.put(shard, PendingRequest { request, turn, done: Some(done) });
         answer
@@ -331,7 +333,7 @@ impl Hub {
     fn ask_as(&self, session: &Session, shard: u16, kind: RequestKind) -> HomeDecision {
         let number = self.sessions.next_id();
         let (done, answer) = oneshot::channel();
-        let request = Request { session: session.clone(), generation: 0, number, floor: number, kind };
+        let request = Request { session: session.clone(), generation: 0, login_version: 0, number, floor: number, kind };
         self.put(shard, PendingRequest { request, turn: Turn::default(), done: Some(done) });
         answer
     }

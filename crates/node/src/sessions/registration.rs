@@ -2,6 +2,7 @@
 
 mod administration;
 mod invitations;
+mod own_accounts;
 mod resets;
 
 use std::collections::HashMap;
@@ -9,8 +10,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use conclave_accounts::AccountRefusal;
-use conclave_accounts::features::push::PushRequest;
+use conclave_accounts::features::push::{PushRequest, SparedSession};
 use conclave_accounts::features::registration::Registration;
+use conclave_xmpp::access::{Grant, outdated_login};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Condition, Element, Iq, Session, Stanza, StanzaError};
 use tokio::time::{Instant, sleep, timeout};
@@ -64,23 +66,26 @@ impl Registrar {
         let _ = done.await;
     }
 
-    async fn run(&self, asker: &SessionHandle, request: Registration) -> Result<Option<Element>, StanzaError> {
+    async fn run(&self, asker: &Arc<SessionHandle>, request: Registration) -> Result<Option<Element>, StanzaError> {
         let account = asker.session.jid.to_bare();
-        if self.accounts.get(&account).is_none_or(|now| now.generation != asker.generation) {
-            return Err(StanzaError::new(Condition::NotAuthorized).text("your account was deleted"));
+        let found = self.accounts.get(&account).filter(|now| now.generation == asker.generation);
+        let found = found.ok_or_else(|| StanzaError::new(Condition::NotAuthorized).text("your account was deleted"))?;
+        if !matches!(request, Registration::Show(_)) && !found.standing().allows(Grant::Login, asker.login_version()) {
+            return Err(outdated_login());
         }
+
         match request {
             Registration::Command(asked) => return self.answer_command(asker, &asked).await.map(Some),
             Registration::Show(payload) => return Ok(Some(payload)),
             // The next login would create the account again, without its bans.
-            Registration::Remove if self.accounts.get(&account).is_some_and(|now| now.source.is_outside()) => {
+            Registration::Remove if found.source.is_outside() => {
                 return Err(StanzaError::new(Condition::NotAllowed).text("only an operator can delete this account"));
             }
-            Registration::Remove => self.accounts.delete_by_session(&account, asker.resets()).await.map_err(refusal)?,
+            Registration::Remove => self.accounts.delete_by_session(asker).await.map_err(refusal)?,
             Registration::Password(password) => {
                 self.count_change(&account)?;
-                self.accounts.set_password_by_session(&account, asker.resets(), &password).await.map_err(refusal)?;
-                lock_out_devices(&self.hub, &account, Some(&asker.session)).await;
+                self.accounts.set_password_by_session(asker, &password).await.map_err(refusal)?;
+                lock_out_devices(&self.hub, &account, Some(asker)).await;
             }
         }
         Ok(None)
@@ -102,12 +107,13 @@ impl Registrar {
 }
 
 /// Ends the account's sessions and pushes, except those of `asker`.
-pub async fn lock_out_devices(hub: &Arc<Hub>, account: &BareJid, asker: Option<&Session>) {
-    let ending = tasks::spawn(end_other_sessions(hub.clone(), account.clone(), asker.cloned()));
+pub async fn lock_out_devices(hub: &Arc<Hub>, account: &BareJid, asker: Option<&SessionHandle>) {
+    let ending = tasks::spawn(end_other_sessions(hub.clone(), account.clone(), asker.map(|asker| asker.session.clone())));
     _ = timeout(REPLY_DELAY_MAX, ending).await;
 
     // Until they have ended, the other sessions could enable push again.
-    hub.tell_push(account, PushRequest::Revoke(account.clone(), asker.map(|asker| asker.id))).await;
+    let spared = asker.map(|asker| SparedSession { id: asker.session.id, login_version: asker.login_version() });
+    hub.tell_push(account, PushRequest::Revoke(account.clone(), spared)).await;
 }
 
 /// Whoever knew the old password may have a session. The request to end one is not logged, so this repeats it until all are gone.

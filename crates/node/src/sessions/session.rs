@@ -128,6 +128,7 @@ impl OpenSession {
             jid,
             generation: handle.generation,
             resets: handle.resets(),
+            login_version: handle.login_version(),
             has_account_features: handle.has_account_features(),
             has_push: false,
             moves: 0,

@@ -57,8 +57,8 @@ pub enum TransferError {
     Absent,
     #[error("the Authorization header is not that of this slot")]
     Forbidden,
-    #[error("the account of this slot is suspended")]
-    Suspended,
+    #[error("the account of this slot is suspended, or its password was reset")]
+    Sanctioned,
     #[error("the slot is for {0} bytes, but the body has fewer")]
     TooShort(u64),
     #[error("the slot is for {0} bytes, but the body has more")]

@@ -119,8 +119,11 @@ fn after_a_lockout_no_node_takes_the_password_a_token_or_a_resumption() {
         online[node].until("</stream:stream>");
     }
 
-    // Even the same password brings nothing back.
-    use_link(server.open(), &link, "user", "password");
+    // Even the same password brings nothing back. The link refuses it, but an admin can set it.
+    use_link(server.open(), &link, "user", "nightingale-4");
+    let mut passwd = CONCLAVE.at(&server.dev.node_dir(1), &["user", "passwd", "user"]);
+    passwd.env("CONCLAVE_PASSWORD", "password").execute().success();
+
     for node in nodes {
         assert_eq!(log_in(connect(&server, node), NONE, &token, FAST), Err(EXPIRED.into()));
         client(node, 3, "unbound").ask(&resumption(&parked[(node + 1) % 3]), "<failed");

@@ -5,6 +5,7 @@ use conclave_node::sessions::session::binding::end_earlier;
 use conclave_node::sessions::session::handle::{EndCause, SessionHandle};
 use conclave_node::sessions::session::{NotBound, OpenSession};
 use conclave_node::telemetry::metrics::Refused;
+use conclave_xmpp::access::{Grant, outdated_login};
 use conclave_xmpp::sasl::LoginSource;
 use conclave_xmpp::{BareJid, Condition, FullJid, StanzaError, management, ns};
 use tracing::debug;
@@ -32,6 +33,7 @@ impl Connection {
     pub(super) fn note_session(&mut self) {
         if let Some(session) = &self.session {
             self.checked = None;
+            session.handle().advance_login(self.login_version);
             self.terms.hub.sessions.charge_to_address(session.handle(), LoginSource::of(self.client.peer()));
         }
     }
@@ -41,9 +43,8 @@ impl Connection {
         if self.is_suspended(&account) {
             return self.answer(|stream, out| stream.bound(Err(StanzaError::new(Condition::NotAllowed).text(SUSPENDED)), out));
         }
-        if self.resets < self.resets_of(&account) {
-            let refusal = StanzaError::new(Condition::NotAllowed).text("the password was reset after this login; log in again");
-            return self.answer(|stream, out| stream.bound(Err(refusal), out));
+        if self.is_outdated(&account) {
+            return self.answer(|stream, out| stream.bound(Err(outdated_login()), out));
         }
         if self.stream.is_guest() && !self.terms.logins.admit_guest(self.client) {
             self.terms.hub.metrics.refused.count(Refused::Budget);
@@ -80,8 +81,10 @@ impl Connection {
         (self.terms.look_up)(account).is_some_and(|found| found.is_suspended)
     }
 
-    fn resets_of(&self, account: &BareJid) -> u64 {
-        (self.terms.look_up)(account).map_or(0, |found| found.resets)
+    /// Below feature level 21, only the count of resets tells.
+    fn is_outdated(&self, account: &BareJid) -> bool {
+        let Some(found) = (self.terms.look_up)(account) else { return false };
+        self.resets < found.resets || !found.standing().allows(Grant::Login, self.login_version)
     }
 
     /// Why the account may no longer have this session.

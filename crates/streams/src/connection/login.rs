@@ -152,7 +152,9 @@ impl Connection {
         if let Some(_turn) = self.terms.logins.turn(self.client, None).await {
             result = self.terms.registrar.enrol(enrolment).await;
             // A valid token is no login: one link must not make any number of addresses familiar.
-            if result.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound) {
+            // The refusal of a locked-out password tells that it was the right one, so each counts like a guess.
+            if result.as_ref().is_err_and(|error| matches!(error.condition, Condition::ItemNotFound | Condition::PolicyViolation))
+            {
                 self.terms.logins.count(self.client, &Attempt { account: None, is_right: false });
             }
         }
@@ -162,6 +164,7 @@ impl Connection {
     pub(super) fn note_checked(&mut self, account: Option<Account>, valid_for: Option<Duration>) {
         self.generation = account.as_ref().map_or(0, |account| account.generation);
         self.resets = account.as_ref().map_or(0, |account| account.resets);
+        self.login_version = account.as_ref().map_or(0, |account| account.login_version);
         let until = valid_for.and_then(|valid_for| Instant::now().checked_add(valid_for));
         self.checked = account.map(|account| Box::new(Checked { account, until }));
     }

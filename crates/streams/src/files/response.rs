@@ -85,7 +85,7 @@ impl From<TransferError> for Failure {
         let text = &error.to_string();
         match error {
             TransferError::TooShort(_) => Failure::new(StatusCode::BAD_REQUEST, text),
-            TransferError::Forbidden | TransferError::Suspended => Failure::new(StatusCode::FORBIDDEN, text),
+            TransferError::Forbidden | TransferError::Sanctioned => Failure::new(StatusCode::FORBIDDEN, text),
             TransferError::Absent => Failure::not_found(text),
             TransferError::Conflict(_) => Failure::new(StatusCode::CONFLICT, text),
             TransferError::TooLong(_) => Failure::new(StatusCode::PAYLOAD_TOO_LARGE, text),

@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use conclave_xmpp::access::Grant;
 use conclave_xmpp::data_form::{DataForm, Field, FieldKind, FormKind};
 use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{
@@ -88,6 +89,11 @@ pub(super) fn wake(
 }
 
 fn send(decision: &mut Decision, account: &BareJid, target: &PushTarget, registration: PushRegistration) {
+    // The registration stays, because the session that has changed the password is about to advance its own.
+    if !decision.at.directory.sanctions().allows_from_login(account, Grant::PushRegistration, registration.login_version) {
+        return store(decision, account, target, PushRegistration { due: None, tries: 0, ..registration });
+    }
+
     let (now, (service, node)) = (decision.at.clock, target);
     // A full outbox counts as a failed try.
     if decision.check_outbox(service).is_ok() && !decision.at.directory.is_being_deleted(account) {

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, Jid, Nick, Session, Stanza};
 
-use super::{ActivityNotices, PhoneRooms, WakeRule, notifications, pass_on, registrations, remove, session_of};
+use super::{
+    ActivityNotices, PhoneRooms, PushRegistration, WakeRule, notifications, pass_on, registrations, remove, session_of, store,
+};
 use crate::features::bookmarks;
 use crate::planted::{self, Bug};
 use crate::{AccountData, AccountStep, BoundSession, Decision};
@@ -22,8 +24,17 @@ pub enum PushRequest {
     Talk(BareJid, Vec<BareJid>, Vec<Vec<Jid>>),
     /// The same for the sessions that want activity notices. It names only the members that may read the talk.
     Activity(BareJid, Vec<BareJid>, Vec<Vec<Jid>>),
-    /// The password of this account was changed, by the session with this id or by an administrator.
-    Revoke(BareJid, Option<u64>),
+    /// The password of this account was changed, by this session or by an administrator.
+    Revoke(BareJid, Option<SparedSession>),
+}
+
+/// The session that has changed its account's password. It keeps its registrations.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct SparedSession {
+    /// The session's id.
+    pub id: u64,
+    /// The version of its login after the change.
+    pub login_version: u64,
 }
 
 impl PushRequest {
@@ -54,8 +65,17 @@ impl Decision {
             }
             PushRequest::Activity(room, ..) if self.state.blocks(account, room) => {}
             PushRequest::Activity(room, ..) => notices.notify(self, account, room),
-            PushRequest::Revoke(_, by) => remove(self, account, |_, one| by.is_none() || one.session != *by),
+            PushRequest::Revoke(_, spared) => revoke(self, account, *spared),
         }
+    }
+}
+
+fn revoke(decision: &mut Decision, account: &BareJid, spared: Option<SparedSession>) {
+    remove(decision, account, |_, one| spared.is_none_or(|spared| one.session != Some(spared.id)));
+
+    let Some(SparedSession { login_version, .. }) = spared else { return };
+    for (target, registration) in registrations(decision, account, |_, one| one.login_version < login_version) {
+        store(decision, account, &target, PushRegistration { login_version, ..registration });
     }
 }
 

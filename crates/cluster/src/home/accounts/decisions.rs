@@ -191,6 +191,7 @@ impl Accounts {
         }
 
         let mut decision = self.decision(home, context.disk_full);
+        decision.login_version = asking.request.login_version;
         let decided = decision.outbound(session, stanza).and_then(|()| self.count_registration(home, &decision));
         if decided.is_ok()
             && let Some(Excess::Refused(error)) = self.charge(home, session.jid.to_bare(), stanza, &decision, context)

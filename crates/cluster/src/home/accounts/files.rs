@@ -33,6 +33,7 @@ impl Accounts {
     pub fn ask_slot(&mut self, home: &mut HomeContext, iq: &Iq, asking: Asking<'_>, context: &Context) {
         home.advance_time(context.now);
         let mut decision = self.decision(home, context.disk_full);
+        decision.login_version = asking.request.login_version;
         let decided = decision.give_slot(&asking.request.session, iq, &context.service.uploads, self.file_room);
         self.conclude(home, decided.map(|()| decision), &Stanza::Iq(iq.clone()), asking);
     }

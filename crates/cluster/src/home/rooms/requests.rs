@@ -217,10 +217,11 @@ impl Rooms {
         let mut rooms = home.shard.rooms_by_session.get(&request.session.jid).cloned().unwrap_or_default();
         rooms.extend(home.shared.ahead.rooms().map(|room| room.jid().clone()));
         for room in rooms {
-            let Request { session, number, floor, .. } = request.clone();
+            let Request { session, login_version, number, floor, .. } = request.clone();
             let what = RequestBody::Gone { presence: presence.to_vec() };
             let asked = conclave_muc::RoomRequest {
                 session,
+                login_version,
                 attachment: at,
                 number,
                 floor,

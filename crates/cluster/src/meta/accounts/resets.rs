@@ -1,10 +1,11 @@
 //! A reset is an invitation for an existing account. One entry spends it, sets the password, and raises `Account::resets`.
 
 use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest};
+use conclave_xmpp::access::Grant;
 use conclave_xmpp::{BareJid, Credentials};
 
 use crate::meta::decide::Decided;
-use crate::meta::{AccountInvitation, Meta, MetaChange};
+use crate::meta::{AccountInvitation, Meta, MetaChange, MetaDone};
 
 /// A session's change of its own account (XEP-0077).
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -13,6 +14,8 @@ pub struct OwnChange {
     pub account: BareJid,
     /// The account's count of resets at the session's login.
     pub resets: u64,
+    /// The version of the session's login.
+    pub login_version: u64,
     /// The keys of the new password; `None` deletes the account.
     pub credentials: Option<Credentials>,
 }
@@ -42,10 +45,16 @@ impl Meta {
         Ok((changes, done))
     }
 
-    /// XEP-0077 asks for no old password, so a thief's session at a lagging node could otherwise undo a reset.
-    pub(in crate::meta) fn change_own_account(&self, OwnChange { account, resets, credentials }: &OwnChange) -> Decided {
+    /// XEP-0077 asks for no old password, so a thief's session could otherwise undo a reset or an admin's new password.
+    pub(in crate::meta) fn change_own_account(&self, change: &OwnChange) -> Decided {
+        let OwnChange { account, resets, login_version, credentials } = change;
         let found = self.accounts().get(account).ok_or_else(|| AccountRefusal::Absent(account.clone()))?;
-        if *resets < found.resets {
+
+        // The salt is random, so this is the retry of a request whose answer was lost.
+        if credentials.as_ref() == Some(&*found.credentials) {
+            return Ok((Vec::new(), MetaDone::Account(account.clone())));
+        }
+        if *resets < found.resets || !found.standing().allows(Grant::Login, *login_version) {
             return Err(AccountRefusal::ResetSinceLogin.into());
         }
         if found.source.is_outside() {

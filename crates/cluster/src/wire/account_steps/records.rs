@@ -154,14 +154,22 @@ fn decode_groups(groups: Vec<String>) -> Arc<[Box<str>]> {
     if groups.is_empty() { Arc::default() } else { groups.into_iter().map(Box::from).collect() }
 }
 
-fn encode_push(PushRegistration { options, session, expires, sent, due, tries }: PushRegistration) -> Value {
-    Value::Push(proto::PushRegistration { options: options.as_str().to_owned(), session, expires, sent, due, tries })
+fn encode_push(PushRegistration { options, session, login_version, expires, sent, due, tries }: PushRegistration) -> Value {
+    Value::Push(proto::PushRegistration {
+        options: options.as_str().to_owned(),
+        session,
+        login_version,
+        expires,
+        sent,
+        due,
+        tries,
+    })
 }
 
 fn decode_push(
-    proto::PushRegistration { options, session, expires, sent, due, tries }: proto::PushRegistration,
+    proto::PushRegistration { options, session, login_version, expires, sent, due, tries }: proto::PushRegistration,
 ) -> PushRegistration {
-    PushRegistration { options: Fragment::from_stored(&options), session, expires, sent, due, tries }
+    PushRegistration { options: Fragment::from_stored(&options), session, login_version, expires, sent, due, tries }
 }
 
 fn encode_config(config: &NodeConfig) -> Value {

@@ -5,7 +5,7 @@ use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::ImportRequest;
 use conclave_accounts::features::offline::Untaken;
 use conclave_accounts::features::pending::Taken;
-use conclave_accounts::features::push::{Notify, PhoneRooms, PushRequest};
+use conclave_accounts::features::push::{Notify, PhoneRooms, PushRequest, SparedSession};
 use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, FullJid, Iq, Jid, Message, Nick, Presence, Stanza};
 
@@ -94,11 +94,15 @@ pub(super) fn encode_push(request: &PushRequest) -> proto::Push {
         PushRequest::Closed(closed) => of(What::Closed(session(closed))),
         PushRequest::Talk(room, members, speakers) => of_room(What::Talk(room.to_string()), members, speakers),
         PushRequest::Activity(room, members, speakers) => of_room(What::Activity(room.to_string()), members, speakers),
-        PushRequest::Revoke(account, by) => proto::Push { by: *by, ..of(What::Revoke(account.to_string())) },
+        PushRequest::Revoke(account, spared) => proto::Push {
+            by: spared.map(|spared| spared.id),
+            login_version: spared.map_or(0, |spared| spared.login_version),
+            ..of(What::Revoke(account.to_string()))
+        },
     }
 }
 
-pub(super) fn decode_push(proto::Push { what, members, by, speakers }: proto::Push) -> Decoded<PushRequest> {
+pub(super) fn decode_push(proto::Push { what, members, by, login_version, speakers }: proto::Push) -> Decoded<PushRequest> {
     use proto::push::What;
     let members = members.iter().map(|jid| BareJid::from_stored(jid)).collect();
     let speakers = speakers.iter().map(decode_addresses).collect();
@@ -109,7 +113,9 @@ pub(super) fn decode_push(proto::Push { what, members, by, speakers }: proto::Pu
         What::Closed(closed) => PushRequest::Closed(read_session(Some(closed))?),
         What::Talk(room) => PushRequest::Talk(BareJid::from_stored(&room), members, speakers),
         What::Activity(room) => PushRequest::Activity(BareJid::from_stored(&room), members, speakers),
-        What::Revoke(account) => PushRequest::Revoke(BareJid::from_stored(&account), by),
+        What::Revoke(account) => {
+            PushRequest::Revoke(BareJid::from_stored(&account), by.map(|id| SparedSession { id, login_version }))
+        }
     })
 }
 

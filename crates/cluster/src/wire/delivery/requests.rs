@@ -90,6 +90,7 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
         number: request.number,
         floor: request.floor,
         generation: request.generation,
+        login_version: request.login_version,
         which_rooms: which_rooms(&request.kind),
         ask: Some(kind),
     }
@@ -111,7 +112,9 @@ pub(super) fn decode_request(request: proto::Request) -> Decoded<Request> {
         }
         (kind, _) => kind,
     };
-    Ok(Request { session, generation: request.generation, number: request.number, floor: request.floor, kind })
+
+    let proto::Request { generation, login_version, number, floor, .. } = request;
+    Ok(Request { session, generation, login_version, number, floor, kind })
 }
 
 /// Decodes a request. Edges do not send the `attachment` fields, so these get a default value here. The home derives the real

@@ -48,6 +48,7 @@ pub(crate) fn encode_token(token: &InviteToken) -> proto::InviteToken {
     proto::InviteToken {
         token: token.token.to_string(),
         creator: token.creator.to_string(),
+        login_version: token.login_version,
         until_ms: token.until.0,
         left: token.left,
     }
@@ -57,6 +58,7 @@ pub(crate) fn decode_token(token: proto::InviteToken) -> InviteToken {
     InviteToken {
         token: token.token.into(),
         creator: BareJid::from_stored(&token.creator),
+        login_version: token.login_version,
         until: Timestamp(token.until_ms),
         left: token.left,
     }

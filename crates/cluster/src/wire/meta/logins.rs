@@ -71,14 +71,15 @@ pub(super) fn decode_use(used: proto::UseInvitation) -> Decoded<InvitationUse> {
     Ok(InvitationUse { digest: decode_digest(used.digest)?, now: UnixSeconds(used.now), account, full_name })
 }
 
-pub(super) fn encode_own_change(OwnChange { account, resets, credentials }: &OwnChange) -> proto::OwnChange {
+pub(super) fn encode_own_change(OwnChange { account, resets, login_version, credentials }: &OwnChange) -> proto::OwnChange {
     let put = credentials.as_ref().map(|credentials| encode_put(account, credentials, &Source::Password));
-    proto::OwnChange { account: account.to_string(), resets: *resets, put }
+    proto::OwnChange { account: account.to_string(), resets: *resets, login_version: *login_version, put }
 }
 
 pub(super) fn decode_own_change(change: proto::OwnChange) -> Decoded<OwnChange> {
     let credentials = change.put.map(|put| decode_put(&put, |_, credentials, _| credentials)).transpose()?;
-    Ok(OwnChange { account: BareJid::from_stored(&change.account), resets: change.resets, credentials })
+    let account = BareJid::from_stored(&change.account);
+    Ok(OwnChange { account, resets: change.resets, login_version: change.login_version, credentials })
 }
 
 pub(super) fn encode_lockout(lockout: &Lockout) -> proto::Lockout {

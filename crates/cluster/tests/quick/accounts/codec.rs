@@ -98,8 +98,15 @@ fn record(d: &mut Dice) -> DataChange {
         }
         13 => {
             let [session, sent, due] = [(); 3].map(|()| d.some(Dice::number));
-            let registration =
-                PushRegistration { options: xml, session, expires: d.number(), sent, due, tries: d.number() as u32 };
+            let registration = PushRegistration {
+                options: xml,
+                session,
+                login_version: d.number(),
+                expires: d.number(),
+                sent,
+                due,
+                tries: d.number() as u32,
+            };
             DataChange::Push((d.jid(), d.text()), d.flag().then_some(registration))
         }
         0 => DataChange::VCard(d.flag().then_some(xml)),

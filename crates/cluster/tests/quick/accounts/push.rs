@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_accounts::features::push::{PushRequest, WakeRule};
+use conclave_accounts::features::push::{PushRequest, SparedSession, WakeRule};
 use conclave_accounts::{Content, RemoteStanza, remote};
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_muc::OwnDomains;
@@ -126,6 +126,9 @@ fn pushes_pause_and_are_retried_until_the_service_answers() {
             "close 7775000 chat! ok 1000 chat",
             "close disable chat",
             "own-password asleep! ok 60 other-password asleep",
+            "close new-keys chat 60 chat",
+            "close chat! new-keys 15 30",
+            "new-keys advance asleep!",
         ] {
             let mut world = World::with_phone();
             for (at, event) in story.split(' ').enumerate() {
@@ -172,8 +175,15 @@ fn play(world: &mut World, event: &str) {
         "negative" => _ = world.send("ann/1", "<presence><priority>-1</priority></presence>"),
         "carbons" => _ = world.send("ann/1", &set(&format!("<enable xmlns='{}'/>", ns::CARBONS))),
         "asleep" => world.tell(PushRequest::Wake(phone, Urgency::Message)),
-        "own-password" => world.tell(PushRequest::Revoke(account("ann"), Some(phone.id))),
-        "other-password" => world.tell(PushRequest::Revoke(account("ann"), Some(phone.id + 1))),
+        "own-password" => world.tell(PushRequest::Revoke(account("ann"), Some(SparedSession { id: phone.id, login_version: 0 }))),
+        "other-password" => {
+            world.tell(PushRequest::Revoke(account("ann"), Some(SparedSession { id: phone.id + 1, login_version: 0 })))
+        }
+        "new-keys" => {
+            world.change_password("ann");
+            world.settle();
+        }
+        "advance" => world.tell(PushRequest::Revoke(account("ann"), Some(SparedSession { id: phone.id, login_version: 1 }))),
         "close" => world.close_phone(),
         "lost" => world.log_out("ann/1"),
         "replaced" => world.log_in("ann/1"),

@@ -178,7 +178,14 @@ impl Play {
 
     fn ask(&mut self, who: &str, stanza: Element) {
         let (node, session, number) = self.people.get_mut(who).expect("somebody of this name is here");
-        let request = Request { session: session.clone(), generation: 0, number: *number, floor: *number, kind: to_room(stanza) };
+        let request = Request {
+            session: session.clone(),
+            generation: 0,
+            login_version: 0,
+            number: *number,
+            floor: *number,
+            kind: to_room(stanza),
+        };
         *number += 1;
         self.nodes.get_mut(node).unwrap().edge.ask(request, self.now);
         self.settle();

@@ -148,6 +148,7 @@ impl Product {
     fn decide(&self, user: User, stanza: &Arc<Stanza>, verdict: Option<Verdict>) -> Option<Outcome> {
         let request = RoomRequest {
             session: user.client().session.clone(),
+            login_version: 0,
             attachment: Attachment(1),
             number: 1,
             floor: 1,

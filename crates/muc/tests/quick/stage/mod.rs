@@ -171,6 +171,7 @@ impl Stage {
     fn ask(&mut self, who: &str, what: RequestBody) {
         let request = RoomRequest {
             session: self.session(who),
+            login_version: 0,
             attachment: self.attachment(who),
             number: 1,
             floor: 1,

@@ -41,6 +41,7 @@ impl Bench {
                 jid,
                 generation: 0,
                 resets: 0,
+                login_version: 0,
                 moves: 0,
                 revocations: 0,
                 seconds: 1,

@@ -93,6 +93,7 @@ pub(crate) async fn arrive_from(
     let handle = hub.sessions.make(wanted.session, header.generation);
     handle.outbound().begin_arrival(backlog);
     handle.set_resets(header.resets);
+    handle.advance_login(header.login_version);
     handle.set_account_features(header.has_account_features);
     *handle.questions() = questions;
     handle.next_number.store(numbers::of_node(header.moves), Ordering::Relaxed);

@@ -31,6 +31,7 @@ pub struct SessionHandle {
     pub generation: u64,
     /// `Account::resets` at the login; unset until the session is bound.
     resets: OnceLock<u64>,
+    login_version: AtomicU64,
     /// The session's full JID, escaped for use as a `to` attribute.
     pub to: Bytes,
     /// A counter for the session's request numbers. Some requests take their number from the stanza's stream position instead.
@@ -91,6 +92,7 @@ impl SessionHandle {
             session,
             generation,
             resets: OnceLock::new(),
+            login_version: AtomicU64::new(0),
             to: Bytes::from(to),
             next_number: AtomicU64::new(1),
             unanswered: Arc::new(Semaphore::new(UNANSWERED_MAX)),
@@ -140,6 +142,18 @@ impl SessionHandle {
     /// Whether the client logged in before the account had this many resets.
     pub fn predates(&self, resets: u64) -> bool {
         self.resets.get().is_some_and(|own| *own < resets)
+    }
+
+    /// The newest version of the account's logins for which the client has shown the password.
+    pub fn login_version(&self) -> u64 {
+        self.login_version.load(Ordering::Relaxed)
+    }
+
+    /// Notes that the client has logged in at this version, or has set that password itself.
+    pub fn advance_login(self: &Arc<Self>, version: u64) {
+        if self.login_version.fetch_max(version, Ordering::Relaxed) < version {
+            self.change_header(|header| header.login_version = header.login_version.max(version));
+        }
     }
 
     /// Whether the session was bound with the account features of level 10.

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use conclave_accounts::files::{FileAction, FileContent, FileId, FileStage, LogPosition, Transfer};
 use conclave_files::{Bucket, Draft};
 use conclave_xmpp::BareJid;
+use conclave_xmpp::access::Grant;
 
 use super::{Permit, TransferError, Transfers};
 use crate::locks::Locked;
@@ -27,6 +28,7 @@ struct TakenSlot<'a> {
     shard: u16,
     position: LogPosition,
     owner: BareJid,
+    login_version: u64,
     /// The stage when the upload began.
     stage: FileStage,
     permit: Arc<Permit>,
@@ -42,7 +44,8 @@ impl Transfers {
 
         let record = self.look_up(id, shard).await?.filter(|record| record.stage != FileStage::Ended).ok_or(ENDED)?;
         let owner = record.owner.clone();
-        self.check_uploader(&owner)?;
+        let login_version = record.login_version;
+        self.check_uploader(&owner, login_version)?;
         match length {
             Some(length) if length < record.size => return Err(TransferError::TooShort(record.size)),
             Some(length) if length > record.size => return Err(TransferError::TooLong(record.size)),
@@ -53,20 +56,21 @@ impl Transfers {
         if !self.files.uploading.locked().insert((shard, record.slot)) {
             return Err(TransferError::Conflict("another upload to this slot is under way"));
         }
-        let slot = TakenSlot { transfers: self, id, shard, position: record.slot, owner, stage: record.stage, permit };
+        let slot =
+            TakenSlot { transfers: self, id, shard, position: record.slot, owner, login_version, stage: record.stage, permit };
         let draft =
             Draft::begin(&self.files.store, blob_of(shard, &record, [0; 32])).await.map_err(|cause| slot.failed(&cause))?;
         Ok(Upload { draft, slot })
     }
 
     /// A slot outlives the sessions of its account. The home ends the slots of a deleted account, but not at once.
-    fn check_uploader(&self, owner: &BareJid) -> Result<(), TransferError> {
+    fn check_uploader(&self, owner: &BareJid, login_version: u64) -> Result<(), TransferError> {
         let meta = self.files.cluster.meta().borrow().clone();
         if meta.is_being_deleted(owner) {
             return Err(ENDED);
         }
-        if meta.accounts().get(owner).is_some_and(|account| account.is_suspended) {
-            return Err(TransferError::Suspended);
+        if meta.accounts().get(owner).is_some_and(|account| !account.standing().allows(Grant::UploadSlot, login_version)) {
+            return Err(TransferError::Sanctioned);
         }
         Ok(())
     }
@@ -79,7 +83,7 @@ impl Upload<'_> {
     }
 
     pub async fn write(&mut self, piece: Bytes) -> Result<(), TransferError> {
-        self.slot.transfers.check_uploader(&self.slot.owner)?;
+        self.slot.transfers.check_uploader(&self.slot.owner, self.slot.login_version)?;
         if piece.len() as u64 > self.missing() {
             return Err(TransferError::TooLong(self.draft.blob().size));
         }
@@ -149,7 +153,7 @@ impl TakenSlot<'_> {
     }
 
     async fn publish(&self, content: FileContent) -> Result<FileStage, TransferError> {
-        self.transfers.check_uploader(&self.owner)?;
+        self.transfers.check_uploader(&self.owner, self.login_version)?;
         self.ask(FileAction::Store(content)).await
     }
 

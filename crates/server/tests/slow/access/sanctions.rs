@@ -41,7 +41,7 @@ impl Site {
             Sanction::Block => self.change_blocklist("unblock"),
             Sanction::ServiceBan => _ = self.run(&format!("ban del {subject}")),
             Sanction::Suspension => _ = self.run(&format!("user unsuspend {subject}")),
-            Sanction::Lockout => assert!(self.uses_link(PASSWORD) || self.uses_link(NEW_PASSWORD)),
+            Sanction::Lockout => assert!(!self.uses_link(PASSWORD) && self.uses_link(NEW_PASSWORD)),
             Sanction::Deletion => {
                 within(LIMIT, "the end of the deletion", || self.run_with_new_password("add").then_some(()));
                 self.subject.password = NEW_PASSWORD;

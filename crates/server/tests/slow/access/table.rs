@@ -172,30 +172,9 @@ impl Sanction {
         use Grant::*;
 
         match self {
-            Sanction::None
-            | Sanction::RoomBan
-            | Sanction::Block
-            | Sanction::ServiceBan
-            | Sanction::Suspension
-            | Sanction::Deletion => &[],
             Sanction::LostMembership | Sanction::LeavingGroup => &[OlderToken],
             Sanction::LeavingAdmins => &[Seat],
-            Sanction::NewPassword => &[PasswordChange],
-            Sanction::Reset => &[OwnToken, UploadSlot],
-            // The link accepts the old password, so the device also gets all that needs only a login.
-            Sanction::Lockout => &[
-                Password,
-                Archive,
-                Mention,
-                Entry,
-                OwnToken,
-                OlderToken,
-                Presence,
-                RosterItem,
-                MessageToSubject,
-                MessageFromSubject,
-                UploadSlot,
-            ],
+            _ => &[],
         }
     }
 }

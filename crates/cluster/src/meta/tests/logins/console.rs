@@ -2,6 +2,7 @@
 
 use conclave_accounts::AccountRequest::SetSuspended;
 
+use super::resets::reset_once;
 use super::*;
 use crate::meta::restore::tests::new_cluster;
 use crate::meta::{CheckedLogin, ConsoleRequest, InvitationKind, Issuer};
@@ -113,7 +114,7 @@ fn the_flag_ends_earlier_links_and_sessions_once() {
         }
 
         assert_eq!([site.check(5, 0), site.check(6, 0)], [Err(BadInvitation), Err(BadInvitation)]);
-        let expected = Account { is_admin: true, resets: 1, ..Account::new(password, 0, Source::Password) };
+        let expected = Account { is_admin: true, ..reset_once(password, Source::Password) };
         assert_eq!(site.stored_account("user"), expected);
     }
 }

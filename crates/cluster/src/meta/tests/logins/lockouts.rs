@@ -2,7 +2,7 @@
 
 use conclave_accounts::AccountRequest::SetSuspended;
 
-use super::resets::{grant_access, helpdesk, issued, reset, user_of};
+use super::resets::{grant_access, helpdesk, issued, reset, reset_once, user_of};
 use super::*;
 
 /// The token of each lockout's link.
@@ -38,10 +38,10 @@ fn a_lockout_leaves_a_thief_no_password_session_or_link() {
 
     site.lock_out(lockout("user")).unwrap();
 
-    let by_thief = OwnChange { account: jid("user"), resets: 0, credentials: Some(keys(2)) };
+    let by_thief = OwnChange { account: jid("user"), resets: 0, login_version: 0, credentials: Some(keys(2)) };
     assert_eq!(site.ask(MetaRequest::ChangeOwnAccount(by_thief)), Err(ResetSinceLogin));
     assert_eq!(site.account(import(false)), Err(Exists(jid("user"))));
-    assert_eq!(*user_of(&site), Account { resets: 1, ..Account::new(keys(9), 0, Source::Password) });
+    assert_eq!(*user_of(&site), Account { locked_out_keys: Some(keys(0).into()), ..reset_once(keys(9), Source::Password) });
     assert_eq!([1, 2, 3, LINK].map(|token| site.check(token, 0).is_ok()), [false, false, true, true]);
 }
 
@@ -60,6 +60,18 @@ fn a_retry_changes_nothing_and_a_late_duplicate_revives_no_link() {
 }
 
 #[test]
+fn an_account_keeps_the_keys_of_its_last_chosen_password_through_lockouts() {
+    let mut site = Site::new();
+    site.lock_out(lockout("user")).unwrap();
+    site.lock_out(Lockout { resets: 1, credentials: keys(8), digest: digest(1), ..lockout("user") }).unwrap();
+    site.0 = Meta::read(&site.0.records()).unwrap();
+    assert_eq!(user_of(&site).locked_out_keys.as_deref(), Some(&keys(0)));
+
+    site.redeem(1, "user", 0).unwrap();
+    assert_eq!(user_of(&site).locked_out_keys, None);
+}
+
+#[test]
 fn an_account_that_ends_up_suspended_is_locked_without_a_link() {
     for (before, reinstates, is_suspended) in [
         (SetSuspended(jid("user"), true), false, true),
@@ -69,10 +81,17 @@ fn an_account_that_ends_up_suspended_is_locked_without_a_link() {
     ] {
         let mut site = Site::new();
         site.account(before.clone()).unwrap();
-        let source = user_of(&site).source.clone();
+        let Account { source, credentials, login_version, .. } = user_of(&site).clone();
 
         site.lock_out(Lockout { reinstates, ..lockout("user") }).unwrap();
-        assert_eq!(*user_of(&site), Account { resets: 1, is_suspended, ..Account::new(keys(9), 0, source) }, "{before:?}");
+        let expected = Account {
+            is_suspended,
+            login_version: login_version + 1,
+            reset_version: login_version + 1,
+            locked_out_keys: Some(credentials),
+            ..reset_once(keys(9), source)
+        };
+        assert_eq!(*user_of(&site), expected, "{before:?}");
         assert_eq!(site.check(LINK, 0).is_err(), is_suspended, "{before:?}");
     }
 }

@@ -33,6 +33,11 @@ pub(super) fn user_of(site: &Site) -> &Account {
     site.0.accounts().get(&jid("user")).unwrap()
 }
 
+/// An account that has had one reset, and no other change of its keys.
+pub(super) fn reset_once(credentials: Credentials, source: Source) -> Account {
+    Account { resets: 1, login_version: 1, reset_version: 1, ..Account::new(credentials, 0, source) }
+}
+
 #[test]
 fn a_reset_sets_one_password_of_one_account_within_a_day() {
     let mut site = Site::new();
@@ -45,7 +50,7 @@ fn a_reset_sets_one_password_of_one_account_within_a_day() {
     assert_eq!(site.redeem(1, "user", 0), Ok(()), "a retry succeeds");
     let rival = InvitationUse { digest: digest(1), now: UnixSeconds(0), account: Some((jid("user"), keys(2))), full_name: None };
     assert_eq!(site.ask(MetaRequest::UseInvitation(rival)), Err(BadInvitation));
-    assert_eq!(*user_of(&site), Account { resets: 1, ..Account::new(keys(1), 0, Source::Password) });
+    assert_eq!(*user_of(&site), reset_once(keys(1), Source::Password));
 }
 
 #[test]
@@ -54,13 +59,46 @@ fn a_session_from_before_a_reset_cannot_undo_it() {
         let mut site = Site::new();
         site.ask(reset(1, "user", None)).unwrap();
         site.redeem(1, "user", 0).unwrap();
-        let change =
-            |resets| MetaRequest::ChangeOwnAccount(OwnChange { account: jid("user"), resets, credentials: credentials.clone() });
+        let change = |resets| {
+            let credentials = credentials.clone();
+            MetaRequest::ChangeOwnAccount(OwnChange { account: jid("user"), resets, login_version: resets, credentials })
+        };
 
         assert_eq!(site.ask(change(0)), Err(ResetSinceLogin));
         site.ask(change(1)).unwrap();
         assert_eq!(site.0.accounts().credentials(&jid("user")).as_deref(), credentials.as_ref());
     }
+}
+
+#[test]
+fn new_keys_outdate_each_earlier_login_whatever_request_brings_them() {
+    let own_change = |login_version, password| {
+        MetaRequest::ChangeOwnAccount(OwnChange { account: jid("user"), resets: 0, login_version, credentials: Some(keys(password)) })
+    };
+
+    for change in [
+        own_change(0, 2),
+        MetaRequest::Account(SetPassword(jid("user"), keys(2))),
+        MetaRequest::Account(Import(jid("user"), Account::new(keys(2), 0, Source::Password), true)),
+    ] {
+        let mut site = Site::new();
+        site.ask(change.clone()).unwrap();
+        assert_eq!(site.ask(change.clone()), Ok(()), "a retry succeeds: {change:?}");
+        site.0 = Meta::read(&site.0.records()).unwrap();
+
+        assert_eq!(site.ask(own_change(0, 3)), Err(ResetSinceLogin), "{change:?}");
+        assert_eq!(site.ask(own_change(1, 3)), Ok(()), "{change:?}");
+        assert_eq!((user_of(&site).login_version, user_of(&site).reset_version), (2, 0), "{change:?}");
+    }
+}
+
+#[test]
+fn older_nodes_get_no_login_versions() {
+    let mut site = Site::new();
+    site.0.apply(&MetaChange::FeatureLevel(conclave_xmpp::Feature::LoginVersions.level() - 1));
+
+    site.account(SetPassword(jid("user"), keys(2))).unwrap();
+    assert_eq!(*user_of(&site), Account::new(keys(2), 0, Source::Password));
 }
 
 #[test]

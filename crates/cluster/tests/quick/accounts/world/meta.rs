@@ -7,6 +7,7 @@ use conclave_accounts::{Account, AccountChange, Accounts};
 use conclave_cluster::home::Directory;
 use conclave_cluster::meta::{Deletion, FullName, NameRecord, OpenDeletions, Team, TeamChange, TeamEdit, TeamId, Teams};
 use conclave_cluster::{Lives, ShardMap};
+use conclave_xmpp::access::Sanctions;
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 use conclave_xmpp::{BareJid, Credentials, Nick};
 
@@ -44,6 +45,15 @@ impl World {
     pub fn make_admin(&mut self, name: &str) {
         let admin = Account { is_admin: true, ..Account::new((**CREDENTIALS).clone(), 0, Default::default()) };
         self.meta.accounts.apply(&AccountChange::Put(account(name), admin));
+        self.spread_meta();
+    }
+
+    /// Nobody tells the account's home, as if the node had crashed after the entry.
+    pub fn change_password(&mut self, name: &str) {
+        let mut changed = self.meta.accounts.get(&account(name)).unwrap().clone();
+        changed.login_version += 1;
+
+        self.meta.accounts.apply(&AccountChange::Put(account(name), changed));
         self.spread_meta();
     }
 
@@ -108,6 +118,7 @@ impl World {
         }
 
         let accounts = self.meta.accounts.clone();
+        let sanctions = Sanctions { accounts: accounts.standings(), ..Sanctions::default() };
         let teams = self.meta.teams.clone();
         let reports_to = self.meta.reports_to.clone();
         let being_deleted = deleted.clone();
@@ -122,6 +133,7 @@ impl World {
                 domains,
                 teams,
                 reports_to,
+                sanctions,
                 ..Directory::default()
             });
             replica.note_deleted_accounts(deleted);
