@@ -430,6 +430,8 @@ pub struct InviteToken {
     pub creator: BareJid,
     /// The version of the creator's login. Since feature level 21.
     pub login_version: u64,
+    /// Orders the token among the room's other tokens and its removals. 0 below feature level 21.
+    pub serial: u64,
     /// When the invite token expires.
     pub until: Timestamp,
     /// How many more times the invite token may be used; `None` means unlimited.

@@ -17,6 +17,7 @@ use crate::features::avatar::VCard;
 use crate::features::hats::Hats;
 use crate::features::inviters::Remembered;
 use crate::features::post_ids::PostId;
+use crate::features::removed_members::{self, Removals};
 use crate::features::slow_mode::SlowedSender;
 use crate::features::timed::Muted;
 use crate::features::versions::Versions;
@@ -63,6 +64,8 @@ pub struct RoomState {
     pub imported: Option<ImportMark>,
     /// The invite tokens, the oldest first (XEP-0488).
     pub invite_tokens: Arc<Vec<InviteToken>>,
+    /// Who has been removed since the oldest of those tokens was issued. Since feature level 21.
+    pub removals: Removals,
     /// The mediated invitations that occupants have sent. The room keeps them to route a decline to the inviter (§7.8.2).
     pub invitations: Remembered,
     /// When the room was created; `None` in rooms from before feature level 4.
@@ -170,8 +173,10 @@ impl RoomState {
 
     /// Stores the affiliation of an account and updates the reserved nicks. The affiliation `None` deletes the account's record.
     pub(crate) fn set_affiliate(&mut self, jid: &BareJid, affiliate: Affiliate) {
+        let former = self.affiliates.get(jid).map_or(Affiliation::None, |former| former.affiliation);
+        removed_members::note(self, jid, former, affiliate.affiliation);
+
         if let Some(versions) = &mut self.versions {
-            let former = self.affiliates.get(jid).map_or(Affiliation::None, |former| former.affiliation);
             Arc::make_mut(versions).affiliations.note(&self.occupant_key, jid, former, affiliate.affiliation);
         }
         self.derived.index.changed.push_front_mut(jid.clone());

@@ -275,6 +275,8 @@ features! {
     SnapshotRevocations = 21,
     /// Grants that end with the login that made them.
     LoginVersions = 21,
+    /// Invite tokens that do not admit a member who was removed later.
+    RemovedMembers = 21,
 }
 
 impl Feature {

@@ -128,6 +128,7 @@ impl Difference {
                 && before.announced == after.announced
                 && before.retracted == after.retracted
                 && before.invite_tokens == after.invite_tokens
+                && (before.removals.ptr_eq(&after.removals) || before.removals == after.removals)
                 && before.legacy_speakers == after.legacy_speakers
                 && before.muted == after.muted
         };

@@ -13,7 +13,7 @@ use crate::affiliation::Affiliation;
 use crate::change::{Admission, Change, Entry, InviteToken, Join, Moderation, TokenChange};
 use crate::effect::Effect;
 use crate::features::admin::{self, Asker};
-use crate::features::{affiliation_change, join, password};
+use crate::features::{affiliation_change, join, password, removed_members};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::role::Role;
@@ -71,7 +71,8 @@ fn issue(iq: &RoomIq, asker: &Asker) -> Result<Outcome, Refusal> {
     let hash = keyed_hash(&existing.occupant_key, &secret);
     let token = hex::encode(&hash[..TOKEN_BYTES]).into();
     let until = context.now.plus(u64::from(delay) * 1000);
-    let issued = InviteToken { token, creator: asker.jid.clone(), login_version, until, left: number(asked, "counter")? };
+    let serial = removed_members::next_serial(existing, &context.service);
+    let issued = InviteToken { token, creator: asker.jid.clone(), login_version, serial, until, left: number(asked, "counter")? };
     Ok(Outcome::Log(Change::Token(TokenChange::Issued(issued))))
 }
 
@@ -115,6 +116,7 @@ fn valid(existing: &RoomState, now: Timestamp) -> impl Iterator<Item = &InviteTo
 pub(crate) fn given<'a>(
     existing: &'a RoomState,
     stanza: &Presence,
+    account: &BareJid,
     authority: Affiliation,
     context: &Context,
 ) -> Option<&'a InviteToken> {
@@ -124,7 +126,7 @@ pub(crate) fn given<'a>(
 
     let is_allowed = context.service.sanctions.allows_from_login(&token.creator, Grant::RoomToken, token.login_version);
     let may_still_invite = may_invite(existing, existing.authority(&token.creator, &context.service));
-    (may_still_invite && is_allowed).then_some(token)
+    (may_still_invite && is_allowed && !removed_members::is_removed_since(existing, account, token)).then_some(token)
 }
 
 /// Revokes one token of a deleted account. It would work again once the next holder of the name may invite.
@@ -153,6 +155,7 @@ pub(crate) fn apply(room: &mut Room, change: &TokenChange, entry: &Entry) -> Vec
             TokenChange::Issued(token) => tokens.push(token.clone()),
             TokenChange::Revoked(revoked) => tokens.retain(|token| token.token != *revoked),
         }
+        removed_members::prune(existing);
     }
     result.into_iter().collect()
 }
@@ -161,6 +164,7 @@ pub(crate) fn apply(room: &mut Room, change: &TokenChange, entry: &Entry) -> Vec
 pub(crate) fn apply_admission(room: &mut Room, admission: &Admission, entry: &Entry) -> Vec<Effect> {
     if let Some(existing) = room.existing.as_deref_mut() {
         use_up(Arc::make_mut(&mut existing.invite_tokens), &admission.token);
+        removed_members::prune(existing);
     }
     let mut effects = admin::apply(room, &Moderation { actor: None, items: vec![admission.membership.clone()], is_noted: false });
     effects.extend(join::apply(room, &admission.join, entry));

@@ -53,7 +53,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
 
     let authority = existing.authority(&jid, &context.service);
     // A token makes a member, and each login of a guest would leave one behind.
-    let token = invite_token::given(existing, stanza, authority, context).filter(|_| !context.service.is_guest(&jid));
+    let token = invite_token::given(existing, stanza, &jid, authority, context).filter(|_| !context.service.is_guest(&jid));
     // In a join that the backend is not asked about, a membership could give voice without its consent.
     let token = token.filter(|_| !(is_nick_final && request.guard.lacks_join_verdict()));
     if token.is_none() {

@@ -112,6 +112,7 @@ pub(crate) mod probe;
 pub(crate) mod rank_lists;
 pub(crate) mod register;
 mod remote_replies;
+pub(crate) mod removed_members;
 pub(crate) mod retention;
 pub(crate) mod retraction;
 pub(crate) mod role_change;

@@ -144,3 +144,41 @@ fn tokens_leave_the_last_places_to_admins() {
     }
     assert!(enters(&mut stage, "gus", &token) && !enters(&mut stage, "hen", &token));
 }
+
+fn affiliate(stage: &mut Stage, jid: &str, affiliation: &str) {
+    let answer = stage.play(&admin("owner", &format!("<item jid='{jid}' affiliation='{affiliation}'/>")));
+    assert!(answer.contains("type='result'"), "{answer}");
+}
+
+#[test]
+fn a_removed_member_returns_only_by_a_newer_token() {
+    for steps in [
+        &[("gus@h", "member"), ("gus@h", "none")][..],
+        &[("gus@h", "admin"), ("gus@h", "none")],
+        &[("gus@h", "outcast"), ("gus@h", "none")],
+        &[("h", "member"), ("h", "none")],
+    ] {
+        let mut stage = closed();
+        let [older, revoked] = [(); 2].map(|()| issue(&mut stage, "owner", ""));
+        steps.iter().for_each(|(jid, affiliation)| affiliate(&mut stage, jid, affiliation));
+        stage.play(&revoke("owner", &revoked));
+        let newer = issue(&mut stage, "owner", "");
+
+        assert!(!enters(&mut stage, "gus", &older), "{steps:?}");
+        assert_eq!(enters(&mut stage, "hen", &older), steps[0].0 != "h", "{steps:?}");
+        assert!(enters(&mut stage, "gus", &newer), "{steps:?}");
+    }
+}
+
+#[test]
+fn a_room_that_cannot_note_another_removal_revokes_its_tokens() {
+    let mut stage = closed();
+    let token = issue(&mut stage, "owner", "");
+    for number in 0..1000 {
+        affiliate(&mut stage, &format!("spammer{number}@h"), "outcast");
+    }
+    assert!(enters(&mut stage, "gus", &token));
+
+    affiliate(&mut stage, "gus@h", "none");
+    assert!(!enters(&mut stage, "gus", &token) && !enters(&mut stage, "hen", &token));
+}

@@ -49,6 +49,7 @@ pub(crate) fn encode_token(token: &InviteToken) -> proto::InviteToken {
         token: token.token.to_string(),
         creator: token.creator.to_string(),
         login_version: token.login_version,
+        serial: token.serial,
         until_ms: token.until.0,
         left: token.left,
     }
@@ -59,6 +60,7 @@ pub(crate) fn decode_token(token: proto::InviteToken) -> InviteToken {
         token: token.token.into(),
         creator: BareJid::from_stored(&token.creator),
         login_version: token.login_version,
+        serial: token.serial,
         until: Timestamp(token.until_ms),
         left: token.left,
     }

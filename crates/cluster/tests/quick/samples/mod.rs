@@ -322,7 +322,7 @@ pub fn changes_of_level_13() -> Vec<Change> {
 
 /// Changes of invite tokens.
 fn changes_of_tokens() -> Vec<Change> {
-    let token = |left| InviteToken { token: "t".into(), creator: bare("a@h"), login_version: 0, until: Timestamp(9), left };
+    let token = |left| InviteToken { token: "t".into(), creator: bare("a@h"), login_version: 0, serial: 0, until: Timestamp(9), left };
     let membership = Item::Affiliation {
         jid: bare("ann@h"),
         affiliation: Affiliation::Member,

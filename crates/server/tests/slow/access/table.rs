@@ -172,7 +172,6 @@ impl Sanction {
         use Grant::*;
 
         match self {
-            Sanction::LostMembership | Sanction::LeavingGroup => &[OlderToken],
             Sanction::LeavingAdmins => &[Seat],
             _ => &[],
         }
