@@ -116,7 +116,7 @@ impl JobFaults {
             Job::LookUp(asked) => JobResult::LookUp(asked, Vec::new()),
             Job::Count(asked) => JobResult::Count { asked, answers: Vec::new(), rooms_max: u64::MAX },
             Job::Consult(asked) => JobResult::Consult(asked.id, Err(*self.0.borrow_mut().dice.pick(&NO_VERDICTS))),
-            Job::ConfirmSettings { epoch } => JobResult::ConfirmSettings { epoch, settings: None },
+            Job::ConfirmSettings { epoch } => JobResult::ConfirmSettings { epoch, settings: None, entry_rules: None },
             Job::Envelopes(to, _) => JobResult::Envelopes { to, heard: None },
         }
     }

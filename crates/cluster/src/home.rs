@@ -106,6 +106,8 @@ pub enum Notice {
     AskMeta(Box<TeamRequest>),
     /// Write this report of spam to the node's log.
     AbuseReported(Box<Report>),
+    /// Add a row to the audit trail.
+    PrivilegeUsed(Box<conclave_muc::PrivilegeUse>),
 }
 
 /// The settings of the service that the home needs.

@@ -20,7 +20,7 @@ use conclave_accounts::{AccountIq, own, vcard};
 use conclave_muc::Service;
 use conclave_muc::discovery::commands::{self, CommandCaller, CommandPlan};
 use conclave_muc::discovery::{self, ServiceReply};
-use conclave_muc::listing::RoomQuery;
+use conclave_muc::listing::{HiddenRooms, RoomQuery};
 use conclave_xmpp::{
     BareJid, Condition, Element, Encoded, Feature, FullJid, Iq, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp,
 };
@@ -187,7 +187,10 @@ fn to_service(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Des
         Some(Err(error)) => Destination::Reply(stanza.error_reply(&error)),
         None => match discovery::reply(&stanza, &service.contacts, &unused_name) {
             ServiceReply::Now(answer) => Destination::Reply(answer),
-            ServiceReply::Rooms(query) => Destination::RoomList(query, stanza),
+            ServiceReply::Rooms(mut query) => {
+                query.hidden = HiddenRooms::for_asker(sender, &service);
+                Destination::RoomList(query, stanza)
+            }
         },
     }
 }

@@ -62,6 +62,7 @@ impl ServiceTerms {
     /// `s2s_allow` and `s2s_deny`. They spare the site's domains, and those of the node's `components`.
     pub fn domain_lists(&self, node: &Settings, components: &[BareJid]) -> DomainLists {
         let mut own = vec![node.domain.clone(), node.service_domain.clone()];
+        own.extend_from_slice(&self.site_domains);
         if self.accounts == AccountsAt::Here {
             own.extend_from_slice(components);
         }

@@ -4,6 +4,7 @@
 use conclave_cluster::meta::ServiceSettings;
 use conclave_muc::{BackendSettings, RoomDefaults, Service};
 use conclave_xmpp::Feature;
+use conclave_xmpp::jid::is_same_domain;
 
 use super::key::{Key, Scope};
 use super::parser::Kind;
@@ -97,6 +98,8 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         ("reports_to", _) if !text.is_empty() => Some(Feature::AbuseReports),
         ("ban_lists", lists) if !lists.is_empty() => Some(Feature::BanLists),
         ("acme_names", names) if !names.is_empty() => Some(Feature::AcmeNames),
+        ("site_domains", domains) if !domains.is_empty() => Some(Feature::SiteOnlyRooms),
+        ("site_only_rooms", "true") => Some(Feature::SiteOnlyRooms),
         ("guests", "true") => Some(Feature::Guests),
         ("sasl_mechanisms", _) => Some(Feature::MechanismChoice),
         ("room_defaults", _) | ("room_lock_seconds_max", "0") => Some(Feature::RoomDefaults),
@@ -109,14 +112,31 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
              this version"
         ));
     }
-    if name != "room_defaults" {
-        return Ok(());
+
+    match name {
+        "room_defaults" => check_room_defaults(text, service, feature_level),
+        "site_domains" => check_site_domains(text, service),
+        _ => Ok(()),
     }
+}
+
+fn check_site_domains(text: &str, service: &ServiceSettings) -> Result<(), String> {
+    for key in ["domain", "service_domain"] {
+        if let Some(own) = service.get(key).filter(|own| text.split_whitespace().any(|listed| is_same_domain(listed, own))) {
+            return Err(format!("`site_domains` must not have {own}, which is the cluster's `{key}`"));
+        }
+    }
+    Ok(())
+}
+
+fn check_room_defaults(text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
     let Limits { occupants_per_room_max, history_max, archive_days, .. } = ServiceTerms::read(service, service).0.limits;
     let limited =
         Service { occupants_max: occupants_per_room_max, history_max, archive_days, feature_level, ..Service::default() };
     let words: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
-    RoomDefaults::parse(&words, &limited).map(drop).map_err(|why| format!("`{name}` exceeds a limit of the service: {why}"))
+    RoomDefaults::parse(&words, &limited)
+        .map(drop)
+        .map_err(|why| format!("`room_defaults` exceeds a limit of the service: {why}"))
 }
 
 /// Converts a setting's stored string to a `Value`. List items are separated by spaces, not commas, because an account name may

@@ -14,6 +14,9 @@ use crate::parser::Parsed;
 /// The maximum length of a domain name in text form (RFC 1035 §2.3.4).
 const NAME_BYTES_MAX: usize = 253;
 
+/// The most `site_domains`. A room compares a remote sender with each of them.
+const SITE_DOMAINS_MAX: usize = 64;
+
 pub(super) fn domain(text: &str) -> Parsed<BareJid> {
     let jid = BareJid::parse(text).map_err(|cause| cause.to_string())?;
     if jid.local().is_some() { Err("this is an account, not a domain".to_owned()) } else { Ok(jid) }
@@ -25,6 +28,22 @@ pub(super) fn exact_domain(text: &str) -> Parsed<BareJid> {
         return Err(format!("\"{text}\" is not one domain; list each domain in full"));
     }
     domain(text)
+}
+
+pub(super) fn site_domains(texts: &[String]) -> Parsed<Vec<BareJid>> {
+    if texts.len() > SITE_DOMAINS_MAX {
+        return Err(format!("the list has {} domains", texts.len()));
+    }
+
+    let mut domains: Vec<BareJid> = Vec::new();
+    for text in texts {
+        let domain = exact_domain(text)?;
+        if domains.iter().any(|earlier| earlier.is_same(&domain)) {
+            return Err(format!("\"{text}\" is listed twice"));
+        }
+        domains.push(domain);
+    }
+    Ok(domains)
 }
 
 /// Parses one item of a list of domains that stand for their subdomains too.

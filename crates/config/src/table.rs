@@ -32,7 +32,7 @@ use crate::parser::{
 use crate::proxy_protocol::ProxiedListener;
 use crate::syntax::{
     account_or_empty, acme_names, address, domain, exact_domain, host_and_port, ldap_url, log_filter, mechanisms, network,
-    one_address, origin, parent_domain, room_defaults, seed, web_chat, web_url, websocket_url, word,
+    one_address, origin, parent_domain, room_defaults, seed, site_domains, web_chat, web_url, websocket_url, word,
 };
 use crate::{
     AccountsAt, AdminsInRooms, BackendUnreachable, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network,
@@ -335,14 +335,24 @@ settings! {
     pub guests: bool = false, switch(), Service, Logins;
     /// The service admins. They may create rooms even if others may not, and manage all rooms [default: none]
     pub admins: Vec<BareJid> = vec![], accounts("a list of accounts, such as \"admin@example.org\""), Service, Permissions;
-    /// The rights of `admins` in every room: those of owners, or only those of anyone. A change does not affect the roles of
-    /// current occupants [default: owners]
+    /// The rights of `admins` in every room: those of owners, or only those of anyone. Seats that needed those rights end with them
+    /// [default: owners]
     pub admins_in_rooms: AdminsInRooms = AdminsInRooms::Owners,
         choice(&[("owners", AdminsInRooms::Owners), ("anyone", AdminsInRooms::Anyone)]), Service, Permissions;
-    /// Who may create rooms: world (users of all domains), anyone (accounts of `domain`) or admins [default: anyone]
+    /// Who may create rooms: world (users of all domains), anyone (those of `domain` and `site_domains`) or admins
+    /// [default: anyone]
     pub room_creation: RoomCreation = RoomCreation::Anyone,
         choice(&[("world", RoomCreation::World), ("anyone", RoomCreation::Anyone), ("admins", RoomCreation::Admins)]),
         Service, Permissions;
+    /// Other domains whose users count as the site's own, without their subdomains. They create rooms, enter site-only rooms, and
+    /// have no foreign domain's limits. A domain with anonymous logins would admit everybody [default: none]
+    pub site_domains: Vec<BareJid> = vec![],
+        whole_list(site_domains, |domains| domains.iter().map(ToString::to_string).collect(),
+            "a list of up to 64 domains, such as \"example.net\""),
+        Service, Permissions;
+    /// Whether users of other servers and of components need membership to enter or read a room. The room option `siteonly`
+    /// overrides it. Turning this on ends their seats, and so destroys a temporary room that has no other occupant
+    pub site_only_rooms: bool = false, switch(), Service, Permissions;
     /// The kinds of event in the feed: message.sent, message.retracted, occupant.joined, occupant.left, occupant.changed,
     /// affiliation.changed, room.created, room.changed, room.destroyed, or `*` for all of these [default: none]
     pub events: EventKinds = EventKinds::default(),

@@ -179,6 +179,8 @@ pub struct Join {
     pub assigned_voice: Option<bool>,
     /// The [`crate::Occupant::is_assigned_visitor`] of a new occupant.
     pub is_assigned_visitor: bool,
+    /// Whether the join sets [`crate::Occupant::is_privileged`].
+    pub is_privileged: bool,
     /// Whether the room assigned a different nick than the client requested.
     pub renamed: bool,
     /// The full JID of the seat that this join takes over, under the same nick. `None` if the join adds a new seat.

@@ -5,7 +5,7 @@ use conclave_xmpp::{
     Condition, DataForm, Element, ErrorKind, Field, FieldKind, FormError, FormKind, StanzaError, ns, result_set,
 };
 
-use crate::listing::{Listing, ListingDetails, RoomOrder, RoomQuery, WordPlaces, page_asked};
+use crate::listing::{HiddenRooms, Listing, ListingDetails, RoomOrder, RoomQuery, WordPlaces, page_asked};
 
 const BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
 const BY_OCCUPANTS: &str = "{urn:xmpp:channel-search:0:order}nusers";
@@ -51,7 +51,7 @@ pub(crate) fn read(search: &Element, x: &Element) -> Result<Option<RoomQuery>, S
         return Err(conflict(&["sinname", "sindescription", "sinaddr"], text));
     }
     let page = page_asked(search.child("set", ns::RSM))?;
-    let query = RoomQuery { words, places, order: order(&form)?, page };
+    let query = RoomQuery { words, places, order: order(&form)?, page, hidden: HiddenRooms::None };
     Ok(wants_rooms(&form)?.then_some(query))
 }
 
@@ -144,7 +144,9 @@ fn condition(name: &str) -> Element {
 pub(crate) fn item(room: &Listing) -> Element {
     let text = |name, text: &str| Element::new(name, ns::CHANNEL_SEARCH).with_text(text);
     let item = Element::new("item", ns::CHANNEL_SEARCH).with("address", room.jid.as_str()).with_child(text("name", &room.name));
-    let Some(ListingDetails { description, lang, occupants, open, non_anonymous }) = &room.details else { return item };
+    let Some(ListingDetails { description, lang, occupants, open, non_anonymous, site_only: _ }) = &room.details else {
+        return item;
+    };
     item.with_children((!description.is_empty()).then(|| text("description", description)))
         .with_children((!lang.is_empty()).then(|| text("language", lang)))
         .with_child(text("nusers", &occupants.to_string()))

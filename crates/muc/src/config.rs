@@ -6,7 +6,7 @@ use conclave_xmpp::{BareJid, DataForm, Feature, Field, FieldKind, FormError, For
 
 use crate::features::{
     capacity, configure, disco, guests, history, members_only, mention, password, presence, private_message, register, retention,
-    room_info, slow_mode, subject,
+    room_info, site_only, slow_mode, subject,
 };
 use crate::request::Service;
 use crate::role::Role;
@@ -71,6 +71,8 @@ pub struct RoomConfig {
     pub slow_mode_seconds: u32,
     /// The highest role with which guests enter; `None` if they may not. Since feature level 12.
     pub guests: Option<Role>,
+    /// Whether strangers need an affiliation; `None` follows the setting `site_only_rooms`. Since feature level 21.
+    pub site_only: Option<bool>,
 }
 
 /// Who may send private messages in a room (§16.5.3, `muc#roomconfig_allowpm`).
@@ -147,6 +149,7 @@ impl Default for RoomConfig {
             shows_occupants: false,
             slow_mode_seconds: 0,
             guests: None,
+            site_only: None,
         }
     }
 }
@@ -194,6 +197,7 @@ pub const FIELDS: &[ConfigField] = &[
     room_info::CONTACTS,
     room_info::LOGS,
     guests::FIELD,
+    site_only::FIELD,
 ];
 
 /// Fields that the room accepts but omits from its form. `ALLOW_MEMBER_INVITES` is an alias of another field, so showing both

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use conclave_xmpp::BareJid;
 
-use crate::listing::{Listing, RoomOrder, RoomPage, RoomQuery};
+use crate::listing::{HiddenRooms, Listing, RoomOrder, RoomPage, RoomQuery};
 
 /// The public rooms of one shard.
 #[derive(Debug, Default)]
@@ -47,13 +47,13 @@ impl Directory {
         }
     }
 
-    /// The page of rooms that `query` asks for. Only a keyword search scans all rooms.
+    /// The page of rooms that `query` asks for. Only a keyword search, or a stranger's query, scans all rooms.
     pub fn page(&self, query: &RoomQuery) -> RoomPage {
         let all = match query.order {
             RoomOrder::Address => &self.by_address,
             RoomOrder::Occupants => &self.by_occupants,
         };
-        if query.words.is_empty() {
+        if query.words.is_empty() && query.hidden == HiddenRooms::None {
             return query.cut(all);
         }
         query.cut(&all.iter().filter(|room| query.finds(room)).cloned().collect::<Vec<_>>())

@@ -1,5 +1,6 @@
 //! Which addresses belong to this cluster, and which to other servers.
 
+use conclave_xmpp::jid::is_same_domain;
 use conclave_xmpp::{BareJid, Feature, Jid, JidError};
 
 use crate::request::Service;
@@ -36,6 +37,11 @@ impl OwnDomains {
 }
 
 impl Service {
+    /// Whether `jid` is foreign, and its domain is not in `site_domains`.
+    pub fn is_stranger(&self, jid: &Jid) -> bool {
+        self.domains.is_foreign(jid) && !self.site_domains.iter().any(|domain| is_same_domain(domain.as_str(), jid.domain()))
+    }
+
     /// Parses an address that a request names. One at our domains gets our spelling.
     pub(crate) fn address(&self, text: &str) -> Result<Jid, JidError> {
         let jid = Jid::parse_at(text, self.feature_level)?;

@@ -9,8 +9,9 @@ use std::sync::Arc;
 
 use conclave_xmpp::archive::searchable;
 use conclave_xmpp::result_set::{PageAnchor, PageRequest};
-use conclave_xmpp::{BareJid, Condition, Element, StanzaError};
+use conclave_xmpp::{BareJid, Condition, Element, Jid, StanzaError};
 
+use crate::request::Service;
 use crate::room::Room;
 
 /// One public room.
@@ -37,6 +38,37 @@ pub struct ListingDetails {
     pub open: bool,
     /// Whether all occupants see each other's real JIDs.
     pub non_anonymous: bool,
+    /// The room's option `siteonly`. It stays at the room's home.
+    pub site_only: Option<bool>,
+}
+
+/// The public rooms that a list leaves out.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum HiddenRooms {
+    /// The client belongs to the site.
+    #[default]
+    None,
+    /// The client is a stranger, and does not see site-only rooms.
+    SiteOnly {
+        /// The setting `site_only_rooms`.
+        by_default: bool,
+    },
+}
+
+impl HiddenRooms {
+    /// Those that `asker` does not see.
+    pub fn for_asker(asker: &Jid, service: &Service) -> HiddenRooms {
+        if service.is_stranger(asker) { HiddenRooms::SiteOnly { by_default: service.site_only_rooms } } else { HiddenRooms::None }
+    }
+
+    fn has(self, room: &Listing) -> bool {
+        match self {
+            HiddenRooms::None => false,
+            HiddenRooms::SiteOnly { by_default } => {
+                room.details.as_ref().and_then(|details| details.site_only).unwrap_or(by_default)
+            }
+        }
+    }
 }
 
 /// Which public rooms a client wants to see.
@@ -50,6 +82,8 @@ pub struct RoomQuery {
     pub order: RoomOrder,
     /// The requested page of the sorted list.
     pub page: PageRequest,
+    /// The rooms that the client must not see.
+    pub hidden: HiddenRooms,
 }
 
 /// The parts of a room that a search looks at.
@@ -94,6 +128,7 @@ impl Room {
             occupants: u32::try_from(existing.occupants.size()).unwrap_or(u32::MAX),
             open: config.is_open_to_all(),
             non_anonymous: config.non_anonymous,
+            site_only: config.site_only,
         };
         Some(Listing { jid: self.jid().clone(), name: self.name_of(existing), details: Some(details) })
     }
@@ -128,7 +163,7 @@ impl RoomQuery {
     /// The query for a page of all public rooms, sorted by JID.
     pub fn all(page: PageRequest) -> RoomQuery {
         let places = WordPlaces { name: false, description: false, address: false };
-        RoomQuery { words: Vec::new(), places, order: RoomOrder::Address, page }
+        RoomQuery { words: Vec::new(), places, order: RoomOrder::Address, page, hidden: HiddenRooms::None }
     }
 
     /// Filters and sorts `rooms`, and returns the requested page.
@@ -191,6 +226,9 @@ impl RoomQuery {
     }
 
     pub(crate) fn finds(&self, room: &Listing) -> bool {
+        if self.hidden.has(room) {
+            return false;
+        }
         if self.words.is_empty() {
             return true;
         }
@@ -230,8 +268,14 @@ mod tests {
     use super::*;
 
     fn room(name: &str, occupants: u32) -> Listing {
-        let details =
-            ListingDetails { description: String::new(), lang: String::new(), occupants, open: true, non_anonymous: false };
+        let details = ListingDetails {
+            description: String::new(),
+            lang: String::new(),
+            occupants,
+            open: true,
+            non_anonymous: false,
+            site_only: None,
+        };
         Listing { jid: BareJid::parse(&format!("{name}@c")).unwrap(), name: name.to_owned(), details: Some(details) }
     }
 

@@ -50,6 +50,8 @@ pub struct Occupant {
     pub assigned_voice: Option<bool>,
     /// Whether the backend admitted the occupant as a visitor, whichever role it has now. Since feature level 20.
     pub is_assigned_visitor: bool,
+    /// Whether only the rights of a service admin have admitted it, or given it its role. Since feature level 21.
+    pub is_privileged: bool,
     /// The occupant id (XEP-0421). An account has the same one in this room under every nick.
     pub id: Arc<str>,
     /// One seat for each of the occupant's sessions; never empty. The session that last changed its presence is at the end.

@@ -157,7 +157,7 @@ mod tests {
             for (id, (nick, account, role)) in changes.into_iter().enumerate() {
                 let (nick, jid, id) = (nicks[nick].clone(), accounts[account].clone(), id.to_string().into());
                 match ROLES.get(role) {
-                    Some(&role) => all.insert(Arc::new(Occupant { nick, jid, role, assigned_voice: None, is_assigned_visitor: false, id, seats: Vec::new() })),
+                    Some(&role) => all.insert(Arc::new(Occupant { nick, jid, role, assigned_voice: None, is_assigned_visitor: false, is_privileged: false, id, seats: Vec::new() })),
                     None => all.remove(&nick),
                 }
             }

@@ -129,6 +129,10 @@ pub struct Service {
     pub remote_domain_factor: u64,
     /// Whether users of foreign domains may create rooms.
     pub foreigners_create: bool,
+    /// The other domains whose users count as the site's. See [`Service::is_stranger`].
+    pub site_domains: Vec<conclave_xmpp::BareJid>,
+    /// Whether a room is site-only unless its own option says otherwise.
+    pub site_only_rooms: bool,
     /// Bare JIDs of the admins of the service.
     pub admins: Vec<conclave_xmpp::BareJid>,
     /// Whether the service admins have owner rights in every room.
@@ -199,6 +203,8 @@ impl Default for Service {
             domains: Default::default(),
             remote_domain_factor: 0,
             foreigners_create: false,
+            site_domains: Vec::new(),
+            site_only_rooms: false,
             admins: Vec::new(),
             admins_own_rooms: true,
             sanctions: Sanctions::default(),

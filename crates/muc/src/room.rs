@@ -19,7 +19,7 @@ use crate::features::room_tombstone::RoomTombstone;
 use crate::features::{
     admin, announcement, archive, audit, avatar, by_service, commands, configure, create, decline, destroy, detached_sessions,
     disco, guard, guests, hats, history, import, invite_token, inviters, iq_relay, join, leave, listed, message, nickname,
-    non_groupchat, presence, private_message, probe, register, retraction, subject, timed, versions,
+    non_groupchat, presence, private_message, probe, register, retraction, site_only, subject, timed, versions,
 };
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
@@ -153,6 +153,7 @@ impl Room {
         let context = of_the_service.as_ref().unwrap_or(context);
         self.check_not_gone(request, context)?;
         guests::check(self, request, &context.service)?;
+        site_only::check(self, request, &context.service)?;
         match &request.what {
             RequestBody::Gone { presence } => Ok(leave::gone(self, request, presence, None)),
             RequestBody::Stanza(stanza) => match &**stanza {

@@ -46,6 +46,7 @@ impl Room {
             ("moderated", config.moderated),
             ("password", config.secret.is_some()),
             ("non-anonymous", config.non_anonymous),
+            ("site-only", config.site_only == Some(true)),
         ];
         let traits = traits.into_iter().filter(|(_, holds)| *holds).map(|(name, _)| name.to_owned()).collect();
         Summary { persistent: config.persistent, traits }

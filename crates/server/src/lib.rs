@@ -9,6 +9,7 @@ mod complaint;
 pub mod coturn;
 pub mod dev;
 pub mod http;
+mod open_rooms;
 mod restart;
 pub mod run;
 pub mod sheet;

@@ -247,6 +247,9 @@ impl Running {
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::backup::alarm::follow(running.node.clone())));
         tasks::spawn(admin::events::record(running.node.clone()));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(memory::release_freed()));
+        tasks::spawn(
+            running.node.ended.clone().run_until_cancelled_owned(crate::open_rooms::warn_at_start(running.node.clone())),
+        );
         if let Some(renewal) = renewal {
             let hangups = signal(SignalKind::hangup()).map_err(StartError::Signals)?;
             let warning = crate::upload_host::follow(running.node.clone(), renewal.current());

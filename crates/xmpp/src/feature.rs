@@ -277,6 +277,10 @@ features! {
     LoginVersions = 21,
     /// Invite tokens that do not admit a member who was removed later.
     RemovedMembers = 21,
+    /// The mark on seats that only a service admin's rights allow.
+    PrivilegedSeats = 21,
+    /// `site_domains`, `site_only_rooms` and the room option `siteonly`.
+    SiteOnlyRooms = 21,
 }
 
 impl Feature {

@@ -101,7 +101,7 @@ impl Running {
                 let page = read_page(self.node, &read, context);
                 JobResult::ReadFeed(read, page)
             }
-            Outcome::Settings { epoch, settings } => JobResult::ConfirmSettings { epoch, settings },
+            Outcome::Settings { epoch, settings } => JobResult::ConfirmSettings { epoch, settings, entry_rules: None },
             Outcome::Answer { asked, since, answer } => {
                 let question =
                     serde_json::from_str(&conclave_server::question_json(&asked.question)).expect("a question is JSON");

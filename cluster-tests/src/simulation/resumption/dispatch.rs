@@ -41,7 +41,7 @@ impl Process {
                 self.carry_letter(*letter, numbers::of_letter(self.id, self.next_number(), 0)).await;
             }
             Dispatch::Notice(Notice::Bounce(bounce)) => self.bounce(bounce),
-            Dispatch::Notice(Notice::AbuseReported(_)) => {}
+            Dispatch::Notice(Notice::AbuseReported(_) | Notice::PrivilegeUsed(_)) => {}
             Dispatch::Notice(Notice::AskMeta(request)) => unreachable!("this meta has no groups, but a home asks {request:?}"),
             Dispatch::Notice(Notice::Cleared(account, number)) => {
                 if self.cluster.meta.borrow().awaits(&account, number, from) {

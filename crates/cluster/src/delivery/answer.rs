@@ -131,7 +131,8 @@ pub struct RoomLine {
     pub detached: u64,
     /// Whether the room persists when it is empty.
     pub persistent: bool,
-    /// The room's other properties, out of `members-only`, `moderated`, `password`, `hidden`, `locked` and `non-anonymous`.
+    /// The room's other properties, out of `members-only`, `moderated`, `password`, `hidden`, `locked`, `non-anonymous` and
+    /// `site-only`.
     pub traits: Vec<String>,
 }
 

@@ -39,15 +39,20 @@ impl HomeContext<'_> {
         self.tell(asking, verdict);
     }
 
-    /// Handles the answer to [`Job::ConfirmSettings`]. After `None`, the next tick asks again.
-    pub fn settings_confirmed(&mut self, epoch: u64, settings: Option<BackendSettings>) {
-        // Since an earlier activation asked, another home may have logged newer settings.
-        if self.shared.epoch != Some(epoch) {
-            return;
+    /// Asks meta's leader for the settings, unless a question is open.
+    pub fn confirm_settings(&mut self) {
+        if let Some(epoch) = self.shared.epoch.filter(|_| !self.shared.settings_update.is_confirming) {
+            self.shared.settings_update.is_confirming = true;
+            self.start_job(Job::ConfirmSettings { epoch });
         }
+    }
 
+    /// Handles the answer to [`Job::ConfirmSettings`]. After `None`, the next tick asks again.
+    pub fn settings_confirmed(&mut self, settings: Option<BackendSettings>) {
         self.shared.settings_update.is_confirming = false;
-        if let Some(settings) = settings.filter(|settings| settings != self.backend_settings()) {
+
+        let is_news = |settings: &BackendSettings| self.has(Feature::EventFeed) && settings != self.backend_settings();
+        if let Some(settings) = settings.filter(is_news) {
             self.propose_backend_settings(settings);
         }
     }
@@ -63,7 +68,9 @@ impl Home {
     /// Compares the shard's settings with `local`, those in this node's replica of meta.
     pub(crate) fn follow_backend_settings(&mut self, shard: &Shard, local: &BackendSettings, out: &mut Vec<HomeOutput>) {
         let home = &mut self.shared.context(shard, out);
-        let Some(epoch) = home.shared.epoch.filter(|_| home.has(Feature::EventFeed)) else { return };
+        if home.shared.epoch.is_none() || !home.has(Feature::EventFeed) {
+            return;
+        }
 
         let differs = home.backend_settings() != local;
         let is_first = !shard.backend.is_logged && home.shared.settings_update.proposed.is_none();
@@ -71,9 +78,8 @@ impl Home {
 
         if (is_first && is_needed) || (differs && planted::is(Bug::OldSettingsLogged)) {
             home.propose_backend_settings(local.clone());
-        } else if differs && !home.shared.settings_update.is_confirming {
-            home.shared.settings_update.is_confirming = true;
-            home.start_job(Job::ConfirmSettings { epoch });
+        } else if differs {
+            home.confirm_settings();
         }
     }
 }

@@ -62,6 +62,12 @@ impl Home {
         self.parts.sessions.lost(home, former, edge);
     }
 
+    /// Proposes to end the seats that `service` does not allow.
+    pub fn end_forbidden_seats(&mut self, shard: &Shard, service: &Service, out: &mut Vec<HomeOutput>) {
+        let home = &mut self.shared.context(shard, out);
+        self.parts.rooms.end_forbidden_seats(home, service);
+    }
+
     /// Proposes to delete expired messages from the rooms' histories.
     pub fn trim_histories(&mut self, shard: &Shard, service: &Service, now: u64, out: &mut Vec<HomeOutput>) {
         let home = &mut self.shared.context(shard, out);

@@ -5,7 +5,7 @@
 
 use conclave_muc::archive::Revision;
 use conclave_muc::consent::{NoVerdict, Verdict};
-use conclave_muc::{BackendSettings, Context};
+use conclave_muc::{BackendSettings, Context, EntryRules};
 use conclave_xmpp::{Encoded, StanzaError};
 
 use super::{AccountRead, Consulting, Counting, FeedRead, Home, HomeOutput, LookingUp, QuestionId, ReadResult, Reading};
@@ -29,7 +29,7 @@ pub enum Job {
     Count(Counting),
     /// Ask the backend, and wait for at most [`VERDICT_MS_MAX`](super::VERDICT_MS_MAX).
     Consult(Box<Consulting>),
-    /// Get the backend's settings from meta's leader.
+    /// Get the service's settings from meta's leader.
     ConfirmSettings {
         /// The epoch of the home that asks.
         epoch: u64,
@@ -66,6 +66,8 @@ pub enum JobResult {
         epoch: u64,
         /// `None` if the leader did not answer.
         settings: Option<BackendSettings>,
+        /// `None` also if this node has yet to learn the leader's settings.
+        entry_rules: Option<EntryRules>,
     },
     /// The answer to a batch of envelopes.
     Envelopes {
@@ -89,7 +91,12 @@ impl Home {
             JobResult::LookUp(asked, revisions) => parts.looked_up(home, &asked, revisions),
             JobResult::Count { asked, answers, rooms_max } => parts.counted(home, &asked, answers, rooms_max),
             JobResult::Consult(id, answer) => parts.consulted(home, id, answer, context),
-            JobResult::ConfirmSettings { epoch, settings } => home.settings_confirmed(epoch, settings),
+            // Since an earlier activation asked, another home may have used newer settings.
+            JobResult::ConfirmSettings { epoch, .. } if home.shared.epoch != Some(epoch) => {}
+            JobResult::ConfirmSettings { settings, entry_rules, .. } => {
+                home.settings_confirmed(settings);
+                entry_rules.inspect(|rules| parts.rooms.entry_rules_confirmed(rules));
+            }
             JobResult::Envelopes { to, heard } => parts.accounts.envelopes_heard(home, to, heard),
         }
 

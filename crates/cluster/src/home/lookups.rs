@@ -113,7 +113,7 @@ impl HomeContext<'_> {
     pub fn count_rooms(&mut self, room: &BareJid, Asking { request, at }: Asking<'_>, context: &Context) {
         let session = request.session.id;
         let creator = request.session.jid.to_bare();
-        let by_domain = context.service.domains.is_foreign(&creator);
+        let by_domain = context.service.is_stranger(&creator);
         let claim = self.shard.quota.as_ref().map(|quota| quota.claim(self.shared.me.node, room.clone(), creator, by_domain));
         if let Some(claim) = &claim {
             self.start_job(Job::Count(Counting { query: claim.query.clone(), session }));

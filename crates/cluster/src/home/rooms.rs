@@ -8,11 +8,13 @@ mod histories;
 mod letters;
 mod member_wakes;
 pub(super) mod parked_sessions;
+mod privilege_uses;
 mod questions;
 mod requests;
 mod retried_posts;
 mod shared_whispers;
 mod unread_counts;
+mod unseating;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -26,8 +28,10 @@ use super::scan::Scan;
 use crate::shard::entry::ShardChange;
 use grace::DetachedSeat;
 use member_wakes::MemberWakes;
+use privilege_uses::PrivilegeUses;
 use questions::RelayedIqs;
 use shared_whispers::SharedWhispers;
+use unseating::Unseating;
 
 /// What a home knows about its rooms beyond the log.
 #[derive(Debug, Default)]
@@ -47,6 +51,8 @@ pub(super) struct Rooms {
     /// Finds the bans and mutes from before this activation.
     ending_scan: Scan,
     member_wakes: MemberWakes,
+    unseating: Unseating,
+    privilege_uses: PrivilegeUses,
 }
 
 impl Rooms {
@@ -100,6 +106,8 @@ impl Rooms {
             endings,
             ending_scan,
             member_wakes,
+            unseating,
+            privilege_uses: _,
             next_trim: _,
             trim_scan: _,
             pace: _,
@@ -109,7 +117,7 @@ impl Rooms {
             shared_whispers: _,
         } = self;
 
-        if !grace.is_empty() || ending_scan.is_running() {
+        if !grace.is_empty() || ending_scan.is_running() || unseating.is_running() {
             return Some(NEXT_TICK);
         }
         [endings.next(), member_wakes.next_deadline()].into_iter().flatten().min()

@@ -267,6 +267,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         if let Some((home, shard)) = self.replica.home_mut() {
             home.expire_questions(shard, &context, &mut self.decided);
             home.follow_teams(shard, &context, &mut self.decided);
+            home.end_forbidden_seats(shard, &self.service, &mut self.decided);
             home.trim_histories(shard, &self.service, at.now, &mut self.decided);
             home.expire_files(shard, self.service.uploads.days, &mut self.decided);
             // The state store grows before it reuses the space of the old records.

@@ -342,6 +342,7 @@ pub(crate) fn encode_occupant(occupant: &Occupant) -> Vec<u8> {
         role: role.into(),
         assigned_voice: occupant.assigned_voice,
         is_assigned_visitor: occupant.is_assigned_visitor,
+        is_privileged: occupant.is_privileged,
         id: occupant.id.to_string(),
         seats: occupant.seats.iter().map(wire_seat).collect(),
     }
@@ -365,6 +366,7 @@ pub(crate) fn decode_occupant(bytes: &[u8]) -> Decoded<Occupant> {
         role,
         assigned_voice: occupant.assigned_voice,
         is_assigned_visitor: occupant.is_assigned_visitor,
+        is_privileged: occupant.is_privileged,
         id: occupant.id.into(),
         seats: occupant.seats.into_iter().map(read_seat).collect::<Decoded<_>>()?,
     })

@@ -95,13 +95,26 @@ proptest::proptest! {
 fn room_query(place: PageAnchor) -> RoomQuery {
     let places = WordPlaces { name: true, description: true, address: true };
     let page = PageRequest { place, max: 9 };
-    RoomQuery { words: vec!["tea".into(), "two words".into()], places, order: RoomOrder::Occupants, page }
+    RoomQuery {
+        words: vec!["tea".into(), "two words".into()],
+        places,
+        order: RoomOrder::Occupants,
+        page,
+        hidden: conclave_muc::HiddenRooms::SiteOnly { by_default: false },
+    }
 }
 
 /// A home from before level 4 knows only addresses and names.
 #[test]
 fn public_rooms_are_read_as_the_home_told_them() {
-    let details = ListingDetails { description: "d".into(), lang: "en".into(), occupants: 0, open: true, non_anonymous: true };
+    let details = ListingDetails {
+        description: "d".into(),
+        lang: "en".into(),
+        occupants: 0,
+        open: true,
+        non_anonymous: true,
+        site_only: None,
+    };
     let old = Listing { jid: bare("a@c"), name: "A".into(), details: None };
     let rooms = vec![old.clone(), Listing { details: Some(details), ..old }];
     let page = RoomPage { rooms: rooms.iter().cloned().map(Into::into).collect(), index: 3, count: 8 };

@@ -35,6 +35,7 @@ mod pace;
 mod packing;
 mod phones;
 mod posts;
+mod privileges;
 mod purity;
 mod reconciliation;
 mod released_log;

@@ -156,7 +156,7 @@ const NODE_LAYERS: &[&[&str]] = &[
 
 /// The same for `server`. `admin` and `http` share a layer, because an operation has its route beside its handler.
 const SERVER_LAYERS: &[&[&str]] = &[
-    &["args", "coturn", "sheet", "stun", "terminal", "upload_host"],
+    &["args", "coturn", "open_rooms", "sheet", "stun", "terminal", "upload_host"],
     &["acme"],
     &["complaint", "restart"],
     &["admin", "http"],

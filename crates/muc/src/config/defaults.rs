@@ -6,9 +6,10 @@ use super::{RoomConfig, fully_named, short_name};
 use crate::request::Service;
 
 /// The room options for which the operator cannot set a default. Each entry lists some options and gives the reason.
-const WITHOUT_DEFAULT: [(&[&str], &str); 2] = [
+const WITHOUT_DEFAULT: [(&[&str], &str); 3] = [
     (&["roomname", "roomdesc", "contactjid"], "it describes a single room"),
     (&["roomsecret", "passwordprotectedroom"], "a creator would not know the password of its own room"),
+    (&["siteonly"], "the setting `site_only_rooms` is the default"),
 ];
 
 /// The operator's overrides of the built-in configuration for new rooms.

@@ -9,7 +9,7 @@ use crate::change::{Actor, Change, Item, Moderation};
 use crate::config::RoomConfig;
 use crate::effect::{Audience, Effect, Shown, What};
 use crate::features::admin::{self, Asker};
-use crate::features::{domain_members, guard, leave, nickname, presence, role_change, timed};
+use crate::features::{domain_members, guard, leave, nickname, presence, privilege, role_change, timed};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::Service;
@@ -99,8 +99,8 @@ pub(crate) fn with_consequences(
     let role = |occupant: Arc<Occupant>| {
         let (old, new) = (existing.affiliation(&occupant.jid), after.affiliation(&occupant.jid));
         let role = timed::role_of(existing, &occupant.jid, role_after(&after, &occupant, old, new));
-        // A change of affiliation never lowers the role of an admin of the service.
-        let role = if service.is_run_by(&occupant.jid) { role.max(occupant.role) } else { role };
+        let role = if after.is_hidden_from(&occupant.jid, service) { Role::None } else { role };
+        let role = role.max(privilege::lowest_role(&occupant, service));
         (occupant.nick.clone(), role)
     };
     let roles = after.governed_by(&jid).into_iter().map(role).collect();

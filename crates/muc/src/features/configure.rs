@@ -147,7 +147,8 @@ fn with_consequences(room: &Room, config: RoomConfig, ranks: Option<Moderation>,
     let mut room = room.clone();
     ranks.iter().for_each(|ranks| drop(admin::apply(&mut room, ranks)));
     let existing = room.existing.as_deref();
-    let removed = existing.map(|existing| members_only::strangers(existing, &config, &context.service)).unwrap_or_default();
+    let excluded = existing.into_iter().flat_map(|existing| members_only::excluded(existing, &config, &context.service));
+    let removed: Vec<Nick> = excluded.collect();
     let roles = existing.into_iter().flat_map(|existing| voices(existing, &config).chain(guests::roles(existing, &config)));
     let roles = roles.filter(|(nick, _)| !removed.contains(nick)).collect();
     Configuration { config: Box::new(config), removed, roles, ranks }

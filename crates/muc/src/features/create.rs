@@ -28,7 +28,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
     if service.creation_restricted && !service.admins.contains(&creator) {
         return Err(Refusal::not_allowed("§10.1.1: only service admins may create rooms").by(By::Service));
     }
-    if service.domains.is_foreign(&creator) && !service.foreigners_create && !service.admins.contains(&creator) {
+    if service.is_stranger(&creator) && !service.foreigners_create && !service.admins.contains(&creator) {
         let text = format!("§10.1.1: only accounts of {} may create rooms", service.domains.accounts);
         return Err(Refusal::new(Condition::NotAllowed, text).by(By::Service));
     }
@@ -54,6 +54,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
         role: Role::Moderator,
         assigned_voice: None,
         is_assigned_visitor: false,
+        is_privileged: false,
         renamed,
         replaces: None,
         history,

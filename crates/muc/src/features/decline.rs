@@ -18,7 +18,7 @@ pub(crate) fn decide(sent: &RoomMessage, decline: &Element) -> Result<Outcome, R
     // Refuse declines from users who cannot have a valid invitation: outcasts, and non-members of a members-only room.
     match existing.authority(&decliner, &context.service) {
         Affiliation::Outcast => return Err(Refusal::forbidden("§7.2.7: you are banned from this room")),
-        Affiliation::None if existing.config.members_only => {
+        Affiliation::None if existing.config.is_members_only_for(&decliner, &context.service) => {
             return Err(Refusal::registration_required("§7.2.6: this room is for members only"));
         }
         _ => {}

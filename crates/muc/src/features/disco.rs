@@ -27,6 +27,7 @@ pub(crate) const OCCUPANTS: ConfigField = ConfigField {
 pub(crate) fn info(iq: &RoomIq) -> Result<Outcome, Refusal> {
     check_get(iq.stanza)?;
     let payload = match iq.payload.attribute("node") {
+        None if iq.existing.is_hidden_from(&iq.request.session.jid, &iq.context.service) => of_hidden_room(&iq.context.service),
         None => of_room(iq),
         Some(OWN_NICK) => own_nick(iq.existing, iq.request),
         Some(node) => {
@@ -97,6 +98,15 @@ fn of_room(iq: &RoomIq) -> Element {
         .with_child(identity)
         .with_children(served.chain(kind_of_room(existing)).map(feature))
         .with_child(room_info::form(room, existing, request, context).to_element())
+}
+
+/// What a stranger learns of a site-only room: enough to join it with a token.
+fn of_hidden_room(service: &Service) -> Element {
+    let identity = Element::new("identity", ns::DISCO_INFO).with("category", "conference").with("type", "text");
+    let features = SERVED.into_iter().chain(features_of_level(service)).chain(["muc_hidden", "muc_membersonly"]);
+    let features = features.map(|var| Element::new("feature", ns::DISCO_INFO).with("var", var));
+
+    Element::new("query", ns::DISCO_INFO).with_child(identity).with_children(features)
 }
 
 /// The disco features that every room advertises.

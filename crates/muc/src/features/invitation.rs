@@ -36,7 +36,9 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 pub(crate) fn membership(existing: &RoomState, jid: &BareJid, service: &Service) -> Result<Option<Element>, Refusal> {
     match existing.authority(jid, service) {
         Affiliation::Outcast => Err(Refusal::not_allowed("this user is banned from the room; lift the ban first")),
-        Affiliation::None if existing.config.members_only => Ok(Some(affiliation_item(jid.as_str(), "member"))),
+        Affiliation::None if existing.config.is_members_only_for(jid, service) => {
+            Ok(Some(affiliation_item(jid.as_str(), "member")))
+        }
         _ => Ok(None),
     }
 }

@@ -13,7 +13,7 @@ use crate::features::leave::Parting;
 use crate::features::versions::{Follows, NamedVersions};
 use crate::features::{
     avatar, capacity, create, guard, guests, history, invite_token, leave, members_only, message, nickname, occupant_avatar,
-    password, presence, subject, timed,
+    password, presence, privilege, subject, timed,
 };
 use crate::occupant::{Occupant, Seat};
 use crate::occupant_list::OccupantList;
@@ -59,7 +59,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     if token.is_none() {
         // Check membership before the ban. A members-only room treats an outcast like any non-member, and the outcast learns of
         // the ban only when it tries to register (§7.10).
-        members_only::check(existing, authority)?;
+        members_only::check(existing, &jid, authority, &context.service)?;
         check_not_banned(existing, &jid, authority)?;
         password::check(existing, stanza, &jid, &context.service)?;
     }
@@ -83,8 +83,21 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     let history = history::wish(stanza, &existing.config, context);
     let assigned_voice = guard::assigned_voice(request, role);
     let is_assigned_visitor = guard::is_assigned_visitor(request, context);
+    let is_privileged = privilege::is_needed_to_join(room, stanza, request, context, role);
     let known = NamedVersions::of(stanza);
-    let join = Join { seat, nick, role, assigned_voice, is_assigned_visitor, renamed, replaces, history, known, creation: None };
+    let join = Join {
+        seat,
+        nick,
+        role,
+        assigned_voice,
+        is_assigned_visitor,
+        is_privileged,
+        renamed,
+        replaces,
+        history,
+        known,
+        creation: None,
+    };
     Ok(match token {
         Some(token) => Outcome::Log(invite_token::admitted(existing, token, join, context)),
         None => joined(join),
@@ -113,9 +126,21 @@ pub(crate) fn decide_again(
     let replaces = detached_sessions::comes_back(existing, &request.session, &nick).filter(|_| stays);
     let seat = as_before(existing, &nick, replaces.as_ref(), seat, stanza);
     let renamed = nickname::is_changed(stanza, &nick);
-    let Occupant { assigned_voice, is_assigned_visitor, .. } = *occupant;
+    let Occupant { assigned_voice, is_assigned_visitor, is_privileged, .. } = *occupant;
     let known = NamedVersions::of(stanza);
-    Ok(joined(Join { seat, nick, role, assigned_voice, is_assigned_visitor, renamed, replaces, history, known, creation: None }))
+    Ok(joined(Join {
+        seat,
+        nick,
+        role,
+        assigned_voice,
+        is_assigned_visitor,
+        is_privileged,
+        renamed,
+        replaces,
+        history,
+        known,
+        creation: None,
+    }))
 }
 
 fn joined(join: Join) -> Outcome {
@@ -209,7 +234,7 @@ fn leave_former_nick(room: &BareJid, existing: &mut RoomState, join: &Join) -> V
 
 fn take_seat(existing: &mut RoomState, join: &Join) -> Arc<Occupant> {
     let jid = join.seat.session.jid.to_bare();
-    let occupant = match (existing.occupants.get(&join.nick), &join.replaces) {
+    let mut occupant = match (existing.occupants.get(&join.nick), &join.replaces) {
         (Some(occupant), Some(replaced)) => occupant.with_return(replaced, join.seat.clone()),
         (Some(occupant), None) => occupant.with_seat(join.seat.clone()),
         (None, _) => {
@@ -220,11 +245,14 @@ fn take_seat(existing: &mut RoomState, join: &Join) -> Arc<Occupant> {
                 role: join.role,
                 assigned_voice: join.assigned_voice,
                 is_assigned_visitor: join.is_assigned_visitor,
+                is_privileged: false,
                 id,
                 seats: vec![join.seat.clone()],
             }
         }
     };
+    occupant.is_privileged |= join.is_privileged;
+
     existing.derived.sessions.insert_mut(join.seat.session.jid.clone(), join.nick.clone());
     let occupant = Arc::new(occupant);
     existing.occupants.insert(occupant.clone());

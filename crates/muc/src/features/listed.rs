@@ -1,6 +1,6 @@
-//! Silences the foreign addresses on a shared block list, unless they are members.
+//! Silences the strangers on a shared block list, unless they are members.
 //!
-//! A stranger maintains the list, so it ends no seat and changes no affiliation. Removing the last occupant would end a temporary
+//! An outsider maintains the list, so it ends no seat and changes no affiliation. Removing the last occupant would end a temporary
 //! room, and wipe its archive.
 
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::room::{Room, addressed_nick};
 
 /// Fails if a list silences `sender` in this room.
 pub(crate) fn check(room: &Room, sender: &Jid, service: &Service) -> Result<(), Refusal> {
-    if service.ban_lists.is_empty() || !service.domains.is_foreign(sender) {
+    if service.ban_lists.is_empty() || !service.is_stranger(sender) {
         return Ok(());
     }
 

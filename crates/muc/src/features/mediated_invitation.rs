@@ -110,6 +110,10 @@ fn memberships(sent: &RoomMessage, existing: &RoomState, invitations: &[&Invitat
     let asker = admin::asker(room, existing, request, &context.service);
     let is_admin = asker.authority >= Affiliation::Admin;
     if !is_admin {
+        // An open room gets here only for a stranger. Its other occupants may invite, but not open the room to other servers.
+        if asker.authority < Affiliation::Member || !existing.config.allow_invites {
+            return Err(Refusal::forbidden("§7.8.2: only admins and owners may invite users of other servers to this room"));
+        }
         admin::check_places(existing, items.len())?;
     }
     // The right to invite includes the right to make the invitee a member. So treat the inviter as an admin for this change.

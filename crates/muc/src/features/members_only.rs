@@ -7,7 +7,7 @@ use conclave_xmpp::{BareJid, Feature, Field, FieldKind, Nick};
 use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, RoomConfig, show_boolean, unknown_choice};
 use crate::effect::{Effect, Shown};
-use crate::features::leave;
+use crate::features::{leave, site_only};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::Service;
@@ -63,21 +63,27 @@ pub(crate) const MEMBER_LIST: ConfigField = ConfigField {
     },
 };
 
-/// Refuses non-members, including outcasts, if the room is members-only.
-pub(crate) fn check(existing: &RoomState, authority: Affiliation) -> Result<(), Refusal> {
-    if existing.config.members_only && authority <= Affiliation::None {
-        return Err(Refusal::registration_required("§7.2.6: this room is for members only").at_the_door());
+/// Refuses non-members, including outcasts, if the room is members-only for them.
+pub(crate) fn check(existing: &RoomState, jid: &BareJid, authority: Affiliation, service: &Service) -> Result<(), Refusal> {
+    if authority > Affiliation::None || !existing.config.is_members_only_for(jid, service) {
+        return Ok(());
     }
-    Ok(())
+
+    let refusal = match existing.config.members_only {
+        true => Refusal::registration_required("§7.2.6: this room is for members only"),
+        false => site_only::refusal(),
+    };
+    Err(refusal.at_the_door())
 }
 
-/// §10.2: the occupants that must leave when the room becomes members-only, or closes to guests.
-pub(crate) fn strangers(existing: &RoomState, config: &RoomConfig, service: &Service) -> Vec<Nick> {
-    let closes = config.members_only && !existing.config.members_only;
-    let stranger = |occupant: &&Arc<Occupant>| {
-        config.bars(&occupant.jid, service) || (closes && existing.authority(&occupant.jid, service) == Affiliation::None)
+/// §10.2: the occupants that must leave under `config`, because it is members-only for them, or closed to guests.
+pub(crate) fn excluded(existing: &RoomState, config: &RoomConfig, service: &Service) -> impl Iterator<Item = Nick> {
+    let is_excluded = |occupant: &&Arc<Occupant>| {
+        let needs_membership = config.is_members_only_for(&occupant.jid, service);
+        config.bars(&occupant.jid, service)
+            || (needs_membership && existing.authority(&occupant.jid, service) <= Affiliation::None)
     };
-    existing.occupants.values().filter(stranger).map(|occupant| occupant.nick.clone()).collect()
+    existing.occupants.values().filter(is_excluded).map(|occupant| occupant.nick.clone())
 }
 
 /// Removes the occupants `nicks` from the room, with status 322 (the room has become members-only).

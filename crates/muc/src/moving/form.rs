@@ -9,8 +9,8 @@ use crate::request::Service;
 const RENAMED: [(&str, &str); 3] =
     [("mam", "enablearchiving"), ("public_list", "showoccupants"), ("allow_user_invites", "allowinvites")];
 
-/// Fields of ejabberd, each with a value that loses nothing, because Conclave behaves like that anyway.
-const NEUTRAL: [(&str, &str); 9] = [
+/// Fields of ejabberd or of a higher feature level, each with a value that loses nothing, because Conclave behaves like that anyway.
+const NEUTRAL: [(&str, &str); 10] = [
     ("allow_private_messages_from_visitors", "anyone"),
     ("allow_query_users", "1"),
     ("allow_subscription", "0"),
@@ -19,12 +19,21 @@ const NEUTRAL: [(&str, &str); 9] = [
     ("allow_voice_requests", "1"),
     ("captcha_protected", "0"),
     ("enable_hats", "0"),
+    ("siteonly", "default"),
     ("voice_request_min_interval", "1800"),
 ];
 
 /// The fields that keep strangers out, silent, or ignorant of addresses.
-const PROTECTIVE: [&str; 7] =
-    ["membersonly", "passwordprotectedroom", "roomsecret", "whois", "moderatedroom", "members_by_default", "captcha_protected"];
+const PROTECTIVE: [&str; 8] = [
+    "membersonly",
+    "siteonly",
+    "passwordprotectedroom",
+    "roomsecret",
+    "whois",
+    "moderatedroom",
+    "members_by_default",
+    "captcha_protected",
+];
 
 /// A form in the terms of Conclave.
 pub(super) struct Translation {

@@ -7,7 +7,7 @@ use conclave_xmpp::{Element, Timestamp, ns};
 
 use super::form::{Translation, translate};
 use super::{RoomHead, message};
-use crate::config::RoomConfig;
+use crate::config::{FIELDS, RoomConfig};
 use crate::features::admin::ITEMS_MAX;
 use crate::service_request::{RoomOptions, ServiceRequest, affiliation_item};
 use crate::{Affiliation, Context, Entry, Outcome, Room};
@@ -22,6 +22,7 @@ pub struct ImportPlan {
     /// Why the room stays hidden and members-only.
     pub dangers: Vec<String>,
     config: RoomConfig,
+    feature_level: u32,
     target: RoomHead,
 }
 
@@ -35,7 +36,7 @@ impl ImportPlan {
     pub fn of(file: &RoomHead, context: &Context) -> Result<ImportPlan, String> {
         let Translation { config, losses, dangers } =
             translate(&file.form, &context.service).map_err(|error| error.to_string())?;
-        let mut plan = ImportPlan { losses, dangers, config, target: file.clone() };
+        let mut plan = ImportPlan { losses, dangers, config, feature_level: context.service.feature_level, target: file.clone() };
 
         let mut trial = Trial { room: Room::absent(file.jid.clone()), context };
         trial.ask(&plan.creation())?;
@@ -52,7 +53,7 @@ impl ImportPlan {
         if !plan.dangers.is_empty() {
             plan.config = closed(&plan.config);
         }
-        trial.ask(&ServiceRequest::Configure(options(&plan.config)))?;
+        trial.ask(&ServiceRequest::Configure(plan.options(&plan.config)))?;
         Ok(ImportPlan { target: trial.room.head().ok_or("the room is not persistent")?, ..plan })
     }
 
@@ -63,7 +64,7 @@ impl ImportPlan {
 
     /// Creates the room so that nobody can enter it.
     pub fn creation(&self) -> ServiceRequest {
-        ServiceRequest::BeginImport(options(&closed(&self.config)))
+        ServiceRequest::BeginImport(self.options(&closed(&self.config)))
     }
 
     /// The requests that make `present` equal to the file. The form comes last, so the room is never open without its bans.
@@ -87,13 +88,19 @@ impl ImportPlan {
         let vcard = || ServiceRequest::SetVCard(target.vcard.clone().unwrap_or_else(|| Element::new("vCard", ns::VCARD)));
         requests.extend((present.vcard != target.vcard).then(vcard));
         requests.extend((old != new).then(|| ServiceRequest::ImportSubject(target.subject.clone())));
-        requests.extend((present.form != target.form).then(|| ServiceRequest::Configure(options(&self.config))));
+        requests.extend((present.form != target.form).then(|| ServiceRequest::Configure(self.options(&self.config))));
         requests
     }
 
     /// Whether `present` is still as [`ImportPlan::creation`] makes it.
     pub fn is_closed(present: &RoomHead, context: &Context) -> bool {
         present.items.is_empty() && translate(&present.form, &context.service).is_ok_and(|form| form.config.members_only)
+    }
+
+    /// A room refuses the options of a higher feature level.
+    fn options(&self, config: &RoomConfig) -> RoomOptions {
+        let known = FIELDS.iter().filter(|field| field.needs.exists_at(self.feature_level));
+        known.map(|field| (field.var.to_owned(), (field.show)(field.var, config).values)).collect()
     }
 
     /// An affiliation matters more than its nick or its reason, so a refused item is tried again without them.
@@ -127,10 +134,6 @@ impl Trial<'_> {
 
 fn closed(config: &RoomConfig) -> RoomConfig {
     RoomConfig { public: false, members_only: true, guests: None, ..config.clone() }
-}
-
-fn options(config: &RoomConfig) -> RoomOptions {
-    config.fields().map(|field| (field.var, field.values)).collect()
 }
 
 fn rank_of(item: &Element) -> Option<Affiliation> {

@@ -15,6 +15,7 @@ fn room(name: &str, title: &str, occupants: u32) -> Listing {
         occupants,
         open: occupants != 7,
         non_anonymous: occupants == 7,
+        site_only: None,
     };
     Listing { jid: BareJid::parse(&format!("{name}@c")).unwrap(), name: title.to_owned(), details: Some(details) }
 }

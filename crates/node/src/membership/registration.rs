@@ -71,6 +71,11 @@ pub(super) async fn register(inner: &Inner, waits: OnWait<'_>) -> Result<Incarna
 
 fn request(inner: &Inner) -> MetaRequest {
     let settings = &inner.settings;
+
+    // Meta copies the settings that it lacks. `setup` turns this one on in every new file, but an older cluster must stay open.
+    let mut service = settings.service.clone();
+    service.entry("site_only_rooms".to_owned()).and_modify(|value| *value = false.to_string());
+
     MetaRequest::Register {
         node: inner.node,
         peer: inner.advertised.clone(),
@@ -78,7 +83,7 @@ fn request(inner: &Inner) -> MetaRequest {
         clients: settings.clients.clone(),
         http: settings.http.clone(),
         feature_level: FEATURE_LEVEL,
-        service: settings.service.clone(),
+        service,
         location: settings.location.clone(),
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, OfferedRelays, ServiceSettings};
 use conclave_muc::ban_lists::BanLists;
-use conclave_muc::{BackendSettings, Budgets, ClockGaps, OwnDomains, Service};
+use conclave_muc::{BackendSettings, Budgets, ClockGaps, EntryRules, OwnDomains, Service};
 use conclave_xmpp::access::{DomainLists, Sanctions};
 use conclave_xmpp::external_services::IceServer;
 use conclave_xmpp::upload::UploadTerms;
@@ -28,6 +28,8 @@ pub struct HomeTerms {
     pub turn_secret_file: Option<PathBuf>,
     /// After this time without a heartbeat, meta declares a node dead.
     pub node_silent_ms: u64,
+    /// The settings in meta from which the rest was read.
+    pub(crate) stored: ServiceSettings,
 }
 
 /// Returns a receiver that follows the service settings in meta, the `gaps`, and the domains of the `components`. `secret` is the
@@ -100,6 +102,11 @@ impl Inputs {
 }
 
 impl HomeTerms {
+    /// `None` unless these terms follow `settings`.
+    pub(crate) fn entry_rules_under(&self, settings: &ServiceSettings) -> Option<EntryRules> {
+        (self.stored == *settings).then(|| EntryRules::of(&self.service))
+    }
+
     fn read(inputs: &Inputs, own: &Settings, secret: [u8; 32]) -> HomeTerms {
         let feature_level = inputs.feature_level;
         let (terms, complaints) = ServiceTerms::read(&inputs.service, &own.of_the_service());
@@ -122,6 +129,7 @@ impl HomeTerms {
             true => admins.iter().flat_map(|admin| admin.spellings()).collect(),
             false => admins,
         };
+        let has_site_rules = Feature::SiteOnlyRooms.exists_at(feature_level);
         let service = Service {
             domains: OwnDomains {
                 accounts: own.domain.clone(),
@@ -131,6 +139,8 @@ impl HomeTerms {
             },
             remote_domain_factor: limits.remote_domain_factor,
             foreigners_create: terms.room_creation == RoomCreation::World,
+            site_domains: if has_site_rules { terms.site_domains } else { Vec::new() },
+            site_only_rooms: has_site_rules && terms.site_only_rooms,
             admins,
             admins_own_rooms: admins_in_rooms == AdminsInRooms::Owners,
             sanctions,
@@ -174,6 +184,7 @@ impl HomeTerms {
             known_relays: inputs.relays.known.clone(),
             turn_secret_file: own.turn_secret_file.clone(),
             node_silent_ms: terms.node_silent_ms,
+            stored: inputs.service.clone(),
         }
     }
 }

@@ -48,6 +48,7 @@ mod resuming;
 mod scenarios;
 mod serve;
 mod signals;
+mod site_only;
 mod stamps;
 mod terminal;
 mod tls;

@@ -45,7 +45,7 @@ impl Trial {
     /// Rooms and the gateway learn of a sanction after its command has ended.
     fn try_until_settled(&mut self, grant: Grant, phase: Phase) {
         let is_owed = self.sanction.fate_of(grant).works(phase);
-        let may_repeat = !grant.is_used_up() && !self.sanction.open_cells().contains(&grant);
+        let may_repeat = !grant.is_used_up();
         let deadline = Instant::now() + LIMIT;
 
         let mut outcome = self.site.probe(grant);
@@ -75,7 +75,7 @@ fn check(holder: Holder, sanction: Sanction) {
 
     trial.open.sort();
     trial.open.dedup();
-    assert_eq!(trial.open, sanction.open_cells(), "the grants that do not follow the table");
+    assert_eq!(trial.open, [], "the grants that do not follow the table");
 }
 
 macro_rules! rows {

@@ -23,7 +23,8 @@ fn one_reset_at_two_nodes_sets_one_password_and_ends_the_logins_at_the_third() {
     assert!(refusal.contains("item-not-found") && result.contains("type='result'"), "{refusal} {result}");
 
     thief.until("the password was changed");
-    unbound.ask("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>", "the password was changed or reset");
+    unbound
+        .ask("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>", "the password was changed or reset");
 
     // A later session may change the password, and takes its count of resets along to another node.
     let jid = FullJid::parse("user@localhost/phone").unwrap();

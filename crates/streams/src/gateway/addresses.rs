@@ -198,7 +198,8 @@ impl Addresses {
 impl Gateway {
     /// See [`Address::payer`].
     pub(super) fn payer<'a>(&self, jid: &'a Jid) -> Option<&'a str> {
-        let is_limited = self.domains.is_foreign(jid) && self.transport.kind_of(jid.domain()) != Some(RemoteKind::Component);
+        let is_limited =
+            self.hub.service().is_stranger(jid) && self.transport.kind_of(jid.domain()) != Some(RemoteKind::Component);
         is_limited.then(|| registered_domain(jid))
     }
 

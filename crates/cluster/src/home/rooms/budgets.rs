@@ -25,7 +25,7 @@ pub(super) fn reserve(
         return Ok(None);
     }
 
-    if let Some(counted) = counted.filter(|_| more.rooms > 0 && service.domains.is_foreign(asker)) {
+    if let Some(counted) = counted.filter(|_| more.rooms > 0 && service.is_stranger(asker)) {
         check_domain(counted, asker, service).map_err(|error| error.by(room.jid().domain()))?;
     }
 
@@ -38,7 +38,7 @@ fn check_domain(counted: &RoomCount, creator: &BareJid, service: &Service) -> Re
     let max = service.budgets.rooms_max * service.remote_domain_factor;
     let mut own = 0;
     let mut all = 0;
-    for (domain, rooms) in counted.by_domain.iter().filter(|(domain, _)| service.domains.is_foreign(domain)) {
+    for (domain, rooms) in counted.by_domain.iter().filter(|(domain, _)| service.is_stranger(domain)) {
         own += if registered_domain(domain) == registered_domain(creator) { *rooms } else { 0 };
         all += rooms;
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::vcard;
 use conclave_muc::consent::Guard;
 use conclave_muc::events::EventKind;
-use conclave_muc::{Change, Context, Effect, Origin, Outcome, RequestBody, Room, What};
+use conclave_muc::{Change, Context, Effect, Origin, Outcome, PrivilegeUse, RequestBody, Room, What};
 use conclave_xmpp::{BareJid, Element, Feature, Session, Stanza, StanzaError};
 
 use super::questions::{Settled, bounced_iq};
@@ -33,6 +33,7 @@ struct Accepted<'a> {
     outcome: Outcome,
     /// The rooms of all shards, if the stanza creates one.
     counted: Option<(RoomCount, Claim)>,
+    privilege: Option<PrivilegeUse>,
 }
 
 impl Rooms {
@@ -95,7 +96,9 @@ impl Rooms {
             }
             Ok(outcome) => match self.check_pace(&judged, outcome.if_allowed(), stanza, &asked, context) {
                 Ok(()) => {
-                    self.carry_out_within_budgets(home, Accepted { judged: &judged, stanza, outcome, counted }, asking, context)
+                    let privilege = judged.privilege_used(&asked, &at_entry, &outcome);
+                    let accepted = Accepted { judged: &judged, stanza, outcome, counted, privilege };
+                    self.carry_out_within_budgets(home, accepted, asking, context)
                 }
                 Err(error) => self.refuse_pace(home, room, stanza, asking, &error),
             },
@@ -119,7 +122,7 @@ impl Rooms {
         asking: Asking<'_>,
         context: &Context,
     ) {
-        let Accepted { judged, stanza, outcome, counted } = accepted;
+        let Accepted { judged, stanza, outcome, counted, privilege } = accepted;
         let room = judged.jid();
         let asker = asking.request.session.jid.to_bare();
         let (count, claim) = counted.unzip();
@@ -131,9 +134,14 @@ impl Rooms {
                 let admitted =
                     home.admit_write(asking, bytes, |home| self.carry_out(home, room, stanza, outcome, asking, context));
                 if let Err(error) = admitted {
-                    home.refuse(room, stanza, asking, &error);
-                } else if home.shared.ahead.proposed() > proposed {
+                    return home.refuse(room, stanza, asking, &error);
+                }
+
+                if home.shared.ahead.proposed() > proposed {
                     home.shared.ahead.keep(reserved, claim);
+                }
+                if let Some(used) = privilege {
+                    self.privilege_uses.note(home, used);
                 }
             }
             Err(error) => home.refuse(room, stanza, asking, &error),

@@ -1,6 +1,6 @@
 //! The encoding of public room listings, and of queries for a page of them.
 
-use conclave_muc::{Listing, ListingDetails, RoomOrder, RoomPage, RoomQuery, WordPlaces};
+use conclave_muc::{HiddenRooms, Listing, ListingDetails, RoomOrder, RoomPage, RoomQuery, WordPlaces};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 
@@ -22,7 +22,8 @@ pub(super) fn encode(listing: &Listing) -> proto::Listing {
 
 pub(super) fn decode(listing: proto::Listing) -> Listing {
     let proto::Listing { jid, name, description, lang, occupants, open, real_jids_for_all: non_anonymous } = listing;
-    let details = occupants.map(|occupants| ListingDetails { description, lang, occupants, open, non_anonymous });
+    let details =
+        occupants.map(|occupants| ListingDetails { description, lang, occupants, open, non_anonymous, site_only: None });
     Listing { jid: BareJid::from_stored(&jid), name, details }
 }
 
@@ -58,6 +59,10 @@ pub(super) fn encode_query(query: &RoomQuery) -> proto::RoomQuery {
         most_occupants_first: query.order == RoomOrder::Occupants,
         max: u32::try_from(query.page.max).unwrap_or(u32::MAX),
         place: Some(place),
+        site_only_by_default: match query.hidden {
+            HiddenRooms::None => None,
+            HiddenRooms::SiteOnly { by_default } => Some(by_default),
+        },
     }
 }
 
@@ -74,6 +79,7 @@ pub(super) fn decode_query(query: proto::RoomQuery) -> Decoded<RoomQuery> {
         places: WordPlaces { name: query.in_name, description: query.in_description, address: query.in_address },
         order: if query.most_occupants_first { RoomOrder::Occupants } else { RoomOrder::Address },
         page: PageRequest { place, max: query.max as usize },
+        hidden: query.site_only_by_default.map_or(HiddenRooms::None, |by_default| HiddenRooms::SiteOnly { by_default }),
     })
 }
 

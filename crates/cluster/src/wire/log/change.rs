@@ -253,6 +253,7 @@ fn encode_join(join: &change::Join, level: u32) -> proto::Join {
         role: role(join.role).into(),
         assigned_voice: join.assigned_voice.filter(|_| Feature::Guards.exists_at(level)),
         is_assigned_visitor: join.is_assigned_visitor && Feature::AssignedVisitors.exists_at(level),
+        is_privileged: join.is_privileged,
         renamed: join.renamed,
         replaces: join.replaces.as_ref().map(ToString::to_string),
         history_chars: join.history.chars,
@@ -289,6 +290,7 @@ fn decode_join(join: proto::Join) -> Decoded<change::Join> {
         role: read_role(join.role)?,
         assigned_voice: join.assigned_voice,
         is_assigned_visitor: join.is_assigned_visitor,
+        is_privileged: join.is_privileged,
         renamed: join.renamed,
         replaces: join.replaces.as_deref().map(full_jid).transpose()?,
         history: HistoryWish {

@@ -50,6 +50,7 @@ pub(crate) fn encode_config(config: &RoomConfig) -> proto::RoomConfig {
         shows_occupants: config.shows_occupants,
         slow_mode_seconds: config.slow_mode_seconds,
         guests: config.guests.map(|guests| role(guests).into()),
+        site_only: config.site_only,
     }
 }
 
@@ -96,6 +97,7 @@ pub(crate) fn decode_config(config: proto::RoomConfig) -> Decoded<RoomConfig> {
         shows_occupants: config.shows_occupants,
         slow_mode_seconds: config.slow_mode_seconds,
         guests: config.guests.map(read_role).transpose()?,
+        site_only: config.site_only,
     })
 }
 

@@ -224,6 +224,9 @@ impl Bench {
                     self.frames.extend(frame.index.map(|_| self.last_frame.clone()));
                 }
                 HomeOutput::Notice(Notice::Cleared(account, _)) => delivered.push(format!("cleared: {account}")),
+                HomeOutput::Notice(Notice::PrivilegeUsed(used)) => {
+                    delivered.push(format!("audit {} {:?}", used.action, used.details))
+                }
                 HomeOutput::Notice(Notice::AbuseReported(report)) => delivered.push(format!("{report:?}")),
                 HomeOutput::Notice(Notice::AskMeta(request)) => delivered.push(format!("meta: {request:?}")),
                 HomeOutput::Job(Job::Read(reading)) => {

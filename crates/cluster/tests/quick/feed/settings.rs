@@ -17,7 +17,7 @@ fn note(bench: &mut Bench, settings: BackendSettings) -> Vec<String> {
 }
 
 fn confirm(bench: &mut Bench, epoch: u64, settings: Option<BackendSettings>) {
-    bench.finish(JobResult::ConfirmSettings { epoch, settings });
+    bench.finish(JobResult::ConfirmSettings { epoch, settings, entry_rules: None });
     bench.commit_all();
 }
 

@@ -122,6 +122,7 @@ pub fn changes() -> Vec<Change> {
         role: Role::Visitor,
         assigned_voice: None,
         is_assigned_visitor: false,
+        is_privileged: false,
         renamed: true,
         replaces: FullJid::parse("ann@h/desk").ok(),
         history: HistoryWish { chars: Some(1), stanzas: Some(0), since: Some(Timestamp(3)) },
@@ -322,7 +323,8 @@ pub fn changes_of_level_13() -> Vec<Change> {
 
 /// Changes of invite tokens.
 fn changes_of_tokens() -> Vec<Change> {
-    let token = |left| InviteToken { token: "t".into(), creator: bare("a@h"), login_version: 0, serial: 0, until: Timestamp(9), left };
+    let token =
+        |left| InviteToken { token: "t".into(), creator: bare("a@h"), login_version: 0, serial: 0, until: Timestamp(9), left };
     let membership = Item::Affiliation {
         jid: bare("ann@h"),
         affiliation: Affiliation::Member,
@@ -339,6 +341,7 @@ fn changes_of_tokens() -> Vec<Change> {
         role: Role::Participant,
         assigned_voice: None,
         is_assigned_visitor: false,
+        is_privileged: false,
         renamed: false,
         replaces: None,
         history: HistoryWish::default(),

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use conclave_muc::PrivilegeUse;
 use conclave_muc::archive::{self, ArchivedMessage, InMemory};
 use conclave_muc::consent::{Assignment, Guard, Requested, Verdict};
 use conclave_muc::service_request::ServiceRequest;
@@ -34,6 +35,8 @@ pub struct Stage {
     pub verdict: Verdict,
     /// What the backend was asked.
     pub questions: Vec<Requested>,
+    /// What only the rights of a service admin have allowed.
+    pub privilege_uses: Vec<PrivilegeUse>,
     seats: Seats<FullJid>,
     pub index: u64,
     ids: BTreeMap<String, u64>,
@@ -63,6 +66,7 @@ impl Stage {
             guard: Guard::default(),
             verdict: Verdict::Allow(Assignment::default()),
             questions: Vec::new(),
+            privilege_uses: Vec::new(),
             seats: Seats::default(),
             index: 0,
             ids: BTreeMap::new(),
@@ -142,6 +146,14 @@ impl Stage {
         self.commit(Entry { index: self.index, time: self.now, origin: None, notes_use: true, archives: true, change });
     }
 
+    /// Ends the seats that the service's settings no longer allow, as a home does. Returns what was sent because of that.
+    pub fn follow_settings(&mut self) -> String {
+        while let Some(change) = self.room.unseating(&self.service) {
+            self.happen(change);
+        }
+        std::mem::take(&mut self.out)
+    }
+
     /// Ends the grace of a session. If the session is not detached, the grace counts from the last entry.
     fn expire(&mut self, who: &str) {
         let session = self.session(who);
@@ -190,7 +202,10 @@ impl Stage {
             rooms_full: self.rooms_full,
             disk_full: false,
         };
-        match self.room.decide(&request, &context) {
+        let decided = self.room.decide(&request, &context);
+        self.privilege_uses.extend(decided.iter().filter_map(|outcome| self.room.privilege_used(&request, &context, outcome)));
+
+        match decided {
             Ok(Outcome::Log(change)) => {
                 let (iq, presence) = match request.what.stanza() {
                     Some(Stanza::Iq(iq)) => (iq.head.id.clone(), None),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::invitation::{self, InvitationPlan};
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::meta::{AccountInvitation, FullName, InvitationKind};
+use conclave_cluster::meta::{AccountInvitation, Actor, AuditOutcome, FullName, InvitationKind};
 use conclave_xmpp::stream::Enrolment;
 use conclave_xmpp::{BareJid, Condition, Element, StanzaError, Timestamp, ns};
 use tokio::time::timeout;
@@ -85,6 +85,9 @@ impl Registrar {
         match invitation::plan(asked, account.domain(), self.accounts.may_invite(&account), &id)? {
             InvitationPlan::Reply(payload) => Ok(payload),
             InvitationPlan::Invite { name, subscribes, result } => {
+                let admin = self.hub.peers.meta.borrow().is_console_admin(&account).then(|| Actor::Admin(account.clone()));
+                let arguments = name.as_ref().map(|name| format!("name={:?}", name.as_str())).unwrap_or_default();
+
                 let terms = InvitationTerms {
                     inviter: Some((account, asker.generation)),
                     name,
@@ -92,6 +95,11 @@ impl Registrar {
                     ..InvitationTerms::default()
                 };
                 let new = self.accounts.invite(terms).await.map_err(refusal)?;
+                if let Some(admin) = admin {
+                    let outcome = AuditOutcome::Done { link: Some(new.id) };
+                    self.accounts.cluster.audit_ended(&admin, "invite_user", &arguments, outcome);
+                }
+
                 Ok(result.with_child(invitation::result_form(&new.uri, new.url.as_deref(), Timestamp(new.until * 1000))))
             }
         }

@@ -70,9 +70,12 @@ impl ShardTask {
 
     fn confirm_settings(&self, epoch: u64) {
         let cluster = self.shared.cluster.clone();
+        let terms = self.shared.terms.clone();
         self.spawn_job(async move {
-            let settings = cluster.confirmed_meta().await.map(|meta| backend_settings_of(meta.service()));
-            JobResult::ConfirmSettings { epoch, settings }
+            let confirmed = cluster.confirmed_meta().await;
+            let settings = confirmed.as_ref().map(|meta| backend_settings_of(meta.service()));
+            let entry_rules = confirmed.and_then(|meta| terms.borrow().entry_rules_under(meta.service()));
+            JobResult::ConfirmSettings { epoch, settings, entry_rules }
         });
     }
 

@@ -3,8 +3,10 @@
 use conclave_accounts::features::reports::Report;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::home::Notice;
+use conclave_cluster::meta::{Actor, AuditOutcome};
 use conclave_cluster::replica::driver::ReplicaDriverOutput;
 use conclave_cluster::wire::delivery::Announcement;
+use conclave_muc::PrivilegeUse;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::time::Instant;
 use tracing::info;
@@ -51,7 +53,13 @@ impl ShardTask {
             Notice::Cleared(account, number) => _ = self.shared.cleared.try_send((account, number, self.shard)),
             Notice::AskMeta(request) => self.ask_meta(*request),
             Notice::AbuseReported(report) => log_report(&report),
+            Notice::PrivilegeUsed(used) => self.audit(*used),
         }
+    }
+
+    fn audit(&self, PrivilegeUse { admin, room, action, mut details, .. }: PrivilegeUse) {
+        details.insert(0, format!("room={:?}", room.local().unwrap_or_default()));
+        self.shared.cluster.audit_ended(&Actor::Admin(admin), action, &details.join(" "), AuditOutcome::Done { link: None });
     }
 
     pub(super) fn send_to_shard(&self, to: u16, batch: Box<RequestKind>) {

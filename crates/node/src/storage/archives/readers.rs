@@ -47,7 +47,7 @@ struct Queue {
 
 impl Requester {
     pub fn of(account: BareJid, service: &Service) -> Requester {
-        Requester { is_stranger: service.is_guest(&account) || service.domains.is_foreign(&account), account }
+        Requester { is_stranger: service.is_guest(&account) || service.is_stranger(&account), account }
     }
 
     pub(super) fn local(account: BareJid) -> Requester {

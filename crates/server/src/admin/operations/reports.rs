@@ -2,8 +2,8 @@
 
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::reports::listing::ReportCursor;
-use conclave_cluster::meta::ApiRight;
-use conclave_xmpp::{Element, Feature, stanza_text};
+use conclave_cluster::meta::{Actor, ApiRight};
+use conclave_xmpp::{Element, Feature, Jid, stanza_text};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -85,7 +85,9 @@ impl Query for ReportList {
         let containers = stanza_text::elements(page.xml.as_bytes()).ok();
         let reports = containers.and_then(|all| all.iter().map(ReportLine::read).collect::<Option<Vec<_>>>());
         let next = if let Some(ExportCursor::Reports(next)) = page.next { Some(next.id().to_string()) } else { None };
-        Ok(ReportPage { reports: reports.ok_or_else(|| AdminError::unavailable(failed()))?, next })
+        let mut reports = reports.ok_or_else(|| AdminError::unavailable(failed()))?;
+        reports.retain(|report| !report.is_about(context.actor));
+        Ok(ReportPage { reports, next })
     }
 }
 
@@ -106,6 +108,12 @@ impl ReportList {
 }
 
 impl ReportLine {
+    /// A reported admin must not learn who has reported it.
+    fn is_about(&self, actor: &Actor) -> bool {
+        let Actor::Admin(admin) = actor else { return false };
+        Jid::parse_lenient(&self.claim.jid).is_ok_and(|reported| reported.to_bare().is_same(admin))
+    }
+
     fn read(container: &Element) -> Option<ReportLine> {
         let claim = serde_json::from_str(&container.text()).ok()?;
         Some(ReportLine { id: container.attribute("id")?.to_owned(), time: container.attribute("time")?.to_owned(), claim })

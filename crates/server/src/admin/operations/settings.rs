@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::refusals::ask_meta;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Query};
-use crate::upload_host;
+use crate::{open_rooms, upload_host};
 
 pub(crate) const BACKEND_MISSING: &str = "rooms are guarded, but `backend_url` is not set: this node refuses the guarded \
     requests of the rooms whose home it is. Set `backend_url` and `backend_secret_file`, and restart it";
@@ -87,7 +87,7 @@ impl SetSetting {
             return Err(AdminError::invalid(format!("`{key}` cannot be {to}: {why}")));
         }
 
-        let warning = warning(node, &key, &to);
+        let warning = warning(node, &key, &to).await;
         let is_shard_state =
             BackendSettings::KEYS.contains(&key.as_str()) && Feature::EventFeed.exists_at(meta.topology().feature_level());
         let request = match old {
@@ -106,7 +106,10 @@ impl SetSetting {
     }
 }
 
-fn warning(node: &Node, key: &str, value: &str) -> Option<String> {
+async fn warning(node: &Node, key: &str, value: &str) -> Option<String> {
+    if key == open_rooms::SETTING {
+        return open_rooms::warning_for(node, value).await;
+    }
     if key == upload_host::SETTING {
         return upload_host::warning_at(node, value);
     }

@@ -18,10 +18,11 @@ pub(super) fn run(site: &SetupArgs, domain: &str, out: &mut impl Write) -> Outco
     let proxy = site.dir.join("haproxy.cfg");
     let proxy_text = haproxy::text(&site.nodes, own, &absolute(&script)?);
 
-    let mut files = vec![
-        NewFile::public(site.settings_file(), settings::behind_haproxy(site, domain, own)?),
-        NewFile::public(script, haproxy::SCRIPT.to_owned()),
-    ];
+    let text = settings::behind_haproxy(site, domain, own)?;
+    let former_text = text.replace(settings::SITE_ONLY, "");
+    let text = if files::has_text(&site.settings_file(), &former_text) { former_text } else { text };
+
+    let mut files = vec![NewFile::public(site.settings_file(), text), NewFile::public(script, haproxy::SCRIPT.to_owned())];
     let is_outdated = files::has_text(&proxy, &haproxy::former_text(&site.nodes, own));
     if !is_outdated {
         files.push(NewFile::public(proxy.clone(), proxy_text));

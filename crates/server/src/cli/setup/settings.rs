@@ -28,6 +28,12 @@ const PUSH_SERVICES: [&str; 6] = [
     "push.snikket.net",
 ];
 
+/// The lines that the files of versions before 0.22.0 lack.
+pub(super) const SITE_ONLY: &str = "
+# If the site federates later, users of other servers enter and read only the rooms whose owners let them.
+site_only_rooms = true
+";
+
 pub(super) fn behind_haproxy(site: &SetupArgs, domain: &str, own: IpAddr) -> io::Result<String> {
     let at = |port| SocketAddr::new(own, port);
     let seeds: Vec<SocketAddr> = site.nodes.iter().map(|node| SocketAddr::new(*node, port::JOINING)).collect();
@@ -106,7 +112,12 @@ fn of_the_service(site: &SetupArgs, domain: &str) -> String {
         Some(number) => format!("\n# The cluster keeps this number from its creation on.\nshards = {number}\n"),
         None => String::new(),
     };
-    format!(include_str!("service.toml.in"), shards = shards, web_host = site.web_host.as_deref().unwrap_or(domain))
+    format!(
+        include_str!("service.toml.in"),
+        shards = shards,
+        site_only = SITE_ONLY,
+        web_host = site.web_host.as_deref().unwrap_or(domain)
+    )
 }
 
 fn quoted(path: &Path) -> io::Result<Value> {

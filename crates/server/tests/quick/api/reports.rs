@@ -66,3 +66,23 @@ fn only_a_command_names_the_account_and_no_successor_inherits_the_reports() {
     add_user(&admin, "desk");
     expect(("GET /reports", "", 404, "reports_to"));
 }
+
+#[test]
+fn an_admin_does_not_see_who_has_reported_it() {
+    let api = Api::start();
+    let admin = api.node.admin();
+    ["bob", "desk"].into_iter().for_each(|name| add_user(&admin, name));
+    admin.run("settings set reports_to desk@localhost").success();
+    let login = api.console_admin("ann");
+
+    let mut desk = api.node.bind("desk", "bot");
+    desk.ask("<presence/>", "<presence");
+    let mut bob = api.node.bind("bob", "phone");
+    bob.send(&(block("ann@localhost/desk", "") + &block("mal@far.example", "")));
+    desk.until("mal@far.example");
+
+    let listed = api.ask("GET /v1/reports", &[&login], b"").json();
+    let reported = Vec::from_iter(listed["reports"].as_array().unwrap().iter().map(|report| &report["jid"]));
+    assert_eq!(reported, ["mal@far.example"]);
+    assert_eq!(admin.run("reports").success().lines().count(), 2);
+}

@@ -166,14 +166,4 @@ impl Sanction {
             (Sanction::Deletion, _) => Ends,
         }
     }
-
-    /// The grants for which the product does not follow the table yet. A cell that follows it must leave this list.
-    pub fn open_cells(self) -> &'static [Grant] {
-        use Grant::*;
-
-        match self {
-            Sanction::LeavingAdmins => &[Seat],
-            _ => &[],
-        }
-    }
 }

@@ -73,7 +73,12 @@ fn a_session_from_before_a_reset_cannot_undo_it() {
 #[test]
 fn new_keys_outdate_each_earlier_login_whatever_request_brings_them() {
     let own_change = |login_version, password| {
-        MetaRequest::ChangeOwnAccount(OwnChange { account: jid("user"), resets: 0, login_version, credentials: Some(keys(password)) })
+        MetaRequest::ChangeOwnAccount(OwnChange {
+            account: jid("user"),
+            resets: 0,
+            login_version,
+            credentials: Some(keys(password)),
+        })
     };
 
     for change in [

@@ -22,6 +22,7 @@ fn table() -> SessionTable {
             turn_secret_file: None,
             rooms_max: 1,
             node_silent_ms: 5000,
+            stored: Default::default(),
         })
         .1,
         Arc::default(),

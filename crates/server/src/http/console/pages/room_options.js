@@ -37,6 +37,7 @@ const TOPICS = {
     { name: "roomsecret", type: "password", label: "Password" },
     { name: "maxusers", type: "text", label: "Limit of occupants" },
     { name: "guests", type: "one", label: "Guests", choices: ["none", "visitors", "participants"] },
+    { name: "siteonly", type: "one", label: "Other servers need membership", choices: ["default", "yes", "no"] },
   ],
   Privacy: [
     { name: "whois", type: "one", label: "Who sees real addresses", choices: ["moderators", "anyone"] },
