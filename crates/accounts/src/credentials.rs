@@ -294,13 +294,6 @@ impl Accounts {
         self.accounts.get(account)
     }
 
-    /// Gives every account this `generation`, which must be higher than any account's current one. Call this only while no
-    /// session exists, because a session would keep its old generation.
-    pub fn raise_generations(&mut self, generation: u64) {
-        self.accounts =
-            self.accounts.iter().map(|(jid, account)| (jid.clone(), Account { generation, ..account.clone() })).collect();
-    }
-
     /// The accounts that sort after `account` by JID; all accounts if `account` is `None`.
     pub fn after(&self, account: Option<&BareJid>) -> impl Iterator<Item = &BareJid> {
         let start = account.cloned().map_or(Bound::Unbounded, Bound::Excluded);

@@ -162,7 +162,8 @@ settings! {
         list(address, "a list of IP addresses with ports, such as \"[::]:5270\""), Node, Federation;
     /// The only domains to federate with, including their subdomains [default: all domains]
     pub s2s_allow: Vec<BareJid> = vec![], list(parent_domain, DOMAINS), Service, Federation;
-    /// Domains not to federate with, including their subdomains. Takes precedence over `s2s_allow` [default: none]
+    /// Domains not to federate with, including their subdomains. Takes precedence over `s2s_allow`, but not over
+    /// `site_domains` [default: none]
     pub s2s_deny: Vec<BareJid> = vec![], list(parent_domain, DOMAINS), Service, Federation;
     /// The domains of push services. If there are any, the node federates only with them, and not with their subdomains. They can
     /// answer requests, but cannot write, join or read. Give all nodes the same list [default: none; ordinary federation]
@@ -295,6 +296,9 @@ settings! {
     /// The attribute that holds a user's full name. Each login copies it to the account [default: none]
     pub ldap_full_name_attribute: Option<String> = None,
         optional(text(word, "an attribute, such as \"displayName\"")), Node, Logins;
+    /// How often the node asks the directory about each LDAP account that has a session here. One that could no longer log in loses
+    /// its sessions, FAST tokens and pushes
+    pub ldap_recheck_seconds: u64 = 1_200, number(0..=86_400, "seconds; 0 for never"), Node, Logins;
     /// The issuer whose tokens log users in, exactly as in their claim `iss`. Without `token_key_file` and `token_secret_file`, the
     /// node finds the issuer's keys by OpenID Connect Discovery [default: none]
     pub token_issuer: Option<String> = None,

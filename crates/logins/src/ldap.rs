@@ -82,6 +82,20 @@ impl Directory {
         Ok(found.has_more || !found.entries.is_empty())
     }
 
+    /// The subject of the entry with which the account could log in now; `None` if no entry matches. An entry that is ambiguous or
+    /// unreadable gives an error, because it does not show that the person has left.
+    pub async fn subject_of(&self, account: &BareJid) -> Result<Option<String>, LoginError> {
+        let searching = async {
+            let search = self.search_for(account);
+            let found = self.search(&search).await?;
+            if found.entries.is_empty() && !found.has_more {
+                return Ok(None);
+            }
+            self.person(&found, &search, account).map(|person| Some(person.subject)).map_err(LoginError::Refused)
+        };
+        self.gate.pass(searching).await
+    }
+
     /// Whether the connection to any of its servers has TLS.
     pub fn uses_tls(&self) -> bool {
         self.servers.iter().any(|server| self.needs_tls(&server.url) || server.url.scheme() == "ldaps")

@@ -1,5 +1,7 @@
 //! One node of a cluster: its parts, and how it ends its clients' streams when it stops.
 
+pub mod directory_leavers;
+
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;

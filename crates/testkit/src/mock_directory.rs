@@ -16,6 +16,8 @@ pub struct MockDirectory {
 #[derive(Default)]
 pub struct DirectoryState {
     pub entries: Vec<Entry>,
+    /// Whether a search for a name finds only the entries with that `uid`.
+    pub matches_names: bool,
     pub fault: Option<Fault>,
     /// The passwords of all binds so far.
     pub passwords: Vec<String>,
@@ -86,10 +88,24 @@ impl DirectoryState {
                 self.passwords.push(password.clone());
                 vec![result(0x61, if password.is_empty() || password == "secret" { 0 } else { 49 })]
             }
-            (_, SEARCH) => self.entries.iter().map(encoded).chain([result(0x65, 0)]).collect(),
+            (_, SEARCH) => self
+                .entries
+                .iter()
+                .filter(|entry| !self.matches_names || matches(entry, fields))
+                .map(encoded)
+                .chain([result(0x65, 0)])
+                .collect(),
             _ => return None,
         })
     }
+}
+
+/// A filter has either a test of presence (tag 7), or the name after `uid`.
+fn matches(entry: &Entry, search: &[u8]) -> bool {
+    let has = |bytes: &[u8]| search.windows(bytes.len()).any(|window| window == bytes);
+    let is_named = |uid: &[u8]| has(&[b"uid\x04", &[u8::try_from(uid.len()).unwrap()][..], uid].concat());
+
+    has(b"\x87\x03uid") || entry.iter().any(|(name, value)| *name == "uid" && is_named(value))
 }
 
 fn encoded(entry: &Entry) -> Vec<u8> {

@@ -36,6 +36,10 @@ impl Meta {
 }
 
 impl AccountTables {
+    pub fn deletion_count(&self) -> u64 {
+        self.deletions
+    }
+
     pub fn change_account(&mut self, change: &AccountChange) {
         self.accounts.apply(change);
     }
@@ -80,15 +84,6 @@ impl Part for AccountTables {
         self.deletions = head.deletions;
     }
 
-    /// The accounts stay, and unfinished deletions go on.
-    fn restore(&mut self, new: &NewCluster) {
-        let AccountTables { accounts, deletions, deleted_accounts: _, token_deletions: _ } = self;
-
-        // An account may have been deleted during the backup. It then still exists in meta, but the shards refuse its generation.
-        // To make it usable again, raise all accounts to the highest generation in the shards.
-        if new.last_generation > *deletions {
-            *deletions = new.last_generation;
-            accounts.raise_generations(new.last_generation);
-        }
-    }
+    /// The accounts stay, and unfinished deletions go on. [`Meta::reconcile`] compares them with the shards.
+    fn restore(&mut self, _new: &NewCluster) {}
 }

@@ -6,8 +6,7 @@ use conclave_xmpp::{Attachment, Timestamp};
 
 use super::{Authority, Meta, MetaRefusal, UnixSeconds};
 use crate::incarnation::Incarnation;
-use crate::shard::stored_sessions::GENERATION_PREFIX;
-use crate::shard::{Shard, stored_accounts};
+use crate::shard::{Shard, stored_accounts, stored_room};
 use crate::wire::{self, Undecodable, room, sessions};
 
 /// The key of the header record of meta or of a shard. Meta's header contains the CA.
@@ -27,9 +26,6 @@ pub struct NewCluster {
     /// The highest node id in any restored record. The restored meta may not know this id, if the node joined after meta was
     /// backed up.
     pub last_node: u32,
-    /// The highest account generation in any restored record. It can be higher than meta's, because an account may have been
-    /// deleted between the backup of meta and that of a shard.
-    pub last_generation: u64,
     /// When the backup was made.
     pub backed_up: UnixSeconds,
 }
@@ -102,17 +98,12 @@ pub fn archived_in(key: &[u8], value: &[u8]) -> Option<u64> {
 pub fn node_in(key: &[u8], value: &[u8]) -> Result<u32, Undecodable> {
     let attachments: Vec<Attachment> = if key.starts_with(b"session/") {
         vec![sessions::decode_bound(value)?.attachment]
-    } else if is_room_part(key, b"\0occupant/") {
+    } else if stored_room::is_room_part(key, "occupant/") {
         room::decode_occupant(value)?.seats.iter().map(|seat| seat.attachment).collect()
     } else {
         return stored_accounts::node_in(key, value);
     };
     Ok(attachments.into_iter().map(|attachment| Incarnation::of(attachment).node).max().unwrap_or_default())
-}
-
-/// The account generation in a shard's state store record; 0 for other kinds of record.
-pub fn generation_in(key: &[u8], value: &[u8]) -> Result<u64, Undecodable> {
-    Ok(if key.starts_with(GENERATION_PREFIX) { sessions::decode_generation(value)?.1 } else { 0 })
 }
 
 /// Whether `key` is the state store key of a room's header record. Each room has exactly one such record.
@@ -130,21 +121,13 @@ pub fn last_change(shard: &Shard) -> Timestamp {
     shard.time
 }
 
-/// Whether `key` belongs to a room record of the kind `part`.
-///
-/// A substring search is safe, because `part` starts with a zero byte. Plain JIDs and nicks contain no zero byte. Hashed ones do,
-/// but only hex digits follow it.
-fn is_room_part(key: &[u8], part: &[u8]) -> bool {
-    key.starts_with(b"room/") && key.windows(part.len()).any(|piece| piece == part)
-}
-
 #[cfg(test)]
 pub(super) mod tests {
     use conclave_muc::Origin;
     use conclave_xmpp::{FullJid, Session};
 
     use super::super::tests::{cluster_of, register};
-    use super::super::{MetaDone, MetaRequest, NodeState, Placement};
+    use super::super::{MetaDone, NodeState, Placement};
     use super::*;
     use crate::shard::entry::{ShardChange, ShardEntry};
 
@@ -155,7 +138,6 @@ pub(super) mod tests {
             peer: "h:1".to_owned(),
             shards: shards.iter().copied().collect(),
             last_node,
-            last_generation: 0,
             backed_up: UnixSeconds(77),
         }
     }
@@ -186,19 +168,6 @@ pub(super) mod tests {
         let lost = Placement { voters: vec![], maker: Some(node), ..here };
         assert_eq!(meta.topology().placement(old.topology().shards() - 1), Some(&lost), "what is lost begins empty");
         assert_eq!(Meta::read(&meta.records()).unwrap().topology().nodes(), meta.topology().nodes());
-    }
-
-    #[test]
-    fn an_account_whose_deletion_only_the_shards_have_can_be_used() {
-        let (mut old, ann) = (cluster_of(1), conclave_xmpp::BareJid::parse("ann@h").unwrap());
-        let credentials = conclave_xmpp::Credentials::derive("secret", b"salt", 4096).unwrap();
-        let add = MetaRequest::Account(conclave_accounts::AccountRequest::Add(ann.clone(), credentials));
-        old.decide(&add).unwrap().0.iter().for_each(|change| old.apply(change));
-        let mut shard = Shard::default();
-        shard.sessions.apply(&conclave_accounts::SessionChange::Deleted { account: ann.clone(), generation: 2 });
-        let last_generation = shard.freeze().map(|(key, value)| generation_in(&key, &value).unwrap()).max().unwrap();
-        let (meta, _) = old.restored(NewCluster { last_generation, ..new_cluster(&[], 0) }).unwrap();
-        assert_eq!((meta.accounts().get(&ann).unwrap().generation, meta.next_generation()), (2, 2));
     }
 
     #[test]
@@ -248,9 +217,8 @@ pub(super) mod tests {
         let named: Vec<u32> = shard.freeze().map(|(key, value)| node_in(&key, &value).unwrap()).collect();
         assert_eq!(named.into_iter().max(), Some(7));
         assert_eq!(last_change(&shard), Timestamp(5));
-        assert!(
-            is_room_part(b"room/a@h\0occupant/n", b"\0occupant/") && !is_room_part(b"room/occupant/@h\0head", b"\0occupant/")
-        );
+        let is_occupant = |key| stored_room::is_room_part(key, "occupant/");
+        assert!(is_occupant(b"room/a@h\0occupant/n".as_slice()) && !is_occupant(b"room/occupant/@h\0head"));
         assert!(is_room(b"room/a@h\0head") && !is_room(b"room/a@h\0history/head"));
     }
 }

@@ -1,7 +1,8 @@
 //! Encodes the data of accounts and the outbox as records of the state store. `proto/account_steps.proto` lists the keys.
 
+use conclave_accounts::files::FileStage;
 use conclave_accounts::outbox::{NODE_SHIFT, Outbox};
-use conclave_accounts::{AccountData, AccountStep, BoundSessions, DataChange, SharedMap};
+use conclave_accounts::{AccountData, AccountStep, BoundSessions, DataChange, SessionChange, SharedMap};
 use conclave_xmpp::BareJid;
 use sha2::{Digest, Sha256};
 
@@ -57,6 +58,31 @@ pub(super) fn data_key(account: &BareJid, part: &[u8]) -> Vec<u8> {
 /// The `part` of a [`data_key`].
 fn part_of(key: &[u8]) -> Option<&[u8]> {
     key.strip_prefix(DATA)?.get(HASH_BYTES..)
+}
+
+/// The start of `key` that only records of the same owner share; `None` if the record is no account's.
+pub(crate) fn owner_part(key: &[u8]) -> Option<&[u8]> {
+    match key.starts_with(DATA) {
+        true => key.get(..DATA.len() + HASH_BYTES),
+        false => [VCARD, super::stored_files::PREFIX].iter().any(|prefix| key.starts_with(prefix)).then_some(key),
+    }
+}
+
+/// The account that owns a record with an [`owner_part`]. A packed roster is skipped, because its version has a record too.
+pub(crate) fn owner_in(key: &[u8], value: &[u8]) -> Decoded<Option<BareJid>> {
+    if part_of(key) == Some(stored_roster::PART) {
+        return Ok(None);
+    }
+
+    let step = match key.starts_with(VCARD) {
+        true => Some(AccountStep::Session(sessions::decode_vcard(value)?)),
+        false => account_steps::decode(value)?.pop(),
+    };
+    Ok(match step {
+        Some(AccountStep::Data(owner, _) | AccountStep::Session(SessionChange::VCard(owner, _))) => Some(owner),
+        Some(AccountStep::File(_, Some(file))) if file.stage != FileStage::Ended => Some(file.owner),
+        _ => None,
+    })
 }
 
 /// The records that differ between two states of the outbox.

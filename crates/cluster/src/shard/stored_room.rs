@@ -45,6 +45,21 @@ pub fn changes(before: Option<&Room>, after: Option<&Room>, layout: Layout) -> V
     changes_among(before, after, [layout; 2], None)
 }
 
+/// Whether `key` belongs to a room's record of the kind `part`.
+///
+/// The part follows a zero byte. Plain JIDs and nicks contain none. Hashed ones do, but only hex digits follow it.
+pub(crate) fn is_room_part(key: &[u8], part: &str) -> bool {
+    key.starts_with(b"room/") && key.split(|byte| *byte == 0).skip(1).any(|rest| rest.starts_with(part.as_bytes()))
+}
+
+/// The affiliations in a record of a shard; none if it is of another kind.
+pub(crate) fn affiliates_in(key: &[u8], value: &[u8]) -> Result<Vec<(BareJid, Affiliate)>, Undecodable> {
+    if is_room_part(key, AFFILIATE) {
+        return Ok(vec![room::decode_affiliate(value)?]);
+    }
+    if is_room_part(key, PACKED_AFFILIATES) { room::unpack_affiliates(value) } else { Ok(Vec::new()) }
+}
+
 /// The records that differ between two versions of a room, each in its layout; `None` marks a deleted record. If `affiliates` is
 /// given, only the affiliations of those JIDs may differ.
 pub(crate) fn changes_among(

@@ -1,6 +1,6 @@
 //! Sends a login to the source of its account. The first login through an outside source creates the account.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use conclave_accounts::{Account, AccountRefusal, Source};
@@ -12,6 +12,7 @@ use tracing::{debug, info, warn};
 use super::directory_names::DirectoryNames;
 use super::first_logins::FirstLogins;
 use super::{AccountError, AccountStore};
+use crate::locks::Locked;
 use crate::tasks;
 use crate::telemetry::alarms::Alarm;
 use crate::telemetry::dependencies::Dependency;
@@ -29,6 +30,8 @@ pub struct OutsideLogins {
     names: DirectoryNames,
     refused: Seldom<String>,
     unavailable: Seldom<String>,
+    /// Why the node does not believe the directory about who has left.
+    doubt: Mutex<Option<String>>,
 }
 
 /// What a client shows. It has no `Debug`, because it holds a secret.
@@ -54,10 +57,10 @@ impl OutsideLogins {
         if let (true, Err(cause)) = (sources.directory.is_some() || sources.issuer.is_some(), accounts.check_level()) {
             warn!("logins by LDAP and by tokens are off: {cause}");
         }
-        let (refused, unavailable) = Default::default();
+        let (refused, unavailable, doubt) = Default::default();
         let first_logins = FirstLogins::start(accounts.clone());
         let names = DirectoryNames::start(accounts.clone());
-        let logins = Arc::new(OutsideLogins { sources, accounts, metrics, first_logins, names, refused, unavailable });
+        let logins = Arc::new(OutsideLogins { sources, accounts, metrics, first_logins, names, refused, unavailable, doubt });
         let probing = logins.clone();
         tasks::spawn(async move {
             for finding in probing.sources.probe().await {
@@ -74,7 +77,14 @@ impl OutsideLogins {
     pub async fn probe_directory(&self) -> Result<(), String> {
         let Some(directory) = self.directory() else { return Ok(()) };
         let checked = directory.check().await;
-        checked.map_err(|cause| format!("logins by LDAP fail: {cause}; check the directory and the `ldap_` settings"))
+        checked.map_err(|cause| format!("logins by LDAP fail: {cause}; check the directory and the `ldap_` settings"))?;
+
+        self.doubt.locked().clone().map_or(Ok(()), Err)
+    }
+
+    /// The text becomes that of the directory's alarm.
+    pub(crate) fn set_doubt(&self, text: Option<String>) {
+        *self.doubt.locked() = text;
     }
 
     /// Probes the issuer, if there is one. The error is the text of its alarm.
@@ -198,7 +208,7 @@ impl OutsideLogins {
         Ok(account.clone())
     }
 
-    fn directory(&self) -> Option<&Directory> {
+    pub(crate) fn directory(&self) -> Option<&Directory> {
         self.sources.directory.as_ref().filter(|_| self.accounts.check_level().is_ok())
     }
 

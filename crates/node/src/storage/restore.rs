@@ -11,10 +11,11 @@ use std::path::{Path, PathBuf};
 
 use conclave_archive::Archive;
 use conclave_cluster::meta::{
-    Authority as SignedBy, Meta, MetaRefusal, NewCluster, UnixSeconds, generation_in, node_in, with_archive,
+    Authority as SignedBy, Meta, MetaRefusal, NamesInShards, NewCluster, Reconciled, UnixSeconds, node_in, with_archive,
 };
 use conclave_files::restore_piece;
 use conclave_raft::{GroupId, OpenError, Pair, Restoring};
+use conclave_xmpp::sasl::{Decoy, ITERATIONS_DEFAULT};
 
 use crate::membership::authority::Authority;
 use crate::membership::creation::cluster_name;
@@ -22,6 +23,7 @@ use crate::membership::error::IdentityError;
 use crate::membership::group_of;
 use crate::membership::identity::{self, NodeRecord};
 use crate::membership::{META, raft_id};
+use crate::seed;
 use crate::storage::backup::{
     ArchiveChunk, BackupError, BackupHeader, BackupReader, BackupSection, Contents, GroupHeader, name_of,
 };
@@ -49,6 +51,7 @@ pub struct Restored {
     /// The names of the API tokens. Like the console admins, they may have been revoked after the backup.
     pub api_tokens: Vec<String>,
     pub console_admins: Vec<String>,
+    pub reconciled: Reconciled,
 }
 
 /// Why a restore failed. A failed restore leaves the data directory unchanged.
@@ -107,7 +110,8 @@ fn fill(
     reader: &mut BackupReader<impl Read>,
     peer: Option<&str>,
 ) -> Result<Restored, RestoreError> {
-    let (mut contents, mut last_node, mut last_generation, mut meta) = (Contents::default(), 0, 0, None);
+    let (mut contents, mut last_node, mut meta) = (Contents::default(), 0, None);
+    let mut names = NamesInShards::default();
     let mut archive = None;
     while let Some(section) = reader.next_section()? {
         let GroupHeader { group, index } = match section {
@@ -125,12 +129,13 @@ fn fill(
         };
         let upto = end(archive.take(), group)?;
         contents.groups.insert(group);
+        let shard = (0..head.shards).find(|shard| group_of(*shard) == group);
         let pairs = reader.pairs().map(|pair| {
             let (key, mut value) = pair?;
             contents.count(group, &key, &value);
-            if group != META {
+            if let Some(shard) = shard {
                 last_node = last_node.max(node_in(&key, &value).map_err(|cause| unreadable(group, &cause))?);
-                last_generation = last_generation.max(generation_in(&key, &value).map_err(|cause| unreadable(group, &cause))?);
+                names.note(shard, &key, &value).map_err(|cause| unreadable(group, &cause))?;
                 value = with_archive(&key, &value, upto).map_err(|cause| unreadable(group, &cause))?.into();
             }
             Ok::<Pair, RestoreError>((key, value))
@@ -142,7 +147,9 @@ fn fill(
         }
     }
     let (index, records) = meta.ok_or_else(|| unreadable(META, &"they are missing"))?;
-    let meta = Meta::read(&records).map_err(|cause| unreadable(META, &cause))?;
+    let mut meta = Meta::read(&records).map_err(|cause| unreadable(META, &cause))?;
+    let reconciled = meta.reconcile(&names, head.salvaged, &Decoy { secret: seed::fresh(), iterations: ITERATIONS_DEFAULT });
+
     let cluster = cluster_name();
     let authority = Authority::new(&cluster).map_err(IdentityError::Certificate)?;
     let (meta, node) = meta.restored(NewCluster {
@@ -151,7 +158,6 @@ fn fill(
         peer: peer.unwrap_or_default().to_owned(),
         shards: (0..head.shards).filter(|shard| contents.groups.contains(&group_of(*shard))).collect(),
         last_node,
-        last_generation,
         backed_up: UnixSeconds(head.time),
     })?;
     let records = meta.records().into_iter().map(|(key, value)| Ok::<Pair, RestoreError>((key.into(), value.into())));
@@ -161,7 +167,7 @@ fn fill(
     let api_tokens = meta.api_tokens().keys().cloned().collect();
     let admins = meta.accounts().after(None).filter(|account| meta.is_console_admin(account));
     let console_admins = admins.map(ToString::to_string).collect();
-    Ok(Restored { node, cluster, authority, head, contents, api_tokens, console_admins })
+    Ok(Restored { node, cluster, authority, head, contents, api_tokens, console_admins, reconciled })
 }
 
 /// Appends a chunk of records from the backup to its shard's archive. The shard's first chunk opens the archive.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use conclave_node::Node;
 use conclave_node::locks::Locked;
+use conclave_node::node::directory_leavers;
 use conclave_node::telemetry::dependencies::{Dependency, Occasion, watch};
 use conclave_streams::peers::Transport;
 use tokio::task::spawn_blocking;
@@ -20,6 +21,7 @@ pub(super) async fn watch_all(node: Arc<Node>, transport: Arc<Transport>, backen
             watch(metrics(), Dependency::DataDirectory, |occasion| probe_data_directory(node.clone(), occasion)),
             watch(metrics(), Dependency::Bucket, |occasion| node.transfers.files.probe_bucket(occasion)),
             watch(metrics(), Dependency::Ldap, |_| node.outside.probe_directory()),
+            directory_leavers::watch(&node),
             watch(metrics(), Dependency::Issuer, |_| node.outside.probe_issuer()),
             watch(metrics(), Dependency::Push, |_| ready(node.metrics.push_services.locked().check())),
             watch(metrics(), Dependency::Host, |_| ready(transport.probe_host())),

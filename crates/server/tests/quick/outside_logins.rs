@@ -9,6 +9,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
+use crate::common::monitor::Monitor;
 use crate::common::outside::{LATER, REFUSED, Site, attempt};
 use crate::common::{HEADER, RawClient};
 
@@ -195,4 +196,48 @@ fn each_login_copies_a_valid_full_name_from_the_directory() {
         within(Duration::from_secs(30), stored, || (site.user("name ann").success() == expected).then_some(()));
     }
     site.node.await_said("ann@localhost: a full name must not contain the character U+202E");
+}
+
+const PING: &str = "<iq type='get' id='still-here' to='localhost'><ping xmlns='urn:xmpp:ping'/></iq>";
+
+/// A site that asks its directory each second, and a session of each of its people.
+fn with_staff(dir: &std::path::Path, names: &[&'static str]) -> (MockDirectory, Site, Vec<RawClient>) {
+    let mock = MockDirectory::start(Vec::new());
+    mock.state().entries = names.iter().map(|name| person(name, name)).collect();
+    mock.state().matches_names = true;
+
+    let site = Site::start(dir, &format!("{}ldap_recheck_seconds = 1\nhttp = ['127.0.0.1:0']", mock.settings()));
+    let sessions = names.iter().map(|name| site.session(name, "secret")).collect();
+    (mock, site, sessions)
+}
+
+#[test]
+fn who_leaves_the_directory_loses_the_session_and_returns_with_the_entry() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mock, site, mut sessions) = with_staff(dir.path(), &["ann", "bob", "eve"]);
+
+    mock.state().entries = vec![person("bob", "another"), person("eve", "eve")];
+    for leaver in &mut sessions[..2] {
+        leaver.until("<stream:error>");
+    }
+    sessions[2].ask(PING, "still-here");
+
+    mock.state().entries.push(person("ann", "ann"));
+    assert_eq!([site.plain("ann", "secret"), site.plain("bob", "secret")], ["ann", REFUSED]);
+}
+
+#[test]
+fn a_directory_that_is_down_or_has_lost_most_people_ends_no_session_and_raises_the_alarm() {
+    for (fault, left) in [(Some(Fault::Closes), 4), (None, 0), (None, 1)] {
+        let dir = tempfile::tempdir().unwrap();
+        let (mock, site, mut sessions) = with_staff(dir.path(), &["ann", "bob", "eve", "joe"]);
+
+        {
+            let mut state = mock.state();
+            state.fault = fault;
+            state.entries.truncate(left);
+        }
+        Monitor::of(&site.node).await_alarm("ldap_failing", true);
+        sessions.iter_mut().for_each(|session| drop(session.ask(PING, "still-here")));
+    }
 }

@@ -94,8 +94,13 @@ impl Meta {
         let knows = self.has(Feature::AccountCleanup) && !shards.is_empty();
         let deletion = Deletion { number: self.account_tables.deletions + 1, shards };
         let deleted = knows.then(|| MetaChange::Deletion(account.clone(), deletion));
+        self.without_rights(account).into_iter().chain(deleted).collect()
+    }
+
+    /// The changes that take `account` out of the settings and the groups.
+    pub(in crate::meta) fn without_rights(&self, account: &BareJid) -> Vec<MetaChange> {
         let settings = self.without_admin(account).into_iter().chain(self.end_reports_to(account));
-        settings.chain(self.teams.remove_account(account)).chain(deleted).collect()
+        settings.chain(self.teams.remove_account(account)).collect()
     }
 
     /// Removes the account from the administrators. Otherwise the next account of that name would be an administrator.

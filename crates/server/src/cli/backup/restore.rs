@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
+use conclave_cluster::meta::Reconciled;
 use conclave_node::storage::restore::{self, Restored};
 use conclave_xmpp::Timestamp;
 
@@ -10,6 +11,7 @@ use super::check::{complain_of, summary};
 use super::{name_of, open, refused};
 use crate::admin::call::CliError;
 use crate::run::data_directory;
+use crate::terminal;
 
 pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut impl Write) -> Result<(), CliError> {
     if let Some(peer) = peer.as_ref().filter(|peer| !conclave_config::is_host_and_port(peer)) {
@@ -30,7 +32,8 @@ pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut i
          Other nodes join with empty directories.\n\
          Do not restore the backup on them, and do not run any node of the old cluster again.\n\
          If the nodes have the setting `cluster`, change it to the new id on each.\n\n\
-         {access}",
+         {access}{names}",
+        names = reconciled_names(&restored.reconciled),
         access = access(&restored),
         dir = dir.display(),
         node = restored.node,
@@ -56,4 +59,29 @@ fn access(restored: &Restored) -> String {
         listed(&restored.api_tokens),
         listed(&restored.console_admins),
     )
+}
+
+/// Says nothing if meta and the shards agree, as they nearly always do.
+fn reconciled_names(Reconciled { deleted, locked, suspended, free_with_rights }: &Reconciled) -> String {
+    let lists = [
+        (deleted, "These accounts were deleted while the backup ran. The cluster finishes that:"),
+        (
+            locked,
+            "These names have data, but the backup lacks their accounts. They are suspended and have no password.\n\
+             Give each back with `conclave user unsuspend` and `user passwd` or `user source`, or erase it with `user del`:",
+        ),
+        (
+            suspended,
+            "These accounts may have data or rights of an earlier holder of their names. They are suspended.\n\
+             Check each, and run `conclave user unsuspend` or `user del`:",
+        ),
+        (free_with_rights, "These names have no account, but rights in rooms. Whoever takes such a name gets them:"),
+    ];
+
+    let mut text = String::new();
+    for (names, heading) in lists.into_iter().filter(|(names, _)| !names.is_empty()) {
+        text += &format!("\n\n{heading}");
+        text.extend(names.iter().map(|name| format!("\n  {}", terminal::escaped(name.as_str()))));
+    }
+    text
 }

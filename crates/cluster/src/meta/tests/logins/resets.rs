@@ -186,7 +186,6 @@ fn a_restore_drops_resets_and_invitations() {
         peer: String::new(),
         shards: Default::default(),
         last_node: 0,
-        last_generation: 0,
         backed_up: UnixSeconds(0),
     };
     let (restored, _) = Meta::read(&site.0.records()).unwrap().restored(new).unwrap();
