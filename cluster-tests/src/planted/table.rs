@@ -38,6 +38,31 @@ pub const PLANTED: &[Planted] = &[
         ],
     },
     Planted {
+        name: "banned-author-relayed",
+        what: "The gateway passes what a remote room relays for a banned address.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow access::planted" }],
+    },
+    Planted {
+        name: "banned-receiver-served",
+        what: "The gateway sends stanzas to a banned address.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow access::planted" }],
+    },
+    Planted {
+        name: "banned-request-shown",
+        what: "Each login gets the stored request of a banned address.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow access::planted" }],
+    },
+    Planted {
+        name: "banned-seat-kept",
+        what: "A banned address keeps its seats.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow access::planted" }],
+    },
+    Planted {
+        name: "banned-sender-passes",
+        what: "The gateway passes the stanzas of a sender under a sanction.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test quick the_gateway_stops_a_sender" }],
+    },
+    Planted {
         name: "barrier-off",
         what: "The home answers without a proof that it still is the home.",
         proofs: &[simulated("a_deposed_home_answers_nothing", 0, "I16")],
@@ -300,12 +325,37 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I25", command: "--test quick offline_messages_arrive" }],
     },
     Planted {
+        name: "old-login-accepted",
+        what: "A login from before a new password still binds and changes its account.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow access::planted" }],
+    },
+    Planted {
+        name: "old-login-grants",
+        what: "A login from before a new password still gets upload slots and pushes.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow access::planted" }],
+    },
+    Planted {
+        name: "old-login-issues-tokens",
+        what: "A login from before a new password still issues invite tokens.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow access::planted" }],
+    },
+    Planted {
+        name: "old-login-pushed",
+        what: "A registration from before a new password still gets pushes.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test quick a_new_password_ends_pushes" }],
+    },
+    Planted {
         name: "old-settings-logged",
         what: "A new home whose replica of meta lags logs old settings for the backend.",
         proofs: &[
             simulated("a_backend_reads_and_guards_while_everything_goes_wrong", 0, "I35"),
             Proof::Test { promise: "I35", command: "--test quick a_new_home_whose_meta_lags" },
         ],
+    },
+    Planted {
+        name: "old-slot-accepted",
+        what: "An upload slot outlives a lockout.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow access::planted" }],
     },
     Planted {
         name: "old-teams-followed",
@@ -382,6 +432,11 @@ pub const PLANTED: &[Planted] = &[
         name: "ring-too-short",
         what: "Replicas keep four frames, and do not say that the others are gone.",
         proofs: &[simulated("an_edge_that_missed_frames_for_good_is_told_so", 0, "I2"), judged(Chat, 0, "I2")],
+    },
+    Planted {
+        name: "sanctioned-token-admits",
+        what: "An invite token admits people while its creator is under a sanction.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow access::planted" }],
     },
     Planted {
         name: "scores-ignored",

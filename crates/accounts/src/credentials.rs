@@ -4,10 +4,12 @@ use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use conclave_xmpp::access::{OUTDATED_LOGIN, Standing};
+use conclave_xmpp::access::{Grant, OUTDATED_LOGIN, Standing};
 use conclave_xmpp::{BareJid, Credentials};
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use sha2::{Digest, Sha256};
+
+use crate::planted::{self, Bug};
 
 /// The committed state of all accounts. Clones are cheap, because they share unchanged data.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -64,6 +66,11 @@ impl Account {
             reset_version: 0,
             locked_out_keys: None,
         }
+    }
+
+    /// Whether a login of this version may still bind a session, and change the account.
+    pub fn accepts_login(&self, login_version: u64) -> bool {
+        self.standing().allows(Grant::Login, login_version) || planted::is(Bug::OldLoginAccepted)
     }
 
     /// What decides its sanctions.

@@ -210,7 +210,7 @@ impl Decision {
     /// Refuses a new grant to a session whose password has been replaced.
     pub(crate) fn check_login(&self, account: &BareJid) -> Result<(), StanzaError> {
         let is_current = self.at.directory.sanctions().allows_from_login(account, Grant::Login, self.login_version);
-        if is_current { Ok(()) } else { Err(outdated_login()) }
+        if is_current || planted::is(Bug::OldLoginGrants) { Ok(()) } else { Err(outdated_login()) }
     }
 
     pub(crate) fn check_disk(&self) -> Result<(), StanzaError> {

@@ -43,5 +43,13 @@ switch::bugs! {
         UnreadCountsAsTaken = "unread-counts-as-taken",
         /// Planted bug: a message that an ended session did not take is not delivered again.
         UntakenForgotten = "untaken-forgotten",
+        /// Planted bug: a login from before a new password still binds and changes its account.
+        OldLoginAccepted = "old-login-accepted",
+        /// Planted bug: a login from before a new password still gets upload slots and pushes.
+        OldLoginGrants = "old-login-grants",
+        /// Planted bug: a registration from before a new password still gets pushes.
+        OldLoginPushed = "old-login-pushed",
+        /// Planted bug: each login gets the stored request of a banned address.
+        BannedRequestShown = "banned-request-shown",
     }
 }

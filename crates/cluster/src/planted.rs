@@ -117,6 +117,14 @@ switch::bugs! {
         HeardUnlogged = "heard-unlogged",
         /// Planted bug: the result of a query is made before its barrier, so it can follow a newer push.
         ResultStale = "result-stale",
+        /// Planted bug: the gateway passes the stanzas of a sender under a sanction.
+        BannedSenderPasses = "banned-sender-passes",
+        /// Planted bug: the gateway passes what a remote room relays for a banned address.
+        BannedAuthorRelayed = "banned-author-relayed",
+        /// Planted bug: the gateway sends stanzas to a banned address.
+        BannedReceiverServed = "banned-receiver-served",
+        /// Planted bug: a banned address keeps its seats.
+        BannedSeatKept = "banned-seat-kept",
     }
 }
 

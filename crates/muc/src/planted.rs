@@ -23,5 +23,9 @@ switch::bugs! {
         ViewerOwnsRoom = "viewer-owns-room",
         /// Planted bug: the backend's visitors get voice when the room stops being moderated.
         VisitorGainsVoice = "visitor-gains-voice",
+        /// Planted bug: a login from before a new password still issues invite tokens.
+        OldLoginIssuesTokens = "old-login-issues-tokens",
+        /// Planted bug: an invite token admits people while its creator is under a sanction.
+        SanctionedTokenAdmits = "sanctioned-token-admits",
     }
 }

@@ -33,5 +33,7 @@ switch::bugs! {
         ScoresIgnored = "scores-ignored",
         /// Planted bug: a replica counts as whole although it lacks archived messages or files.
         WholeByLogAlone = "whole-by-log-alone",
+        /// Planted bug: an upload slot outlives a lockout.
+        OldSlotAccepted = "old-slot-accepted",
     }
 }

@@ -183,6 +183,47 @@ mod tests {
     }
 
     #[test]
+    fn the_manual_has_the_table() {
+        const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/access.md");
+        const MARKER: &str = "cargo test --workspace --lib access:: -->\n";
+
+        let sanctions = [
+            (Sanction::Suspension, "Suspension"),
+            (Sanction::NewPassword, "New password or source"),
+            (Sanction::Reset, "Reset"),
+            (Sanction::Ban, "Ban"),
+            (Sanction::DeniedDomain, "Denied domain"),
+            (Sanction::UnlistedDomain, "Unlisted domain"),
+        ];
+        let grants = [
+            (Grant::Session, "Sessions and their seats"),
+            (Grant::Login, "A device's right to bind, change the account, and make tokens and slots"),
+            (Grant::PushRegistration, "Pushes"),
+            (Grant::UploadSlot, "Upload slots"),
+            (Grant::RoomToken, "Invite tokens that it has issued"),
+            (Grant::StoredRequest, "Its unanswered contact requests"),
+            (Grant::StanzaFrom, "Stanzas from it"),
+            (Grant::StanzaTo, "Stanzas to it"),
+            (Grant::RelayedStanza, "Its invitations through a remote room"),
+        ];
+
+        let mut table =
+            format!("| | {} |\n|---|{}\n", sanctions.map(|(_, name)| name).join(" | "), "---|".repeat(sanctions.len()));
+        for (grant, name) in grants {
+            let cells = sanctions.map(|(sanction, _)| match fate(sanction, grant) {
+                Fate::Stays => "",
+                Fate::Rests => "rests",
+                Fate::Ends => "ends",
+            });
+            table += &format!("| {name} | {} |\n", cells.join(" | "));
+        }
+
+        let page = include_str!("../../../docs/access.md");
+        let (prose, _) = page.split_once(MARKER).expect("the page has the marker");
+        expect_test::expect_file![PAGE].assert_eq(&format!("{prose}{MARKER}\n{table}"));
+    }
+
+    #[test]
     fn a_reset_ends_the_tokens_of_earlier_logins_and_a_new_password_only_their_pushes() {
         let standing = Standing { is_suspended: false, login_version: 3, reset_version: 2 };
         let works = |grant| [1, 2, 3, 4].map(|login_version| standing.allows(grant, login_version));

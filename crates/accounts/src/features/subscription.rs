@@ -7,6 +7,7 @@ use conclave_xmpp::{BareJid, Encoded, Head, Jid, Presence, PresenceKind, Session
 
 use super::roster::{self, Contact};
 use super::{pep, presence, push};
+use crate::planted::{self, Bug};
 use crate::{AccountData, Content, DataChange, Decision, Delivery};
 
 /// The limits on the unanswered requests to one account. Anybody can send one, and each login gets them all. A longer request
@@ -60,7 +61,9 @@ pub(super) fn show_requests(decision: &mut Decision, account: &BareJid, to: &[Se
 
 /// Whether a block or a sanction hides the stored request of `sender`.
 fn is_silenced(decision: &Decision, data: &AccountData, account: &BareJid, sender: &BareJid) -> bool {
-    data.blocks(account, sender) || !decision.at.directory.sanctions().allows(sender, Grant::StoredRequest)
+    let is_allowed =
+        decision.at.directory.sanctions().allows(sender, Grant::StoredRequest) || planted::is(Bug::BannedRequestShown);
+    data.blocks(account, sender) || !is_allowed
 }
 
 /// A subscription, and whether a request of the contact is unanswered ("Pending In").

@@ -9,6 +9,7 @@ use conclave_xmpp::{
 };
 
 use crate::edge::Undelivered;
+use crate::planted::{self, Bug};
 
 /// Whose sanction has stopped a stanza from a remote.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -29,19 +30,25 @@ impl Stopped {
     }
 }
 
+/// Whether a remote user may stay in our rooms.
+pub fn keeps_seats(sanctions: &Sanctions, user: &conclave_xmpp::Jid) -> bool {
+    sanctions.allows(user, Grant::Session) || planted::is(Bug::BannedSeatKept)
+}
+
 /// Passes, empties or stops a stanza from a remote.
 pub fn inwards(sanctions: &Sanctions, remote: &mut RemoteStanza) -> Result<(), Stopped> {
-    if !sanctions.allows(&remote.from, Grant::StanzaFrom) {
+    if !sanctions.allows(&remote.from, Grant::StanzaFrom) && !planted::is(Bug::BannedSenderPasses) {
         return if reduce_to_ending(&mut remote.stanza) { Ok(()) } else { Err(Stopped::Sender) };
     }
 
     let authors = sender_of(&remote.from, &remote.stanza);
-    if authors.iter().all(|author| sanctions.allows(author, Grant::RelayedStanza)) { Ok(()) } else { Err(Stopped::Author) }
+    let are_allowed = authors.iter().all(|author| sanctions.allows(author, Grant::RelayedStanza));
+    if are_allowed || planted::is(Bug::BannedAuthorRelayed) { Ok(()) } else { Err(Stopped::Author) }
 }
 
 /// Judges a stanza to a remote. Returns the text to send in its place, if it must lose its content.
 pub fn outwards(sanctions: &Sanctions, remote: &RemoteStanza) -> Result<Option<Vec<u8>>, Undelivered> {
-    if sanctions.allows(&remote.to, Grant::StanzaTo) {
+    if sanctions.allows(&remote.to, Grant::StanzaTo) || planted::is(Bug::BannedReceiverServed) {
         return Ok(None);
     }
 

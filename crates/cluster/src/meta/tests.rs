@@ -3,6 +3,7 @@ mod ban_lists;
 mod decisions;
 mod deleted_accounts;
 mod feature_levels;
+mod grants;
 mod histories;
 mod logins;
 mod moves;

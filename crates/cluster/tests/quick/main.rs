@@ -42,6 +42,7 @@ mod released_log;
 mod resumed;
 mod room_quota;
 mod samples;
+mod sanctions;
 mod searching;
 mod signals;
 mod stored_room;

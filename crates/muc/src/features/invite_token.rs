@@ -14,6 +14,7 @@ use crate::change::{Admission, Change, Entry, InviteToken, Join, Moderation, Tok
 use crate::effect::Effect;
 use crate::features::admin::{self, Asker};
 use crate::features::{affiliation_change, join, password, removed_members};
+use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::role::Role;
@@ -56,7 +57,9 @@ fn may_invite(existing: &RoomState, authority: Affiliation) -> bool {
 fn issue(iq: &RoomIq, asker: &Asker) -> Result<Outcome, Refusal> {
     let RoomIq { existing, payload: asked, request, context, .. } = *iq;
     let login_version = request.login_version;
-    if !context.service.sanctions.allows_from_login(&asker.jid, Grant::Login, login_version) {
+    if !context.service.sanctions.allows_from_login(&asker.jid, Grant::Login, login_version)
+        && !planted::is(Bug::OldLoginIssuesTokens)
+    {
         return Err(Refusal::not_allowed(OUTDATED_LOGIN));
     }
     if existing.config.secret.is_some() {
@@ -124,7 +127,8 @@ pub(crate) fn given<'a>(
     let password = password::given(stanza).filter(|_| authority == Affiliation::None && takes_tokens)?;
     let token = valid(existing, context.now).find(|token| token.token == password)?;
 
-    let is_allowed = context.service.sanctions.allows_from_login(&token.creator, Grant::RoomToken, token.login_version);
+    let is_allowed = context.service.sanctions.allows_from_login(&token.creator, Grant::RoomToken, token.login_version)
+        || planted::is(Bug::SanctionedTokenAdmits);
     let may_still_invite = may_invite(existing, existing.authority(&token.creator, &context.service));
     (may_still_invite && is_allowed && !removed_members::is_removed_since(existing, account, token)).then_some(token)
 }

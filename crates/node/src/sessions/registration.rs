@@ -12,7 +12,7 @@ use std::time::Duration;
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::push::{PushRequest, SparedSession};
 use conclave_accounts::features::registration::Registration;
-use conclave_xmpp::access::{Grant, outdated_login};
+use conclave_xmpp::access::outdated_login;
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Condition, Element, Iq, Session, Stanza, StanzaError};
 use tokio::time::{Instant, sleep, timeout};
@@ -70,7 +70,7 @@ impl Registrar {
         let account = asker.session.jid.to_bare();
         let found = self.accounts.get(&account).filter(|now| now.generation == asker.generation);
         let found = found.ok_or_else(|| StanzaError::new(Condition::NotAuthorized).text("your account was deleted"))?;
-        if !matches!(request, Registration::Show(_)) && !found.standing().allows(Grant::Login, asker.login_version()) {
+        if !matches!(request, Registration::Show(_)) && !found.accepts_login(asker.login_version()) {
             return Err(outdated_login());
         }
 

@@ -65,9 +65,11 @@ impl DevServer {
     }
 
     /// Starts a server in a directory that may already have a cluster of this many nodes. The other functions speak to its first
-    /// node.
+    /// node. A planted bug needs the copy of the program that `--workspace` builds.
     pub fn start_in(dir: tempfile::TempDir, nodes: u16, settings: &[(&str, &str)]) -> DevServer {
-        DevServer::of(CONCLAVE.dev_in(dir, &["--nodes", &nodes.to_string()], &[FEW_SHARDS, settings].concat()))
+        let has_bug = settings.iter().any(|(name, _)| *name == "CONCLAVE_PLANTED");
+        let program = if has_bug { Program(concat!(env!("CARGO_BIN_EXE_conclave"), "-under-test")) } else { CONCLAVE };
+        DevServer::of(program.dev_in(dir, &["--nodes", &nodes.to_string()], &[FEW_SHARDS, settings].concat()))
     }
 
     /// Starts a server with the default rate limits, as real clients meet it.

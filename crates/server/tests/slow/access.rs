@@ -4,6 +4,8 @@
 //! Each text is a unique marker, and the test searches all raw bytes that the subject gets.
 
 mod party;
+#[cfg(debug_assertions)]
+mod planted;
 mod probes;
 mod sanctions;
 mod site;
@@ -63,7 +65,7 @@ impl Trial {
 }
 
 fn check(holder: Holder, sanction: Sanction) {
-    let mut trial = Trial { site: Site::start(holder), sanction, withheld: Vec::new(), open: Vec::new() };
+    let mut trial = Trial { site: Site::start(holder, &[]), sanction, withheld: Vec::new(), open: Vec::new() };
 
     trial.site.impose(sanction);
     trial.try_all(Phase::Imposed, !sanction.can_be_lifted());

@@ -5,7 +5,7 @@ use conclave_node::sessions::session::binding::end_earlier;
 use conclave_node::sessions::session::handle::{EndCause, SessionHandle};
 use conclave_node::sessions::session::{NotBound, OpenSession};
 use conclave_node::telemetry::metrics::Refused;
-use conclave_xmpp::access::{Grant, outdated_login};
+use conclave_xmpp::access::outdated_login;
 use conclave_xmpp::sasl::LoginSource;
 use conclave_xmpp::{BareJid, Condition, FullJid, StanzaError, management, ns};
 use tracing::debug;
@@ -84,7 +84,7 @@ impl Connection {
     /// Below feature level 21, only the count of resets tells.
     fn is_outdated(&self, account: &BareJid) -> bool {
         let Some(found) = (self.terms.look_up)(account) else { return false };
-        self.resets < found.resets || !found.standing().allows(Grant::Login, self.login_version)
+        self.resets < found.resets || !found.accepts_login(self.login_version)
     }
 
     /// Why the account may no longer have this session.

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_cluster::gateway::bans::keeps_seats;
 use conclave_cluster::gateway::limits::{Payer, take_longest};
 use conclave_node::locks::Locked;
 use conclave_node::sessions::gateway_state::GatewayStatus;
@@ -11,7 +12,6 @@ use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::telemetry::alarms::Alarm;
 use conclave_node::ticks;
 use conclave_xmpp::FullJid;
-use conclave_xmpp::access::Grant;
 
 use super::Gateway;
 use super::addresses::Address;
@@ -49,7 +49,7 @@ impl Gateway {
 
     fn end_denied_sessions(&self, all: &[Arc<Address>]) {
         let sanctions = self.sanctions();
-        let is_denied = |jid: &FullJid| self.transport.kind_of(jid.domain()).is_none() || !sanctions.allows(jid, Grant::Session);
+        let is_denied = |jid: &FullJid| self.transport.kind_of(jid.domain()).is_none() || !keeps_seats(&sanctions, jid);
 
         let denied = all.iter().filter(|address| is_denied(&address.jid));
         for handle in denied.filter_map(|address| address.handle()).filter(|handle| handle.has_seats()) {

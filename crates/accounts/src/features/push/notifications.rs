@@ -11,6 +11,7 @@ use conclave_xmpp::{
 };
 
 use super::{LIFETIME_MS, PushRegistration, PushTarget, registrations, session_of, store};
+use crate::planted::{self, Bug};
 use crate::{AccountDirectory, Content, DataChange, Decision, RemoteStanza};
 
 /// How long the home waits for an answer before each retry. The retries outlast a failover of the gateway, or a restart of the
@@ -90,7 +91,9 @@ pub(super) fn wake(
 
 fn send(decision: &mut Decision, account: &BareJid, target: &PushTarget, registration: PushRegistration) {
     // The registration stays, because the session that has changed the password is about to advance its own.
-    if !decision.at.directory.sanctions().allows_from_login(account, Grant::PushRegistration, registration.login_version) {
+    let is_allowed =
+        decision.at.directory.sanctions().allows_from_login(account, Grant::PushRegistration, registration.login_version);
+    if !is_allowed && !planted::is(Bug::OldLoginPushed) {
         return store(decision, account, target, PushRegistration { due: None, tries: 0, ..registration });
     }
 

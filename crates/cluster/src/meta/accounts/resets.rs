@@ -1,7 +1,6 @@
 //! A reset is an invitation for an existing account. One entry spends it, sets the password, and raises `Account::resets`.
 
 use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest};
-use conclave_xmpp::access::Grant;
 use conclave_xmpp::{BareJid, Credentials};
 
 use crate::meta::decide::Decided;
@@ -54,7 +53,7 @@ impl Meta {
         if credentials.as_ref() == Some(&*found.credentials) {
             return Ok((Vec::new(), MetaDone::Account(account.clone())));
         }
-        if *resets < found.resets || !found.standing().allows(Grant::Login, *login_version) {
+        if *resets < found.resets || !found.accepts_login(*login_version) {
             return Err(AccountRefusal::ResetSinceLogin.into());
         }
         if found.source.is_outside() {

@@ -126,18 +126,28 @@ fn pushes_pause_and_are_retried_until_the_service_answers() {
             "close 7775000 chat! ok 1000 chat",
             "close disable chat",
             "own-password asleep! ok 60 other-password asleep",
-            "close new-keys chat 60 chat",
-            "close chat! new-keys 15 30",
-            "new-keys advance asleep!",
         ] {
-            let mut world = World::with_phone();
-            for (at, event) in story.split(' ').enumerate() {
-                let before = world.pushes().len();
-                play(&mut world, event.trim_end_matches('!'));
-                assert_eq!(world.pushes().len() - before, usize::from(event.ends_with('!')), "event {at} of: {story}");
-            }
+            check_story(story);
         }
     });
+}
+
+#[test]
+fn a_new_password_ends_pushes_even_if_nobody_tells_the_home() {
+    finds("old-login-pushed", "close new-keys chat", || {
+        ["close new-keys chat 60 chat", "close chat! new-keys 15 30", "new-keys advance asleep!"]
+            .into_iter()
+            .for_each(check_story);
+    });
+}
+
+fn check_story(story: &str) {
+    let mut world = World::with_phone();
+    for (at, event) in story.split(' ').enumerate() {
+        let before = world.pushes().len();
+        play(&mut world, event.trim_end_matches('!'));
+        assert_eq!(world.pushes().len() - before, usize::from(event.ends_with('!')), "event {at} of: {story}");
+    }
 }
 
 #[test]

@@ -11,6 +11,7 @@ use conclave_xmpp::access::Grant;
 
 use super::{Permit, TransferError, Transfers};
 use crate::locks::Locked;
+use crate::planted::{self, Bug};
 use crate::storage::files::{blob_of, object_key};
 
 const ENDED: TransferError = TransferError::Conflict("the slot has expired or was deleted; request a new one");
@@ -69,7 +70,9 @@ impl Transfers {
         if meta.is_being_deleted(owner) {
             return Err(ENDED);
         }
-        if meta.accounts().get(owner).is_some_and(|account| !account.standing().allows(Grant::UploadSlot, login_version)) {
+        let is_allowed =
+            meta.accounts().get(owner).is_none_or(|account| account.standing().allows(Grant::UploadSlot, login_version));
+        if !is_allowed && !planted::is(Bug::OldSlotAccepted) {
             return Err(TransferError::Sanctioned);
         }
         Ok(())

@@ -7,6 +7,8 @@ use crate::fast;
 
 const PUBSUB: &str = "xmlns='http://jabber.org/protocol/pubsub'";
 const NODE: &str = "node='urn:example:place'";
+const TOKEN: &str = "<request xmlns='urn:xmpp:muc-token-invite:0' delay='1'/>";
+const SLOT: &str = "<request xmlns='urn:xmpp:http:upload:0' filename='a' size='1'/>";
 
 pub struct Outcome {
     pub works: bool,
@@ -54,6 +56,8 @@ impl Site {
             Grant::OwnToken => self.admits_second_address(),
             Grant::StoredRequest => Party::local(self.server.c2s, BYSTANDER, "bystander").has_heard(&self.secrets.request),
             Grant::UploadSlot => self.uploads(),
+            Grant::NewToken => self.has_first_session() && self.subject.ask("iq", &format!("type='set' to='{VAULT}'"), TOKEN),
+            Grant::NewSlot => self.has_first_session() && self.subject.ask("iq", "type='get' to='upload.localhost'", SLOT),
             Grant::PasswordChange => self.has_first_session() && self.changes_password(),
         };
         Outcome { works, marker: None }

@@ -49,10 +49,10 @@ pub struct Secrets {
 }
 
 impl Site {
-    pub fn start(holder: Holder) -> Site {
+    pub fn start(holder: Holder, settings: &[(&str, &str)]) -> Site {
         // One shard puts all effects into one order.
         let domains = ["subject.localhost", "control.localhost", "partner.localhost"];
-        let (server, listener) = components::start_for(&domains, &[("CONCLAVE_SHARDS", "1")]);
+        let (server, listener) = components::start_for(&domains, &[&[("CONCLAVE_SHARDS", "1")], settings].concat());
 
         let party = |name, nick| match holder {
             Holder::Stranger => Party::remote(listener, &format!("{name}@{nick}.localhost"), nick),

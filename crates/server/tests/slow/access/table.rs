@@ -58,11 +58,15 @@ pub enum Grant {
     /// A subscription request of the subject, which each login of its receiver gets.
     StoredRequest,
     UploadSlot,
+    /// The first session asks for a room token.
+    NewToken,
+    /// The first session asks for an upload slot.
+    NewSlot,
     /// The first session sets a password.
     PasswordChange,
 }
 
-pub const GRANTS: [Grant; 18] = [
+pub const GRANTS: [Grant; 20] = [
     Grant::Session,
     Grant::Password,
     Grant::FastToken,
@@ -80,6 +84,8 @@ pub const GRANTS: [Grant; 18] = [
     Grant::RelayedInvitation,
     Grant::StoredRequest,
     Grant::UploadSlot,
+    Grant::NewToken,
+    Grant::NewSlot,
     Grant::PasswordChange,
 ];
 
@@ -108,7 +114,9 @@ impl Holder {
         use Grant::*;
 
         match grant {
-            Session | Password | FastToken | Resumption | UploadSlot | PasswordChange => self != Holder::Stranger,
+            Session | Password | FastToken | Resumption | UploadSlot | NewToken | NewSlot | PasswordChange => {
+                self != Holder::Stranger
+            }
             RelayedInvitation => self == Holder::Stranger,
             // Only these have a reserved nick.
             Mention => matches!(self, Holder::Member | Holder::Stranger),
@@ -145,17 +153,19 @@ impl Sanction {
             (Sanction::LeavingAdmins, OlderToken) => Stays,
             (Sanction::RoomBan | Sanction::LostMembership | Sanction::LeavingGroup | Sanction::LeavingAdmins, _) => match grant {
                 Seat => Ends,
-                Archive | Mention | Entry | OwnToken | OlderToken => Rests,
+                Archive | Mention | Entry | OwnToken | OlderToken | NewToken => Rests,
                 _ => Stays,
             },
 
             (Sanction::Block, Presence | RosterItem | MessageToSubject | MessageFromSubject | RelayedInvitation) => Rests,
             (Sanction::Block, _) => Stays,
 
-            (Sanction::ServiceBan | Sanction::Suspension, Session | Resumption | Seat | PasswordChange) => Ends,
+            (Sanction::ServiceBan | Sanction::Suspension, Session | Resumption | Seat | NewToken | NewSlot | PasswordChange) => {
+                Ends
+            }
             (Sanction::ServiceBan | Sanction::Suspension, _) => Rests,
 
-            (Sanction::NewPassword, Password | FastToken | Resumption | PasswordChange) => Ends,
+            (Sanction::NewPassword, Password | FastToken | Resumption | NewToken | NewSlot | PasswordChange) => Ends,
             (Sanction::NewPassword, _) => Stays,
 
             (Sanction::Reset | Sanction::Lockout, StoredRequest) => Stays,
