@@ -73,6 +73,7 @@ pub use config::{RoomConfig, RoomDefaults};
 pub use directory::Directory;
 pub use domains::OwnDomains;
 pub use effect::{Audience, Effect, SeatChange, View, What};
+pub use features::access::AbsenceTerms;
 pub use features::audit::{Granted, Moderated};
 pub use features::avatar::VCard;
 pub use features::entry_rules::EntryRules;

@@ -6,8 +6,7 @@ use conclave_xmpp::{BareJid, StanzaName, StanzaWriter};
 
 use crate::affiliation::Affiliation;
 use crate::change::Change;
-use crate::features::access::{self, Viewer};
-use crate::features::teams::RoomTeams;
+use crate::features::access::AbsenceTerms;
 use crate::room::{Room, RoomState};
 
 /// A larger room is no private group, and one message would cause too many pushes.
@@ -37,23 +36,9 @@ impl Room {
     }
 
     /// The members that get activity notices: those who could read the talk in the archive, without a seat.
-    pub fn members_to_notify(&self, teams: &dyn RoomTeams, guards_joins: bool) -> Vec<&BareJid> {
+    pub fn members_to_notify(&self, terms: AbsenceTerms) -> Vec<&BareJid> {
         let Some(existing) = self.private_group().filter(|existing| existing.config.archiving) else { return Vec::new() };
-
-        let viewer = |member: &BareJid| {
-            let is_of_team = existing.affiliates.get(member).is_some_and(|affiliate| affiliate.is_of_team);
-            if guards_joins {
-                Viewer::Unapproved
-            } else if member.has_guest_name() && existing.config.guests.is_none() {
-                Viewer::Barred
-            } else if is_of_team && teams.name_for(member).is_none() {
-                // The account has left the group, and the room has yet to follow.
-                Viewer::Outside(Affiliation::None)
-            } else {
-                Viewer::Outside(existing.affiliation(member))
-            }
-        };
-        self.members_to_wake().filter(|member| access::check(existing, viewer(member)).is_ok()).collect()
+        self.members_to_wake().filter(|member| terms.lets_read(existing, member)).collect()
     }
 
     fn private_group(&self) -> Option<&RoomState> {

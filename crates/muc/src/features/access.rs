@@ -1,7 +1,10 @@
 //! Decides who may read a room's messages without being an occupant. This covers the archive, the subject in service discovery,
-//! and forwarded mentions.
+//! forwarded mentions and activity notices.
+
+use conclave_xmpp::BareJid;
 
 use crate::affiliation::Affiliation;
+use crate::features::teams::RoomTeams;
 use crate::features::{guests, listed};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
@@ -22,7 +25,37 @@ pub(crate) enum Viewer {
     Unapproved,
 }
 
+/// What decides, beside the room's state, whether a member without a seat may read.
+#[derive(Clone, Copy)]
+pub struct AbsenceTerms<'a> {
+    /// The groups to which the room is attached.
+    pub teams: &'a dyn RoomTeams,
+    /// Whether a backend decides the room's joins.
+    pub guards_joins: bool,
+}
+
+impl AbsenceTerms<'_> {
+    /// Whether the room may send `member` something that it has not asked for.
+    pub(crate) fn lets_read(self, existing: &RoomState, member: &BareJid) -> bool {
+        check(existing, Viewer::absent(existing, member, self)).is_ok()
+    }
+}
+
 impl Viewer {
+    fn absent(existing: &RoomState, member: &BareJid, terms: AbsenceTerms) -> Viewer {
+        let is_of_team = existing.affiliates.get(member).is_some_and(|affiliate| affiliate.is_of_team);
+        if terms.guards_joins {
+            Viewer::Unapproved
+        } else if member.has_guest_name() && existing.config.guests.is_none() {
+            Viewer::Barred
+        } else if is_of_team && terms.teams.name_for(member).is_none() {
+            // The account has left the group, and the room has yet to follow.
+            Viewer::Outside(Affiliation::None)
+        } else {
+            Viewer::Outside(existing.affiliation(member))
+        }
+    }
+
     pub(crate) fn of(room: &Room, existing: &RoomState, request: &RoomRequest, context: &Context) -> Viewer {
         let jid = request.session.jid.to_bare();
         if existing.config.bars(&jid, &context.service) {

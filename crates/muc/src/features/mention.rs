@@ -12,7 +12,7 @@ use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Change, Retraction, Said};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{GroupchatMessage, View, What};
-use crate::features::access::{self, Viewer};
+use crate::features::access::AbsenceTerms;
 use crate::features::retraction;
 use crate::letter::{LETTERS_MAX, Letter};
 use crate::room::{Room, RoomState};
@@ -32,24 +32,24 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 impl Room {
     /// Builds a copy of `message` for each absent member that it mentions (XEP-0372). Call this after applying the message,
     /// because the copies include its stanza id.
-    pub fn copies_for_mentioned(&self, message: &Arc<GroupchatMessage>) -> Vec<Letter> {
+    pub fn copies_for_mentioned(&self, message: &Arc<GroupchatMessage>, terms: AbsenceTerms) -> Vec<Letter> {
         let Some(existing) = self.existing.as_deref() else { return Vec::new() };
-        self.copies(message, receivers(self.jid(), existing, &message.content))
+        self.copies(message, receivers(self.jid(), existing, &message.content), terms)
     }
 
     /// If `change` is a retraction, copies its `message` for the absent members that the retracted message has mentioned.
-    pub fn copies_of_retraction(&self, change: &Change, message: &Arc<GroupchatMessage>) -> Vec<Letter> {
+    pub fn copies_of_retraction(&self, change: &Change, message: &Arc<GroupchatMessage>, terms: AbsenceTerms) -> Vec<Letter> {
         let (Change::Message(Said { revisions, .. }) | Change::Retract(Retraction { revisions, .. })) = change else {
             return Vec::new();
         };
         let members = revisions.iter().flat_map(|revision| &revision.mentioned).cloned().collect();
         let (Change::Retract(moderation), Some(existing)) = (change, self.existing.as_deref()) else {
-            return self.copies(message, members);
+            return self.copies(message, members, terms);
         };
 
         // The copy also reaches members who block the moderator, so it must not carry the moderator's words.
         let content = retraction::announcement(self, existing, &Retraction { reason: None, ..moderation.clone() });
-        self.copies(&Arc::new(GroupchatMessage { content, ..GroupchatMessage::clone(message) }), members)
+        self.copies(&Arc::new(GroupchatMessage { content, ..GroupchatMessage::clone(message) }), members, terms)
     }
 
     /// Whether a moderator retracts the message of somebody else. A member who blocks the moderator has still got that message.
@@ -60,7 +60,8 @@ impl Room {
         moderation.revisions.iter().all(|revision| revision.occupant_id.as_ref() != moderator)
     }
 
-    fn copies(&self, message: &Arc<GroupchatMessage>, members: Vec<BareJid>) -> Vec<Letter> {
+    fn copies(&self, message: &Arc<GroupchatMessage>, mut members: Vec<BareJid>, terms: AbsenceTerms) -> Vec<Letter> {
+        members.retain(|member| self.existing.as_deref().is_some_and(|existing| terms.lets_read(existing, member)));
         if members.is_empty() {
             return Vec::new();
         }
@@ -84,7 +85,7 @@ impl Room {
     }
 }
 
-/// The members who get a copy of a message with this content.
+/// The members who get a copy of a message with this content, if they may read the room.
 pub(crate) fn receivers(room: &BareJid, existing: &RoomState, content: &Fragment) -> Vec<BareJid> {
     if !existing.config.forward_mentions || !content.as_str().contains(ns::REFERENCE) {
         return Vec::new();
@@ -107,7 +108,7 @@ pub(crate) fn is_mention(payload: &Element) -> bool {
 }
 
 /// Returns the member to notify of a mention. `reference` names the member by JID or reserved nick. Returns `None` unless the
-/// member is absent, has opted in and may read the room.
+/// member is absent and has opted in.
 fn mentioned(room: &BareJid, existing: &RoomState, reference: &Element) -> Option<BareJid> {
     let uri = reference.attribute("uri").filter(|_| is_mention(reference))?.strip_prefix("xmpp:")?;
     let jid = Jid::parse_lenient(&decoded(uri.split('?').next()?)?).ok()?;
@@ -119,8 +120,7 @@ fn mentioned(room: &BareJid, existing: &RoomState, reference: &Element) -> Optio
     let opts_in = |affiliate: &Affiliate| affiliate.affiliation >= Affiliation::Member && affiliate.nick.is_some();
     let wants_copies = existing.affiliates.get(&account).is_some_and(|affiliate| opts_in(affiliate));
     let is_absent = || existing.governed_by(&account).is_empty();
-    let may_see = access::check(existing, Viewer::Outside(existing.affiliation(&account))).is_ok();
-    (wants_copies && may_see && account.local().is_some() && is_absent()).then_some(account)
+    (wants_copies && account.local().is_some() && is_absent()).then_some(account)
 }
 
 /// Percent-decodes a part of a URI (RFC 3986 §2.1).

@@ -5,7 +5,7 @@
 //! change, and sends the letter after the commit. If the home crashes in between, the edge retries the request. The next home
 //! finds the change already made, and only creates the letter again.
 
-use conclave_muc::{Change, Effect, Letter, What};
+use conclave_muc::{AbsenceTerms, Change, Effect, Letter, What};
 use conclave_xmpp::{BareJid, Element, Feature, Stanza, ns};
 
 use super::Rooms;
@@ -13,6 +13,7 @@ use crate::delivery::answer::Verdict;
 use crate::home::answers::Asking;
 use crate::home::barrier::Unlogged;
 use crate::home::context::{Commit, HomeContext};
+use crate::home::teams::AttachedTeams;
 use crate::home::{HomeOutput, Notice};
 use crate::shard::entry::ShardChange;
 
@@ -48,17 +49,15 @@ impl Rooms {
 /// the home can lose the letters, but the message stays in the history.
 pub(super) fn to_mentioned(home: &HomeContext, commit: &Commit) -> Vec<HomeOutput> {
     let ShardChange::Room { room, origin, change } = commit.change else { return Vec::new() };
-    // Where joins are guarded, only occupants read.
-    if home.shard.backend_settings().guarded_joins.covers(room) {
-        return Vec::new();
-    }
     let Some(room) = home.shard.room(room) else { return Vec::new() };
+    let teams = AttachedTeams { teams: &home.shared.directory.teams, room };
+    let terms = AbsenceTerms { teams: &teams, guards_joins: home.shard.backend_settings().guarded_joins.covers(room.jid()) };
 
     let mut letters = Vec::new();
     for routed in commit.applied.frame.iter().flat_map(|frame| &frame.sections).flat_map(|section| &section.effects) {
         if let Effect::Send { what: What::Message { message, delayed: false }, .. } = &routed.effect {
-            letters.extend(room.copies_for_mentioned(message));
-            letters.extend(room.copies_of_retraction(change, message));
+            letters.extend(room.copies_for_mentioned(message, terms));
+            letters.extend(room.copies_of_retraction(change, message, terms));
         }
     }
 

@@ -10,8 +10,8 @@ use conclave_muc::archive::{self, ArchivedMessage, InMemory};
 use conclave_muc::consent::{Assignment, Guard, Requested, Verdict};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{
-    Audience, Change, ClockTime, Context, Effect, Entry, Letter, Origin, Outcome, RequestBody, Room, RoomRequest, Seats, Service,
-    View, What,
+    AbsenceTerms, Audience, Change, ClockTime, Context, Effect, Entry, Letter, Origin, Outcome, RequestBody, Room, RoomRequest,
+    RoomTeams, Seats, Service, View, What,
 };
 use conclave_xmpp::parser::{NAMESPACES_MAX, Parser, ParserLimits, XmlEvent};
 use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Message, Session, Stanza, Timestamp};
@@ -24,6 +24,19 @@ const LIMITS: ParserLimits = ParserLimits {
     namespaces_max: NAMESPACES_MAX,
     stream_bytes_max: None,
 };
+
+/// The groups of a room that has been detached from all.
+struct NoTeams;
+
+impl RoomTeams for NoTeams {
+    fn any_name(&self) -> Option<&str> {
+        None
+    }
+
+    fn name_for(&self, _: &BareJid) -> Option<&str> {
+        None
+    }
+}
 
 pub struct Stage {
     pub room: Room,
@@ -265,7 +278,10 @@ impl Stage {
         self.send(&effects);
 
         if let Some(Effect::Send { what: What::Message { message, .. }, .. }) = effects.first() {
-            self.room.copies_of_retraction(&entry.change, message).iter().for_each(|copy| self.deliver(copy));
+            self.room
+                .copies_of_retraction(&entry.change, message, self.absence_terms())
+                .iter()
+                .for_each(|copy| self.deliver(copy));
         }
     }
 
@@ -290,7 +306,7 @@ impl Stage {
                         self.write(&jid, &what.encode(view));
                     }
                     if let What::Message { message, delayed: false } = what {
-                        self.room.copies_for_mentioned(message).iter().for_each(|copy| self.deliver(copy));
+                        self.room.copies_for_mentioned(message, self.absence_terms()).iter().for_each(|copy| self.deliver(copy));
                     }
                 }
             }
@@ -299,6 +315,10 @@ impl Stage {
 
     /// Does what the receiver's shard does: it delivers a letter, or the other message if the receiver is not online. Nobody whose
     /// name begins with `absent` is.
+    fn absence_terms(&self) -> AbsenceTerms<'static> {
+        AbsenceTerms { teams: &NoTeams, guards_joins: self.guard.joins }
+    }
+
     fn deliver(&mut self, letter: &Letter) {
         let to = |message: &Message| message.head.to.clone().unwrap();
         let is_absent = to(&letter.message).as_str().starts_with("absent");
