@@ -69,6 +69,7 @@ trials! {
     a_resumed_stream_has_no_gap_whatever_goes_wrong
     a_backend_reads_and_guards_while_everything_goes_wrong
     a_list_silences_and_changes_no_room
+    seats_follow_the_settings_whatever_meta_a_home_has
     groups_survive_failovers_old_meta_and_restores
     jobs_fail_while_rooms_are_destroyed
     jobs_fail_while_people_talk

@@ -13,7 +13,7 @@ const FOREIGNERS: [&str; 3] = [MEMBER, "eve@far.example", "mal@spam.example"];
 const LISTABLE: [&str; 4] = [MEMBER, "eve@far.example", "far.example", "spam.example"];
 
 /// The clients' node. It has no replica, and never fails.
-const EDGE: u32 = 4;
+pub(super) const EDGE: u32 = 4;
 
 /// The room is temporary and has only foreign occupants, so it would end if a list removed them.
 pub fn a_list_silences_and_changes_no_room(seed: u64) {
@@ -24,22 +24,22 @@ pub fn a_list_silences_and_changes_no_room(seed: u64) {
     for round in 0..12 {
         let listed: Vec<&str> = LISTABLE.into_iter().filter(|_| world.net.once_in(2)).collect();
         let informed: Vec<u32> = world.replica_nodes().into_iter().filter(|_| world.net.once_in(2)).collect();
-        world.publish_ban_lists(list_of(&listed), &informed);
+        world.change_service(&informed, |service| service.ban_lists = list_of(&listed));
 
         let [member, ..] = speak(&mut world, clients, &format!("round{round}"));
         assert!(member, "a list has silenced a member");
     }
 
     let all = world.replica_nodes();
-    world.publish_ban_lists(list_of(&LISTABLE), &all);
+    world.change_service(&all, |service| service.ban_lists = list_of(&LISTABLE));
     assert_eq!(speak(&mut world, clients, "listed"), [true, false, false]);
     assert_eq!(describe_room(&world), before, "a list has changed the room");
 
-    world.publish_ban_lists(list_of(&[]), &all);
+    world.change_service(&all, |service| service.ban_lists = list_of(&[]));
     assert_eq!(speak(&mut world, clients, "free"), [true; 3]);
 }
 
-fn settings() -> WorldSettings {
+pub(super) fn settings() -> WorldSettings {
     let [accounts, rooms] = ["example.org", "rooms.example.org"].map(BareJid::from_stored);
     let directory = Directory { domains: OwnDomains { accounts, rooms, ..OwnDomains::default() }, ..Directory::default() };
     WorldSettings { nodes: EDGE, grace_ms: 60_000, directory, ..WorldSettings::default() }
@@ -49,7 +49,7 @@ fn list_of(addresses: &[&str]) -> BanLists {
     BanLists::from_iter([("lists.example/spam".into(), addresses.iter().copied().map(hash_of).collect())])
 }
 
-fn settle(world: &mut World) {
+pub(super) fn settle(world: &mut World) {
     assert!(world.run_until(30_000, World::is_quiet), "the clients get no answers: {}", world.unrest());
 }
 
@@ -90,7 +90,7 @@ fn speak(world: &mut World, clients: [usize; 3], round: &str) -> [bool; 3] {
     })
 }
 
-fn fail_over(world: &mut World) {
+pub(super) fn fail_over(world: &mut World) {
     let pause = world.up_to(100);
     world.run(pause);
 

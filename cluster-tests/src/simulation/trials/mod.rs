@@ -9,6 +9,7 @@ mod ban_lists;
 mod bans;
 mod blocking;
 mod destruction;
+mod entry_rules;
 mod gateway;
 mod jobs;
 mod packing;
@@ -104,6 +105,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(resuming::a_resumed_stream_has_no_gap_whatever_goes_wrong, 15),
     trial!(backend::a_backend_reads_and_guards_while_everything_goes_wrong, 4),
     trial!(ban_lists::a_list_silences_and_changes_no_room, 4),
+    trial!(entry_rules::seats_follow_the_settings_whatever_meta_a_home_has, 20),
     trial!(teams::groups_survive_failovers_old_meta_and_restores, 4),
     trial!(jobs::jobs_fail_while_rooms_are_destroyed, 10, with_job_faults),
     trial!(jobs::jobs_fail_while_people_talk, 3, with_job_faults),

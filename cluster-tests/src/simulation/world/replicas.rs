@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-use conclave_muc::ban_lists::BanLists;
+use conclave_muc::Service;
 use conclave_xmpp::{BareJid, Timestamp};
 
 use super::super::net::AgendaEvent;
@@ -51,15 +51,12 @@ impl World {
 
     /// Makes an account the only admin of the service.
     pub fn appoint_admin(&mut self, admin: BareJid) {
-        Arc::make_mut(&mut self.service).admins = [admin].into();
-        for id in self.replica_nodes() {
-            self.tell_settings(id);
-        }
+        self.change_service(&self.replica_nodes(), |service| service.admins = [admin].into());
     }
 
-    /// Gives the shared block lists to the replicas of `nodes`. The others keep theirs until they restart, as if their meta lagged.
-    pub fn publish_ban_lists(&mut self, lists: BanLists, nodes: &[u32]) {
-        Arc::make_mut(&mut self.service).ban_lists = lists;
+    /// Changes the service for the replicas of `nodes`. The others keep theirs until they restart, as if their meta lagged.
+    pub fn change_service(&mut self, nodes: &[u32], change: impl FnOnce(&mut Service)) {
+        change(Arc::make_mut(&mut self.service));
         nodes.iter().for_each(|node| self.tell_settings(*node));
     }
 
