@@ -1,7 +1,9 @@
-//! The settings that close the rooms to other servers.
+//! The settings that close rooms: to other servers, and to a former admin.
+
+use conclave_testkit::{STEP_LIMIT, within};
 
 use crate::common::peer::{ROOM, join};
-use crate::common::{CONCLAVE, components};
+use crate::common::{CONCLAVE, DevServer, components};
 
 const EVE: &str = "eve@bridge.localhost/pc";
 
@@ -37,4 +39,19 @@ fn closing_the_site_unseats_a_stranger_and_opening_it_counts_the_rooms() {
         let said = CONCLAVE.run(&server.dev.node_dir(1), &["settings", "set", key, value]).failure();
         assert!(said.contains(cause), "{said}");
     }
+}
+
+#[test]
+fn an_admins_visit_to_a_private_room_leaves_a_row_and_ends_with_its_rights() {
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 1, &[]);
+    let run = |words: &[&str]| CONCLAVE.run(&server.dev.node_dir(1), words).success();
+    run(&["room", "create", "vault", "membersonly=1"]);
+
+    let mut admin = server.bind("admin", "desk");
+    admin.enter("vault", "Boss");
+    let is_visit = |row: &str| row.contains("admin@localhost") && row.contains("join") && row.contains("vault");
+    within(STEP_LIMIT, "the audit row", || run(&["audit"]).lines().any(is_visit).then_some(()));
+
+    run(&["settings", "set", "admins", "user@localhost"]);
+    admin.until("code='307'");
 }
