@@ -131,7 +131,7 @@ const MOVED: &[(&str, &str)] = &[
     ("conclave_node::membership::lockouts", "conclave_node::accounts::lockouts"),
     ("conclave_node::membership::opening", "conclave_node::membership::startup"),
     ("conclave_node::membership::outside_logins", "conclave_node::accounts::outside_logins"),
-    ("conclave_node::membership::own_accounts", "conclave_node::accounts::own_accounts"),
+    ("conclave_node::membership::own_accounts", "conclave_node::sessions::registration::own_accounts"),
     ("conclave_node::membership::registering", "conclave_node::membership::registration"),
     ("conclave_node::membership::teams", "conclave_node::accounts::teams"),
     ("conclave_node::probes", "conclave_node::shards::probes"),
