@@ -17,7 +17,7 @@ use crate::telemetry::dependencies::Dependency;
 /// How many searches run at once. They share the directory's turns with the logins, and must leave most to those.
 const SEARCHES_MAX: usize = 4;
 
-/// So many people may always leave between two rounds. More may too, unless they are most of those with a session.
+/// A round accepts this many missing accounts. It accepts more only if they are at most half of the accounts with a session.
 const PLAUSIBLE_LEAVERS: usize = 2;
 
 /// An LDAP account with a session at this node.

@@ -75,7 +75,7 @@ fn reconciled_names(Reconciled { deleted, locked, suspended, free_with_rights }:
             "These accounts may have data or rights of an earlier holder of their names. They are suspended.\n\
              Check each, and run `conclave user unsuspend` or `user del`:",
         ),
-        (free_with_rights, "These names have no account, but rights in rooms. Whoever takes such a name gets them:"),
+        (free_with_rights, "These names have room affiliations but no account. A new account of that name gets them:"),
     ];
 
     let mut text = String::new();
