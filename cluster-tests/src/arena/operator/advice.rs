@@ -30,6 +30,7 @@ pub(super) enum Remedy {
     RaiseArchiveLimit,
     FewerReplicas,
     AddNode,
+    BackUp,
     DeleteLostFiles,
     AcceptLoss(u32),
 }
@@ -46,6 +47,7 @@ pub(super) fn remedies(text: &str) -> BTreeSet<Remedy> {
         ("shard_replicas", Some(Remedy::FewerReplicas)),
         ("add a node", Some(Remedy::AddNode)),
         ("add a third node", Some(Remedy::AddNode)),
+        ("back up again", Some(Remedy::BackUp)),
         ("file delete", Some(Remedy::DeleteLostFiles)),
         ("accept-loss --archives", number_after(&text, "node").map(Remedy::AcceptLoss)),
     ];
@@ -149,6 +151,7 @@ impl Site {
             Remedy::FewerReplicas => self.set("shard_replicas", 3),
             Remedy::AddNode if self.staying().len() >= MACHINES_MAX => self.skip("no machine is left"),
             Remedy::AddNode => self.add(false),
+            Remedy::BackUp => self.back_up(),
             Remedy::DeleteLostFiles => self.delete_lost_files(),
             Remedy::AcceptLoss(node) if !self.sound().contains(&node) => self.skip("the node does not run"),
             Remedy::AcceptLoss(node) => {

@@ -46,10 +46,17 @@ impl Site {
     pub fn survives_without(&self, node: u32) -> Result<bool, String> {
         let status = self.status()?;
         let impaired = &self.troubles.impaired;
+
+        // A second machine must not make the site less safe than one.
+        if let ([first, second], true) =
+            (&self.arena.nodes()[..], self.setup.has_typos && self.troubles.named_for_removal.is_empty())
+        {
+            return Ok(node == *second && !impaired.contains_key(first));
+        }
+
         let keeps_majority = |group: &GroupLine| {
             let working = group.voters.iter().filter(|voter| **voter != node && !impaired.contains_key(voter));
 
-            // A group that grows from one voter has two for a while, and then needs both.
             group.is_led() && group.voters.len() >= REPLICAS && 2 * working.count() > group.voters.len()
         };
 

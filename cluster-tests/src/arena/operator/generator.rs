@@ -3,7 +3,9 @@
 //! A plan has a few episodes. In each, a hazard arises, the operator acts, and a fault may hit what the operator has begun.
 
 use super::SHARDS;
-use super::plan::{Check, Damage, Download, Harm, Impairment, Mistake, Plan, Purpose, Setup, Step, Target};
+use super::plan::{
+    Check, Damage, Download, Harm, Impairment, Interface, Mistake, Plan, Purpose, Setup, Step, Target, Typo, WrongValue,
+};
 use crate::dice::Dice;
 
 /// Seeds take these in turn. Three nodes have no spare one, and four or five are the first to differ in their shards.
@@ -12,16 +14,24 @@ const NODES: [u32; 8] = [7, 3, 4, 5, 3, 4, 6, 4];
 /// More short runs find more than fewer long ones, and shrink faster.
 const EPISODES: u32 = 3;
 
+/// The seeds from here on give plans of wrong names, values and clocks, which begin with one to five nodes.
+pub(super) const FIRST_TYPO_SEED: u64 = 10_000;
+
 impl Plan {
     /// With `upgrades`, the operator finishes a rolling upgrade before the last episode.
     pub fn generate(seed: u64, upgrades: bool) -> Plan {
         let mut generator = Generator { dice: Dice::new(seed), steps: Vec::new() };
+        if seed >= FIRST_TYPO_SEED {
+            return generator.plan_of_typos(1 + (seed % 5) as u32);
+        }
+
         let setup = Setup {
             nodes: NODES[seed as usize % NODES.len()],
             purges_logs: generator.chance(50),
             repairs: generator.chance(30),
             has_zones: generator.chance(20),
             reuses_addresses: seed.is_multiple_of(3),
+            has_typos: false,
         };
 
         for episode in 1..=EPISODES {
@@ -49,6 +59,54 @@ struct Generator {
 }
 
 impl Generator {
+    fn plan_of_typos(mut self, nodes: u32) -> Plan {
+        let purges_logs = self.chance(50);
+        let setup = Setup { nodes, purges_logs, repairs: false, has_zones: false, reuses_addresses: false, has_typos: true };
+
+        if nodes == 1 && self.chance(60) {
+            let small_disk = self.chance(30);
+            self.steps.push(Step::Add { small_disk });
+        }
+        if nodes <= 2 {
+            let impairment = self.impairment();
+            self.steps.extend([Step::Impair(Target::Newest, impairment), Step::Recover]);
+        }
+
+        for _ in 0..EPISODES {
+            let typos = [self.typo(), self.typo()];
+            self.steps.extend(typos);
+            self.maybe(50, Generator::upheaval);
+        }
+        Plan { setup, steps: self.steps }
+    }
+
+    fn typo(&mut self) -> Step {
+        let interface = self.weighted(&[
+            (3, Interface::Settings),
+            (2, Interface::RoomOptions),
+            (3, Interface::Commands),
+            (2, Interface::Api),
+            (1, Interface::AdHocCommands),
+        ]);
+        let value =
+            self.weighted(&[(3, WrongValue::Zero), (3, WrongValue::One), (1, WrongValue::Maximum), (1, WrongValue::Thousandth)]);
+
+        Step::Typo(Typo { interface, value, seed: self.dice.below(u16::MAX) })
+    }
+
+    fn upheaval(&mut self) -> Step {
+        let target = self.sound_node();
+        self.weighted(&[
+            (3, Step::WrongClocks { adds_node: true }),
+            (1, Step::WrongClocks { adds_node: false }),
+            (2, Step::Crash(target)),
+            (1, Step::Blackout),
+            (2, Step::Restore),
+            (1, Step::Add { small_disk: false }),
+            (1, Step::Remove { target, waits: true }),
+        ])
+    }
+
     fn episode(&mut self) {
         self.maybe(40, Generator::routine);
         self.maybe(75, Generator::hazard);

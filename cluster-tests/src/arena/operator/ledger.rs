@@ -72,6 +72,8 @@ pub(super) struct Ledger {
     pub items: BTreeMap<ItemId, Item>,
     /// The names, without the domain.
     pub accounts: BTreeSet<String>,
+    /// The items that are not in the rooms of the user, each with the name of the account or room that has it.
+    pub belongings: BTreeMap<ItemId, String>,
 }
 
 /// A message that a room has reflected.

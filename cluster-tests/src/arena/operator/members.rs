@@ -62,6 +62,7 @@ impl Site {
 
         self.arena.join(&invitation)?;
         self.arena.set_volume(invitation.node, Some(volume))?;
+        self.arena.set_clock(invitation.node, self.troubles.clocks_ahead_ms, 0)?;
         self.delay_downloads(self.troubles.delayed)?;
         Ok(invitation.node)
     }

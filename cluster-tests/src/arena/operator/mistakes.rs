@@ -12,7 +12,7 @@ use crate::arena::place::free_address;
 const CLONES_RUN: Duration = Duration::from_secs(4);
 
 impl Mistake {
-    pub fn command(self) -> &'static str {
+    fn command(self) -> &'static str {
         match self {
             Mistake::RemoveUnknownNode => "cluster remove",
             Mistake::DrainUnknownNode => "cluster drain",

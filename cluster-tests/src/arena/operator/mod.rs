@@ -5,6 +5,8 @@
 
 mod advice;
 mod backups;
+mod belongings;
+mod command_lines;
 mod console;
 mod damage;
 mod disks;
@@ -15,12 +17,14 @@ mod members;
 mod mistakes;
 mod oracle;
 mod plan;
+mod remote_calls;
 mod restarts;
 mod search;
 mod site;
 mod space;
 #[cfg(test)]
 mod tests;
+mod typos;
 mod user;
 
 use std::fs;
@@ -107,6 +111,8 @@ impl Site {
             Step::Salvage => self.salvage(),
             Step::StartClones => self.start_clones(),
             Step::Mistake(mistake) => self.make_mistake(mistake),
+            Step::Typo(typo) => self.make_typo(typo),
+            Step::WrongClocks { adds_node } => self.set_clocks_wrong(adds_node),
             Step::Retract { shard } => self.retract(shard),
             Step::Upload { shard } => self.upload(shard).or_else(|why| self.skip(&why)),
             Step::Recover => self.recover(),

@@ -120,6 +120,7 @@ impl Site {
         self.check_service()?;
         self.check_last_copies()?;
         self.check_files()?;
+        self.check_belongings()?;
         self.check_accounts()
     }
 

@@ -21,6 +21,9 @@ pub(super) struct Setup {
     pub has_zones: bool,
     /// Whether a new node takes the address of a lost one, and so succeeds it.
     pub reuses_addresses: bool,
+    /// Whether the site has an API, an admin, and data of every kind for wrong names and values to hit.
+    #[serde(default)]
+    pub has_typos: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
@@ -64,6 +67,11 @@ pub(super) enum Step {
     /// Copies of the running machines run for a while, at other addresses.
     StartClones,
     Mistake(Mistake),
+    Typo(Typo),
+    /// The time server of all machines is a year ahead for a while.
+    WrongClocks {
+        adds_node: bool,
+    },
     Retract {
         shard: u16,
     },
@@ -160,6 +168,33 @@ pub(super) enum Mistake {
     CompactWhileRunning,
 }
 
+/// The operator gives wrong names or values, which the program may accept. It notices that soon, and takes all back.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub(super) struct Typo {
+    pub interface: Interface,
+    pub value: WrongValue,
+    /// Chooses a share of what the interface offers.
+    pub seed: u16,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub(super) enum Interface {
+    Settings,
+    RoomOptions,
+    Commands,
+    Api,
+    AdHocCommands,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub(super) enum WrongValue {
+    Zero,
+    One,
+    Maximum,
+    /// Of the present value, as after a mix-up of units.
+    Thousandth,
+}
+
 impl Plan {
     pub fn read(path: &Path) -> Result<Plan, String> {
         let text = fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
@@ -198,6 +233,8 @@ impl Step {
                 | Step::LimitArchives { .. }
                 | Step::Add { small_disk: true }
                 | Step::StartClones
+                | Step::Typo(_)
+                | Step::WrongClocks { .. }
         )
     }
 }

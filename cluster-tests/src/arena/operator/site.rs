@@ -44,6 +44,8 @@ pub(super) struct Site {
     pub has_verify: bool,
     /// Counts commands and logins, so that the nodes get them in turn.
     pub turn: usize,
+    /// By node. Empty unless the plan has typos.
+    pub apis: BTreeMap<u32, SocketAddr>,
 }
 
 /// What has happened to the nodes of one cluster. A restore ends all of it.
@@ -57,6 +59,8 @@ pub(super) struct Troubles {
     /// The lost nodes whose address a new node has taken.
     pub succeeded: BTreeSet<u32>,
     pub delayed: Option<Download>,
+    /// How far the time server is ahead, in milliseconds.
+    pub clocks_ahead_ms: i64,
 }
 
 impl Troubles {
@@ -68,7 +72,11 @@ impl Troubles {
 impl Site {
     /// Creates a cluster by the program's own commands, and gives each shard an account, a room with an archive, and a file.
     pub fn create(operator: &Operator, setup: Setup, dir: &Path) -> Result<Site, Finding> {
-        let ground = ground(operator, setup).said_in(dir);
+        let apis: BTreeMap<u32, SocketAddr> =
+            (1..=NODE_MAX).filter(|_| setup.has_typos).map(|node| (node, free_address())).collect();
+        let with_api = |ground: Ground, (node, api): (&u32, &SocketAddr)| ground.with_at(*node, "CONCLAVE_API", &api.to_string());
+        let ground = apis.iter().fold(ground(operator, setup).said_in(dir), with_api);
+
         let mut first = ground.clone().with("CONCLAVE_INITIAL_NODES", &setup.nodes.to_string());
         if let Some(released) = &operator.programs.released {
             first = Ground { program: released.to_string_lossy().into_owned(), ..first }.and(&ground.program);
@@ -86,6 +94,7 @@ impl Site {
             troubles: Troubles::default(),
             has_verify: false,
             turn: 0,
+            apis,
         };
         site.has_verify = site.run_without_node("cluster verify", &["--help"])?.is_ok();
         site.place(1, free_address())?;
@@ -95,6 +104,9 @@ impl Site {
         site.await_placed()?;
 
         site.fill()?;
+        if setup.has_typos {
+            site.add_belongings()?;
+        }
         site.check_service()?;
         if setup.purges_logs {
             std::thread::sleep(CHECKPOINTED);
@@ -111,7 +123,8 @@ impl Site {
     fn await_placed(&self) -> Result<(), String> {
         poll(START_LIMIT, "a new cluster", || {
             let status = self.status()?;
-            let is_ready = status.groups.len() > SHARDS.into() && status.reasons.is_empty() && status.are_replicas_placed();
+            let is_sound = status.reasons.iter().all(|reason| reason.contains("only two nodes"));
+            let is_ready = status.groups.len() > SHARDS.into() && is_sound && status.are_replicas_placed();
             if is_ready { Ok(()) } else { Err(status.reasons.join("; ")) }
         })
     }
@@ -170,6 +183,10 @@ impl Site {
     /// The node for the next command or login.
     pub fn next_node(&mut self) -> Result<u32, String> {
         self.turn += 1;
+        self.last_node()
+    }
+
+    pub fn last_node(&self) -> Result<u32, String> {
         self.usable().into_iter().cycle().nth(self.turn).ok_or_else(|| "no node runs".to_owned())
     }
 
@@ -220,6 +237,9 @@ fn ground(operator: &Operator, setup: Setup) -> Ground {
 
     if setup.purges_logs {
         ground = ground.with("CONCLAVE_LOG_ENTRIES_KEPT", "0");
+    }
+    if setup.has_typos {
+        ground = ground.with("CONCLAVE_FILES_DAYS", "30");
     }
     if setup.has_zones {
         for node in 1..=NODE_MAX {

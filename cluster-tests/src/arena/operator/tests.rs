@@ -1,87 +1,49 @@
 use std::collections::BTreeSet;
 
-use clap::{Command, CommandFactory};
-use conclave_server::cli::args::ConclaveArgs;
+use conclave_config::service_keys;
+use conclave_muc::config::FIELDS;
 
 use super::advice::{Remedy, remedies};
+use super::command_lines::{self, Words};
 use super::disks::items_in;
+use super::generator::FIRST_TYPO_SEED;
 use super::ledger::{Duty, ItemId, Kind, Ledger};
-use super::plan::{Check, Purpose, Step};
+use super::plan::{Interface, Step};
+use super::remote_calls::api_calls;
 use super::{Plan, shrink};
-
-/// Commands, or groups of them, that no plan has.
-const EXCUSED: [(&str, &[&str]); 6] = [
-    (
-        "only reads",
-        &[
-            "cluster status",
-            "cluster events",
-            "settings list",
-            "backup extract",
-            "export",
-            "events",
-            "audit",
-            "reports",
-            "health",
-        ],
-    ),
-    ("touches no cluster", &["dev", "demo", "prepare", "setup", "generate"]),
-    ("changes nothing that is stored", &["reload", "log", "session", "announce"]),
-    ("is an ordinary write, like a message", &["room", "user", "group", "ban", "token", "file"]),
-    ("needs a CA, which the server's tests `acme` have", &["certificate"]),
-    ("needs a wrong clock, which `processes::clocks` has", &["cluster repair-time"]),
-];
-
-/// Each run begins with these.
-const OF_THE_SETUP: [&str; 2] = ["serve", "import"];
-
-fn commands_of(step: Step) -> Vec<&'static str> {
-    match step {
-        Step::LimitArchives { .. } | Step::SetReplicas(_) => vec!["settings set"],
-        Step::Add { .. } => vec!["cluster invite", "cluster join"],
-        Step::Remove { .. } | Step::CancelRemoval => vec!["cluster remove"],
-        Step::Stop(_, _, Purpose::Compact) => vec!["disk"],
-        Step::Stop(_, _, Purpose::AcceptLoss) => vec!["cluster accept-loss"],
-        Step::Stop(_, Check::Wait, _) => vec!["cluster wait"],
-        Step::Stop(_, Check::CanStop, _) => vec!["cluster can-stop"],
-        Step::Stop(_, Check::DrainWhenSafe, _) | Step::Drain(_) => vec!["cluster drain"],
-        Step::Roll => vec!["cluster roll"],
-        Step::Upgrade => vec!["cluster upgrade"],
-        Step::Verify => vec!["cluster verify"],
-        Step::BackUp => vec!["backup create", "backup check"],
-        Step::Restore => vec!["backup restore"],
-        Step::Salvage => vec!["backup salvage"],
-        Step::Mistake(mistake) => vec![mistake.command()],
-        _ => Vec::new(),
-    }
-}
-
-/// The commands below `parent` that neither `known` nor one of their groups is in.
-fn unknown(parent: &Command, prefix: &str, known: &BTreeSet<&str>) -> Vec<String> {
-    let below = |command: &Command| match format!("{prefix}{}", command.get_name()) {
-        name if known.contains(name.as_str()) => Vec::new(),
-        name if command.has_subcommands() => unknown(command, &format!("{name} "), known),
-        name => vec![name],
-    };
-    parent.get_subcommands().flat_map(below).collect()
-}
 
 fn hundred_plans() -> impl Iterator<Item = Plan> {
     (1..=100).map(|seed| Plan::generate(seed, false))
 }
 
-#[test]
-fn each_command_is_generated_or_excused() {
-    let mut known: BTreeSet<&str> = hundred_plans().flat_map(|plan| plan.steps).flat_map(commands_of).collect();
-    known.extend(OF_THE_SETUP);
-    for (excuse, commands) in EXCUSED {
-        for command in commands {
-            assert!(known.insert(command), "`{command}` is generated, but has the excuse that it {excuse}");
-        }
-    }
+fn plans_of_typos() -> impl Iterator<Item = Plan> {
+    (FIRST_TYPO_SEED..).take(50).map(|seed| Plan::generate(seed, false))
+}
 
-    let forgotten = unknown(&ConclaveArgs::command(), "", &known);
-    assert!(forgotten.is_empty(), "give the operator a step for {forgotten:?}, or an excuse");
+#[test]
+fn fifty_plans_try_each_setting_option_command_flag_and_call() {
+    let words = Words { scratch: "scratch".into(), vacant: ([127, 0, 0, 1], 1).into() };
+    let offers: [(Interface, Vec<String>); 4] = [
+        (Interface::Settings, service_keys().map(str::to_owned).collect()),
+        (Interface::RoomOptions, FIELDS.iter().map(|field| field.var.to_owned()).collect()),
+        (Interface::Commands, command_lines::all(&words).unwrap().into_iter().map(|line| line.title).collect()),
+        (Interface::Api, api_calls("1").unwrap().into_iter().map(|call| call.title).collect()),
+    ];
+
+    let steps: Vec<Step> = plans_of_typos().flat_map(|plan| plan.steps).collect();
+    for (interface, names) in offers {
+        let is_tried = |name: &&String| {
+            steps.iter().any(|step| matches!(step, Step::Typo(typo) if typo.interface == interface && typo.chooses(name)))
+        };
+
+        assert!(names.len() > 20, "{interface:?}: {names:?}");
+        assert_eq!(names.iter().find(|name| !is_tried(name)), None, "{interface:?}");
+    }
+}
+
+#[test]
+fn plans_of_typos_begin_with_one_to_five_nodes() {
+    assert_eq!(BTreeSet::from_iter(plans_of_typos().map(|plan| plan.setup.nodes)), (1..=5).collect());
 }
 
 #[test]
@@ -93,7 +55,7 @@ fn seeds_bring_three_to_seven_nodes_with_purged_and_whole_logs() {
 #[test]
 fn a_written_plan_reads_back() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    for plan in hundred_plans() {
+    for plan in hundred_plans().chain(plans_of_typos()) {
         plan.write(file.path()).unwrap();
         assert_eq!(Plan::read(file.path()), Ok(plan));
     }

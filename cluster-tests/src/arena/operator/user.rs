@@ -58,7 +58,7 @@ impl User {
         self.session = None;
     }
 
-    fn block_on<T>(&self, limit: Duration, work: impl Future<Output = Result<T, Box<dyn Error>>>) -> Result<T, String> {
+    pub fn block_on<T>(&self, limit: Duration, work: impl Future<Output = Result<T, Box<dyn Error>>>) -> Result<T, String> {
         self.runtime.block_on(async { tokio::time::timeout(limit, work).await? }).map_err(|error| error.to_string())
     }
 }
@@ -73,6 +73,20 @@ impl Site {
         let node = self.next_node()?;
         let door = self.arena.doors().of(node).ok_or_else(|| format!("node {node} does not serve"))?;
         self.user.block_on(ANSWER_MAX, log_in(&door)).map_err(|why| format!("no login at node {node}: {why}"))
+    }
+
+    /// Logs in as any account, at some node.
+    pub fn open_session(&mut self, account: &str) -> Result<ClusterClient, String> {
+        let node = self.next_node()?;
+        let door = self.arena.doors().of(node).ok_or_else(|| format!("node {node} does not serve"))?;
+        self.user.block_on(ANSWER_MAX, async { Ok(ClusterClient::open(&door, account, "laptop").await?) })
+    }
+
+    /// The user joins its rooms, and leaves them again. The rooms need not let it in.
+    pub fn come_and_go(&mut self) {
+        if let Err(why) = self.take_session() {
+            self.note(&why);
+        }
     }
 
     /// Sends a message to the room of each shard in `silent`, and takes out the shards that acknowledge it.
@@ -126,6 +140,12 @@ impl Site {
         self.ledger.update(said.id, |item| item.duty = if outcome.is_ok() { Duty::Erase } else { Duty::MayLose });
         Ok(())
     }
+}
+
+/// Sends an IQ, and returns its result or error.
+pub(super) async fn ask(session: &mut ClusterClient, to: &str, kind: &str, payload: &str) -> Result<Element, Box<dyn Error>> {
+    session.try_send(&format!("<iq type='{kind}' id='asked' to='{to}'>{payload}</iq>")).await?;
+    Ok(session.try_until(LIMIT, |stanza| stanza.attribute("id") == Some("asked")).await?.ok_or("no answer")?)
 }
 
 async fn log_in(door: &str) -> Result<ClusterClient, Box<dyn Error>> {
@@ -188,6 +208,6 @@ async fn read_pages(session: &mut ClusterClient, room: &str, after: Option<&str>
     }
 }
 
-fn descendant<'a>(element: &'a Element, path: &[&str]) -> Option<&'a Element> {
+pub(super) fn descendant<'a>(element: &'a Element, path: &[&str]) -> Option<&'a Element> {
     path.iter().try_fold(element, |parent, name| parent.children().find(|child| child.name() == *name))
 }
