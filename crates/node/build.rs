@@ -14,6 +14,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "gateway.proto",
         "files.proto",
         "inventory.proto",
+        "erasure.proto",
     ]
     .map(|name| proto.join(name));
     files.iter().for_each(|file| println!("cargo::rerun-if-changed={}", file.display()));
@@ -22,6 +23,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(".conclave.backup.v1")
         .bytes(".conclave.files.v1")
         .message_attribute(".conclave.inventory.v1", "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default)]")
+        .field_attribute("ReplicaInventory.has_lost_files", "#[serde(skip_serializing_if = \"std::ops::Not::not\")]")
         .message_attribute(".conclave.inventory.v1.NodeInventory", "#[derive(Eq)]")
         .message_attribute(".conclave.inventory.v1.ScrubReply", "#[derive(Eq)]")
         .compile_fds(descriptors)?;

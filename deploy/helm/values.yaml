@@ -120,8 +120,10 @@ backup:
   enabled: false
   schedule: "17 3 * * *"
   timeZone: Etc/UTC
-  # A job deletes older backups after it has verified the new one.
+  # A job deletes older backups after it has verified the new one, or earlier if it needs their space.
   keepDays: 14
+  # Keeps a backup also if it lacks messages or files that no node can read. Set this only if they are lost for good.
+  acceptLoss: false
   # Adds the uploaded files if they fit on the volume. If not, the node raises the alarm `backup_incomplete`.
   files: true
   # A job that hangs would block all later ones.

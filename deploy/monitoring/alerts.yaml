@@ -217,7 +217,7 @@ groups:
             `conclave cluster status` names the node. Check its network, its CPU and its volume.
 
       - alert: ConclaveAlarm
-        expr: conclave_alarm{alarm!~"stop_waits|backup_incomplete|ban_list_stale|.*_failing"} == 1
+        expr: conclave_alarm{alarm!~"stop_waits|backup_incomplete|erasure_pending|ban_list_stale|.*_failing"} == 1
         for: 1m
         labels: {severity: page}
         annotations:
@@ -323,6 +323,16 @@ groups:
           description: >-
             `conclave cluster status` says how much space it needs. Enlarge the backups' volume or keep fewer of them, and back up
             again.
+
+      - alert: ConclaveErasurePending
+        expr: max by (namespace, job) (conclave_alarm{alarm="erasure_pending"}) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "a lowered limit or a jump of the clock is about to erase messages or files"
+          description: >-
+            `conclave trash list` shows how much, and when. `conclave trash undo` sets the limit back, and `conclave trash erase`
+            confirms it.
 
       - alert: ConclaveUpgradeUnfinished
         expr: max by (namespace, job) (conclave_feature_level_possible) > max by (namespace, job) (conclave_feature_level)

@@ -292,9 +292,19 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("of_two_that_want_a_nick_one_gets_it", 4, "I11"), judged(Nicks, 3, "I11")],
     },
     Planted {
+        name: "jump-erases-at-once",
+        what: "What a jump of a clock makes expire is erased at once.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test quick a_wrong_clock_erases" }],
+    },
+    Planted {
         name: "lease-from-answer",
         what: "The gateway's lease counts from the home's answer, however late that comes.",
         proofs: &[simulated("two_gateways_never_write_at_once", 2, "one gateway")],
+    },
+    Planted {
+        name: "limit-erases-at-once",
+        what: "A lowered limit erases at once.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test quick a_mistyped_limit" }],
     },
     Planted {
         name: "message-skipped",
@@ -478,6 +488,16 @@ pub const PLANTED: &[Planted] = &[
         name: "team-takes-used-room",
         what: "A new group takes a room that has the messages of others.",
         proofs: &[Proof::Test { promise: "no right without a grant", command: "--test quick the_model_of_rights" }],
+    },
+    Planted {
+        name: "trash-keeps-rights",
+        what: "A room in the trash keeps the rights of a deleted account.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test quick an_undone_room" }],
+    },
+    Planted {
+        name: "trashed-archive-wiped",
+        what: "The archive of a room in the trash is wiped.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test quick a_room_and_its_archive_wait" }],
     },
     Planted {
         name: "unavailable-unsent",

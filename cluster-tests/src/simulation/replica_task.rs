@@ -6,6 +6,7 @@ mod jobs;
 use std::sync::Arc;
 
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::erasure::{Limit, UndoWindow};
 use conclave_cluster::home::{AccountRead, Directory, HomeSettings, Job, Notice};
 use conclave_cluster::meta::OpenDeletions;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
@@ -13,6 +14,7 @@ use conclave_cluster::unsaved::UnsavedWrites;
 use conclave_cluster::wire::delivery::ToHome;
 use conclave_cluster::{Incarnation, Lives, Replica};
 use conclave_muc::Service;
+use conclave_muc::{ClockGaps, ClockTime};
 use conclave_xmpp::Timestamp;
 
 use super::log::SimulatedLog;
@@ -80,6 +82,15 @@ impl ReplicaTask {
 
     pub fn limit_unsaved(&mut self, bytes_max: usize) {
         self.driver.replica_mut().count_writes_in(Arc::new(UnsavedWrites::with_limit(bytes_max)));
+    }
+
+    /// Lets rooms wait for an hour, which is longer than any play.
+    pub fn keep_trash(&mut self) {
+        let mut window = UndoWindow::default();
+        window.sample(0, |limit| u64::from(limit == Limit::UndoHours), Timestamp(0), &ClockGaps::default());
+
+        let cutoffs = window.cutoffs(0, 1).under_pressure(Some(Timestamp(u64::MAX)), Some(ClockTime(u64::MAX)));
+        self.driver.replica_mut().set_cutoffs(cutoffs);
     }
 
     pub fn replica(&self) -> &Replica {

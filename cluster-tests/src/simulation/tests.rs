@@ -71,6 +71,7 @@ trials! {
     a_list_silences_and_changes_no_room
     seats_follow_the_settings_whatever_meta_a_home_has
     groups_survive_failovers_old_meta_and_restores
+    destroyed_rooms_wait_in_the_trash
     jobs_fail_while_rooms_are_destroyed
     jobs_fail_while_people_talk
     jobs_fail_while_contacts_talk

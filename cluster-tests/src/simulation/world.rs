@@ -40,6 +40,8 @@ pub struct WorldSettings {
     pub unsaved_bytes_max: usize,
     /// The feature level of the homes at the beginning.
     pub feature_level: u32,
+    /// Whether rooms that end wait in the trash. Nothing else waits for its erasure.
+    pub has_trash: bool,
 }
 
 impl Default for WorldSettings {
@@ -51,6 +53,7 @@ impl Default for WorldSettings {
             directory: Directory::default(),
             unsaved_bytes_max: UNSAVED_BYTES_MAX,
             feature_level: FEATURE_LEVEL,
+            has_trash: false,
         }
     }
 }

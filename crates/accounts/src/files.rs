@@ -20,6 +20,13 @@ pub use shares::{Admission, Transfer};
 /// How long a slot waits for its file, in milliseconds. In an hour, 100 MiB pass a line of 256 kbit/s.
 pub const SLOT_MS: u64 = 3_600_000;
 
+const DAY_MS: u64 = 24 * 3_600_000;
+
+/// The files that were stored until this time have expired at `clock`. With 0 `days`, files stay for ever.
+pub fn expired_until(clock: u64, days: u32) -> Option<u64> {
+    clock.checked_sub(u64::from(days) * DAY_MS).filter(|_| days > 0)
+}
+
 /// The epoch and the number of a log entry. Later entries of a shard have higher positions.
 pub type LogPosition = (u64, u64);
 

@@ -68,7 +68,7 @@ pub use reader::ArchiveReader;
 pub use remains::Remains;
 pub use repair::{Loss, MergeError, MergePlan};
 pub use segment_copy::SegmentCopy;
-pub use usage::{OwnerUsage, usage_by_owner};
+pub use usage::{OwnerUsage, SegmentAge, usage_by_owner};
 pub use verification::{Checked, SegmentCheck};
 pub use wipe::OwnerWipe;
 

@@ -9,6 +9,7 @@ use crate::disk::allocated;
 use crate::index::live::Live;
 use crate::index::stored::Stored;
 use crate::names;
+use crate::reader::ArchiveReader;
 use crate::segment::ArchiveSegment;
 
 /// The number and size of the records that belong to one room or account.
@@ -28,6 +29,22 @@ impl Archive {
     /// The time of the newest record.
     pub fn newest_ms(&self) -> Option<u64> {
         Some(self.shared.view().segments.last()?.summary()?.newest_ms)
+    }
+}
+
+/// When a segment ends, and how long its file is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SegmentAge {
+    pub newest_ms: u64,
+    pub bytes: u64,
+}
+
+impl ArchiveReader {
+    /// The ages of the readable segments. This reads no file.
+    pub fn ages(&self) -> Vec<SegmentAge> {
+        let view = self.shared.view();
+        let summaries = view.segments.iter().filter_map(|segment| segment.summary());
+        summaries.map(|summary| SegmentAge { newest_ms: summary.newest_ms, bytes: summary.bytes }).collect()
     }
 }
 

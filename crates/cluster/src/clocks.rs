@@ -3,6 +3,7 @@
 //!
 //! All times here are *offsets*: milliseconds since 1970 minus the node's monotonic clock. A good wall clock has a constant offset.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
 use conclave_muc::ClockGaps;
@@ -35,12 +36,20 @@ pub struct Clocks {
     believes: bool,
     /// The time that the node uses for timestamps; `None` until the first call of `compare`.
     used: Option<i64>,
+    /// Whether the node has no saved time, and has not yet taken one from its cluster.
+    is_new: bool,
 }
 
 impl Clocks {
     /// The state at startup. `wall` is the wall clock's reading. `saved` is the time that the node saved in its previous run.
     pub fn start(wall: i64, saved: Option<i64>) -> Clocks {
-        let mut clocks = Clocks { believed: saved.unwrap_or(wall), ahead_max: DOWNTIME_MAX_MS, believes: false, used: None };
+        let mut clocks = Clocks {
+            believed: saved.unwrap_or(wall),
+            ahead_max: DOWNTIME_MAX_MS,
+            believes: false,
+            used: None,
+            is_new: saved.is_none(),
+        };
         clocks.read(wall, &[]);
         clocks
     }
@@ -63,6 +72,26 @@ impl Clocks {
     /// Trusts this reading of the wall clock, for example because the operator has confirmed it.
     pub fn accept(&mut self, wall: i64) {
         (self.believed, self.ahead_max, self.believes) = (wall, STEP_MAX_MS, true);
+    }
+
+    /// Whether the node has only its wall clock to go by. Its opinion must then confirm no other clock: it would repeat the jump
+    /// that a shared time server has given to all.
+    pub fn is_new(&self) -> bool {
+        self.is_new
+    }
+
+    /// Lets a new node start from the time of its cluster. `settled` has the times of the peers that are not new, and `new` those
+    /// of the others. If all `members` are new, those with a majority for their time begin.
+    pub fn join(&mut self, settled: &[i64], new: &[i64], members: usize) {
+        if !self.is_new {
+            return;
+        }
+
+        let support = |time: i64, peers: &[i64]| peers.iter().filter(|other| agree(time, **other)).count();
+        match settled.iter().copied().min_by_key(|time| (Reverse(support(*time, settled)), *time)) {
+            Some(time) => *self = Clocks { believed: time, ahead_max: STEP_MAX_MS, used: Some(time), is_new: false, ..*self },
+            None => self.is_new = 1 + new.len() < members || 2 * (1 + support(self.opinion(), new)) <= members,
+        }
     }
 
     /// Chooses the time to use, from this node's `wall` clock and the peers' times in `others`. `members` is the cluster's size.
@@ -124,6 +153,25 @@ pub fn date(offset: i64, monotonic_ms: i64) -> Timestamp {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_new_node_starts_from_the_time_of_its_cluster() {
+        const YEAR: i64 = 365 * STEP_MAX_MS;
+
+        let mut joiner = Clocks::start(YEAR, None);
+        joiner.join(&[], &[YEAR], 3);
+        assert!(joiner.is_new(), "two new nodes do not outvote one that has not answered");
+
+        joiner.join(&[0], &[YEAR], 3);
+        joiner.compare(YEAR, &[0], 3);
+        assert_eq!((joiner.is_new(), joiner.opinion(), joiner.used(), joiner.has_jumped()), (false, 0, 0, true));
+
+        for (own, others, begins) in [(0, [0, YEAR], true), (YEAR, [0, 0], false)] {
+            let mut founder = Clocks::start(own, None);
+            founder.join(&[], &others, 3);
+            assert_eq!(founder.is_new(), !begins, "{own}");
+        }
+    }
 
     const HOUR: i64 = 3_600_000;
     const DAY: i64 = 24 * HOUR;

@@ -7,6 +7,7 @@ pub mod frame;
 pub mod request;
 pub mod room_list;
 pub mod teams;
+pub mod trash;
 pub mod view_set;
 
 use std::sync::{Arc, OnceLock};

@@ -44,6 +44,7 @@ use conclave_xmpp::{BareJid, Feature, Timestamp};
 
 use crate::delivery::frame::Frame;
 use crate::edge::Bounce;
+use crate::erasure::Cutoffs;
 use crate::incarnation::Incarnation;
 use crate::meta::TeamRequest;
 use crate::shard::entry::{ShardChange, ShardEntry};
@@ -141,6 +142,8 @@ pub struct ActivationStart {
     pub clock: ClockTime,
     /// The gaps of the node's wall clock.
     pub clock_gaps: ClockGaps,
+    /// What may be erased.
+    pub cutoffs: Cutoffs,
     /// Whether the timestamps of new entries restart at `now`, even if the log has later ones.
     pub rewinds: bool,
 }
@@ -186,6 +189,10 @@ impl Home {
 
     pub(crate) fn set_clock_gaps(&mut self, gaps: &ClockGaps) {
         self.shared.clock_gaps.clone_from(gaps);
+    }
+
+    pub(crate) fn set_cutoffs(&mut self, cutoffs: Cutoffs) {
+        self.shared.cutoffs = cutoffs;
     }
 
     pub(crate) fn note_directory(&mut self, directory: Arc<Directory>) {

@@ -21,6 +21,7 @@ pub mod clocks;
 pub mod copy_pace;
 pub mod delivery;
 pub mod edge;
+pub mod erasure;
 pub mod feed;
 pub mod gateway;
 pub mod home;

@@ -26,6 +26,14 @@ switch::bugs! {
         AcknowledgeBeforeCommit = "acknowledge-before-commit",
         /// Planted bug: the home sends a page of an archive although the room was destroyed during the read.
         EndedArchiveRead = "ended-archive-read",
+        /// Planted bug: a lowered limit erases at once.
+        LimitErasesAtOnce = "limit-erases-at-once",
+        /// Planted bug: what a jump of a clock makes expire is erased at once.
+        JumpErasesAtOnce = "jump-erases-at-once",
+        /// Planted bug: the archive of a room in the trash is wiped.
+        TrashedArchiveWiped = "trashed-archive-wiped",
+        /// Planted bug: a room in the trash keeps the rights of a deleted account.
+        TrashKeepsRights = "trash-keeps-rights",
         /// Planted bug: replicas apply entries that were decided in a former epoch.
         EpochCheckOff = "epoch-check-off",
         /// Planted bug: the home answers without a barrier, although it may no longer be the leader.

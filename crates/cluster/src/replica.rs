@@ -11,11 +11,12 @@ use std::sync::Arc;
 use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushOutcome;
 use conclave_muc::archive::Archived;
-use conclave_muc::{BackendSettings, ClockGaps, Context};
+use conclave_muc::{BackendSettings, ClockGaps, ClockTime, Context};
 use conclave_xmpp::{Feature, Timestamp};
 
 use crate::clocks;
 use crate::delivery::request::Request;
+use crate::erasure::Cutoffs;
 use crate::home::{ActivationStart, Directory, Home, HomeOutput, HomeSettings, JobResult, RefusalCounts};
 use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
@@ -38,6 +39,7 @@ pub struct Replica {
     shard: Shard,
     clock: Clock,
     clock_gaps: ClockGaps,
+    cutoffs: Cutoffs,
     home: Option<Home>,
     /// How many activations this replica has begun.
     activations: u64,
@@ -60,6 +62,7 @@ impl Replica {
             shard: Shard::default(),
             clock: Clock::default(),
             clock_gaps: ClockGaps::default(),
+            cutoffs: Cutoffs::IMMEDIATE,
             home: None,
             activations: 0,
             living: Lives::default(),
@@ -108,6 +111,19 @@ impl Replica {
         self.clock_gaps.clone_from(gaps);
         if let Some(home) = &mut self.home {
             home.set_clock_gaps(gaps);
+        }
+    }
+
+    /// The shard clock at the monotonic time `now`.
+    pub fn clock(&self, now: u64) -> ClockTime {
+        self.clock.peek(now)
+    }
+
+    /// Sets what may be erased. Until the first call, nothing waits.
+    pub fn set_cutoffs(&mut self, cutoffs: Cutoffs) {
+        self.cutoffs = cutoffs;
+        if let Some(home) = &mut self.home {
+            home.set_cutoffs(cutoffs);
         }
     }
 
@@ -187,8 +203,15 @@ impl Replica {
         // Gaps never count, even when they are confirmed later: adding them then would shorten the bans given in between.
         let age = now.0.saturating_sub(self.shard.time.0) - self.clock_gaps.within(&(self.shard.time..now));
         let clock = self.clock.begin(self.shard.clock, age);
-        let start =
-            ActivationStart { me, activation: self.activations, now, clock, clock_gaps: self.clock_gaps.clone(), rewinds };
+        let start = ActivationStart {
+            me,
+            activation: self.activations,
+            now,
+            clock,
+            clock_gaps: self.clock_gaps.clone(),
+            cutoffs: self.cutoffs,
+            rewinds,
+        };
 
         let mut home = Home::begin(start, self.settings, &self.shard, out);
         home.note_deleted_accounts(&self.deleted_accounts);

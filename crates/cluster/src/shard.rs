@@ -18,7 +18,9 @@ pub mod stored_files;
 pub mod stored_room;
 mod stored_roster;
 pub(crate) mod stored_sessions;
+pub mod stored_trash;
 mod tombstones;
+pub mod trash;
 pub mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,6 +52,7 @@ use crate::shard::tombstones::RoomTombstones;
 pub struct Shard {
     pub(crate) rooms: BTreeMap<BareJid, Room>,
     pub(crate) tombstones: RoomTombstones,
+    pub(crate) trash: trash::Trash,
     directory: Directory,
     /// The number of nicks in use, over all rooms.
     occupants: usize,
@@ -99,6 +102,8 @@ pub struct AppliedEntry {
     pub archived: Vec<Archived>,
     /// The events that have yet to get their numbers, and to go into `archived`.
     events: Vec<Event>,
+    /// [`ShardEntry::trashes`].
+    trashes: bool,
     /// Whether the entry was skipped and changed nothing. A replica skips an entry that does not belong to the current epoch, or
     /// that follows a gap in the epoch's sequence numbers.
     pub void: bool,
@@ -174,17 +179,28 @@ impl Shard {
         self.applied = index;
         let follows = entry.epoch == self.epoch && entry.number == self.number + 1;
         let void = !matches!(entry.change, ShardChange::Activate { .. }) && !follows && !planted::is(Bug::EpochCheckOff);
-        let mut applied = AppliedEntry { frame: None, rooms: Vec::new(), archived: Vec::new(), events: Vec::new(), void };
+        let mut applied = AppliedEntry {
+            frame: None,
+            rooms: Vec::new(),
+            archived: Vec::new(),
+            events: Vec::new(),
+            trashes: entry.trashes,
+            void,
+        };
         if void {
             return applied;
         }
+        self.clock = self.clock.max(entry.clock);
         if matches!(entry.change, ShardChange::Activate { rewinds: true, .. }) {
+            if entry.trashes {
+                self.make_younger(self.time.0.saturating_sub(entry.time.0));
+            }
             self.time = entry.time;
             self.dirty.repeats.extend(self.repeats.rewind(entry.time));
         }
-        (self.time, self.clock) = (self.time.max(entry.time), self.clock.max(entry.clock));
+        self.time = self.time.max(entry.time);
         self.number = entry.number;
-        let ended = self.free_addresses(entry.tombstone_delay_ms);
+        let mut ended = self.free_addresses(entry);
         let mut frame = Frame::of_entry(index, self.time);
         let noted = (index, if entry.resumes { self.time } else { Timestamp::default() });
         match &entry.change {
@@ -205,6 +221,7 @@ impl Shard {
             }
             ShardChange::BackendSettings(settings) => self.backend.apply_settings(settings, &mut applied),
             ShardChange::TeamRevision(revision) => self.team_revision = *revision,
+            ShardChange::Trash(change) => ended.extend(self.apply_trash(change, &mut applied)),
             ShardChange::Pack { up_to } => self.apply_pack(up_to.clone()),
             ShardChange::Room { room, origin, change } => {
                 let (origin, change) = (origin.clone(), change.clone());
@@ -256,6 +273,7 @@ impl Shard {
         // Add the `Archived::Ended` records last. If the entry also has a message, the archive requires that message to come
         // first.
         applied.archived.extend(ended.into_iter().map(|archive| Archived::Ended { archive, index, time: self.time }));
+        self.spare_trashed_archives(&mut applied.archived);
         self.archive_events(entry.drops_events, &mut applied);
         self.archived = applied.archived.iter().map(Archived::index).fold(self.archived, u64::max);
         self.ring.trim(entry.acknowledged, if entry.resumes { JOURNAL_LAG_MS } else { 0 });
@@ -321,8 +339,9 @@ impl Shard {
         self.backend.derive_events(Transition { before: before.as_ref(), after: &room, entry, effects: &effects }, applied);
         self.dirty.reaffiliated(&room);
         if let Some(before) = &before {
+            self.follow_room(before, &mut room, entry, applied);
             self.directory.note(jid, room.listing());
-            self.note_holdings(before, &room, &entry.change, &effects);
+            self.note_holdings(before, &room, Some(&entry.change), &effects);
             frame.seats_lost.extend(resumption::seats_lost(before, &room, &entry.change));
         }
         self.occupants = self.occupants + room.occupant_count() - occupants;
@@ -341,12 +360,11 @@ impl Shard {
         self.debug_assert_seat_indexes(jid);
     }
 
-    /// Removes the room tombstones whose dates passed at least `delay_ms` ago. Returns the ids of the archives of those rooms.
-    fn free_addresses(&mut self, delay_ms: u64) -> Vec<u64> {
+    /// Removes the room tombstones whose dates have passed. Returns the ids of the archives of those rooms.
+    fn free_addresses(&mut self, entry: &ShardEntry) -> Vec<u64> {
         let mut archives = Vec::new();
-        while let Some(room) = self.tombstones.take_over(self.time.minus(delay_ms)) {
-            self.dirty.room(room.jid(), &room);
-            archives.extend(room.tombstone().and_then(|tombstone| tombstone.kept).map(|kept| kept.archive));
+        while let Some(room) = self.tombstones.take_over(self.time.minus(entry.tombstone_delay_ms)) {
+            archives.extend(self.end_tombstone(&room, entry.trashes));
         }
         archives
     }
@@ -411,6 +429,7 @@ impl Shard {
     fn apply_session(&mut self, change: &SessionChange, frame: &mut Frame) {
         if let SessionChange::Deleted { account, .. } = change {
             self.forget_creator(account);
+            self.trash.forget_creator(account);
         }
         self.dirty.accounts.extend(self.sessions.touched_by(change));
         frame.tell_replaced(self.sessions.apply(change));

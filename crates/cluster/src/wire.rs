@@ -14,6 +14,7 @@ pub(crate) mod packed;
 pub(crate) mod room;
 pub(crate) mod sessions;
 pub(crate) mod shard;
+pub(crate) mod trash;
 
 use std::fmt;
 

@@ -100,6 +100,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         ("acme_names", names) if !names.is_empty() => Some(Feature::AcmeNames),
         ("site_domains", domains) if !domains.is_empty() => Some(Feature::SiteOnlyRooms),
         ("site_only_rooms", "true") => Some(Feature::SiteOnlyRooms),
+        ("undo_hours", hours) if hours != "0" => Some(Feature::Trash),
         ("guests", "true") => Some(Feature::Guests),
         ("sasl_mechanisms", _) => Some(Feature::MechanismChoice),
         ("room_defaults", _) | ("room_lock_seconds_max", "0") => Some(Feature::RoomDefaults),

@@ -485,8 +485,11 @@ settings! {
     /// Maximum number of history messages that a room may keep and send to joining occupants.
     history_max: u32 = 100, number(0..=10_000, "messages; 0 for none"), Service, Rooms + 1;
     /// Retention period of the archives of rooms and accounts. Older messages are hidden at once, and deleted together with the
-    /// archive file of their day. Owners can limit their rooms to fewer days or messages.
+    /// archive file of their day. After a change, that waits for `undo_hours`. Owners can limit their rooms to fewer days or messages.
     archive_days: u32 = 90, number(0..=36_500, "days; 0 for no expiry"), Service, Rooms + 1;
+    /// Time for which a mistake can be undone. A room that ends waits in the trash, and so does what a lowered limit or a wrong
+    /// clock hides. A cluster from before version 0.22.0 has 0.
+    undo_hours: u32 = 72, number(0..=720, "hours; 0 for erasure at once"), Service, Rooms + 1;
     /// Number of Raft log entries that a shard keeps before its last checkpoint. Unless you set this, a shard also keeps all
     /// entries of the last 30 minutes. A replica that lags further behind gets a snapshot instead. A node that is short of disk
     /// space keeps fewer.

@@ -73,6 +73,8 @@ pub struct RoomState {
     /// The account that created the room. `None` if that account is deleted, or if the room was created by the service or before
     /// feature level 7. The room counts towards that account's resource limits.
     pub creator: Option<BareJid>,
+    /// Whether the room goes to the trash when it ends, although it is temporary. Since feature level 21.
+    pub is_recoverable: bool,
     /// The room's vCard, with its picture.
     pub vcard: Option<Arc<VCard>>,
     /// The room's hats (XEP-0317), and the users to whom they are assigned.

@@ -25,6 +25,7 @@ use crate::shards::inventory::Inventories;
 use crate::shards::probes::Probes;
 use crate::shards::shard_task::Replicas;
 use crate::storage::archives::Archives;
+use crate::storage::erasure::Erasure;
 use crate::telemetry::about::About;
 use crate::telemetry::metrics::Metrics;
 use crate::telemetry::stop_wait::StopWait;
@@ -57,6 +58,7 @@ pub struct Node {
     pub feed: Arc<SharedFeed>,
     pub replicas: Arc<Replicas>,
     pub archives: Archives,
+    pub erasure: Arc<Erasure>,
     pub inventories: Inventories,
     pub transfers: Arc<Transfers>,
     pub probes: Probes,

@@ -3,6 +3,7 @@
 pub mod archives;
 pub mod backup;
 pub mod checkpoints;
+pub mod erasure;
 pub mod files;
 pub mod new_history;
 pub mod refill;

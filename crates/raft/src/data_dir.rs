@@ -37,7 +37,7 @@ pub(crate) struct Record {
     pub incarnation: u64,
     /// Whether the log and the state store have been created. Until then, the node has no data to lose.
     pub complete: bool,
-    /// The node has never had a peer, so its data has no other replica.
+    /// The node has no peer, so its data has no other replica.
     pub alone: bool,
 }
 
@@ -93,9 +93,9 @@ impl DataDir {
         self.write()
     }
 
-    /// Records that the node has had a peer.
-    pub fn set_not_alone(&mut self) -> Result<(), OpenError> {
-        self.record.alone = false;
+    /// Records whether the node is without peers.
+    pub fn set_alone(&mut self, alone: bool) -> Result<(), OpenError> {
+        self.record.alone = alone;
         self.write()
     }
 
@@ -223,7 +223,7 @@ mod tests {
         let mut held = DataDir::open(dir.path(), "c", NodeId(1), "repair").unwrap();
         held.give_back();
         let next = DataDir::open(dir.path(), "c", NodeId(1), "repair").unwrap();
-        held.set_not_alone().unwrap();
+        held.set_alone(false).unwrap();
         assert_eq!(read(dir.path(), "repair").unwrap(), Some(next.record), "who has given it back leaves it alone");
     }
 

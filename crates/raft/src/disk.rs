@@ -59,16 +59,16 @@ impl Disk {
         }
     }
 
-    /// Whether this node has never had a peer.
+    /// Whether this node is without peers.
     pub fn alone(&self) -> bool {
         held(&self.dir).record.alone
     }
 
-    /// Records in the identity file that this node has had a peer. Does nothing if that is already recorded.
-    pub fn set_not_alone(&self) {
+    /// Records in the identity file whether this node is without peers, if that has changed.
+    pub fn set_alone(&self, alone: bool) {
         let mut dir = held(&self.dir);
-        if dir.record.alone
-            && let Err(error) = dir.set_not_alone()
+        if dir.record.alone != alone
+            && let Err(error) = dir.set_alone(alone)
         {
             fatal::stop(&dir.path, "write the identity to", &error);
         }

@@ -85,7 +85,12 @@ impl Group {
     /// Gives a learner a vote, once it has caught up. Like every change of voters, this fails with
     /// [`GroupRefusal::VotersNotReady`] unless a majority of the future voters store a test entry.
     pub fn promote(&self, node: NodeId) -> Later<'_, Result<(), NotCommitted>> {
-        Box::pin(async move { consensus::promote(&self.0, node).await })
+        Box::pin(async move { consensus::promote(&self.0, &[node]).await })
+    }
+
+    /// Like [`Group::promote`], for two learners in one change. A sole voter thus never rests on a single second voter.
+    pub fn promote_two(&self, nodes: [NodeId; 2]) -> Later<'_, Result<(), NotCommitted>> {
+        Box::pin(async move { consensus::promote(&self.0, &nodes).await })
     }
 
     /// Replaces the voter `old` with the learner `new`, once `new` has caught up.

@@ -53,6 +53,8 @@ pub(crate) struct Inner {
     pub began: Instant,
     /// The leaders that were replaced for their silence, until [`RaftNode::take_silent_leaders`] returns them.
     pub silent_leaders: Mutex<BTreeSet<NodeId>>,
+    /// True until [`RaftNode::set_peers`] says otherwise. Its lock orders the writes of that fact to the disk.
+    has_peers: Mutex<bool>,
     pub has_forked: Arc<AtomicBool>,
     pub low_scored: Arc<Mutex<BTreeSet<NodeId>>>,
     pub stop: CancellationToken,
@@ -94,6 +96,7 @@ impl RaftNode {
                 failure: watch::Sender::new(None),
                 began: Instant::now(),
                 silent_leaders: Mutex::default(),
+                has_peers: Mutex::new(true),
                 has_forked: Arc::default(),
                 low_scored: Arc::default(),
                 stop: CancellationToken::new(),
@@ -124,10 +127,26 @@ impl RaftNode {
     /// retry forever.
     pub fn set_peers(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
         let others: BTreeMap<_, _> = peers.into_iter().filter(|(node, _)| *node != self.0.id).collect();
-        if !others.is_empty() {
-            self.0.disk.set_not_alone();
+        let mut has_peers = held(&self.0.has_peers);
+        *has_peers = !others.is_empty();
+        if *has_peers {
+            self.0.disk.set_alone(false);
         }
         self.0.transport.set_peers(others, last);
+    }
+
+    /// Allows [`accept_loss`](crate::accept_loss) again, if this node has no peer left, and is the only member of all its groups.
+    pub fn note_if_alone(&self) {
+        let has_peers = held(&self.0.has_peers);
+        let is_only_member = |id: GroupId| {
+            self.group(id)
+                .map(|group| group.status())
+                .is_some_and(|status| status.voters == [self.0.id] && status.learners.is_empty())
+        };
+
+        if !*has_peers && self.stored_groups().into_iter().all(is_only_member) {
+            self.0.disk.set_alone(true);
+        }
     }
 
     /// Sets fallback addresses (`host:port`) to try while a peer does not answer at its listed address. The peer must

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use tempfile::TempDir;
+
 use crate::consensus::History;
 use crate::data_dir::DataDir;
-use crate::log::Log;
+use crate::log::{self, Log, LogError, LogSettings};
 use crate::state::{StateStore, ValueView};
 use crate::steps::{Frozen, Pair};
 use crate::{GroupId, InspectedEntry, NodeId, OpenError, Sizes, consensus, disk};
@@ -30,6 +32,8 @@ pub struct Stopped {
     replicas: BTreeMap<GroupId, Stored>,
     histories: BTreeMap<GroupId, History>,
     faults: Vec<String>,
+    /// Holds the intact part of a corrupt log. It is the last field, so that the log closes before it is deleted.
+    _log_copy: Option<TempDir>,
 }
 
 /// The positions of one group's checkpoint and last usable entry.
@@ -52,10 +56,20 @@ impl Stopped {
         }
         let data_dir = DataDir::inspect(dir)?;
         let mut faults = Vec::new();
-        let log = Log::open(disk::log_settings(Sizes::default(), &data_dir));
-        let log = log.map_err(|error| faults.push(format!("{error}; using only its checkpoints"))).ok();
+        let log_settings = disk::log_settings(Sizes::default(), &data_dir);
+        let (log, _log_copy) = match Log::open(log_settings.clone()) {
+            Ok(log) => (Some(log), None),
+            Err(error) => {
+                let intact = matches!(error, LogError::Damaged { .. }).then(|| open_intact(log_settings, dir)).flatten();
+                let used = if intact.is_some() { "the entries before the damage" } else { "only its checkpoints" };
+                faults.push(format!("{error}; using {used}"));
+                intact.unzip()
+            }
+        };
+
         let state = StateStore::open(dir).map_err(|error| faults.push(format!("{error}; using only its log"))).ok();
-        let mut stopped = Stopped { data_dir, log, state, replicas: BTreeMap::new(), histories: BTreeMap::new(), faults };
+        let mut stopped =
+            Stopped { data_dir, log, state, replicas: BTreeMap::new(), histories: BTreeMap::new(), faults, _log_copy };
         stopped.find();
         Ok(stopped)
     }
@@ -166,4 +180,11 @@ impl Stopped {
         }
         at(last).map(|entry| Position { term: entry.term, index: entry.index })
     }
+}
+
+/// Opens a copy of the intact part of a corrupt log. The copy stays in `dir`, which no other user can read.
+fn open_intact(corrupt: LogSettings, dir: &Path) -> Option<(Log, TempDir)> {
+    let copy = TempDir::with_prefix_in("log.intact-", dir).ok()?;
+    let log = log::copy_intact(corrupt, copy.path()).and_then(Log::open).ok()?;
+    Some((log, copy))
 }

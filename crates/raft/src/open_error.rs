@@ -134,8 +134,8 @@ pub(crate) fn advice(alone: bool, accept_loss: &str) -> String {
         )
     } else {
         format!(
-            "{must_not} Its peers have all the data: remove this node from the cluster, then join it again with an empty \
-             directory under a new id"
+            "{must_not} Keep this directory. If the other nodes serve without this one, remove it from the cluster, and join the \
+             machine again with a new directory. If they do not, stop them, and run `conclave backup salvage` on all directories"
         )
     }
 }

@@ -39,8 +39,7 @@ impl fmt::Display for Loss {
 
 /// Discards the corrupt data of a stopped node without peers, so that it can start again. Keeps a copy of the corrupt files.
 ///
-/// Fails if the node has ever had peers. Such a node must not vote after losing acknowledged entries, and its peers still have
-/// all the data.
+/// Fails if the node has peers. Such a node must not vote after losing acknowledged entries, and its peers may still have them.
 pub fn accept_loss(dir: &Path) -> Result<Loss, OpenError> {
     let data_dir = DataDir::inspect(dir)?;
     if !data_dir.record.alone {

@@ -9,6 +9,7 @@ pub(crate) mod changes;
 pub mod client;
 pub mod cluster;
 mod cluster_of_node;
+pub(crate) mod disk_pressure;
 mod error;
 pub mod events;
 mod feed;

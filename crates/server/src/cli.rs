@@ -5,6 +5,7 @@ pub mod args;
 pub mod audit;
 pub mod backup;
 pub mod ban;
+mod bulk;
 pub mod certificate;
 pub mod cluster;
 pub mod disk;
@@ -24,6 +25,7 @@ pub mod session;
 pub mod settings;
 pub mod setup;
 pub mod token;
+pub mod trash;
 pub mod user;
 
 use std::error::Error;
@@ -54,6 +56,7 @@ fn run_command(command: Command, out: &mut impl Write) -> Result<(), Box<dyn Err
         Command::Announce(asked) => print(&announce::run(asked)?, out)?,
         Command::Events(asked) => events::run(&asked, out)?,
         Command::Ban(asked) => print(&ban::run(&asked)?, out)?,
+        Command::Trash(asked) => print(&trash::run(&asked)?, out)?,
         Command::Token(asked) => print(&token::run(&asked)?, out)?,
         Command::Reports(asked) => print(&reports::run(&asked)?, out)?,
         Command::Audit(asked) => print(&audit::run(&asked)?, out)?,

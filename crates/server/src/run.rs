@@ -204,8 +204,20 @@ impl Running {
             // Replacing the socket is safe now: this process holds the directory's lock, so no other node uses the directory.
             None => admin::listener::bind(&socket).map_err(|cause| StartError::Admin(socket.clone(), cause))?,
         };
-        let Parts { cluster, accounts, sessions, hub, replicas, archives, inventories, transfers, probes, forwarding, metrics } =
-            parts;
+        let Parts {
+            cluster,
+            accounts,
+            sessions,
+            hub,
+            replicas,
+            archives,
+            erasure,
+            inventories,
+            transfers,
+            probes,
+            forwarding,
+            metrics,
+        } = parts;
         let certificate = tls.clone();
         let certificate_end = Box::new(move || certificate.as_ref()?.borrow().expiry());
         let feed = SharedFeed::of_hub(hub.clone(), cluster.meta().borrow().topology().shards());
@@ -220,6 +232,7 @@ impl Running {
             feed,
             replicas,
             archives,
+            erasure,
             inventories,
             transfers,
             probes,
@@ -245,6 +258,7 @@ impl Running {
         vital::spawn("the account deletion watcher", clients::end_deleted(running.node.clone()));
         vital::spawn("the drain watcher", drain::follow(running.node.clone()));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::backup::alarm::follow(running.node.clone())));
+        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::disk_pressure::relieve(running.node.clone())));
         tasks::spawn(admin::events::record(running.node.clone()));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(memory::release_freed()));
         tasks::spawn(

@@ -92,15 +92,16 @@ impl Admin {
         }
     }
 
-    /// Precondition: this node votes in every group, and every group has a leader.
+    /// Precondition: this node has a whole replica of every group, and every group has a leader.
     #[track_caller]
-    pub fn await_voter(&self) {
-        let is_voter = |status: &Value| {
-            let votes = |group: &Value| items(&group["voters"]).any(|voter| *voter == status["told_by"]);
-            status["health"] != "unavailable" && items(&status["groups"]).all(votes)
+    pub fn await_replicas(&self) {
+        let has_replicas = |status: &Value| {
+            let has =
+                |group: &Value| items(&group["voters"]).chain(items(&group["learners"])).any(|node| *node == status["told_by"]);
+            items(&status["groups"]).all(has) && self.run("cluster wait --timeout 0").status.success()
         };
-        if retry(CLUSTER_LIMIT, STATUS_PAUSE, || self.status().ok().filter(is_voter).ok_or(())).is_err() {
-            self.fail_precondition("a vote in every group");
+        if retry(CLUSTER_LIMIT, STATUS_PAUSE, || self.status().ok().filter(has_replicas).ok_or(())).is_err() {
+            self.fail_precondition("a replica of every group");
         }
     }
 

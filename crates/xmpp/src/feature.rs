@@ -281,6 +281,12 @@ features! {
     PrivilegedSeats = 21,
     /// `site_domains`, `site_only_rooms` and the room option `siteonly`.
     SiteOnlyRooms = 21,
+    /// Backups that count the uploaded files that no node could read.
+    UnreadFileCounts = 21,
+    /// `undo_hours`, and the trash of rooms.
+    Trash = 21,
+    /// A sole voter keeps a second node as a learner. Node entries say whether a removal awaits the copies of the node.
+    SoleVoters = 21,
 }
 
 impl Feature {

@@ -8,6 +8,12 @@ resources: {{ toJson .Values.backup.resources }}
 securityContext: {{ toJson .Values.securityContext }}
 {{- end }}
 
+{{- define "conclave.pruneContainer" -}}
+{{ include "conclave.image" . }}
+{{ include "conclave.backupContainer" . }}
+args: [backup, prune, --keep-days={{ .Values.backup.keepDays }}, --keep=2, {{ include "conclave.name" . }}.0.backup]
+{{- end }}
+
 {{- if .Values.backup.enabled }}
 {{- $backup := .Values.backup }}
 {{- $name := include "conclave.name" . }}
@@ -36,6 +42,8 @@ spec:
           securityContext: {{ toJson .Values.podSecurityContext }}
           {{- pick .Values "imagePullSecrets" "nodeSelector" "tolerations" | include "conclave.optional" | indent 10 }}
           initContainers:
+            - name: make-room
+              {{- include "conclave.pruneContainer" . | nindent 14 }}
             - name: create
               image: {{ quote $backup.image }}
               {{- include "conclave.backupContainer" . | nindent 14 }}
@@ -65,6 +73,9 @@ spec:
                         echo "$pod runs an older version, and the backup lacks the uploaded files" >&2
                         flag= ;;
                     esac
+                    {{- if $backup.acceptLoss }}
+                    case $help in *--accept-loss*) flag="$flag --accept-loss" ;; esac
+                    {{- end }}
                     create $flag - >"$PART" && exit
                   done
                   echo "no node has made a backup" >&2
@@ -73,8 +84,7 @@ spec:
             - name: check
               {{- include "conclave.image" . | nindent 14 }}
               {{- include "conclave.backupContainer" . | nindent 14 }}
-              args: [backup, check, $(PART)]
-          containers:
+              args: [backup, check, {{ if $backup.acceptLoss }}--accept-loss, {{ end }}$(PART)]
             - name: keep
               image: {{ quote $backup.image }}
               {{- include "conclave.backupContainer" . | nindent 14 }}
@@ -84,7 +94,9 @@ spec:
                   sync "$PART"
                   mv -v "$PART" "{{ $name }}.$(date -u +%Y%m%dT%H%M%SZ).backup"
                   sync .
-                  find . -maxdepth 1 -name '{{ $name }}.*.backup' -mtime +{{ sub $backup.keepDays 1 }} -exec rm {} +
+          containers:
+            - name: prune
+              {{- include "conclave.pruneContainer" . | nindent 14 }}
           volumes:
             - name: backups
               persistentVolumeClaim: {claimName: {{ $backup.persistence.existingClaim | default (print $name "-backups") | quote }}}

@@ -102,6 +102,7 @@ fn deed(stanza_id: &str, iq: Option<&str>, change: &ShardChange) -> Deed {
         ShardChange::Resumed { session, attachment, .. } => reattach(session.id, *attachment),
         ShardChange::BackendSettings(settings) => Deed::BackendSettings { settings: ChosenSettings::of(settings) },
         ShardChange::TeamRevision(_) => other("team revision"),
+        ShardChange::Trash(_) => other("trash"),
         ShardChange::Pack { .. } => other("pack"),
         ShardChange::User { .. } => other("user"),
         ShardChange::Session { .. } => other("session"),

@@ -33,21 +33,51 @@ pub fn play(seed: u64, faults: &JobFaults) {
     let mut world = World::new(seed, WorldSettings::default());
     world.net.job_faults = Some(faults.clone());
 
+    play_rounds(&mut world, &[]);
+}
+
+/// Each replica has each destroyed room once, and readers still get a whole page or an error.
+pub fn destroyed_rooms_wait_in_the_trash(seed: u64) {
+    let mut world = World::new(seed, WorldSettings { has_trash: true, ..WorldSettings::default() });
+    play_rounds(&mut world, &[("persistentroom", "1")]);
+
+    let has_result = |client: usize, id: &str| world.clients[client].count(|stanza| is_result(stanza, id)) == 1;
+    let has_destroyed =
+        |name: &str| (0..world.clients.len()).any(|at| world.clients[at].name == name && has_result(at, "destroy"));
+    let owners = (0..world.clients.len()).filter(|at| has_result(*at, "open") && has_destroyed(&world.clients[*at].name));
+    let destroyed: Vec<String> = owners.map(address_of).collect();
+    assert!(!destroyed.is_empty(), "the play has destroyed no room");
+
+    for (node, task) in
+        world.nodes.iter().filter(|(_, node)| node.alive).filter_map(|(id, node)| Some((id, node.replica.as_ref()?)))
+    {
+        for room in &destroyed {
+            let copies = task.replica().shard().trash().after(0).filter(|(_, trashed)| trashed.room.jid().as_str() == room);
+            assert_eq!(copies.count(), 1, "I38: the copies of {room} in the trash of node {node}");
+        }
+    }
+}
+
+fn play_rounds(world: &mut World, options: &[(&str, &str)]) {
     let mut queries = Vec::new();
     for _ in 0..ROUNDS {
-        let rooms: Vec<Room> = world.living().into_iter().map(|node| Room::create(&mut world, node)).collect();
-        await_answers(&mut world);
+        let rooms: Vec<Room> = world.living().into_iter().map(|node| Room::create(world, node, options)).collect();
+        await_answers(world);
 
         for room in rooms {
-            queries.extend(room.read(&mut world));
-            room.destroy(&mut world);
+            queries.extend(room.read(world));
+            room.destroy(world);
         }
-        with_light_faults(&mut world);
-        await_answers(&mut world);
+        with_light_faults(world);
+        await_answers(world);
     }
 
     world.settle();
-    queries.iter().for_each(|query| query.check(&world));
+    queries.iter().for_each(|query| query.check(world));
+}
+
+fn address_of(owner: usize) -> String {
+    format!("room{owner}@rooms.example.org")
 }
 
 fn await_answers(world: &mut World) {
@@ -60,12 +90,12 @@ fn connect(world: &mut World, node: u32) -> usize {
 }
 
 impl Room {
-    fn create(world: &mut World, node: u32) -> Room {
+    fn create(world: &mut World, node: u32, options: &[(&str, &str)]) -> Room {
         let owner = connect(world, node);
-        let jid = format!("room{owner}@rooms.example.org");
+        let jid = address_of(owner);
 
         world.send(owner, stanzas::join(&jid, "Owner", None));
-        world.send(owner, stanzas::configure(&jid, "open", &[]));
+        world.send(owner, stanzas::configure(&jid, "open", options));
         for number in 0..MESSAGES {
             world.send(owner, stanzas::say(&jid, &format!("m{number}")));
         }

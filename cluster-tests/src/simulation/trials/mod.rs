@@ -107,6 +107,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(ban_lists::a_list_silences_and_changes_no_room, 4),
     trial!(entry_rules::seats_follow_the_settings_whatever_meta_a_home_has, 20),
     trial!(teams::groups_survive_failovers_old_meta_and_restores, 4),
+    trial!(destruction::destroyed_rooms_wait_in_the_trash, 10),
     trial!(jobs::jobs_fail_while_rooms_are_destroyed, 10, with_job_faults),
     trial!(jobs::jobs_fail_while_people_talk, 3, with_job_faults),
     trial!(jobs::jobs_fail_while_contacts_talk, 3, with_job_faults),

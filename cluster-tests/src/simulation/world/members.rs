@@ -19,6 +19,9 @@ impl World {
             .then(|| ReplicaTask::start(id, self.home, self.service.clone(), store.clone(), skew, self.net.now));
         if let Some(task) = &mut replica {
             task.limit_unsaved(self.settings.unsaved_bytes_max);
+            if self.settings.has_trash {
+                task.keep_trash();
+            }
         }
 
         let edge = EdgeTask::start(id, replicas, self.net.now);

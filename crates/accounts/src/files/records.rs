@@ -6,8 +6,6 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use super::{FileContent, FileId, FileRecord, FileStage, LogPosition, SLOT_MS};
 use crate::planted::{self, Bug};
 
-const DAY_MS: u64 = 24 * 3_600_000;
-
 /// The files of a shard. Clones share their memory.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FileRecords {
@@ -50,11 +48,24 @@ impl FileRecords {
         self.by_id.iter()
     }
 
-    /// The slots and files whose time is over at `clock`. With 0 `days`, files stay for ever.
-    pub fn expired(&self, clock: u64, days: u32) -> impl Iterator<Item = FileId> {
+    /// The slots whose time is over at `clock`, and the files that were stored `until` then.
+    pub fn expired(&self, clock: u64, until: Option<u64>) -> impl Iterator<Item = FileId> {
         let slots = self.slots.iter().take_while(move |(since, _)| since + SLOT_MS <= clock);
-        let files = self.stored.iter().take_while(move |(since, _)| days > 0 && since + u64::from(days) * DAY_MS <= clock);
-        slots.chain(files).map(|(_, id)| *id)
+        slots.map(|(_, id)| *id).chain(self.stored_until(until).map(|(id, _)| id))
+    }
+
+    /// The files that were stored `until` that time on the shard clock, the oldest first.
+    pub fn stored_until(&self, until: Option<u64>) -> impl Iterator<Item = (FileId, &FileRecord)> {
+        let files = self.stored.iter().take_while(move |(since, _)| Some(*since) <= until);
+        files.filter_map(|(_, id)| Some((*id, self.get(id)?)))
+    }
+
+    /// Dates all files `ms` later, but not after `clock`.
+    pub fn make_younger(&mut self, ms: u64, clock: u64) {
+        let before = self.clone();
+        for (id, record) in before.stored_until(Some(clock)) {
+            self.set(id, Some(FileRecord { since: record.since.saturating_add(ms).min(clock), ..record.clone() }));
+        }
     }
 
     /// The ended records, the oldest first.

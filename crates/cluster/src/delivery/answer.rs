@@ -9,6 +9,7 @@ use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, Timestamp};
 
 use super::teams::TeamProgress;
+use super::trash::TrashAnswer;
 use crate::feed::ShardPage;
 use crate::gateway::gaps;
 use crate::gateway::takeover::RemotePage;
@@ -111,6 +112,8 @@ pub enum Verdict {
     BackendSettings(Box<BackendSettings>),
     /// How far the shard has followed the groups.
     Teams(Box<TeamProgress>),
+    /// What the home has done with the trash, or a page of it.
+    Trash(Box<TrashAnswer>),
     /// The home has given notices of a gap.
     Notified {
         /// The number of notices.

@@ -15,6 +15,7 @@ use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, Presence
 
 use super::room_list::WhichRooms;
 use super::teams::TeamQuery;
+use super::trash::TrashRequest;
 use crate::feed::FeedQuery;
 
 /// A numbered request of a session. The home recognises a retry by its session and number.
@@ -113,6 +114,8 @@ pub enum RequestKind {
     Teams(Box<TeamQuery>),
     /// Counts the session's unread messages in a room, for its node. Since feature level 20.
     Unread(UnreadRequest),
+    /// Lists, restores or erases rooms in the trash. Since feature level 21.
+    Trash(Box<TrashRequest>),
 }
 
 /// One room of a list of conversations.
@@ -197,6 +200,7 @@ impl RequestKind {
             | RequestKind::BackendSettings
             | RequestKind::Teams(_)
             | RequestKind::Unread(_)
+            | RequestKind::Trash(_)
             | RequestKind::EndSessions(_) => None,
         }
     }

@@ -153,6 +153,12 @@ impl Ahead {
         room.apply(&entry(since_then(room, change)));
     }
 
+    /// Takes `room` as what the entry that was just proposed puts at its address.
+    pub fn put_room(&mut self, room: Room) {
+        self.changed.push_back((self.proposed, room.jid().clone()));
+        self.rooms.insert(room.jid().clone(), (room, self.proposed));
+    }
+
     /// Applies `change`, from the entry that was just proposed, to the speculative copy of the bound sessions.
     pub fn change_sessions(&mut self, shard: &Shard, change: &SessionChange) {
         let (sessions, last) = self.sessions.get_or_insert_with(|| (shard.sessions.clone(), 0));

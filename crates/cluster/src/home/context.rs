@@ -20,6 +20,7 @@ use super::lookups::Lookups;
 use super::refusal_counts::RefusalCounts;
 use super::unlogged_answers::UnloggedAnswers;
 use super::{ActivationStart, HomeOutput, HomeSettings, IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX, Job, Notice};
+use crate::erasure::Cutoffs;
 use crate::incarnation::Incarnation;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
@@ -53,6 +54,7 @@ pub(super) struct Shared {
     /// The shard clock for the next entry. This clock is monotonic across homes.
     pub clock: ClockTime,
     pub clock_gaps: ClockGaps,
+    pub cutoffs: Cutoffs,
     pub directory: Arc<Directory>,
     /// The live incarnations, according to meta.
     pub living: Lives,
@@ -102,6 +104,7 @@ impl Shared {
             time: if start.rewinds { start.now } else { shard.time.max(start.now) },
             clock: start.clock,
             clock_gaps: start.clock_gaps,
+            cutoffs: start.cutoffs,
             directory: Arc::default(),
             living: Lives::default(),
             absent: Absent::default(),

@@ -92,7 +92,8 @@ impl Parts {
                 Some(iq) => self.accounts.ask_slot(home, iq, asking, context),
                 None => self.accounts.ask_accounts(home, stanza, asking, context),
             },
-            RequestKind::File(id, action) => self.accounts.ask_file(home, *id, *action, asking),
+            RequestKind::File(id, action) => self.accounts.ask_file(home, *id, *action, asking, context),
+            RequestKind::Trash(request) => self.rooms.ask_trash(home, request, asking),
             RequestKind::Remote(remote) => match component_slot_request(remote, &context.service) {
                 Some(iq) => self.accounts.ask_component_slot(home, iq, asking, context),
                 None => self.accounts.ask_remote(home, remote, asking, context),

@@ -13,6 +13,7 @@ mod questions;
 mod requests;
 mod retried_posts;
 mod shared_whispers;
+mod trash;
 mod unread_counts;
 mod unseating;
 
@@ -31,6 +32,7 @@ use member_wakes::MemberWakes;
 use privilege_uses::PrivilegeUses;
 use questions::RelayedIqs;
 use shared_whispers::SharedWhispers;
+use trash::TrashUpkeep;
 use unseating::Unseating;
 
 /// What a home knows about its rooms beyond the log.
@@ -53,6 +55,7 @@ pub(super) struct Rooms {
     member_wakes: MemberWakes,
     unseating: Unseating,
     privilege_uses: PrivilegeUses,
+    trash: TrashUpkeep,
 }
 
 impl Rooms {
@@ -75,6 +78,14 @@ impl Rooms {
                     self.shared_whispers.note(room, private);
                 }
             }
+            ShardChange::Trash(_) => {
+                commit
+                    .applied
+                    .rooms
+                    .iter()
+                    .filter_map(|room| home.shard.room(room))
+                    .for_each(|restored| self.endings.note(restored));
+            }
             ShardChange::Ended(attachment) => {
                 self.parked.retain(|_, node| *node != attachment.node());
                 self.begin_graces(home, commit.applied.rooms.iter(), commit.index, commit.now);
@@ -96,11 +107,12 @@ impl Rooms {
     pub fn tick(&mut self, home: &mut HomeContext, now: u64) {
         self.member_wakes.end_pauses(home);
         self.expire_seats(home, now);
+        self.empty_trash(home);
     }
 
     /// When a tick next has work for this part. The pattern names each field, so that a new timer cannot be forgotten here.
     pub fn next_deadline(&self) -> Option<ClockTime> {
-        // Histories are trimmed hourly, for which the ticks of a resting replica are enough.
+        // The ticks of a resting replica are enough for histories and the trash.
         let Rooms {
             grace,
             endings,
@@ -108,6 +120,7 @@ impl Rooms {
             member_wakes,
             unseating,
             privilege_uses: _,
+            trash: _,
             next_trim: _,
             trim_scan: _,
             pace: _,

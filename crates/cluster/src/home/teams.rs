@@ -71,14 +71,14 @@ impl Reconciliation {
 
     /// Compares a room again after a ban has ended, a place has become free, or the room has stopped to suit its groups.
     pub fn committed(&mut self, commit: &Commit) {
-        let (Some(followed), ShardChange::Room { room, change, .. }) = (&self.followed, commit.change) else { return };
-        let matters = match change {
-            Change::Moderate(moderation) => moderation.matters_to_teams(),
-            Change::Configure(_) | Change::Destroy(_) => true,
+        let Some(followed) = &self.followed else { return };
+        let matters = match commit.change {
+            ShardChange::Room { change: Change::Moderate(moderation), .. } => moderation.matters_to_teams(),
+            ShardChange::Room { change: Change::Configure(_) | Change::Destroy(_), .. } | ShardChange::Trash(_) => true,
             _ => false,
         };
         if matters {
-            self.agenda.plan_room(&followed.teams, room);
+            commit.applied.rooms.iter().for_each(|room| self.agenda.plan_room(&followed.teams, room));
         }
     }
 

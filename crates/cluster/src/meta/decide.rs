@@ -116,6 +116,7 @@ impl Meta {
             location: self.topology.recorded_location(location),
             absence: former.absence.and(Some(Absence::Returned)),
             relays: former.relays.clone(),
+            awaits_copies: former.awaits_copies,
         };
         let registered = MetaDone::Registered(Incarnation { node: *node, number: entry.incarnation });
         let mut changes = vec![MetaChange::Node(*node, entry)];

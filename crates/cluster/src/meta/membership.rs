@@ -26,6 +26,8 @@ pub struct GroupView {
     pub stalled: BTreeSet<u32>,
     /// The zones of the nodes.
     pub zones: Zones,
+    /// See [`Topology::keeps_sole_voter`](super::Topology::keeps_sole_voter).
+    pub keeps_sole_voter: bool,
 }
 
 /// One change to the voters or learners of a Raft group.
@@ -35,6 +37,8 @@ pub enum MembershipStep {
     AddLearner(u32),
     /// A learner becomes a voter.
     Promote(u32),
+    /// Two learners become voters in one change, so that the group never rests on two voters.
+    PromoteTwo([u32; 2]),
     /// A learner becomes a voter in place of another node, which leaves the group. If that is the leader, it only hands over.
     Replace {
         /// The voter that leaves the group.
@@ -44,6 +48,17 @@ pub enum MembershipStep {
     },
     /// A voter or a learner leaves the group.
     Remove(u32),
+}
+
+impl MembershipStep {
+    /// The learners that get a vote.
+    pub fn promoted(&self) -> &[u32] {
+        match self {
+            MembershipStep::Promote(new) | MembershipStep::Replace { new, .. } => std::slice::from_ref(new),
+            MembershipStep::PromoteTwo(both) => both,
+            MembershipStep::AddLearner(_) | MembershipStep::Remove(_) => &[],
+        }
+    }
 }
 
 impl GroupView {
@@ -56,7 +71,12 @@ impl GroupView {
             return Some(MembershipStep::AddLearner(*new));
         }
         let ready = |node: &&u32| self.learners.contains(node) && self.reached.contains(node) && self.caught_up.contains(node);
-        let incoming = self.wanted_voters.difference(&self.voters).find(ready).copied();
+        let mut all_incoming = self.wanted_voters.difference(&self.voters).filter(ready).copied();
+        let incoming = match (all_incoming.next(), all_incoming.next()) {
+            (Some(one), Some(other)) if self.keeps_sole_voter => return Some(MembershipStep::PromoteTwo([one, other])),
+            (first, _) => first.filter(|_| !self.keeps_sole_voter),
+        };
+
         let are_all_ready = self.wanted_voters.difference(&self.voters).all(|node| ready(&node));
         let grows_by_two = self.voters.len() == REPLICAS && self.wanted_voters.len() == REPLICAS_MAX;
 
@@ -119,18 +139,17 @@ mod tests {
         (view.reached, view.caught_up) = (set(all), set(all));
         let mut steps = Vec::new();
         while let Some(step) = view.next_step() {
-            let (came, went) = match step {
-                MembershipStep::AddLearner(node) => {
-                    view.learners.insert(node);
-                    (None, None)
+            match step {
+                MembershipStep::AddLearner(node) => drop(view.learners.insert(node)),
+                MembershipStep::Replace { old, .. } | MembershipStep::Remove(old) => {
+                    view.learners.remove(&old);
+                    view.voters.remove(&old);
                 }
-                MembershipStep::Promote(node) => (Some(node), None),
-                MembershipStep::Replace { old, new } => (Some(new), Some(old)),
-                MembershipStep::Remove(node) => (None, Some(node)),
-            };
-            view.learners.retain(|node| Some(*node) != came && Some(*node) != went);
-            view.voters.retain(|node| Some(*node) != went);
-            view.voters.extend(came);
+                MembershipStep::Promote(_) | MembershipStep::PromoteTwo(_) => {}
+            }
+            view.learners.retain(|node| !step.promoted().contains(node));
+            view.voters.extend(step.promoted());
+            view.keeps_sole_voter &= view.voters.len() == 1;
             steps.push(step);
             assert!(steps.len() < 20, "it does not end: {steps:?}");
             assert!(!view.voters.is_empty(), "nobody votes any more: {steps:?}");
@@ -157,6 +176,16 @@ mod tests {
         assert_eq!(steps(view(&[1], &[2]), &[1, 2]), [AddLearner(2), Promote(2), Remove(1)]);
         let learners = GroupView { wanted_learners: set(&[4]), learners: set(&[5]), ..view(&[1, 2], &[1, 2]) };
         assert_eq!(steps(learners, &[1, 2, 4, 5]), [AddLearner(4), Remove(5)]);
+    }
+
+    #[test]
+    fn a_sole_voter_promotes_two_learners_together_or_none() {
+        use MembershipStep::{AddLearner, PromoteTwo};
+        let sole = GroupView { keeps_sole_voter: true, ..view(&[1], &[1, 2, 3]) };
+        assert_eq!(steps(sole.clone(), &[1, 2, 3]), [AddLearner(2), AddLearner(3), PromoteTwo([2, 3])]);
+
+        let one_is_behind = GroupView { learners: set(&[2, 3]), reached: set(&[1, 2, 3]), caught_up: set(&[1, 2]), ..sole };
+        assert_eq!(one_is_behind.next_step(), None);
     }
 
     #[test]

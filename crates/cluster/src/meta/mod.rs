@@ -62,7 +62,7 @@ pub use liveness::{DeathCause, Liveness, LivenessLimits};
 pub(crate) use part::MetaHead;
 pub use reconciliation::{NamesInShards, Reconciled};
 pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};
-pub use restore::{NewCluster, archived_in, for_backup, is_account, is_room, last_change, node_in, with_archive};
+pub use restore::{NewCluster, archived_in, as_recoverable, for_backup, is_account, is_room, last_change, node_in, with_archive};
 pub use service_settings::ServiceSettings;
 pub use stored::StoredMeta;
 pub use teams::{NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams};

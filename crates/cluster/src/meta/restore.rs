@@ -82,6 +82,12 @@ pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u
     Ok(wire::shard::encode_head(&shard))
 }
 
+/// Marks a temporary room for the trash, and returns any other record as it is. A restored room has lost its occupants, and
+/// would be erased before they are back.
+pub fn as_recoverable(key: &[u8], value: &[u8]) -> Result<Vec<u8>, Undecodable> {
+    if is_room(key) { room::as_recoverable(value) } else { Ok(value.to_vec()) }
+}
+
 /// If `key` is a shard's header record, returns the log index of the last change to the shard's archive. Otherwise returns
 /// `None`.
 pub fn archived_in(key: &[u8], value: &[u8]) -> Option<u64> {
@@ -210,6 +216,7 @@ pub(super) mod tests {
                 resumes: true,
                 tombstone_delay_ms: 0,
                 drops_events: false,
+                trashes: false,
                 change,
             };
             assert!(!shard.apply(index, &entry).void);

@@ -33,6 +33,8 @@ pub struct ShardEntry {
     /// Whether a disk is full, so that the entry's events are counted but not stored, unless it archives something else. Since
     /// feature level 18.
     pub drops_events: bool,
+    /// Whether rooms that end go to the trash, and a rewind of the time makes files younger. Since feature level 21.
+    pub trashes: bool,
     /// The change that this entry makes to the shard.
     pub change: ShardChange,
 }
@@ -61,6 +63,8 @@ pub enum ShardChange {
     BackendSettings(BackendSettings),
     /// The home begins to follow this revision of the groups. Since feature level 19.
     TeamRevision(u64),
+    /// A change of the rooms in the trash. Since feature level 21.
+    Trash(TrashChange),
     /// One change of one room.
     Room {
         /// The JID of the room that changes.
@@ -118,6 +122,24 @@ pub enum ShardChange {
     },
 }
 
+/// What the home does with the rooms in the trash, which it names by their ids.
+#[derive(Clone, PartialEq, Debug)]
+pub enum TrashChange {
+    /// The room returns to its address.
+    Restore(u64),
+    /// The rooms are gone for good, and so are the archives that nothing else has.
+    Erase(Vec<u64>),
+    /// The room forgets a deleted account, as the rooms outside the trash do.
+    Edit {
+        /// The id of the room.
+        id: u64,
+        /// Its address.
+        room: BareJid,
+        /// The change to apply to it.
+        change: Box<Change>,
+    },
+}
+
 impl ShardChange {
     /// Translates a shard-wide change into changes of `room`. For example, when a node stops, its sessions' seats are detached.
     pub(crate) fn changes_of(&self, room: &Room) -> Vec<Change> {
@@ -132,6 +154,7 @@ impl ShardChange {
             | ShardChange::Pack { .. }
             | ShardChange::BackendSettings(_)
             | ShardChange::TeamRevision(_)
+            | ShardChange::Trash(_)
             | ShardChange::Room { .. }
             | ShardChange::Resumed { .. }
             | ShardChange::Session { .. }

@@ -39,9 +39,9 @@ impl Shard {
 
     /// Updates the ledger of account budgets after a room has changed. A room may have thousands of seats, so this checks only
     /// the seats named in `change` or `effects`.
-    pub(super) fn note_holdings(&mut self, before: &Room, after: &Room, change: &Change, effects: &[Effect]) {
+    pub(super) fn note_holdings(&mut self, before: &Room, after: &Room, change: Option<&Change>, effects: &[Effect]) {
         let mut seats: BTreeSet<&FullJid> = effects.iter().filter_map(seat_of).collect();
-        if let Change::Presence(seat) = change {
+        if let Some(Change::Presence(seat)) = change {
             seats.insert(&seat.session.jid);
         }
         note(&mut self.holdings, before, after, seats.into_iter());

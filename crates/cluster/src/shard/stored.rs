@@ -11,7 +11,7 @@ use crate::shard::interner::Interner;
 use crate::shard::packing::{Layout, PackCursor};
 use crate::shard::ring::Ring;
 use crate::shard::values::Values;
-use crate::shard::{Shard, stored_accounts, stored_files, stored_room, stored_roster, stored_sessions};
+use crate::shard::{Shard, stored_accounts, stored_files, stored_room, stored_roster, stored_sessions, stored_trash};
 use crate::wire::{self, Undecodable};
 
 /// A record of the state store: its key and its value.
@@ -81,6 +81,7 @@ impl Shard {
             let layouts = self.layouts_of(&jid);
             changes.extend(stored_room::changes_among(before.as_ref(), Some(&self.at(&jid)), layouts, affiliates.as_ref()));
         }
+        changes.extend(stored_trash::changes(&mut self.trash));
 
         let accounts = std::mem::take(&mut self.dirty.accounts);
         for account in &accounts {
@@ -117,6 +118,7 @@ impl Shard {
 
         std::iter::once(head)
             .chain(rooms.into_iter().flat_map(move |room| stored_room::records(&room, packed.layout_of(room.jid()))))
+            .chain(stored_trash::records(&self.trash))
             .chain(stored_sessions::records(&sessions))
             .chain(stored_accounts::records(&sessions, self.packed.clone()))
             .chain(stored_files::records(sessions.files.clone()))
@@ -136,6 +138,7 @@ impl Shard {
                 shard.rooms.insert(jid, room);
             }
         }
+        shard.trash = stored_trash::read(records())?;
         shard.sessions = stored_sessions::read(records())?;
         stored_accounts::read(&mut shard.sessions, records(), &mut jids)?;
         shard.values = Values::read(records())?;

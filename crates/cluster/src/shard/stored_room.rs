@@ -140,6 +140,7 @@ impl Difference {
                 && before.imported == after.imported
                 && before.created == after.created
                 && before.creator == after.creator
+                && before.is_recoverable == after.is_recoverable
                 && before.announced == after.announced
                 && before.retracted == after.retracted
                 && before.invite_tokens == after.invite_tokens

@@ -41,13 +41,29 @@ impl RoomTombstones {
         Some(room)
     }
 
-    /// Removes and returns the tombstone with the earliest expiry. Returns `None` instead if that tombstone is still valid and
-    /// the shard is within `TOMBSTONES_MAX`.
+    /// Removes and returns a tombstone that has expired, or one that exceeds `TOMBSTONES_MAX`.
     pub fn take_over(&mut self, now: Timestamp) -> Option<Room> {
-        let (until, jid) = self.ends.first()?;
-        let is_over = *until <= now || self.rooms.len() > TOMBSTONES_MAX;
-        let jid = is_over.then(|| jid.clone())?;
-        self.take(&jid)
+        let (until, earliest) = self.ends.first()?;
+        let jid = if *until <= now {
+            earliest
+        } else if self.rooms.len() > TOMBSTONES_MAX {
+            self.earliest_of_most().unwrap_or(earliest)
+        } else {
+            return None;
+        };
+        self.take(&jid.clone())
+    }
+
+    /// The earliest tombstone of the creator who has most, so that one account displaces nobody else's.
+    fn earliest_of_most(&self) -> Option<&BareJid> {
+        let creator_of = |jid: &BareJid| self.get(jid)?.tombstone()?.creator;
+        let mut counts: BTreeMap<u64, usize> = BTreeMap::new();
+        for creator in self.rooms.values().filter_map(|room| room.tombstone()?.creator) {
+            *counts.entry(creator).or_default() += 1;
+        }
+
+        let (most, _) = counts.into_iter().filter(|(_, count)| *count > 1).max_by_key(|(_, count)| *count)?;
+        self.ends.iter().map(|(_, jid)| jid).find(|jid| creator_of(jid) == Some(most))
     }
 }
 
@@ -61,7 +77,10 @@ mod tests {
 
     fn room(number: usize, until: u64) -> Room {
         let jid = BareJid::parse(&format!("r{number}@c")).unwrap();
-        Room::with_tombstone(jid, Arc::new(RoomTombstone { until: Timestamp(until), alternate: None, reason: None, kept: None }))
+        Room::with_tombstone(
+            jid,
+            Arc::new(RoomTombstone { until: Timestamp(until), alternate: None, reason: None, kept: None, creator: None }),
+        )
     }
 
     fn over(tombstones: &mut RoomTombstones, now: u64) -> Vec<String> {
@@ -76,6 +95,17 @@ mod tests {
         assert_eq!(over(&mut tombstones, 19), Vec::<String>::new());
         assert_eq!(over(&mut tombstones, 50), ["r2@c", "r1@c"]);
         assert_eq!((tombstones.values().count(), tombstones.ends.len()), (0, 0));
+    }
+
+    #[test]
+    fn one_creator_displaces_only_its_own() {
+        let mut tombstones = RoomTombstones::default();
+        for number in 0..TOMBSTONES_MAX + 2 {
+            let mut destroyed = room(number, 100 + number as u64);
+            destroyed.charge_tombstone(&BareJid::from_stored(if number < 5 { "ann@h" } else { "mal@h" }));
+            tombstones.keep(destroyed);
+        }
+        assert_eq!(over(&mut tombstones, 0), ["r5@c", "r6@c"]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::ops::RangeBounds;
 
-use super::{ClusterView, GroupName, NodePhase, NodeView};
+use super::{ClusterView, GroupName, GroupView, NodePhase, NodeView};
 use crate::meta::REPLICAS;
 use crate::wholeness::{BEHIND_MAX, Wholeness};
 
@@ -16,6 +16,8 @@ pub enum Fault {
     NoLeader(Vec<GroupName>),
     /// The cluster loses its quorum if either node fails.
     OnlyTwoNodes,
+    /// Of two nodes, only this one votes. The other has copies, but cannot take over.
+    SoleVoter(u32),
     /// This node does not serve, or will not stay.
     Node(u32, NodeFault),
     /// Groups have lost their quorum with the nodes that are away, so these cannot be removed.
@@ -78,7 +80,7 @@ impl ClusterView {
         let mut faults = Vec::from_iter(self.groups_where(|group| !group.is_led).map(Fault::NoLeader));
 
         if members == 2 && !self.nodes.values().any(NodeView::is_away) {
-            faults.push(Fault::OnlyTwoNodes);
+            faults.push(self.sole_voter().map_or(Fault::OnlyTwoNodes, Fault::SoleVoter));
         }
         faults.extend(self.nodes.iter().filter_map(|(node, view)| Some(Fault::Node(*node, self.fault_of(*node, view)?))));
         if faults.iter().any(|fault| matches!(fault, Fault::Node(_, NodeFault::DownAndMissed | NodeFault::SilentAndMissed))) {
@@ -86,7 +88,8 @@ impl ClusterView {
         }
 
         let wanted = members.min(REPLICAS);
-        faults.extend(self.groups_where(|group| group.voters.len() < wanted).map(|few| Fault::FewReplicas(few, wanted)));
+        let has_few = |group: &GroupView| group.voters.len() + usize::from(group.has_lasting_learner()) < wanted;
+        faults.extend(self.groups_where(has_few).map(|few| Fault::FewReplicas(few, wanted)));
         faults.extend(self.groups_with_lag(LAG_OF_EMPTY_MIN..).map(Fault::EmptyReplica));
         faults.extend(self.groups_with_lag(BEHIND_MAX + 1..LAG_OF_EMPTY_MIN).map(Fault::LateReplica));
 
@@ -101,7 +104,7 @@ impl ClusterView {
     /// Whether the cluster has no fault that a command should wait out.
     pub fn is_settled(&self) -> bool {
         self.faults().iter().all(|fault| match fault {
-            Fault::OnlyTwoNodes => self.members().all(NodeView::serves),
+            Fault::OnlyTwoNodes | Fault::SoleVoter(_) => self.members().all(NodeView::serves),
             _ => fault.is_gradual_removal(),
         })
     }

@@ -97,7 +97,25 @@ impl NodeView {
     }
 }
 
+impl GroupView {
+    /// Whether the group has one voter, and a learner that is to stay a learner.
+    pub fn has_lasting_learner(&self) -> bool {
+        self.voters.len() == 1 && self.incoming.is_empty() && self.replicas.len() > 1
+    }
+
+    fn needs(&self, node: u32) -> bool {
+        let has_other_copy = self.has_lasting_learner() && self.replicas.contains_key(&node);
+        self.voters.contains(&node) || self.incoming.contains(&node) || has_other_copy
+    }
+}
+
 impl ClusterView {
+    /// The node that alone votes in all groups, if there is one.
+    pub fn sole_voter(&self) -> Option<u32> {
+        let &[sole] = &self.groups.first()?.voters[..] else { return None };
+        self.groups.iter().all(|group| group.voters == [sole]).then_some(sole)
+    }
+
     /// The nodes that have joined the cluster, and will stay in it.
     pub fn members(&self) -> impl Iterator<Item = &NodeView> {
         self.nodes.values().filter(|node| node.is_member())
@@ -105,7 +123,7 @@ impl ClusterView {
 
     /// Whether `node` is down, and no group needs it any more.
     pub fn is_replaced(&self, node: u32) -> bool {
-        let is_needed = self.groups.iter().any(|group| group.voters.contains(&node) || group.incoming.contains(&node));
+        let is_needed = self.groups.iter().any(|group| group.needs(node));
         self.node_is(node, |view| view.is_absent) && !is_needed
     }
 

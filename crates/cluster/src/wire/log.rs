@@ -12,7 +12,7 @@ use prost::Message;
 
 use crate::incarnation::Incarnation;
 use crate::meta::FEATURE_LEVEL;
-use crate::shard::entry::{ShardChange, ShardEntry};
+use crate::shard::entry::{ShardChange, ShardEntry, TrashChange};
 use crate::wire::{Decoded, Undecodable, account_steps, events, full_jid, sessions};
 use change::{decode_change, encode_change};
 pub(super) use configuration::{decode_config, encode_config};
@@ -32,6 +32,7 @@ fn lacks(what: &str) -> Undecodable {
 pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
     use proto::entry::Change as To;
     let (mut room, mut from) = (String::new(), None);
+    let mut trashed = 0;
     let change = match &entry.change {
         ShardChange::Activate { home, activation, rewinds, packs } => {
             let rewinds = *rewinds && Feature::TimeRewinds.exists_at(level);
@@ -44,6 +45,12 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         }
         ShardChange::BackendSettings(settings) => To::BackendSettings(events::encode_settings(settings)),
         ShardChange::TeamRevision(revision) => To::TeamRevision(*revision),
+        ShardChange::Trash(TrashChange::Restore(id)) => To::RestoreRoom(*id),
+        ShardChange::Trash(TrashChange::Erase(ids)) => To::EraseRooms(proto::Erase { ids: ids.clone() }),
+        ShardChange::Trash(TrashChange::Edit { id, room: jid, change }) => {
+            (room, trashed) = (jid.to_string(), *id);
+            encode_change(change, level)
+        }
         ShardChange::Pack { up_to } => To::Pack(proto::Pack { up_to: up_to.as_ref().map(BareJid::to_string) }),
         ShardChange::Ended(attachment) => To::Ended(attachment.0),
         ShardChange::Lost(attachment) => To::Lost(attachment.0),
@@ -76,6 +83,8 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         resumes: entry.resumes && Feature::SessionMoves.exists_at(level),
         tombstone_delay_ms: if Feature::TombstoneDelays.exists_at(level) { entry.tombstone_delay_ms } else { 0 },
         drops_events: entry.drops_events && Feature::EventFeed.exists_at(level),
+        trashes: entry.trashes && Feature::Trash.exists_at(level),
+        trashed,
         room,
         origin: from.map(|origin| encode_origin(origin, level)),
         change: Some(change),
@@ -105,6 +114,8 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         },
         From::BackendSettings(settings) => ShardChange::BackendSettings(events::decode_settings(&settings)?),
         From::TeamRevision(revision) => ShardChange::TeamRevision(revision),
+        From::RestoreRoom(id) => ShardChange::Trash(TrashChange::Restore(id)),
+        From::EraseRooms(erase) => ShardChange::Trash(TrashChange::Erase(erase.ids)),
         From::Pack(pack) => ShardChange::Pack { up_to: pack.up_to.as_deref().map(BareJid::from_stored) },
         From::Ended(attachment) => ShardChange::Ended(Attachment(attachment)),
         From::Lost(attachment) => ShardChange::Lost(Attachment(attachment)),
@@ -121,7 +132,11 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         From::Session(change) => ShardChange::Session { origin, change: sessions::decode_change(&change)? },
         change => {
             let room = BareJid::from_stored(&entry.room);
-            ShardChange::Room { change: decode_change(change, &room)?, room, origin }
+            let change = decode_change(change, &room)?;
+            match entry.trashed {
+                0 => ShardChange::Room { room, origin, change },
+                id => ShardChange::Trash(TrashChange::Edit { id, room, change: change.into() }),
+            }
         }
     };
     Ok(ShardEntry {
@@ -135,6 +150,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         resumes: entry.resumes,
         tombstone_delay_ms: entry.tombstone_delay_ms,
         drops_events: entry.drops_events,
+        trashes: entry.trashes,
         change,
     })
 }

@@ -158,6 +158,7 @@ fn encode_node(node: u32, entry: &NodeEntry) -> proto::Node {
         machine: entry.location.machine.clone(),
         absent: entry.absence.map(|absence| absence == Absence::Absent),
         relays: entry.relays.as_ref().map(relays::encode),
+        awaits_copies: entry.awaits_copies,
     }
 }
 
@@ -192,6 +193,7 @@ fn decode_node(node: proto::Node) -> Decoded<NodeEntry> {
         location: Location { zone: node.zone, machine: node.machine },
         absence: node.absent.map(|is_absent| if is_absent { Absence::Absent } else { Absence::Returned }),
         relays: node.relays.map(relays::decode).transpose()?,
+        awaits_copies: node.awaits_copies,
     })
 }
 

@@ -38,6 +38,7 @@ pub(crate) fn encode_head(jid: &BareJid, state: &RoomState) -> Vec<u8> {
         removals: state.removals.iter().map(|(id, serial)| proto::Removal { id: id.to_string(), serial: *serial }).collect(),
         created_ms: state.created.map(|created| created.0),
         creator: state.creator.as_ref().map(BareJid::to_string),
+        is_recoverable: state.is_recoverable,
         muted: state.muted.iter().map(wire_muted).collect(),
         speakers: state.legacy_speakers.iter().map(wire_speaker).collect(),
     }
@@ -61,6 +62,7 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<(BareJid, RoomState)> {
         removals: head.removals.into_iter().map(|removal| (removal.id.into(), removal.serial)).collect(),
         created: head.created_ms.map(Timestamp),
         creator: head.creator.as_deref().map(BareJid::from_stored),
+        is_recoverable: head.is_recoverable,
         muted: head.muted.into_iter().map(read_muted).collect::<Decoded<_>>()?,
         legacy_speakers: head.speakers.into_iter().map(read_speaker).collect(),
         speakers: Default::default(),
@@ -77,6 +79,13 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<(BareJid, RoomState)> {
         derived: Default::default(),
     };
     Ok((BareJid::from_stored(&head.jid), state))
+}
+
+/// A room's header record, marked so that the room goes to the trash if it is temporary and ends.
+pub(crate) fn as_recoverable(bytes: &[u8]) -> Decoded<Vec<u8>> {
+    let (jid, mut state) = decode_head(bytes)?;
+    state.is_recoverable = !state.config.persistent;
+    Ok(if state.is_recoverable { encode_head(&jid, &state) } else { bytes.to_vec() })
 }
 
 fn read_key(key: Vec<u8>) -> Decoded<[u8; 32]> {
@@ -137,6 +146,7 @@ pub(crate) fn encode_room_tombstone(jid: &BareJid, tombstone: &RoomTombstone) ->
         until_ms: tombstone.until.0,
         alternate: tombstone.alternate.as_ref().map(BareJid::to_string),
         reason: tombstone.reason.clone(),
+        creator: tombstone.creator,
         archive: tombstone.kept.map(|kept| kept.archive),
         occupant_key: tombstone.kept.map(|kept| kept.occupant_key.to_vec()).unwrap_or_default(),
     }
@@ -152,7 +162,13 @@ pub(crate) fn decode_room_tombstone(bytes: &[u8]) -> Decoded<(BareJid, RoomTombs
         .transpose()?;
     Ok((
         BareJid::from_stored(&tombstone.jid),
-        RoomTombstone { until: Timestamp(tombstone.until_ms), alternate, reason: tombstone.reason, kept },
+        RoomTombstone {
+            until: Timestamp(tombstone.until_ms),
+            alternate,
+            reason: tombstone.reason,
+            kept,
+            creator: tombstone.creator,
+        },
     ))
 }
 

@@ -28,6 +28,7 @@ pub fn encode_head(shard: &Shard) -> Vec<u8> {
         is_packed: shard.packed == PackCursor::Done,
         backend: events::encode_state(&shard.backend),
         team_revision: shard.team_revision,
+        last_trashed: shard.trash.last_id,
     }
     .encode_to_vec()
 }
@@ -49,6 +50,7 @@ pub fn load_head(shard: &mut Shard, bytes: &[u8]) -> Result<(), Undecodable> {
     };
     shard.backend = events::decode_state(&head.backend)?;
     shard.team_revision = head.team_revision;
+    shard.trash.last_id = head.last_trashed;
     Ok(())
 }
 

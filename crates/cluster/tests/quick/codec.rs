@@ -27,6 +27,7 @@ pub fn entry(change: ShardChange) -> ShardEntry {
         resumes: true,
         tombstone_delay_ms: 8,
         drops_events: false,
+        trashes: false,
         change,
     }
 }

@@ -47,6 +47,7 @@ mod searching;
 mod signals;
 mod stored_room;
 mod transcripts;
+mod trash;
 mod undelivered;
 mod vcards;
 mod wire;

@@ -42,6 +42,7 @@ impl Logged {
             resumes: true,
             tombstone_delay_ms: 0,
             drops_events: false,
+            trashes: false,
             change,
         };
         assert!(!self.shard.apply(self.index, &entry).void);

@@ -89,6 +89,13 @@ impl Transition<'_> {
     }
 }
 
+impl Room {
+    /// The events of a room that returns from the trash. For a backend, it is a new room.
+    pub fn events_of_return(&self) -> Vec<EventData> {
+        differences(&Room::absent(self.jid().clone()), self)
+    }
+}
+
 fn differences(before: &Room, after: &Room) -> Vec<EventData> {
     let before = before.existing.as_deref();
     let Some(after) = after.existing.as_deref() else { return before.map(ending).unwrap_or_default() };

@@ -126,5 +126,6 @@ pub(crate) mod slow_mode;
 pub(crate) mod subject;
 pub(crate) mod teams;
 pub(crate) mod timed;
+pub(crate) mod trash;
 pub mod versions;
 pub(crate) mod voice_request;

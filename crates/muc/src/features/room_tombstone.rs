@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Condition, Feature, PresenceKind, Stanza, Timestamp};
+use conclave_xmpp::{BareJid, Condition, Feature, PresenceKind, Stanza, Timestamp, keyed_hash};
 
 use crate::ClockGaps;
 use crate::change::Destruction;
@@ -28,6 +28,8 @@ pub struct RoomTombstone {
     /// The destroyed room's archive, if the owners chose to keep it. If an operator recreates the room, the new room inherits
     /// this archive.
     pub kept: Option<KeptArchive>,
+    /// A hash of the room's creator, if a client has destroyed it. Since feature level 21.
+    pub creator: Option<u64>,
 }
 
 impl RoomTombstone {
@@ -62,7 +64,7 @@ pub(crate) fn of(existing: &RoomState, destruction: &Destruction) -> Option<Arc<
     let Destruction { alternate, reason, tombstone_until, .. } = destruction.clone();
     let archive = existing.archive.filter(|_| existing.config.keeps_archive);
     let kept = archive.map(|archive| KeptArchive { archive, occupant_key: existing.occupant_key });
-    Some(Arc::new(RoomTombstone { until: tombstone_until?, alternate, reason, kept }))
+    Some(Arc::new(RoomTombstone { until: tombstone_until?, alternate, reason, kept, creator: None }))
 }
 
 impl Room {
@@ -76,6 +78,14 @@ impl Room {
     /// The tombstone of the room that was destroyed at this address, if any.
     pub fn tombstone(&self) -> Option<&Arc<RoomTombstone>> {
         self.tombstone.as_ref()
+    }
+
+    /// Notes whose share of the tombstones this one takes. The hash keeps the name of a deleted account out of the state.
+    pub fn charge_tombstone(&mut self, creator: &BareJid) {
+        let hash = keyed_hash(&[0; 32], creator.as_str());
+        if let Some(tombstone) = &mut self.tombstone {
+            Arc::make_mut(tombstone).creator = Some(u64::from_be_bytes(std::array::from_fn(|at| hash[at])));
+        }
     }
 
     /// Returns the archive that the destroyed room left behind. A new room at the same address inherits it. `None` if there is no

@@ -45,8 +45,8 @@ pub enum IdentityError {
     #[error("could not {0} {path}: {why}", path = .1.display(), why = Need::Own(.1.parent().unwrap_or(.1)).explain(.1, .2))]
     File(&'static str, PathBuf, io::Error),
     #[error(
-        "{path}: {1}. This file holds the node's identity and cannot be regenerated: restore it, or let the node rejoin with an \
-         empty directory",
+        "{path}: {1}. This file holds the node's identity and cannot be regenerated: restore it. Otherwise keep this directory, \
+         and let the machine join again with a new one",
         path = .0.display()
     )]
     Content(PathBuf, String),
@@ -55,7 +55,7 @@ pub enum IdentityError {
     #[error("{} already belongs to a node; a new node needs an empty directory", .0.display())]
     Taken(PathBuf),
     #[error(
-        "{} contains node data, but identity/node.json is missing: restore that file, or use an empty directory",
+        "{} contains node data, but identity/node.json is missing: restore that file, or keep this directory and use a new one",
         .0.display()
     )]
     Orphaned(PathBuf),

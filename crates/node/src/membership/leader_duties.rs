@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::meta::membership::{GroupView, Leaving, MembershipStep};
-use conclave_cluster::meta::{Meta, MetaRequest, Move};
+use conclave_cluster::meta::{Meta, MetaRequest, Move, Placement};
 use conclave_cluster::wholeness::LAG_MAX;
 use conclave_raft::{Group, GroupRefusal, Leader, NotCommitted, ReplicaStatus};
+use conclave_xmpp::Feature;
 use tokio::time::sleep_until;
 use tracing::{debug, info, warn};
 
@@ -99,9 +100,10 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut 
         }
 
         let gray = inner.scoreboard.gray_nodes(inner.node);
-        let has_gray_learner = view.wanted_voters.difference(&view.voters).any(|node| gray.contains(node));
-        if has_gray_learner && timers.note_setback(inner.now(), setbacks_max) >= setbacks_max {
-            withdraw_move(inner, shard, &view, "the new replica has a bad link or disk", timers).await;
+        let gray_learners: Vec<u32> =
+            view.wanted_voters.difference(&view.voters).copied().filter(|node| gray.contains(node)).collect();
+        if !gray_learners.is_empty() && timers.note_setback(inner.now(), setbacks_max) >= setbacks_max {
+            withdraw_move(inner, shard, &view, &gray_learners, "the new replica has a bad link or disk", timers).await;
         }
 
         let Some(step) = view.next_step() else {
@@ -112,6 +114,14 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut 
                 (true, true) => Members::Settled,
             };
         };
+        // Meta follows the shards. Otherwise the removal of a newcomer that cannot take them would leave it with two voters.
+        let has_sole_voter = |at: &Placement| meta.topology().keeps_sole_voter(&at.voters, &at.target);
+        if matches!((shard, step), (None, MembershipStep::PromoteTwo(_)))
+            && meta.topology().placements().values().any(has_sole_voter)
+        {
+            record_voters(inner, shard, &view.voters, timers).await;
+            return Members::Voters;
+        }
         if let Some(shard) = shard
             && !guard_allows(inner, &view, shard, step).await
         {
@@ -120,8 +130,8 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut 
             report(inner, &meta, shard, &view.voters).await;
             return Members::Voters;
         }
-        if let (Some(shard), MembershipStep::Promote(new) | MembershipStep::Replace { new, .. }) = (shard, step)
-            && !announce_voter(inner, shard, &view.voters, new).await
+        if let Some(shard) = shard.filter(|_| !step.promoted().is_empty())
+            && !announce_voters(inner, shard, &view.voters, step.promoted()).await
         {
             return Members::Voters;
         }
@@ -141,8 +151,9 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut 
                 // After any other error, the voters may be about to change.
                 if let NotCommitted::Refused(GroupRefusal::VotersNotReady { lagging }) = &error {
                     record_voters(inner, shard, &view.voters, timers).await;
-                    if failing_for >= setbacks_max && !has_sound_learner(step, lagging) {
-                        withdraw_move(inner, shard, &view, &error.to_string(), timers).await;
+                    let lagging: Vec<u32> = lagging.iter().copied().filter_map(number_of).collect();
+                    if failing_for >= setbacks_max && !has_sound_learner(step, &lagging) {
+                        withdraw_move(inner, shard, &view, &lagging, &error.to_string(), timers).await;
                     }
                 }
                 return Members::Voters;
@@ -152,14 +163,16 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, timers: &mut 
 }
 
 /// If only voters lag, a withdrawal would discard a finished copy, and cure nothing.
-fn has_sound_learner(step: MembershipStep, lagging: &[conclave_raft::NodeId]) -> bool {
-    matches!(step, MembershipStep::Promote(new) | MembershipStep::Replace { new, .. } if !lagging.contains(&raft_id(new)))
+fn has_sound_learner(step: MembershipStep, lagging: &[u32]) -> bool {
+    step.promoted().iter().any(|new| !lagging.contains(new))
 }
 
-/// Makes the present voters the target of a shard. The planner then looks for another receiver, or names the obstacle.
-async fn withdraw_move(inner: &Inner, shard: Option<u16>, view: &GroupView, why: &str, timers: &mut Timers) {
+/// Lets a shard keep its voters, because of the `failing` nodes. The planner then looks for another receiver, or names the obstacle.
+async fn withdraw_move(inner: &Inner, shard: Option<u16>, view: &GroupView, failing: &[u32], why: &str, timers: &mut Timers) {
     let Some(shard) = shard else { return };
-    let back = Move { shard, from: view.wanted_voters.iter().copied().collect(), to: view.voters.iter().copied().collect() };
+    let from = Vec::from_iter(view.wanted_voters.clone());
+    let to = inner.meta().topology().without_move(&Vec::from_iter(view.voters.clone()), &from, failing);
+    let back = Move { shard, from, to };
 
     if tell_meta(inner, MetaRequest::Move(back)).await {
         warn!(name: "move_withdrawn", shard, target = ?view.wanted_voters, why, "the shard keeps its voters");
@@ -172,7 +185,10 @@ async fn record_voters(inner: &Inner, shard: Option<u16>, voters: &BTreeSet<u32>
     let meta = inner.meta();
     match shard {
         Some(shard) => report(inner, &meta, shard, voters).await,
-        None => finish_removals(inner, &meta, voters, &mut timers.drains).await,
+        None => {
+            inner.raft.note_if_alone();
+            finish_removals(inner, &meta, voters, &mut timers.drains).await
+        }
     }
 }
 
@@ -182,52 +198,59 @@ async fn take(group: &Group, step: MembershipStep, planned_from: ReplicaStatus) 
     match step {
         MembershipStep::AddLearner(node) => group.add_learner(raft_id(node)).await,
         MembershipStep::Promote(node) => group.promote(raft_id(node)).await,
+        MembershipStep::PromoteTwo(nodes) => group.promote_two(nodes.map(raft_id)).await,
         MembershipStep::Replace { old, new } => group.replace(raft_id(old), raft_id(new)).await,
         MembershipStep::Remove(node) => group.remove(raft_id(node)).await,
     }
 }
 
-/// Whether `step` may be taken now. A voter may have the only complete archive, so removing a voter needs the
-/// `ReplicaGuard`'s approval. All other steps are allowed.
+/// Whether `step` may be taken now. A voter may have the only complete archive, so its removal needs the `ReplicaGuard`'s
+/// approval. So do the first promotions beside a sole voter: from then on, the group can go on without it.
 async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: MembershipStep) -> bool {
-    let (old, new) = match step {
-        MembershipStep::Replace { old, new } => (old, Some(new)),
-        MembershipStep::Remove(old) => (old, None),
-        MembershipStep::AddLearner(_) | MembershipStep::Promote(_) => return true,
-    };
-    let Some(guard) = inner.replica_guard.get().filter(|_| view.voters.contains(&old)) else {
-        return true;
-    };
-    let staying = view.voters.iter().copied().filter(|node| *node != old).chain(new).map(raft_id);
-    guard.may_remove(&inner.raft, shard, raft_id(old), &staying.collect::<Vec<_>>()).await
+    let Some(guard) = inner.replica_guard.get() else { return true };
+
+    match step {
+        MembershipStep::Replace { old, .. } | MembershipStep::Remove(old) if view.voters.contains(&old) => {
+            let staying = view.voters.iter().filter(|node| **node != old).chain(step.promoted());
+            guard.may_remove(&inner.raft, shard, raft_id(old), &staying.copied().map(raft_id).collect::<Vec<_>>()).await
+        }
+        MembershipStep::Promote(_) | MembershipStep::PromoteTwo(_) if view.voters.len() == 1 => {
+            !inner.meta().has(Feature::SoleVoters) || guard.have_caught_up(&inner.raft, shard, view.me, step.promoted()).await
+        }
+        _ => true,
+    }
 }
 
 /// The actual and the wanted members of a group; `None` if meta has not placed the shard yet.
 fn view(inner: &Inner, meta: &Meta, shard: Option<u16>, status: &ReplicaStatus) -> Option<GroupView> {
-    let (wanted_voters, wanted_learners) = match shard {
-        Some(shard) => (meta.topology().placement(shard)?.target.iter().copied().collect(), BTreeSet::new()),
-        None => wanted_of_meta(meta),
+    let topology = meta.topology();
+    let (target, holders) = match shard {
+        Some(shard) => (topology.placement(shard)?.target.clone(), topology.placement(shard)?.target.clone()),
+        None => (topology.meta_voters(), registered(meta)),
     };
+
+    let voters: Vec<u32> = status.voters.iter().copied().filter_map(number_of).collect();
+    let wanted_voters = BTreeSet::from_iter(topology.voters_among(&voters, &target));
+    let wanted_learners = holders.into_iter().filter(|node| !wanted_voters.contains(node)).collect();
+
     let numbers = |nodes: &[conclave_raft::NodeId]| nodes.iter().filter_map(|node| number_of(*node)).collect();
     Some(GroupView {
         me: inner.node,
-        voters: numbers(&status.voters),
+        keeps_sole_voter: topology.keeps_sole_voter(&voters, &target),
+        voters: BTreeSet::from_iter(voters),
         learners: numbers(&status.learners),
         wanted_voters,
         wanted_learners,
         reached: reached(inner),
         caught_up: caught_up(inner, status),
         stalled: numbers(&status.stalled),
-        zones: meta.topology().zones(),
+        zones: topology.zones(),
     })
 }
 
-/// The wanted voters and learners of meta. Every registered node has a replica, so that it can read meta locally.
-fn wanted_of_meta(meta: &Meta) -> (BTreeSet<u32>, BTreeSet<u32>) {
-    let voters: BTreeSet<u32> = meta.topology().meta_voters().into_iter().collect();
-    let here = meta.topology().nodes().iter().filter(|(_, entry)| entry.incarnation != 0).map(|(node, _)| *node);
-    let learners = here.filter(|node| !voters.contains(node)).collect();
-    (voters, learners)
+/// Every registered node has a replica of meta, so that it can read meta locally.
+fn registered(meta: &Meta) -> Vec<u32> {
+    meta.topology().nodes().iter().filter(|(_, entry)| entry.incarnation != 0).map(|(node, _)| *node).collect()
 }
 
 /// This node, and the nodes that it has a connection to.
@@ -252,11 +275,11 @@ async fn report(inner: &Inner, meta: &Meta, shard: u16, voters: &BTreeSet<u32>) 
     is_known
 }
 
-/// Records `new` as a voter before its promotion, and returns whether the shard still wants it. Otherwise meta could complete a
-/// removal of that node, which would exit with a vote that the shard needs.
-async fn announce_voter(inner: &Inner, shard: u16, voters: &BTreeSet<u32>, new: u32) -> bool {
-    tell_meta(inner, MetaRequest::Made { shard, voters: voters.iter().copied().chain([new]).collect() }).await
-        && inner.meta().topology().placement(shard).is_some_and(|placement| placement.target.contains(&new))
+/// Records the `new` voters before their promotion, and returns whether the shard still wants them. Otherwise meta could complete
+/// a removal of such a node, which would exit with a vote that the shard needs.
+async fn announce_voters(inner: &Inner, shard: u16, voters: &BTreeSet<u32>, new: &[u32]) -> bool {
+    tell_meta(inner, MetaRequest::Made { shard, voters: voters.iter().chain(new).copied().collect() }).await
+        && inner.meta().topology().placement(shard).is_some_and(|at| new.iter().all(|node| at.target.contains(node)))
 }
 
 /// Forgets the removed nodes that have no shards, are not among meta's `voters`, and have drained. Returns `true` if there were
@@ -276,11 +299,15 @@ async fn finish_removals(inner: &Inner, meta: &Meta, voters: &BTreeSet<u32>, dra
     nodes.is_empty()
 }
 
-/// A node that restarts during its removal loses replicas without a handover, and so may return with the last copy.
+/// A node that restarts or goes down during its removal loses replicas without a handover, and so may have the last copy.
 async fn has_leftovers(inner: &Inner, meta: &Meta, node: u32) -> bool {
-    let runs = meta.topology().nodes().get(&node).is_some_and(|entry| entry.runs());
-    let Some(guard) = inner.replica_guard.get().filter(|_| runs) else { return false };
-    guard.has_leftovers(&inner.raft, node).await
+    let (Some(guard), Some(entry)) = (inner.replica_guard.get(), meta.topology().nodes().get(&node)) else { return false };
+
+    if entry.runs() {
+        guard.has_leftovers(&inner.raft, node).await
+    } else {
+        entry.awaits_copies && guard.may_have_last_copies(&inner.raft, node).await
+    }
 }
 
 /// Returns whether meta accepted the request, and this node has applied it.

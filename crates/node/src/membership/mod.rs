@@ -97,6 +97,12 @@ pub(crate) trait ReplicaGuard: Send + Sync {
 
     /// Whether `node` keeps an archive or files of a former replica, which the voters may lack.
     async fn has_leftovers(&self, raft: &RaftNode, node: u32) -> bool;
+
+    /// Whether the `learners` have all that the sole `voter` of the shard has.
+    async fn have_caught_up(&self, raft: &RaftNode, shard: u16, voter: u32, learners: &[u32]) -> bool;
+
+    /// Whether `node`, which is down, may have messages or files that no other voter has. A silent voter proves nothing.
+    async fn may_have_last_copies(&self, raft: &RaftNode, node: u32) -> bool;
 }
 
 /// This node as a member of its cluster. Cheap to clone.
@@ -160,6 +166,17 @@ struct Inner {
 }
 
 impl Cluster {
+    /// The ids of the cluster's other nodes, except those that have never started.
+    pub fn peers(&self) -> Vec<u32> {
+        let (me, meta) = (self.me().borrow().node, self.meta().borrow().clone());
+        meta.topology()
+            .nodes()
+            .iter()
+            .filter(|(node, entry)| **node != me && entry.incarnation != 0)
+            .map(|(node, _)| *node)
+            .collect()
+    }
+
     /// From now on, the leader of a shard removes a voter, or balances homes, only if `guard` allows it.
     pub(crate) fn guard_replicas(&self, guard: Box<dyn ReplicaGuard>) {
         let _ = self.0.replica_guard.set(guard);

@@ -18,7 +18,7 @@ use super::watches::send_if_new;
 use super::{ASK_MAX, Inner, JoinToken, OnWait};
 
 /// The message that a node logs before it exits because it was removed from the cluster.
-const REMOVED: &str = "this node was removed from its cluster; you can shut it down and delete its directory";
+const REMOVED: &str = "this node was removed from its cluster; shut it down, and keep its directory until the cluster is healthy";
 
 /// Whether `reason` says that the node stops because it was removed from the cluster. Such a stop is not a failure.
 pub fn says_removed(reason: &str) -> bool {
@@ -72,9 +72,11 @@ pub(super) async fn register(inner: &Inner, waits: OnWait<'_>) -> Result<Incarna
 fn request(inner: &Inner) -> MetaRequest {
     let settings = &inner.settings;
 
-    // Meta copies the settings that it lacks. `setup` turns this one on in every new file, but an older cluster must stay open.
+    // Meta copies the settings that it lacks. A cluster from before these must go on as it did, whatever a new file says.
     let mut service = settings.service.clone();
-    service.entry("site_only_rooms".to_owned()).and_modify(|value| *value = false.to_string());
+    for (key, former) in [("site_only_rooms", "false"), ("undo_hours", "0")] {
+        service.entry(key.to_owned()).and_modify(|value| *value = former.to_owned());
+    }
 
     MetaRequest::Register {
         node: inner.node,

@@ -60,7 +60,8 @@ async fn start(inner: &Arc<Inner>, shard: u16) -> Result<(), GroupStartError> {
     let meta = inner.meta();
     let new =
         meta.topology().placement(shard).filter(|placement| placement.maker == Some(inner.node) && placement.voters.is_empty());
-    let (group, applied) = start_group(&inner.raft, group_of(shard), new.map(|new| &new.target[..])).await?;
+    let voters = new.map(|new| meta.topology().future_voters(new));
+    let (group, applied) = start_group(&inner.raft, group_of(shard), voters.as_deref()).await?;
     info!(name: "replica_placed", shard, "started a replica of this shard");
     inner.spawn(leader_duties::govern(inner.clone(), group.clone(), Some(shard)));
     (inner.on_replica)(shard, group, applied);

@@ -23,6 +23,11 @@ pub(super) async fn follow(inner: Arc<Inner>) {
             continue;
         }
         let Some(node) = inner.meta().topology().succeeded() else { continue };
+        if may_have_last_copies(&inner, node).await {
+            debug!(node, "a replaced node stays, because it may have the only copy of some data");
+            continue;
+        }
+
         match decide(&inner, &MetaRequest::Remove { node }).await {
             Outcome::Judged { outcome: Ok(_), .. } => {
                 info!(node, "removed a stopped node, because a new node has taken over its address");
@@ -30,5 +35,13 @@ pub(super) async fn follow(inner: Arc<Inner>) {
             // The next tick retries. The removal can fail, for example, while the new node is drained.
             other => debug!(node, ?other, "cannot remove a replaced node yet"),
         }
+    }
+}
+
+/// The machine may merely have started without its volume. Once it is removed, that volume is turned away.
+async fn may_have_last_copies(inner: &Inner, node: u32) -> bool {
+    match inner.replica_guard.get() {
+        Some(guard) => guard.may_have_last_copies(&inner.raft, node).await,
+        None => false,
     }
 }

@@ -11,6 +11,7 @@ mod remote;
 mod signals;
 pub mod team_logins;
 pub mod teams;
+mod trash;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

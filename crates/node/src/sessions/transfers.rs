@@ -135,9 +135,12 @@ impl Transfers {
 
     /// Ends a file or a slot, and returns its last record.
     pub async fn delete(&self, path: &str) -> Result<FileRecord, TransferError> {
-        let record = self.describe(path).await?;
         let (id, shard) = self.locate(path)?;
-        self.ask(id, shard, FileAction::End).await.map(|_| record)
+        let found = self.ask(id, shard, FileAction::Find).await?;
+
+        // An expired file is not found, but may still wait for its erasure.
+        self.ask(id, shard, FileAction::End).await?;
+        found.filter(|record| record.stage != FileStage::Ended).ok_or(TransferError::Absent)
     }
 
     /// Removes the ended records of the homes on this node, for as long as it runs.

@@ -2,6 +2,7 @@
 
 mod capacity;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -77,6 +78,7 @@ impl Inventories {
                 applied_earlier: self.replicas.applied_earlier(shard).min(figures.applied),
                 gaps: gaps(self.archives.state(shard)?, files.get(&shard)?),
                 verified_at_ms: self.scrubber.replica_verified_at_ms(shard),
+                has_lost_files: files.get(&shard)?.lost > 0,
             })
         });
         NodeInventory {
@@ -141,6 +143,29 @@ impl ReplicaGuard for Inventories {
     async fn has_leftovers(&self, raft: &RaftNode, node: u32) -> bool {
         self.of(raft, node, None).await.is_some_and(|inventory| !inventory.leftovers.is_empty())
     }
+
+    async fn have_caught_up(&self, raft: &RaftNode, shard: u16, voter: u32, learners: &[u32]) -> bool {
+        let replicas = self.reports(raft, shard, &[learners, &[voter]].concat()).await;
+        replicas.can_spare(voter, learners)
+    }
+
+    async fn may_have_last_copies(&self, raft: &RaftNode, node: u32) -> bool {
+        let Ok(files) = self.files.files() else { return true };
+        let meta = files.cluster.meta().borrow().clone();
+
+        let mut inventories = BTreeMap::new();
+        for (other, _) in meta.topology().nodes().iter().filter(|(other, entry)| **other != node && entry.runs()) {
+            inventories.insert(*other, self.of(raft, *other, None).await);
+        }
+
+        // A version without inventories cannot tell, and must not hold up every succession.
+        let lacks_nothing = |voter: &u32, shard: u16| {
+            inventories
+                .get(voter)
+                .is_some_and(|inventory| inventory.as_ref().is_none_or(|inventory| inventory.lacks_nothing(shard)))
+        };
+        meta.topology().placements().iter().any(|(shard, at)| !at.voters.iter().any(|voter| lacks_nothing(voter, *shard)))
+    }
 }
 
 fn gaps(archive: ArchiveState, files: &MissingFiles) -> Option<Gaps> {
@@ -157,6 +182,11 @@ fn gaps(archive: ArchiveState, files: &MissingFiles) -> Option<Gaps> {
 }
 
 impl NodeInventory {
+    /// Whether the replica of a shard has all archived messages and files. A *whole* one may lack what no voter has.
+    pub fn lacks_nothing(&self, shard: u16) -> bool {
+        self.replica(shard).is_some_and(|replica| replica.gaps.is_none() && !replica.has_lost_files)
+    }
+
     pub fn replica(&self, shard: u16) -> Option<&ReplicaInventory> {
         let at = self.replicas.binary_search_by_key(&u32::from(shard), |replica| replica.shard).ok()?;
         self.replicas.get(at)

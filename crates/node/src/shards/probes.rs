@@ -30,7 +30,7 @@ use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::telemetry::metrics::{Histogram, Totals};
 use crate::ticks;
 pub use time::FILE as TIME_FILE;
-use time::Time;
+use time::{PeerOffsets, Time};
 
 #[allow(missing_docs, clippy::all)]
 mod wire {
@@ -71,6 +71,9 @@ struct Probing {
     time: Time,
     /// The other nodes whose disks are full.
     full: watch::Sender<BTreeSet<u32>>,
+    /// Whether this node's disk is low, and the other nodes whose disks are.
+    is_low: AtomicBool,
+    low: Mutex<BTreeSet<u32>>,
     /// Whether the homes on this node committed slowly during the last round of probes.
     commits_slowly: AtomicBool,
     /// The nodes at which a count of rooms has timed out. No count waits for them until they answer a probe quickly.
@@ -81,7 +84,9 @@ struct Probing {
 
 struct Report {
     offset: i64,
+    has_new_clock: bool,
     disk_full: bool,
+    disk_low: bool,
     commits_slowly: bool,
     /// How many of the latest probes of this peer in a row took longer than `ROUND_TRIP_MAX_MS`.
     slow: u32,
@@ -116,6 +121,8 @@ impl Probes {
             replicas,
             time: Time::start(dir),
             full,
+            is_low: AtomicBool::new(false),
+            low: Mutex::default(),
             commits_slowly: AtomicBool::new(false),
             silent: Mutex::default(),
             compared,
@@ -139,6 +146,12 @@ impl Probes {
         self.0.alarms.is_raised(Alarm::DiskFull) || self.0.full.borrow().iter().copied().any(has_replica)
     }
 
+    /// Tells the other nodes whether this one's disk is low. Returns those that have said so of theirs.
+    pub fn exchange_low_disks(&self, is_low: bool) -> BTreeSet<u32> {
+        self.0.is_low.store(is_low, Ordering::Relaxed);
+        self.0.low.locked().clone()
+    }
+
     /// Probes the other nodes for as long as the process runs. Slows the refill of `archives` down while the `commits` here, or
     /// those of a peer, take long.
     pub async fn run(self, cluster: Cluster, commits: Histogram, archives: Archives) {
@@ -150,7 +163,7 @@ impl Probes {
     async fn save_time(&self, cluster: &Cluster) {
         let mut compared = self.0.compared.subscribe();
         while compared.changed().await.is_ok() {
-            self.0.time.save_if_due(peers(cluster).is_empty()).await;
+            self.0.time.save_if_due(cluster.peers().is_empty()).await;
         }
     }
 
@@ -161,7 +174,7 @@ impl Probes {
         let mut in_flight = FuturesUnordered::new();
 
         for shift in SHIFTS.into_iter().cycle() {
-            let peers = peers(cluster);
+            let peers = cluster.peers();
             let fork = forked_peer(cluster, &peers);
             // The advice to replace a refused node does not hold after a fork.
             self.0.alarms.set(Alarm::PeerRefused, refused_peer(cluster, &peers).filter(|_| fork.is_none()));
@@ -209,6 +222,7 @@ impl Probes {
         alarms.set(Alarm::ClockWrong, time.compare(&offsets(reports), members));
         compared.send_replace(true);
         full.send_replace(reports.iter().filter(|(_, report)| report.disk_full).map(|(node, _)| *node).collect());
+        *self.0.low.locked() = reports.iter().filter(|(_, report)| report.disk_low).map(|(node, _)| *node).collect();
         let ahead = self.shards_ahead().len();
         let repair =
             "so messages get wrong dates and archives expire early; if `date` is right, run `conclave cluster repair-time`";
@@ -254,14 +268,9 @@ fn forked_peer(cluster: &Cluster, members: &[u32]) -> Option<String> {
     ))
 }
 
-/// The ids of the cluster's other nodes, except those that have never started.
-fn peers(cluster: &Cluster) -> Vec<u32> {
-    let (me, meta) = (cluster.me().borrow().node, cluster.meta().borrow().clone());
-    meta.topology().nodes().iter().filter(|(node, entry)| **node != me && entry.incarnation != 0).map(|(node, _)| *node).collect()
-}
-
-fn offsets(reports: &BTreeMap<u32, Report>) -> Vec<i64> {
-    reports.values().map(|report| report.offset).collect()
+fn offsets(reports: &BTreeMap<u32, Report>) -> PeerOffsets {
+    let of = |is_new| reports.values().filter(|report| report.has_new_clock == is_new).map(|report| report.offset).collect();
+    PeerOffsets { settled: of(false), new: of(true) }
 }
 
 fn client(cluster: &Cluster, node: u32) -> Option<ProbeClient<conclave_raft::Channel>> {
@@ -279,7 +288,9 @@ async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
     let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
 
     let mut scores = cluster.scoreboard().scores.locked();
-    let Some(wire::ReportReply { time_ms, disk_full, commits_slowly, score, addresses }) = reply.map(Response::into_inner) else {
+    let Some(wire::ReportReply { time_ms, has_new_clock, disk_full, disk_low, commits_slowly, score, addresses }) =
+        reply.map(Response::into_inner)
+    else {
         scores.unanswered(node, ticks::elapsed());
         return (node, None);
     };
@@ -287,7 +298,17 @@ async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
     addresses::suggest(cluster.raft(), addresses);
 
     let offset = time_ms.saturating_sub(sent + round_trip / 2);
-    (node, Some(Report { offset, disk_full, commits_slowly, slow: u32::from(round_trip > ROUND_TRIP_MAX_MS) }))
+    (
+        node,
+        Some(Report {
+            offset,
+            has_new_clock,
+            disk_full,
+            disk_low,
+            commits_slowly,
+            slow: u32::from(round_trip > ROUND_TRIP_MAX_MS),
+        }),
+    )
 }
 
 #[tonic::async_trait]
@@ -295,10 +316,20 @@ impl wire::probe_server::Probe for Probes {
     async fn report(&self, request: Request<wire::ReportRequest>) -> Result<Response<wire::ReportReply>, Status> {
         let score = request.extensions().get::<Caller>().and_then(|caller| self.score_for(number_of(caller.node)?));
         let disk_full = self.0.alarms.is_raised(Alarm::DiskFull);
+        let disk_low = self.0.is_low.load(Ordering::Relaxed);
         let commits_slowly = self.0.commits_slowly.load(Ordering::Relaxed);
         let addresses =
             self.cluster().map(|cluster| addresses::of(cluster.raft(), &request.get_ref().unreached)).unwrap_or_default();
-        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full, commits_slowly, score, addresses }))
+        Ok(Response::new(wire::ReportReply {
+            // In this order, because the clock can settle between the two.
+            has_new_clock: self.0.time.is_new(),
+            time_ms: self.0.time.opinion_ms(),
+            disk_full,
+            disk_low,
+            commits_slowly,
+            score,
+            addresses,
+        }))
     }
 
     async fn try_disk(&self, _: Request<wire::TryDiskRequest>) -> Result<Response<wire::TryDiskReply>, Status> {
@@ -324,8 +355,20 @@ mod tests {
     fn a_peer_is_slow_after_ten_slow_answers_in_a_row() {
         let mut reports = BTreeMap::new();
         for (answers, slow, found) in [(9, 1, None), (1, 0, None), (9, 1, None), (1, 1, Some(2)), (1, 0, None)] {
-            (0..answers)
-                .for_each(|_| record(&mut reports, 2, Some(Report { offset: 0, disk_full: false, commits_slowly: false, slow })));
+            (0..answers).for_each(|_| {
+                record(
+                    &mut reports,
+                    2,
+                    Some(Report {
+                        offset: 0,
+                        has_new_clock: false,
+                        disk_full: false,
+                        disk_low: false,
+                        commits_slowly: false,
+                        slow,
+                    }),
+                )
+            });
             assert_eq!(slow_peer(&reports), found);
         }
     }

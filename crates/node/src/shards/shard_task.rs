@@ -18,12 +18,13 @@ use std::time::Duration;
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
+use conclave_cluster::erasure::{Cutoffs, Erasable};
 use conclave_cluster::home::{Counting, Directory, JobResult};
 use conclave_cluster::meta::{Meta, last_change};
 use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver};
 use conclave_cluster::wire::delivery::ToHome;
 use conclave_raft::{Applied, Group, Leader, Leadership, RaftNode, Step};
-use conclave_xmpp::{BareJid, Timestamp};
+use conclave_xmpp::BareJid;
 use futures_util::future::OptionFuture;
 use tokio::sync::{Mutex, mpsc, watch};
 use tokio::task::JoinHandle;
@@ -36,6 +37,7 @@ use crate::shards::home_terms::{HomeTerms, backend_settings_of};
 use crate::shards::letters;
 use crate::shards::probes::Probes;
 use crate::storage::archives::Archives;
+use crate::storage::erasure::Erasure;
 use crate::storage::files::{Files, ReplicaFiles};
 use crate::telemetry::metrics::{Metrics, Refused};
 use crate::{tasks, ticks, vital};
@@ -103,6 +105,7 @@ pub struct ShardContext {
     pub metrics: Arc<Metrics>,
     pub archives: Archives,
     pub files: Arc<Files>,
+    pub erasure: Arc<Erasure>,
     pub probes: Probes,
     pub asker: Option<Arc<dyn Asker>>,
 }
@@ -204,6 +207,7 @@ impl ShardTask {
         let mut leader = self.group.leader();
         let alarm = sleep_until(ticks::next(TICK));
         tokio::pin!(alarm);
+        self.note_cutoffs();
         self.note_meta();
         self.note_backend_settings();
         loop {
@@ -272,6 +276,7 @@ impl ShardTask {
             }
             Event::Meta => self.note_meta(),
             Event::Terms => {
+                self.note_cutoffs();
                 self.note_directory();
                 let HomeTerms { home, service, .. } = self.shared.terms.borrow().clone();
                 self.driver.set(home, service);
@@ -331,6 +336,13 @@ impl ShardTask {
         self.driver.replica_mut().note_directory(directory);
     }
 
+    fn note_cutoffs(&mut self) -> Cutoffs {
+        let replica = self.driver.replica_mut();
+        let cutoffs = self.shared.erasure.cutoffs(self.shard, replica.clock(ticks::now()));
+        replica.set_cutoffs(cutoffs);
+        cutoffs
+    }
+
     fn note_backend_settings(&mut self) {
         let settings = backend_settings_of(self.shared.meta.borrow().service());
         self.driver.note_backend_settings(settings, self.moment());
@@ -353,6 +365,7 @@ impl ShardTask {
             warn!(name: "home_stuck", shard = self.shard, "timed out waiting for the Raft log to commit; reactivating this home");
             self.proposed_at.clear();
         }
+        let cutoffs = self.note_cutoffs();
         self.driver.tick(at);
         self.shared.metrics.count_pushes(self.driver.replica_mut().take_push_outcomes());
         self.shared.metrics.count_refused(self.driver.replica_mut().take_refused());
@@ -364,16 +377,16 @@ impl ShardTask {
         self.advance_replay();
         if Instant::now() >= self.tend_at {
             self.tend_at = Instant::now() + TEND;
-            self.shared.archives.tend(self.shard, self.forgotten_before());
+            self.shared.archives.tend(self.shard, self.forgotten_before(cutoffs));
         }
     }
 
     /// The expiry cutoff: archived messages from before this time are deleted. `None` if messages never expire.
     ///
     /// A wall clock that is ahead would delete messages too early. So the current time is capped at the shard's last change.
-    fn forgotten_before(&self) -> Option<Timestamp> {
+    fn forgotten_before(&self, cutoffs: Cutoffs) -> Option<Erasable> {
         let now = ticks::wall_clock().min(last_change(self.driver.replica().shard()));
-        self.shared.terms.borrow().service.archives_since(now)
+        cutoffs.messages(self.shared.terms.borrow().service.archives_since(now))
     }
 
     fn note_figures(&self) {

@@ -28,6 +28,7 @@ pub(crate) mod tests;
 mod transfer;
 mod wipe;
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -35,8 +36,10 @@ use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
+use conclave_archive::SegmentAge;
 use conclave_archive::{ArchiveReader, Record};
 use conclave_cluster::Shard;
+use conclave_cluster::erasure::{Cutoffs, Erasable};
 use conclave_cluster::home::{ArchiveJob, ReadResult};
 use conclave_muc::archive::{
     Archived, Lookup, MessageSource, Query, Retention, Revision, answer, both_archives, feed_only_archive, look_up,
@@ -184,9 +187,15 @@ impl Archives {
         self.ask(|files| files.freeing.room()).await
     }
 
-    /// Deletes the files older than `days` from every archive.
-    pub fn expire(&self, days: u32, gaps: conclave_muc::ClockGaps, now: Timestamp) {
-        self.run(move |files| files.expire(days, gaps, now));
+    /// Deletes the files from every archive that `retention` hides at `now`, as far as `cutoffs` allow that.
+    pub fn expire(&self, retention: conclave_muc::Service, cutoffs: Cutoffs, now: Timestamp) {
+        self.run(move |files| files.expire(&retention, cutoffs, now));
+    }
+
+    /// The segments of all archives whose newest record is from this period.
+    pub(crate) fn segments_ending_in(&self, period: Range<Timestamp>) -> Vec<SegmentAge> {
+        let all = self.gaps.shards().into_iter().filter_map(|shard| self.gaps.reader(shard)).flat_map(|reader| reader.ages());
+        all.filter(|segment| period.contains(&Timestamp(segment.newest_ms))).collect()
     }
 
     /// For how long the writer has been waiting for its present append or sync; zero if there is none.
@@ -204,7 +213,7 @@ impl Archives {
     }
 
     /// Deletes the messages older than `before`.
-    pub fn tend(&self, shard: u16, before: Option<Timestamp>) {
+    pub fn tend(&self, shard: u16, before: Option<Erasable>) {
         self.run(move |files| files.tend(shard, before));
     }
 

@@ -149,6 +149,15 @@ impl Files {
         replicas.extend(state.map(|state| (shard, state)));
     }
 
+    /// The records of a shard; none without a replica here.
+    pub(crate) fn records(&self, shard: u16) -> FileRecords {
+        self.replicas.locked().get(&shard).map(|state| state.records.clone()).unwrap_or_default()
+    }
+
+    pub(crate) fn is_home(&self, shard: u16) -> bool {
+        self.replicas.locked().get(&shard).is_some_and(|state| state.is_home)
+    }
+
     /// Up to `max` ended records of each shard whose home is here.
     pub(crate) fn ended(&self, max: usize) -> Vec<(FileId, u16)> {
         let replicas = self.replicas.locked();
@@ -191,9 +200,12 @@ impl Files {
         })
     }
 
-    /// The present and future voters in the order in which to ask them: this node first, and those without a connection last.
+    /// The present and future replicas in the order in which to ask them: this node first, and those without a connection last.
     fn sources(&self, shard: u16) -> Vec<u32> {
-        let mut voters = Vec::from_iter(self.quorum(shard).nodes());
+        let mut nodes = self.quorum(shard).nodes();
+        nodes.extend(self.cluster.meta().borrow().topology().copy_holders(shard));
+
+        let mut voters = Vec::from_iter(nodes);
         let connected = self.cluster.raft().connected_peers();
         voters.sort_by_key(|node| (*node != self.me, !connected.contains(&raft_id(*node))));
         voters

@@ -11,10 +11,12 @@ use std::path::{Path, PathBuf};
 
 use conclave_archive::Archive;
 use conclave_cluster::meta::{
-    Authority as SignedBy, Meta, MetaRefusal, NamesInShards, NewCluster, Reconciled, UnixSeconds, node_in, with_archive,
+    Acme, Authority as SignedBy, Meta, MetaChange, MetaRefusal, NamesInShards, NewCluster, Reconciled, UnixSeconds,
+    as_recoverable, node_in, with_archive,
 };
 use conclave_files::restore_piece;
 use conclave_raft::{GroupId, OpenError, Pair, Restoring};
+use conclave_xmpp::Feature;
 use conclave_xmpp::sasl::{Decoy, ITERATIONS_DEFAULT};
 
 use crate::membership::authority::Authority;
@@ -70,22 +72,31 @@ pub enum RestoreError {
     Open(#[from] OpenError),
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// Meta has no unused node id left for the restored node.
+    /// Meta has no unused node id left for the restored node, or its feature level has no certificates.
     #[error("{0}")]
     Meta(#[from] MetaRefusal),
 }
 
-/// Makes an empty directory the first node of a new cluster. `peer` is the node's peer address (`host:port`), if known.
+/// What the new cluster gets besides the backup.
+#[derive(Default)]
+pub struct Extras {
+    /// The peer address of its first node, `host:port`.
+    pub peer: Option<String>,
+    /// The certificate and the ACME account of the old cluster.
+    pub acme: Option<Acme>,
+}
+
+/// Makes an empty directory the first node of a new cluster.
 ///
 /// # Errors
 /// [`RestoreError`]. The directory is unchanged.
-pub fn restore(dir: &Path, peer: Option<String>, from: impl Read) -> Result<Restored, RestoreError> {
+pub fn restore(dir: &Path, extras: Extras, from: impl Read) -> Result<Restored, RestoreError> {
     check_empty(dir)?;
     let (head, mut reader) = BackupReader::open(from)?;
     let unfinished = Unfinished { dir: dir.to_owned(), was_there: dir.is_dir() };
     conclave_raft::directory::make(dir).map_err(failed("make", dir))?;
     let built = Restoring::begin(&unfinished.path(), RAFT)?;
-    let restored = fill(built, &unfinished.path(), head, &mut reader, peer.as_deref())?;
+    let restored = fill(built, &unfinished.path(), head, &mut reader, &extras)?;
     reader.close()?;
 
     // This node has all shards until others join, but `archive_bytes_max` was chosen for its share of them.
@@ -94,7 +105,7 @@ pub fn restore(dir: &Path, peer: Option<String>, from: impl Read) -> Result<Rest
         archives::mark_restored(&archives).map_err(failed("write", &archives))?;
     }
 
-    let record = NodeRecord::new(restored.cluster.clone(), restored.node, peer, BTreeMap::new());
+    let record = NodeRecord::new(restored.cluster.clone(), restored.node, extras.peer, BTreeMap::new());
     let identity = restored.authority.certify(record).map_err(IdentityError::Certificate)?;
     identity::store(&unfinished.path().join(NODE), &identity, None)?;
     unfinished.put_in_place()?;
@@ -108,7 +119,7 @@ fn fill(
     into: &Path,
     head: BackupHeader,
     reader: &mut BackupReader<impl Read>,
-    peer: Option<&str>,
+    extras: &Extras,
 ) -> Result<Restored, RestoreError> {
     let (mut contents, mut last_node, mut meta) = (Contents::default(), 0, None);
     let mut names = NamesInShards::default();
@@ -137,6 +148,9 @@ fn fill(
                 last_node = last_node.max(node_in(&key, &value).map_err(|cause| unreadable(group, &cause))?);
                 names.note(shard, &key, &value).map_err(|cause| unreadable(group, &cause))?;
                 value = with_archive(&key, &value, upto).map_err(|cause| unreadable(group, &cause))?.into();
+                if Feature::Trash.exists_at(head.feature_level) {
+                    value = as_recoverable(&key, &value).map_err(|cause| unreadable(group, &cause))?.into();
+                }
             }
             Ok::<Pair, RestoreError>((key, value))
         });
@@ -150,12 +164,17 @@ fn fill(
     let mut meta = Meta::read(&records).map_err(|cause| unreadable(META, &cause))?;
     let reconciled = meta.reconcile(&names, head.salvaged, &Decoy { secret: seed::fresh(), iterations: ITERATIONS_DEFAULT });
 
+    if let Some(acme) = &extras.acme {
+        meta.check_level(Feature::Acme)?;
+        meta.apply(&MetaChange::Acme(acme.clone().into()));
+    }
+
     let cluster = cluster_name();
     let authority = Authority::new(&cluster).map_err(IdentityError::Certificate)?;
     let (meta, node) = meta.restored(NewCluster {
         name: cluster.clone(),
         authority: SignedBy { certificate: authority.certificate.clone(), key: authority.key.clone() },
-        peer: peer.unwrap_or_default().to_owned(),
+        peer: extras.peer.clone().unwrap_or_default(),
         shards: (0..head.shards).filter(|shard| contents.groups.contains(&group_of(*shard))).collect(),
         last_node,
         backed_up: UnixSeconds(head.time),

@@ -129,7 +129,9 @@ impl Scrubber {
             None => problems.add(comparison),
         }
 
-        if pass.leaving.is_none() && problems == Problems::default() {
+        // `cluster verify` fails for lost files too, and reports them by itself.
+        let has_lost_files = async || self.files.missing().await.get(&pass.shard).is_some_and(|missing| missing.lost > 0);
+        if pass.leaving.is_none() && problems == Problems::default() && !has_lost_files().await {
             self.times.record(pass.shard, began).await;
         }
         problems
@@ -158,9 +160,9 @@ fn local_shards(cluster: &Cluster) -> Vec<u16> {
         .collect()
 }
 
+/// The learners of a sole voter count too.
 pub(super) fn other_voters(cluster: &Cluster, shard: u16) -> Vec<u32> {
-    let mut voters =
-        cluster.meta().borrow().topology().placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
+    let mut voters = cluster.meta().borrow().topology().copy_holders(shard).to_vec();
     voters.retain(|node| *node != cluster.me().borrow().node);
     voters
 }

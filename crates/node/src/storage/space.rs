@@ -5,12 +5,11 @@ mod ballast;
 mod reserve;
 mod usage;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::{Meta, ServiceSettings};
-use conclave_muc::ClockGaps;
+use conclave_cluster::meta::Meta;
 use conclave_raft::SnapshotShortage;
 use conclave_raft::directory::Volume;
 use tokio::sync::watch;
@@ -20,12 +19,12 @@ use reserve::Reserve;
 pub(crate) use usage::state_bytes;
 pub use usage::{AccountUsage, DiskUsage, RoomUsage, bytes_below};
 
-use crate::membership::{Cluster, watches};
+use crate::membership::{Cluster, raft_dir, watches};
 use crate::storage::archives::Archives;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::telemetry::metrics::Metrics;
 use crate::{ticks, vital};
-use conclave_config::{ServiceTerms, Settings};
+use conclave_config::Settings;
 
 /// How often the node checks the free disk space. This matches the pulse interval, so it adds no wakeups. Between checks, the
 /// Raft log throttles its own writes if space runs low.
@@ -39,10 +38,24 @@ pub fn reserve_bytes(setting: u64, disk_bytes: u64) -> u64 {
     Reserve::of(setting, disk_bytes).bytes
 }
 
+/// The reserve of the node that has its data in `dir`, which need not run. `None` if no node has.
+pub fn reserve_bytes_in(dir: &Path) -> Option<u64> {
+    let volume = Volume::of(&raft_dir(dir)).ok()?;
+    Some(reserve_bytes(reserve::noted_setting(dir), volume.size))
+}
+
 /// Whether to warn of low disk space: less than 15 % is free, or less than 1.5 times `reserve`. The Prometheus alerts use the
 /// same rule.
 pub fn is_low(free: u64, size: u64, reserve: u64) -> bool {
     free < low_bytes(size, reserve)
+}
+
+/// Whether the disk of `dir` [is low](is_low), or refuses uploads. `setting` is the value of `disk_reserve_bytes`.
+pub(super) fn is_under_pressure(dir: &Path, setting: u64) -> bool {
+    Volume::of(dir).is_ok_and(|Volume { size, free }| {
+        let reserve = reserve_bytes(setting, size);
+        is_low(free, size, reserve) || free <= reserve.saturating_mul(2)
+    })
 }
 
 /// The free space below which a disk [is low](is_low).
@@ -51,7 +64,7 @@ pub(super) fn low_bytes(size: u64, reserve: u64) -> u64 {
 }
 
 /// Monitors the free disk space while the node runs. If the disk is already full, raises `disk_full` before returning.
-pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metrics: &Metrics, gaps: watch::Receiver<ClockGaps>) {
+pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metrics: &Metrics) {
     let (dir, setting) = (settings.dir.clone(), settings.limits.disk_reserve_bytes);
     reserve::note_setting(&dir, setting);
     let watcher =
@@ -66,12 +79,6 @@ pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metric
     metrics.register_bytes("disk_reserve", "Free bytes below which the alarm disk_full is raised", move || of_reserve.reserve());
     vital::spawn("the log compaction", watcher.clone().compact());
     vital::spawn("the disk watcher", watcher.run());
-
-    // The node has registered, so meta has caught up. The archives must know their limit before they get a copy.
-    let own = settings.of_the_service();
-    archives.limit(ServiceTerms::read(cluster.meta().borrow().service(), &own).0.limits.archive_bytes_max);
-    let limits = follow_limits(archives.clone(), cluster.meta(), own, metrics.alarms.clone(), gaps);
-    vital::spawn("the task that limits the archives", limits);
     vital::spawn("the task that tells the archives of moves", follow_moves(archives.clone(), watches::places(cluster.meta())));
 }
 
@@ -143,31 +150,5 @@ async fn follow_moves(archives: Archives, mut places: watch::Receiver<Arc<Meta>>
     while places.changed().await.is_ok() {
         let meta = places.borrow_and_update().clone();
         archives.note_moves(!meta.topology().shards_to_move().is_empty());
-    }
-}
-
-/// Applies the settings `archive_bytes_max` and `archive_days` to the archives whenever they change in meta.
-async fn follow_limits(
-    archives: Archives,
-    mut meta: watch::Receiver<Arc<Meta>>,
-    own: ServiceSettings,
-    alarms: Alarms,
-    gaps: watch::Receiver<ClockGaps>,
-) {
-    let read = |service: &ServiceSettings| ServiceTerms::read(service, &own).0.limits;
-    let mut service = meta.borrow_and_update().service().clone();
-    archives.limit(read(&service).archive_bytes_max);
-    while meta.changed().await.is_ok() {
-        let now = meta.borrow_and_update().service().clone();
-        if now == service {
-            continue;
-        }
-        let (before, limits) = (read(&service), read(&now));
-        archives.limit(limits.archive_bytes_max);
-        let is_time_sure = !alarms.is_raised(Alarm::ClockWrong) && !alarms.is_raised(Alarm::TimeAhead);
-        if limits.archive_days != before.archive_days && is_time_sure {
-            archives.expire(limits.archive_days, gaps.borrow().clone(), ticks::wall_clock());
-        }
-        service = now;
     }
 }

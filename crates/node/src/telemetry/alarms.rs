@@ -32,6 +32,8 @@ pub enum Alarm {
     StopWaits,
     /// The cluster's last backup was made at this node, and had no space for the uploaded files.
     BackupIncomplete,
+    /// A lowered limit or a jump of a clock will erase more than a day's data.
+    ErasurePending,
     /// Something that the node depends on does not work.
     Failing(Dependency),
     /// Rooms are guarded, but this node has no backend to ask.
@@ -62,7 +64,7 @@ pub enum Alarm {
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 32] = [
+const NAMES: [(Alarm, &str); 33] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::DiskStalled, "disk_stalled"),
     (Alarm::CheckpointSlow, "checkpoint_slow"),
@@ -72,6 +74,7 @@ const NAMES: [(Alarm, &str); 32] = [
     (Alarm::MovesBlocked, "moves_blocked"),
     (Alarm::StopWaits, "stop_waits"),
     (Alarm::BackupIncomplete, "backup_incomplete"),
+    (Alarm::ErasurePending, "erasure_pending"),
     (Alarm::Failing(Dependency::DataDirectory), "data_directory_failing"),
     (Alarm::Failing(Dependency::Bucket), "bucket_failing"),
     (Alarm::Failing(Dependency::Ldap), "ldap_failing"),

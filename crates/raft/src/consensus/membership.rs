@@ -36,18 +36,22 @@ pub(crate) async fn add_learner(replica: &Arc<Replica>, node: NodeId) -> Result<
     change(replica, Change::AddNodes(BTreeMap::from([(node.0, EmptyNode::new())])), true).await
 }
 
-/// Makes a learner a voter, once it has caught up.
-pub(crate) async fn promote(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommitted> {
+/// Makes `learners` voters in one change, once they have caught up.
+pub(crate) async fn promote(replica: &Arc<Replica>, learners: &[NodeId]) -> Result<(), NotCommitted> {
     let _alone = begin(replica).await?;
     let (voters, nodes) = members(replica);
-    if voters.contains(&node) {
+    let new: Vec<NodeId> = learners.iter().copied().filter(|node| !voters.contains(node)).collect();
+    if new.is_empty() {
         return Ok(());
     }
-    if !nodes.contains(&node) {
-        return Err(refused(format!("node {node} is not a learner of this group: add it as a learner first")));
+
+    for node in &new {
+        if !nodes.contains(node) {
+            return Err(refused(format!("node {node} is not a learner of this group: add it as a learner first")));
+        }
+        caught_up(replica, *node).await?;
     }
-    caught_up(replica, node).await?;
-    change_voters(replica, None, Some(node)).await
+    change_voters(replica, None, &new).await
 }
 
 /// Replaces a voter with a learner in one change, once the learner has caught up.
@@ -64,7 +68,7 @@ pub(crate) async fn replace(replica: &Arc<Replica>, old: NodeId, new: NodeId) ->
         return Err(refused(format!("node {new} is not a learner of this group: add it as a learner first")));
     }
     caught_up(replica, new).await?;
-    change_voters(replica, Some(old), Some(new)).await
+    change_voters(replica, Some(old), &[new]).await
 }
 
 /// Removes a voter or learner. If `node` is this leader itself, it only transfers its leadership and returns `NotLeader`, so that
@@ -76,7 +80,7 @@ pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId) -> Result<(), N
         if voters.len() == 1 {
             return Err(refused(format!("node {node} is the last voter of this group")));
         }
-        change_voters(replica, Some(node), None).await
+        change_voters(replica, Some(node), &[]).await
     } else if nodes.contains(&node) {
         change(replica, Change::RemoveNodes(BTreeSet::from([node.0])), false).await
     } else {
@@ -122,11 +126,11 @@ fn members(replica: &Replica) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
 }
 
 /// Removes the voter `old`, and adds `new`. A leader that leaves only hands over, and its successor passes the gate again.
-async fn change_voters(replica: &Arc<Replica>, old: Option<NodeId>, new: Option<NodeId>) -> Result<(), NotCommitted> {
+async fn change_voters(replica: &Arc<Replica>, old: Option<NodeId>, new: &[NodeId]) -> Result<(), NotCommitted> {
     check_is_member(replica)?;
 
     let planned_from = replica.voters();
-    let future = planned_from.iter().copied().filter(|voter| Some(*voter) != old).chain(new).collect();
+    let future = planned_from.iter().copied().filter(|voter| Some(*voter) != old).chain(new.iter().copied()).collect();
     let successors = gate::pass(replica, &future).await?;
 
     // Another node may have led during the wait.

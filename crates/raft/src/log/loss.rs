@@ -38,26 +38,54 @@ struct LaterFrames {
 /// the lost writes.
 pub(crate) fn accept_loss(settings: LogSettings, keep_copy_in: &Path) -> Result<Report, LogError> {
     let settings = settings.within_limits();
-    let mut replay = Replay::new(&settings);
-    let read = replay.all().map(drop).and_then(|()| recovery::check_complete(&settings, &replay.index));
-    let damage = match read {
-        Ok(()) => return Ok(Report::default()),
-        Err(damage @ LogError::Damaged { .. }) => damage,
-        Err(other) => return Err(other),
-    };
-    refuse_foreign(&settings)?;
-    let mut report = Report { lost: vec![format!("Log: {damage}.")] };
-    let (next_frame, mut index) = (replay.next_frame.unwrap_or(1), replay.index);
-    let later = scan_later_frames(&settings, &mut index, next_frame)?;
+    let Some(intact) = Intact::read(&settings)? else { return Ok(Report::default()) };
+
     copy(&settings.dir, keep_copy_in)?;
-    if later.frames > 0 {
-        report
-            .lost
-            .push(format!("Log: {} later frames are readable, but unusable without the frames before them.", later.frames));
+    rewrite(&settings, &intact.index, intact.next_frame)?;
+    Ok(intact.report)
+}
+
+/// Writes what [`accept_loss`] would keep as a new log into the empty directory `dir`, and leaves the corrupt log as it is.
+pub(crate) fn copy_intact(settings: LogSettings, dir: &Path) -> Result<LogSettings, LogError> {
+    let settings = settings.within_limits();
+    let Some(intact) = Intact::read(&settings)? else { return Ok(settings) };
+
+    let copy = LogSettings { dir: dir.to_owned(), ..settings };
+    rewrite(&copy, &intact.index, intact.next_frame)?;
+    Ok(copy)
+}
+
+/// The usable part of a corrupt log.
+struct Intact {
+    index: Index,
+    /// Higher than the number of any frame in the corrupt log.
+    next_frame: u64,
+    report: Report,
+}
+
+impl Intact {
+    /// `None` if the log is not corrupt.
+    fn read(settings: &LogSettings) -> Result<Option<Intact>, LogError> {
+        let mut replay = Replay::new(settings);
+        let read = replay.all().map(drop).and_then(|()| recovery::check_complete(settings, &replay.index));
+        let damage = match read {
+            Ok(()) => return Ok(None),
+            Err(damage @ LogError::Damaged { .. }) => damage,
+            Err(other) => return Err(other),
+        };
+        refuse_foreign(settings)?;
+
+        let mut report = Report { lost: vec![format!("Log: {damage}.")] };
+        let (next_frame, mut index) = (replay.next_frame.unwrap_or(1), replay.index);
+        let later = scan_later_frames(settings, &mut index, next_frame)?;
+        if later.frames > 0 {
+            let frames = later.frames;
+            report.lost.push(format!("Log: {frames} later frames are readable, but unusable without the frames before them."));
+        }
+
+        cut(&mut index, &later, &mut report);
+        Ok(Some(Intact { index, next_frame: next_frame.max(later.last_frame + 1), report }))
     }
-    cut(&mut index, &later, &mut report);
-    rewrite(&settings, &index, next_frame.max(later.last_frame + 1))?;
-    Ok(report)
 }
 
 impl fmt::Display for Report {

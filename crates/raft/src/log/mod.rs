@@ -39,7 +39,7 @@ use shared::Shared;
 
 pub(crate) use conclave_segments::segment::check_formats;
 pub(crate) use error::LogError;
-pub(crate) use loss::accept_loss;
+pub(crate) use loss::{accept_loss, copy_intact};
 
 /// The maximum bytes of an entry: 1 MiB of payload plus overhead. An entry is cached, written and sent in one piece.
 pub(crate) const ENTRY_BYTES_MAX: usize = 1024 * 1024 + 64 * 1024;

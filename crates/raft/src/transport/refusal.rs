@@ -25,8 +25,8 @@ pub(super) enum Refusal {
     )]
     NotAMember(NodeId),
     #[error(
-        "node {0} was removed from this cluster, or its invitation has expired: shut it down and delete its directory. It \
-         can join again under a new id."
+        "node {0} was removed from this cluster, or its invitation has expired: shut it down, and keep its directory until \
+         the cluster is healthy. The machine can join again under a new id."
     )]
     Removed(NodeId),
     #[error(

@@ -311,7 +311,7 @@ pub struct GroupLine {
     pub preferred: Option<u32>,
     /// The nodes whose replicas vote.
     pub voters: Vec<u32>,
-    /// The nodes whose replicas are catching up.
+    /// The nodes whose replicas do not vote: they are catching up, or keep a copy for a sole voter.
     pub learners: Vec<u32>,
     /// The nodes that are to become voters. Meta's other learners stay learners for good.
     #[serde(default)]
@@ -341,9 +341,10 @@ impl GroupLine {
         [&self.voters, &self.learners, &self.incoming].iter().any(|nodes| nodes.contains(&node))
     }
 
-    /// Whether the group is getting another voter. Older nodes report only learners, which in a shard are all future voters.
+    /// Whether the group is getting another voter. Older nodes report only learners, so those of a shard count too, unless
+    /// they stay beside a sole voter.
     pub fn is_moving(&self) -> bool {
-        !self.incoming.is_empty() || self.shard.is_some() && !self.learners.is_empty()
+        !self.incoming.is_empty() || self.shard.is_some() && self.voters.len() > 1 && !self.learners.is_empty()
     }
 
     /// Whether the group's leader answered the status request. Another node's report of a leader does not count, as it may be

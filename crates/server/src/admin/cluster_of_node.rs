@@ -126,11 +126,11 @@ pub(super) async fn own_view(node: &Node) -> ClusterStatus {
     };
     let preferred = meta.topology().preferred_homes();
     let meta_voters = meta.topology().meta_voters();
-    let of_meta = with_incoming(line(None, Some(node.cluster.meta_group()), meta_voters.clone(), None), meta_voters);
+    let of_meta = with_incoming(line(None, Some(node.cluster.meta_group()), meta_voters.clone(), None), meta_voters, &meta);
     let shards = (0..meta.topology().shards()).map(|shard| {
         let placement = meta.topology().placement(shard).cloned().unwrap_or_default();
         let line = line(Some(shard), node.cluster.group(shard), placement.voters, node.hub.home_of(shard));
-        GroupLine { preferred: preferred.get(&shard).copied(), ..with_incoming(line, placement.target) }
+        GroupLine { preferred: preferred.get(&shard).copied(), ..with_incoming(line, placement.target, &meta) }
     });
 
     let groups = std::iter::once(of_meta).chain(shards).collect();
@@ -167,9 +167,11 @@ async fn inventories(node: &Node) -> BTreeMap<u32, Option<NodeInventory>> {
     running.into_iter().zip(answers).collect()
 }
 
-fn with_incoming(line: GroupLine, mut wanted_voters: Vec<u32>) -> GroupLine {
-    wanted_voters.retain(|node| !line.voters.contains(node));
-    GroupLine { incoming: wanted_voters, ..line }
+/// The learner of a sole voter counts as incoming until the group has it.
+fn with_incoming(line: GroupLine, mut target: Vec<u32>, meta: &Meta) -> GroupLine {
+    let future = meta.topology().voters_among(&line.voters, &target);
+    target.retain(|node| !line.voters.contains(node) && (future.contains(node) || !line.learners.contains(node)));
+    GroupLine { incoming: target, ..line }
 }
 
 /// Builds a node's row in the cluster status. `answer` is `None` if the node did not respond, and `Some(None)` if it responded

@@ -40,6 +40,7 @@ pub mod settings;
 pub mod suspensions;
 pub mod teams;
 pub mod tokens;
+pub mod trash;
 pub mod undrain;
 pub mod upkeep;
 pub mod verify;
@@ -160,6 +161,9 @@ protocol::requests! {
     "ban_del": bans::BanDel => Done as "done";
     "ban_show": bans::BanShow => bans::BanShown as "ban";
     "list_bans": bans::ListBans => Page<bans::BanLine> as "bans";
+    "trash_list": trash::TrashList => Page<trash::TrashLine> as "trash";
+    "trash_undo": trash::TrashUndo => Obeyed as "obeyed";
+    "trash_erase": trash::TrashErase => Obeyed as "obeyed";
     "token_add": tokens::TokenAdd => NewToken as "token_made";
     "token_list": tokens::TokenList => tokens::TokenLines as "tokens";
     "token_del": tokens::TokenDel => tokens::TokenDeleted as "token_deleted";
@@ -201,6 +205,7 @@ pub(crate) fn calls() -> Vec<Call> {
         audit::calls,
         bans::calls,
         reports::calls,
+        trash::calls,
         feed::calls,
     ];
     lists.into_iter().flat_map(|calls| calls()).collect()

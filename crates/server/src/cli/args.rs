@@ -15,9 +15,9 @@ use super::settings::SettingsCommand;
 use super::token::TokenCommand;
 use super::user::UserCommand;
 use crate::admin::operations::announcements::SendAnnouncement;
-use crate::admin::operations::audit::AuditList;
 use crate::admin::operations::upkeep::SetLogLevel;
-use crate::args::{DevArgs, NodeArgs, Serve, WhichNode, WithJson, WithNode, log_directives};
+use crate::args::{DevArgs, NodeArgs, Serve, WhichNode, WithNode, log_directives};
+use crate::cli::audit::AuditArgs;
 
 /// A clustered group-chat (MUC) server for XMPP.
 #[derive(Parser, Debug)]
@@ -79,12 +79,15 @@ pub enum Command {
     /// Ban users of other servers from all rooms and accounts.
     #[command(after_help = NODE_HELP)]
     Ban(NodeArgs<BanCommand>),
+    /// Undo the end of a room, or the lowering of a limit.
+    #[command(after_help = NODE_HELP)]
+    Trash(NodeArgs<super::trash::TrashCommand>),
     /// Create, list and delete HTTP API tokens.
     #[command(after_help = NODE_HELP)]
     Token(NodeArgs<TokenCommand>),
     /// Print what admins, commands and API tokens have done, oldest first.
     #[command(after_help = NODE_HELP)]
-    Audit(WithNode<WithJson<AuditList>>),
+    Audit(AuditArgs),
     /// List users' reports of spam and abuse, oldest first. Needs the setting `reports_to`
     Reports(super::reports::ReportsArgs),
     /// Create and verify backups, and restore a backup into a new cluster.

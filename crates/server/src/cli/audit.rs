@@ -1,15 +1,31 @@
 //! `conclave audit`: prints the audit trail.
 
+use std::path::PathBuf;
+
+use clap::Args;
 use conclave_xmpp::Timestamp;
 
 use crate::admin::call::CliError;
 use crate::admin::operations::audit::{AuditLine, AuditList};
 use crate::args::{WithJson, WithNode};
-use crate::cli::listing;
+use crate::cli::{backup, listing};
 
-pub fn run(WithNode { request, node }: &WithNode<WithJson<AuditList>>) -> Result<String, CliError> {
-    let WithJson { request: filter, form } = request;
-    let mut lines: Vec<AuditLine> = listing::all(node, |after| AuditList { after, ..filter.clone() })?;
+#[derive(Args, Debug)]
+pub struct AuditArgs {
+    /// Read the rows of this backup, and ask no node; - for standard input
+    #[arg(long, value_name = "FILE")]
+    backup: Option<PathBuf>,
+    #[command(flatten)]
+    list: WithNode<WithJson<AuditList>>,
+}
+
+pub fn run(asked: &AuditArgs) -> Result<String, CliError> {
+    let WithNode { request: WithJson { request: filter, form }, node } = &asked.list;
+    let mut lines: Vec<AuditLine> = match &asked.backup {
+        Some(file) => filter.matches(&backup::meta_of(file)?, None).collect(),
+        None => listing::all(node, |after| AuditList { after, ..filter.clone() })?,
+    };
+
     // A terminal shows the end of a long output.
     lines.reverse();
 

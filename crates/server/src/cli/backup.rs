@@ -3,7 +3,8 @@
 mod check;
 mod create;
 mod extract;
-pub(super) mod output;
+mod output;
+pub mod prune;
 mod restore;
 mod salvage;
 
@@ -12,11 +13,15 @@ use std::io::{self, BufReader, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use conclave_cluster::meta::Meta;
 use conclave_config::Need;
 use conclave_node::storage::backup::Omissions;
+use conclave_node::storage::backup::{BackupReader, read_meta};
 
 use crate::admin::call::CliError;
 use crate::args::WhichNode;
+use crate::cli::bulk::NodeDisk;
+use prune::Retention;
 
 const HELP: &str = "A backup contains the password keys of all accounts, so consider encrypting it:
 
@@ -36,18 +41,21 @@ pub struct Backup {
 #[derive(Subcommand, Debug)]
 pub enum BackupCommand {
     /// Back up the whole cluster while it runs, from any node. The backup contains everything acknowledged before it started
-    Create {
-        /// The output file, created readable only by its owner; - for standard output
-        file: PathBuf,
-        #[command(flatten)]
-        files: FileOptions,
-        #[command(flatten)]
-        node: WhichNode,
-    },
-    /// Verify that a backup is intact, and show what it contains
+    Create(CreateArgs),
+    /// Verify that a backup is intact and whole, and show what it contains
     Check {
         /// The backup file; - for standard input
         file: PathBuf,
+        /// Exit with 0 also if the backup lacks messages or files that no node could read
+        #[arg(long)]
+        accept_loss: bool,
+    },
+    /// Delete old backups, as `create --keep` does. For a job that gets its backups through a pipe
+    Prune {
+        /// The name of any backup of the series; the file need not exist
+        file: PathBuf,
+        #[command(flatten)]
+        retention: Retention,
     },
     /// Restore a backup into an empty directory, which becomes the first node of a new cluster
     Restore {
@@ -56,6 +64,9 @@ pub enum BackupCommand {
         /// The address at which other nodes will connect to this one, such as 10.0.0.1:7400; not needed for a single node
         #[arg(long, value_name = "HOST:PORT")]
         peer: Option<String>,
+        /// Take the certificate and the ACME account, which no backup has, from this data directory of a stopped node
+        #[arg(long, value_name = "DIR")]
+        certificate_from: Option<PathBuf>,
         #[command(flatten)]
         node: WhichNode,
     },
@@ -89,6 +100,22 @@ pub enum BackupCommand {
 }
 
 #[derive(Args, Debug)]
+pub struct CreateArgs {
+    /// The output file, created readable only by its owner; - for standard output
+    pub file: PathBuf,
+    #[command(flatten)]
+    pub files: FileOptions,
+    /// Count the backup as made also if it lacks messages or files that no node could read. By default, it becomes
+    /// FILE.incomplete, and the command exits with 1
+    #[arg(long)]
+    pub accept_loss: bool,
+    #[command(flatten)]
+    pub retention: Retention,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+#[derive(Args, Debug)]
 pub struct FileOptions {
     /// Add the uploaded files without checking the free space. By default, the backup has them if they fit
     #[arg(long, conflicts_with_all = ["no_files", "free_bytes"])]
@@ -106,10 +133,14 @@ pub struct FileOptions {
 
 pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {
     match &asked.command {
-        BackupCommand::Create { file, files, node } => create::create(file, files, node, out),
+        BackupCommand::Create(asked) => create::create(asked, out),
         BackupCommand::Extract { file, folder, rooms } => extract::extract(file, folder, rooms, out),
-        BackupCommand::Check { file } => check::check(file, out),
-        BackupCommand::Restore { file, peer, node } => restore::restore(file, peer.clone(), &node.directory()?, out),
+        BackupCommand::Check { file, accept_loss } => check::check(file, *accept_loss, out),
+        BackupCommand::Prune { retention, .. } if !retention.is_set() => Err(refused("give --keep or --keep-days".to_owned())),
+        BackupCommand::Prune { file, retention } => retention.of_unverified_files().prune(file, &NodeDisk::usual()),
+        BackupCommand::Restore { file, peer, certificate_from, node } => {
+            restore::restore(file, peer.clone(), certificate_from.as_deref(), &node.directory()?, out)
+        }
         BackupCommand::Salvage { accept_loss: _, without_shards, no_files, file, dirs } => {
             salvage::salvage(file, dirs, Omissions { shards: without_shards, files: *no_files }, out)
         }
@@ -119,6 +150,12 @@ pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {
 /// Whether `file` is `-`, which stands for standard input or output.
 fn is_standard(file: &Path) -> bool {
     file.as_os_str() == "-"
+}
+
+/// Reads the accounts, the settings and the audit trail of a backup.
+pub(super) fn meta_of(file: &Path) -> Result<Meta, CliError> {
+    let read = BackupReader::open(open(file)?).and_then(|(_, reader)| read_meta(reader));
+    read.map_err(|error| refused(format!("{} {error}", name_of(file))))
 }
 
 fn open(file: &Path) -> Result<Box<dyn Read>, CliError> {

@@ -21,6 +21,7 @@ use conclave_config::Need;
 use conclave_node::membership;
 use conclave_node::storage::{archives, new_history};
 use conclave_raft::OpenError;
+use conclave_xmpp::Feature;
 
 pub(super) use self::drain::drain_for_restart;
 pub(super) use self::wait::await_local_node;
@@ -30,6 +31,7 @@ use crate::admin::operations::cluster::{Invite, RepairTime, Upgrade};
 use crate::admin::operations::undrain::Undrain;
 use crate::args::{AsJson, NodeArgs, WhichNode};
 use crate::cli::{first_line, listing};
+use crate::complaint::complain;
 use crate::terminal;
 
 #[derive(Subcommand, Debug)]
@@ -76,7 +78,7 @@ pub enum ClusterCommand {
     Upgrade,
     /// Take the time of the shards back to the present, after a wrong clock has put it ahead. Messages keep their dates
     RepairTime(RepairTime),
-    /// Discard data that disk corruption has made unreadable; only for a stopped node that has always run alone. The damaged
+    /// Discard data that disk corruption has made unreadable; only for a stopped node that has no peers. The damaged
     /// files are kept
     AcceptLoss {
         /// Discard and delete only the unreadable messages in room archives. Works on any stopped node. After its next start,
@@ -222,7 +224,14 @@ fn upgrade(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
         Upgraded { from, to } if from == to => {
             format!("the feature level is already {to}, and no node supports a higher one")
         }
-        Upgraded { from, to } => format!("the feature level is {to} now; it was {from}"),
+        Upgraded { from, to } => {
+            if Feature::Trash.exists_at(to) && !Feature::Trash.exists_at(from) {
+                complain(
+                    &"to let destroyed rooms and lowered limits be undone for three days: `conclave settings set undo_hours 72`",
+                );
+            }
+            format!("the feature level is {to} now; it was {from}")
+        }
     };
     writeln!(out, "{said}").map_err(CliError::Output)
 }

@@ -13,6 +13,7 @@ pub(super) mod progress;
 pub(super) mod report;
 pub mod room_file;
 mod room_import;
+mod room_merge;
 pub mod user_import;
 
 use std::sync::{Mutex, Once};

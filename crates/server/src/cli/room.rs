@@ -22,6 +22,7 @@ use crate::admin::rooms::{RoomRow, RoomShown};
 use crate::admin::{RoomChanged, SocketRequest};
 use crate::args::{AsJson, ListArgs, NodeArgs, WhichNode, WithJson};
 use crate::cli::listing::json;
+use crate::cli::trash;
 use crate::terminal;
 
 #[derive(Subcommand, Clone, Debug)]
@@ -87,13 +88,13 @@ pub enum RoomCommand {
     Idle {
         #[command(flatten)]
         request: RoomIdle,
-        /// Permanently destroy these rooms and all their data
+        /// Destroy these rooms with all their data, which waits in the trash
         #[arg(long)]
         destroy: bool,
         #[command(flatten)]
         form: AsJson,
     },
-    /// Permanently destroy a room and all its data; its occupants are notified
+    /// Destroy a room with all its data, which waits in the trash; its occupants are notified
     #[command(after_help = DESTROY_HELP)]
     Destroy(RoomDestroy),
 }
@@ -125,7 +126,7 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<RoomCommand>, out: &mut impl Wr
             change(node, &create, " created")
         }
         RoomCommand::Set { room, options, form } if options.is_empty() => lists::options(RoomShow { room }, node, &form),
-        RoomCommand::Set { room, options, .. } => change(node, &RoomSet { room, options: grouped(options) }, " changed"),
+        RoomCommand::Set { room, options, .. } => set(node, &RoomSet { room, options: grouped(options) }),
         RoomCommand::Affiliations(WithJson { request, form }) => lists::affiliations(&request, node, &form),
         RoomCommand::Affiliate(set) => {
             change(node, &set, &format!(": the affiliation of {} is {} now", set.jid, set.affiliation))
@@ -144,7 +145,7 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<RoomCommand>, out: &mut impl Wr
         RoomCommand::Retract(retract) => change(node, &retract, ": message retracted"),
         RoomCommand::Idle { request, destroy: false, form } => idle::list(request.days, node, &form),
         RoomCommand::Idle { request, destroy: true, form } => idle::destroy(request.days, node, &form, out),
-        RoomCommand::Destroy(destroy) => change(node, &destroy, " destroyed"),
+        RoomCommand::Destroy(destroy) => trash::with_warning(node, &destroy.room, || change(node, &destroy, " destroyed")),
     }?;
     out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
@@ -153,6 +154,21 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<RoomCommand>, out: &mut impl Wr
 fn change(node: &WhichNode, request: &impl SocketRequest<Output = RoomChanged>, done: &str) -> Result<String, CliError> {
     let RoomChanged { room, .. } = obtain(node, request)?;
     Ok(terminal::line(&format!("{room}{done}")))
+}
+
+/// An empty room ends when it stops being persistent.
+fn set(node: &WhichNode, request: &RoomSet) -> Result<String, CliError> {
+    if !request.options.keys().any(|name| name.ends_with("persistentroom")) {
+        return change(node, request, " changed");
+    }
+
+    trash::with_advice(node, &request.room, || {
+        let RoomChanged { room, .. } = obtain(node, request)?;
+        let has_ended =
+            obtain(node, &RoomShow { room: room.clone() }).is_ok_and(|shown| shown.home_answered && shown.exists.is_none());
+        let done = if has_ended { "destroyed, because it is empty and no longer persistent" } else { "changed" };
+        Ok(terminal::line(&format!("{room} {done}")))
+    })
 }
 
 /// Groups the values by option name, so a repeated option gets several values.

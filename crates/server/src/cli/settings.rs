@@ -24,6 +24,9 @@ pub enum SettingsCommand {
         /// Exit with 1 unless the setting still has this value, as `settings list` shows it
         #[arg(long, value_name = "VALUE")]
         old: Option<String>,
+        /// Erase at once what the new value of a limit hides. By default, that waits in the trash for `undo_hours`
+        #[arg(long)]
+        now: bool,
     },
 }
 
@@ -38,11 +41,11 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<SettingsCommand>) -> Result<Str
                 settings.iter().map(|line| terminal::line(format!("{:width$}  {}", line.key, line.value).trim_end())).collect()
             }
         }
-        SettingsCommand::Set { key, values, old } => {
+        SettingsCommand::Set { key, values, old, now } => {
             let value = values.join(" ");
             let SettingChanged { from, to, warning } = match old.clone() {
-                Some(old) => obtain(node, &CompareAndSet { key: key.clone(), value, old })?,
-                None => obtain(node, &SetSetting { key: key.clone(), value })?,
+                Some(old) => obtain(node, &CompareAndSet { key: key.clone(), value, old, now: *now })?,
+                None => obtain(node, &SetSetting { key: key.clone(), value, now: *now })?,
             };
 
             if let Some(warning) = warning {

@@ -12,7 +12,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use super::members::NodeLayout;
 use super::{ACCOUNTS, ADMIN, DOMAIN, DevError, PASSWORD};
 use crate::admin::client::AdminClient;
-use crate::admin::cluster::ClusterStatus;
+use crate::admin::cluster::{ClusterStatus, GroupLine};
 use crate::admin::operations::accounts::{UserAdd, UserList, UserPassword};
 use crate::admin::operations::admins::GrantAdmin;
 use crate::admin::operations::cluster::GetClusterStatus;
@@ -94,7 +94,7 @@ pub(super) async fn prepare_urls(place: &NodeLayout, port: u16) -> Result<(), De
 
     for (key, url) in urls {
         let value = std::env::var(variable_of(key)).unwrap_or(url);
-        let request = SetSetting { key: key.to_owned(), value };
+        let request = SetSetting { key: key.to_owned(), value, now: false };
         let dir = place.dir.clone();
         let response = blocking(move || ask_leader(&dir, &request, Instant::now() + COMPLETE_MAX)).await?;
 
@@ -159,9 +159,13 @@ fn missing(nodes: &[(NodeLayout, Option<SocketAddr>)]) -> Result<Option<String>,
 
 /// Describes the first Raft group that lacks a leader or a replica.
 fn lacking(status: &ClusterStatus, nodes: usize) -> Option<String> {
-    let replicas = nodes.min(REPLICAS);
-    let group =
-        status.groups.iter().find(|group| group.leader.is_none() || group.voters.len() < replicas || group.is_moving())?;
+    // The second of two nodes stays a learner.
+    let has_few = |group: &GroupLine| {
+        let learners = if nodes < REPLICAS { group.learners.len() } else { 0 };
+        group.voters.len() + learners < nodes.min(REPLICAS)
+    };
+
+    let group = status.groups.iter().find(|group| group.leader.is_none() || has_few(group) || group.is_moving())?;
     let name = group.shard.map_or_else(|| "meta".to_owned(), |shard| format!("shard {shard}"));
     Some(match group.leader {
         None => format!("{name} has no leader"),

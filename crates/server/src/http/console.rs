@@ -64,6 +64,7 @@ const FILES: &[File] = embed![
     "pages/settings.js",
     "pages/spreadsheet.js",
     "pages/spreadsheet_files.js",
+    "pages/trash.js",
     "session.js",
     "styles/cluster.css",
     "styles/controls.css",

@@ -29,6 +29,7 @@ use conclave_node::shards::probes::{ProbeServer, Probes};
 use conclave_node::shards::shard_task::{Cleared, Replicas};
 use conclave_node::shards::{home_terms, shard_task};
 use conclave_node::storage::archives::{self, Archives, ArchivesServer};
+use conclave_node::storage::erasure::{Erasure, ErasureService};
 use conclave_node::storage::files::{self, Files, FilesService};
 use conclave_node::storage::scrub::Scrubber;
 use conclave_node::storage::{checkpoints, new_history, restore, space};
@@ -53,6 +54,7 @@ pub(super) struct Parts {
     pub hub: Arc<Hub>,
     pub replicas: Arc<Replicas>,
     pub archives: Archives,
+    pub erasure: Arc<Erasure>,
     pub inventories: Inventories,
     pub transfers: Arc<Transfers>,
     pub probes: Probes,
@@ -97,6 +99,7 @@ pub(super) async fn start(
     let standby = Standby::default();
     let probes = Probes::new(&settings.dir, metrics.alarms.clone(), replicas.clone());
     let forwarding = Forwarding::default();
+    let erasure_service = ErasureService::default();
     let scrubber = Scrubber::new(&settings.dir, archives.clone(), files_service.clone());
     let inventories = Inventories {
         replicas: replicas.clone(),
@@ -108,6 +111,7 @@ pub(super) async fn start(
         .add_service(standby.service())
         .add_service(forwarding.service())
         .add_service(files_service.server())
+        .add_service(erasure_service.server())
         .add_service(InventoryServer::new(inventories.clone()))
         .add_service(ProbeServer::new(probes.clone()))
         .add_service(StandingServer::new(standing.clone()))
@@ -124,7 +128,7 @@ pub(super) async fn start(
     let files = Files::start(settings, bucket, &cluster, &metrics, archives.refill.clone()).map_err(ClusterError::Failed)?;
     files_service.open(&files);
     register_missing_bytes(&metrics, archives.clone(), &files);
-    space::watch(settings, &cluster, &archives, &metrics, probes.clock_gaps());
+    space::watch(settings, &cluster, &archives, &metrics);
     checkpoints::watch(cluster.raft().clone(), replicas.unsaved.clone(), &metrics);
     standing.open(cluster.raft());
     vital::spawn(
@@ -132,6 +136,9 @@ pub(super) async fn start(
         probes.clone().run(cluster.clone(), metrics.commit_seconds.clone(), archives.clone()),
     );
     probes.compared().await;
+    let erasure =
+        Erasure::start(settings, &cluster, (archives.clone(), files.clone()), metrics.alarms.clone(), probes.clock_gaps());
+    erasure_service.open(&erasure);
     cluster.watch_seeds(metrics.alarms.clone()).await;
     let sessions = Arc::new(clients::session_table(&settings.limits, cluster.me().borrow().node, metrics.clone()));
     let accounts = Arc::new(AccountStore::new(cluster.clone(), settings.domain.clone(), settings.password_iterations));
@@ -160,6 +167,7 @@ pub(super) async fn start(
         metrics: metrics.clone(),
         archives: archives.clone(),
         files: files.clone(),
+        erasure: erasure.clone(),
         probes: probes.clone(),
         asker: backend.map(|backend| Arc::new(backend) as Arc<dyn Asker>),
     };
@@ -188,7 +196,20 @@ pub(super) async fn start(
     let help = "Start of the oldest among the last scrubs of this node's replicas, in seconds since the Unix epoch; 0 if one has had none";
     metrics.register_seconds("verified_timestamp", help, move || Some(scrubber.verified_at_ms().unwrap_or(0) / 1000));
     let transfers = Transfers::start(files, hub.clone());
-    Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, inventories, transfers, probes, forwarding, metrics })
+    Ok(Parts {
+        cluster,
+        accounts,
+        sessions,
+        hub,
+        replicas,
+        archives,
+        erasure,
+        inventories,
+        transfers,
+        probes,
+        forwarding,
+        metrics,
+    })
 }
 
 fn register_missing_bytes(metrics: &Metrics, archives: Archives, files: &Arc<Files>) {

@@ -95,7 +95,7 @@ async fn no_node_starts_on_an_interrupted_restore_which_can_then_be_repeated() {
     let said = refusal(settings, dir.path()).await;
     assert!(said.contains("`conclave backup restore` has not finished"), "{said}");
 
-    let repeated = restore(&data, None, std::io::empty()).err();
+    let repeated = restore(&data, Default::default(), std::io::empty()).err();
     assert!(matches!(repeated, Some(RestoreError::Backup(_))), "the directory is refused: {repeated:?}");
 }
 

@@ -10,6 +10,7 @@ mod probes;
 mod sanctions;
 mod site;
 mod table;
+mod trash;
 
 use std::time::Instant;
 

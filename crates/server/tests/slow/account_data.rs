@@ -43,11 +43,11 @@ pub fn restore(backup: &str, machine: &Path) -> Serving {
     CONCLAVE.serve(machine, WITHOUT_TLS)
 }
 
-/// Adds a second node, and waits until it votes in all groups.
+/// Adds a second node, and waits until it has all data.
 pub fn add_node(first: &Serving, machine: &Path) -> Serving {
     first.admin().invite(&machine.join("data"));
     let second = CONCLAVE.serve(machine, WITHOUT_TLS);
-    second.admin().await_voter();
+    second.admin().await_replicas();
     second
 }
 

@@ -269,6 +269,22 @@ fn no_backup_or_salvage_has_a_key_and_a_restored_cluster_orders_anew() {
 }
 
 #[test]
+fn a_restore_takes_the_certificate_from_an_old_directory_and_needs_no_ca() {
+    let mut site = Site::running(1, NINETY_DAYS);
+    let first = site.await_certificate(&[]);
+    let [backup, old] = ["backup", "old"].map(|name| site.cluster.root().join(name));
+    site.cluster.admin(1).command("backup create").arg(&backup).execute().success();
+
+    site.cluster.crash([1]);
+    std::fs::rename(&site.cluster[1].data, &old).unwrap();
+    site.inject("/dir", Fault::Down);
+
+    site.cluster.admin(1).command("backup restore").arg(&backup).arg("--certificate-from").arg(&old).execute().success();
+    site.cluster.start_unbalanced([1]);
+    assert_eq!((site.await_certificate(&[]), site.issued()), (first, 1));
+}
+
+#[test]
 fn a_taken_port_a_wrong_url_and_an_unreachable_ca_are_named() {
     let taken = TcpListener::bind(own_address()).unwrap();
     let taken = taken.local_addr().unwrap();

@@ -74,6 +74,8 @@ fn what_was_said_outlives_the_node_and_what_was_retracted_does_not() {
         "<iq type='set' id='d' to='annals@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query></iq>",
     );
     owner.until("type='result'/>");
+    assert!(has("<body>night</body>"), "it waits in the trash");
+    node.admin().run("trash erase annals").success();
     within(LIMIT, "the deletion of what was said in a destroyed room", || (!has("<body>night</body>")).then_some(()));
 }
 

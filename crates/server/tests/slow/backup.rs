@@ -158,7 +158,7 @@ fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
     let other = dir.path().join("other");
     node.admin().invite(&other.join("data"));
     let other = CONCLAVE.serve(&other, WITHOUT_TLS);
-    other.admin().await_voter();
+    other.admin().await_replicas();
     assert_eq!(check(&other).last(), kept.last());
     assert_eq!(archived(&mut log_in(&other, "user")), all);
 }

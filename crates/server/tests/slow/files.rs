@@ -8,7 +8,7 @@ use conclave_preload::{Disk, LimitedVolume, Orders};
 use conclave_server::admin::client::AdminClient;
 use conclave_server::admin::cluster::ClusterStatus;
 use conclave_server::admin::operations::cluster::RemoveNode;
-use conclave_testkit::{STEP_LIMIT, Serving, within};
+use conclave_testkit::{Execute, STEP_LIMIT, Serving, within};
 use rustix::process::Signal;
 
 use crate::common::files::{Response, bytes, on_disk, serve, uploader, web};
@@ -197,7 +197,14 @@ fn a_backup_has_the_records_and_by_default_the_bytes() {
         CONCLAVE.run(&dir.join("data"), &["backup", "restore", &backup]).success();
         serve(dir, "", &[])
     };
-    let whole = restored(whole_dir.path(), &[], "the backup lacks 1 of 2 files");
+
+    let earlier = dir.path().join("earlier");
+    fs::write(&earlier, "an earlier backup").unwrap();
+    node.admin().fails(&format!("backup create {}", earlier.display()), "earlier.incomplete");
+    assert_eq!(fs::read_to_string(&earlier).unwrap(), "an earlier backup");
+    CONCLAVE.command(&["backup", "check"]).arg(dir.path().join("earlier.incomplete")).execute().failure();
+
+    let whole = restored(whole_dir.path(), &["--accept-loss"], "the backup lacks 1 of 2 files");
     let bare = restored(bare_dir.path(), &["--no-files"], "lacks 2 of 2 files: to add them, back up with `--files`");
     whole.admin().await_status_with("no replica has 1 of the uploaded files");
     slot.get(web(&whole)).has(&picture);
@@ -209,20 +216,23 @@ fn a_backup_has_the_records_and_by_default_the_bytes() {
 }
 
 #[test]
-fn a_backup_leaves_out_files_that_would_take_the_nodes_reserve_and_raises_an_alarm() {
+fn a_backup_spares_the_nodes_reserve_and_files_that_do_not_fit_raise_an_alarm() {
     let dir = tempfile::tempdir().unwrap();
     let mut node = serve(dir.path(), "", &[]);
     uploader(&node).upload(web(&node), &bytes(MIB));
     let data = node.dir.clone();
     let backup = dir.path().join("backup").display().to_string();
-    let back_up = |flags: &[&str]| CONCLAVE.run(&data, &[&["backup", "create", &backup], flags].concat()).outcome();
+    let back_up = |flags: &[&str]| CONCLAVE.run(&data, &[&["backup", "create", "/dev/null"], flags].concat()).outcome();
 
     // Twice this reserve is more than the disk has free.
     let reserve = conclave_raft::directory::Volume::of(&data).unwrap().free / 4 * 3;
     let settings = format!("{WITH_METRICS}limits.disk_reserve_bytes = {reserve}");
     node.end(Signal::TERM);
     node = serve(dir.path(), &settings, &[]);
-    let (is_made, said) = back_up(&[]);
+    node.admin().fails(&format!("backup create {backup}"), "the node on this disk needs the last");
+    assert!(fs::read_dir(dir.path()).unwrap().flatten().all(|entry| !entry.file_name().to_string_lossy().contains("backup")));
+
+    let (is_made, said) = back_up(&["--free-bytes", "2000000"]);
     assert!(is_made && said.contains("2 MB of uploaded files did not fit") && said.contains("with 0 of 1 uploaded"), "{said}");
     Monitor::of(&node).await_alarm("backup_incomplete", true);
 

@@ -29,6 +29,8 @@ pub struct OfflinePage {
     /// The size of the messages that are read.
     pub bytes: usize,
     wanted: Vec<(u64, Pending)>,
+    /// Expired messages from this time on are only hidden. They stay pending, in case the operator raises the limit again.
+    kept_since: Timestamp,
 }
 
 /// A part of an account's pending messages that has at most one message.
@@ -54,11 +56,11 @@ enum Body {
 
 impl OfflinePage {
     /// An empty page. `state` must be the committed state, because only that has the true indexes.
-    pub fn of(state: &BoundSessions, account: &BareJid) -> OfflinePage {
+    pub fn of(state: &BoundSessions, account: &BareJid, kept_since: Timestamp) -> OfflinePage {
         let offline = state.unheld(account).filter(|(_, pending)| pending.can_wait());
         let wanted: Vec<_> = offline.take(MESSAGES_MAX + 1).cloned().collect();
         debug_assert!(wanted.windows(2).all(|pair| pair[0].1.last < pair[1].0), "pending ranges overlap");
-        OfflinePage { account: account.clone(), messages: Vec::new(), has_more: false, bytes: 0, wanted }
+        OfflinePage { account: account.clone(), messages: Vec::new(), has_more: false, bytes: 0, wanted, kept_since }
     }
 
     /// Fills the page from the account's archive. Unarchived messages get their place, and still need [`OfflinePage::fill_in`].
@@ -88,6 +90,13 @@ impl OfflinePage {
     ) -> Result<(), S::Damage> {
         let (mut next, last) = indexes.into_inner();
         let range = Wanted { before: Some(last + 1), since: retention.since, max: READ_MESSAGES, ..Wanted::default() };
+
+        if Some(self.kept_since) < retention.since {
+            let first = |since| source.page(&Wanted { after: next.checked_sub(1), since, max: 1, ..range });
+            if first(Some(self.kept_since))?.messages.first().is_some_and(|oldest| Some(oldest.time) < retention.since) {
+                next = first(retention.since)?.messages.first().map_or(last + 1, |shown| shown.index);
+            }
+        }
 
         while next <= last && !self.has_more {
             let records = source.page(&Wanted { after: next.checked_sub(1), ..range })?.messages;

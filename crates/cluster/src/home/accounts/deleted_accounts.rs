@@ -167,6 +167,7 @@ impl Accounts {
 
         let is_cleared = home.has_capacity()
             && self.clear_rooms(home, rooms, account)
+            && rooms.clear_trash(home, account)
             && self.clear_contacts(home, account)
             && self.clear_files(home, account);
         if is_cleared {

@@ -1,8 +1,8 @@
 //! Logs the changes of the records of files. The rules are in `conclave_accounts::files`.
 
 use conclave_accounts::RemoteStanza;
-use conclave_accounts::files::{FileAction, FileId};
-use conclave_muc::{Context, Service};
+use conclave_accounts::files::{FileAction, FileId, FileRecord, FileStage, expired_until};
+use conclave_muc::{ClockTime, Context, Service};
 use conclave_xmpp::{BareJid, Iq, Jid, Stanza, upload};
 
 use super::Accounts;
@@ -59,16 +59,22 @@ impl Accounts {
     }
 
     /// The answer waits for the entries in flight and for a barrier, so the record in it is committed.
-    pub fn ask_file(&mut self, home: &mut HomeContext, id: FileId, action: FileAction, asking: Asking<'_>) {
+    pub fn ask_file(&mut self, home: &mut HomeContext, id: FileId, action: FileAction, asking: Asking<'_>, context: &Context) {
         self.decide(home, |decision| decision.change_file(id, action));
-        let record = home.speculative_accounts().files.get(&id).cloned();
+
+        let hidden_until = expired_until(home.shared.clock.0, context.service.uploads.days);
+        let is_hidden = |record: &FileRecord| matches!(record.stage, FileStage::Stored(_)) && Some(record.since) <= hidden_until;
+        let record = home.speculative_accounts().files.get(&id).filter(|record| !is_hidden(record)).cloned();
         home.tell(asking, Verdict::File(record.map(Box::new)));
     }
 
-    /// Ends unused slots, and the files that are older than `days`.
+    /// Ends unused slots, and the files that are older than `days` and may be erased.
     pub fn expire_files(&mut self, home: &mut HomeContext, days: u32) {
         if home.serves() {
-            let expired = home.speculative_accounts().files.expired(home.shared.clock.0, days).take(ENDS_PER_TICK).collect();
+            let clock = home.shared.clock.0;
+            let erasable = home.shared.cutoffs.files(expired_until(clock, days).map(ClockTime));
+            let expired =
+                home.speculative_accounts().files.expired(clock, erasable.map(|until| until.0)).take(ENDS_PER_TICK).collect();
             self.end_files(home, expired);
         }
     }

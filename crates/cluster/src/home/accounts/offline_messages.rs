@@ -76,14 +76,15 @@ impl Accounts {
         let data = home.shard.sessions.data(&account);
         let listed = data.offline.entries();
         let now = home.shared.clock.0;
+        let kept_since = home.shared.cutoffs.messages_kept_since();
 
         let wanted = if listed.is_empty() && data.tracked_since.is_some() {
             let is_allowed = self.charges.allows_page(&account, now);
-            is_allowed.then(|| ArchiveWanted::Offline(OfflinePage::of(&home.shard.sessions, &account)))
+            is_allowed.then(|| ArchiveWanted::Offline(OfflinePage::of(&home.shard.sessions, &account, kept_since)))
         } else {
             let bytes = listed.iter().map(|(_, bytes)| u64::from(*bytes)).sum();
             let is_allowed = self.charges.allows_offline(&account, bytes, now);
-            is_allowed.then(|| ArchiveWanted::Indexes(listed.iter().map(|(index, _)| *index).collect()))
+            is_allowed.then(|| ArchiveWanted::Indexes { indexes: listed.iter().map(|(index, _)| *index).collect(), kept_since })
         };
         let Some(wanted) = wanted else { return self.end_fetch(home, &account) };
 

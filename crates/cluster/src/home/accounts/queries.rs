@@ -10,7 +10,7 @@ use conclave_accounts::features::pending::OfflinePage;
 use conclave_accounts::features::reports::listing::ReportCursor;
 use conclave_accounts::{AccountIq, Payloads, QueryOutcome, Serial};
 use conclave_xmpp::archive::{self, AccountMessage, ArchiveRequest, InMemory, MessageSource, Retention};
-use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Jid, Session, Stanza, StanzaError};
+use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Jid, Session, Stanza, StanzaError, Timestamp};
 
 use super::Accounts;
 use crate::delivery::answer::{Answer, Verdict};
@@ -105,7 +105,11 @@ pub struct ArchiveJob {
 pub(super) enum ArchiveWanted {
     Page(Box<AccountIq>, ArchiveRequest),
     DirectChats(Box<DirectChats>),
-    Indexes(Vec<u64>),
+    /// Offline messages. An expired one from `kept_since` on is left out, so that it stays listed.
+    Indexes {
+        indexes: Vec<u64>,
+        kept_since: Timestamp,
+    },
     Offline(OfflinePage),
     ExportAfter(u64),
     Reports(ReportCursor),
@@ -152,9 +156,16 @@ impl ArchiveJob {
             ArchiveWanted::ExportAfter(after) => ExportPage::archive(source, *after, retention).map(ReadResult::Exported),
             ArchiveWanted::Reports(cursor) => cursor.read(source, retention).map(ReadResult::Exported),
             ArchiveWanted::Offline(page) => page.clone().read(source, retention).map(ReadResult::Offline),
-            ArchiveWanted::Indexes(indexes) => {
-                let read = |index: &u64| Ok((*index, source.at(*index)?.filter(|message| Some(message.time) >= retention.since)));
-                indexes.iter().map(read).collect::<Result<_, _>>().map(ReadResult::Messages)
+            ArchiveWanted::Indexes { indexes, kept_since } => {
+                let mut messages = Vec::new();
+                for index in indexes {
+                    match source.at(*index)? {
+                        Some(message) if Some(message.time) >= retention.since => messages.push((*index, Some(message))),
+                        Some(hidden) if hidden.time >= *kept_since => {}
+                        _ => messages.push((*index, None)),
+                    }
+                }
+                Ok(ReadResult::Messages(messages))
             }
         }
     }

@@ -4,6 +4,7 @@ use conclave_muc::Service;
 use conclave_xmpp::Feature;
 
 use super::Rooms;
+use crate::erasure::Erasable;
 use crate::home::context::HomeContext;
 use crate::home::scan::Scan;
 
@@ -15,7 +16,8 @@ impl Rooms {
     /// Proposes to delete expired messages from the next page of rooms. `now` is the home's monotonic time in milliseconds.
     pub fn trim_histories(&mut self, home: &mut HomeContext, service: &Service, now: u64) {
         let is_due = home.serves() && home.has(Feature::HistoryExpiry) && now >= self.next_trim;
-        let Some(before) = service.archives_since(home.shared.time).filter(|_| is_due) else { return };
+        let erasable = home.shared.cutoffs.messages(service.archives_since(home.shared.time));
+        let Some(before) = erasable.filter(|_| is_due).map(Erasable::before) else { return };
 
         // The cursor moves only after a whole page. So the next tick repeats a page for which the log had no capacity.
         let mut scan = if self.trim_scan.is_running() { self.trim_scan.clone() } else { Scan::begin() };

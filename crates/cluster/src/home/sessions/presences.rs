@@ -58,6 +58,7 @@ impl Sessions {
             | ShardChange::Pack { .. }
             | ShardChange::BackendSettings(_)
             | ShardChange::TeamRevision(_)
+            | ShardChange::Trash(_)
             | ShardChange::Room { .. }
             | ShardChange::Lost(_)
             | ShardChange::User { .. } => return,

@@ -82,6 +82,7 @@ fn of_room(room: RoomState) {
         occupants: _,     // `Grant::Session`, and `Room::unseating`
         affiliates: _,    // each join and read judges them; a deletion clears them
         config: _,
+        is_recoverable: _,
         muted: _,
         locked: _,
         locked_until: _,

@@ -60,6 +60,14 @@ impl Topology {
         }
     }
 
+    /// The target of a shard whose move is withdrawn. A sole voter keeps the learners that are not `failing`.
+    pub fn without_move(&self, voters: &[u32], target: &[u32], failing: &[u32]) -> Vec<u32> {
+        if !self.keeps_sole_voter(voters, target) {
+            return voters.to_vec();
+        }
+        target.iter().copied().filter(|node| voters.contains(node) || !failing.contains(node)).collect()
+    }
+
     /// A node that is being removed may keep a replica, but gets none.
     fn is_valid_target(&self, at: &Placement, nodes: &[u32]) -> bool {
         let may_have = |node: &u32| self.nodes.get(node).is_some_and(|entry| entry.holds_replicas() || at.has(*node));
@@ -99,17 +107,46 @@ impl Planner<'_> {
         }
 
         let learners = added(&at.voters, &at.target);
-        let fails =
-            |node: &u32| !self.topology.runs(*node) || self.topology.is_leaving(*node) || self.disks.runs_short(*node, shard);
-        let has_majority = self.has_running_majority(&at.voters);
-        if learners.iter().any(fails) || (has_majority && !self.has_running_majority(&at.target)) {
-            self.list(shard, at.target.clone(), at.voters.clone(), MoveReason::Withdrawn, MoveStage::Due);
-            return self.targets.set(shard, at.voters.iter().copied().collect());
+        if self.topology.future_voters(at) == at.voters {
+            return learners.into_iter().for_each(|learner| self.review_lasting_learner(learner, shard, at));
         }
 
-        learners.iter().for_each(|node| self.count_copy(*node, shard, at));
+        // A sole voter needs no learner to serve, and one that is down may have the only other copy.
+        let is_alone = self.topology.keeps_sole_voter(&at.voters, &at.target);
+        let awaits_return = is_alone && !self.topology.members().any(|(node, entry)| entry.serves() && !at.has(node));
+        let fails = |node: &u32| {
+            (!self.topology.runs(*node) && !awaits_return)
+                || self.topology.is_leaving(*node)
+                || self.disks.runs_short(*node, shard)
+        };
+
+        let failing: Vec<u32> = learners.iter().copied().filter(fails).collect();
+        let has_majority = self.has_running_majority(&at.voters);
+        if !failing.is_empty() || (has_majority && !is_alone && !self.has_running_majority(&at.target)) {
+            return self.withdraw(shard, at, self.topology.without_move(&at.voters, &at.target, &failing));
+        }
+
+        learners.iter().filter(|node| self.topology.runs(**node)).for_each(|node| self.count_copy(*node, shard, at));
         let stage = if has_majority { MoveStage::Begun } else { MoveStage::Blocked(Obstacle::NoMajority) };
         self.list(shard, at.voters.clone(), at.target.clone(), self.reason_of_begun(at), stage);
+    }
+
+    /// The learner of a sole voter keeps its place while it is down, because it has the only other copy.
+    fn review_lasting_learner(&mut self, learner: u32, shard: u16, at: &Placement) {
+        if self.disks.is_whole(learner, shard) || !self.topology.runs(learner) {
+            return;
+        }
+
+        if self.disks.runs_short(learner, shard) {
+            self.withdraw(shard, at, at.voters.clone());
+        } else {
+            self.count_copy(learner, shard, at);
+        }
+    }
+
+    fn withdraw(&mut self, shard: u16, at: &Placement, to: Vec<u32>) {
+        self.targets.set(shard, to.iter().copied().collect());
+        self.list(shard, at.target.clone(), to, MoveReason::Withdrawn, MoveStage::Due);
     }
 
     /// Meta does not log the reason, so this infers it.
@@ -186,14 +223,16 @@ impl Planner<'_> {
         if let Some(obstacle) = self.against_any_change(shard) {
             return MoveStage::Blocked(obstacle);
         }
-        if !self.has_running_majority(to) {
+        let voters = self.topology.placement(shard).map_or(&[][..], |at| &at.voters);
+        let future = self.topology.voters_among(voters, to);
+        if !self.has_running_majority(&future) {
             return MoveStage::Blocked(Obstacle::NoMajority);
         }
 
         // Only a removal gives up a running replica while one that stays may have a bad link or disk.
         let drops_running = reason != MoveReason::Leaving && added(to, from).iter().any(|node| self.topology.runs(*node));
-        let sound = to.iter().filter(|node| self.disks.has_reported(**node)).count();
-        if sound * 2 <= to.len() || (drops_running && to.iter().any(|node| self.is_unresponsive(*node))) {
+        let sound = future.iter().filter(|node| self.disks.has_reported(**node)).count();
+        if sound * 2 <= future.len() || (drops_running && to.iter().any(|node| self.is_unresponsive(*node))) {
             return MoveStage::Blocked(Obstacle::Unresponsive);
         }
 

@@ -44,6 +44,32 @@ impl Topology {
         if self.wants_five_replicas() && self.against_five_replicas().is_none() { REPLICAS_MAX } else { REPLICAS }
     }
 
+    /// Which of a group's `target` nodes should vote, if `voters` do now.
+    ///
+    /// Two voters stop when either fails, so a sole voter stays alone until there is a third node. Its second node is a learner.
+    pub fn voters_among(&self, voters: &[u32], target: &[u32]) -> Vec<u32> {
+        if self.keeps_sole_voter(voters, target) && target.len() < REPLICAS { voters.to_vec() } else { target.to_vec() }
+    }
+
+    /// Whether the group has one voter, which stays, and which takes no single second voter.
+    pub fn keeps_sole_voter(&self, voters: &[u32], target: &[u32]) -> bool {
+        self.has(Feature::SoleVoters) && matches!(voters, [sole] if target.contains(sole))
+    }
+
+    /// The nodes from which a shard's messages and files can be read and repaired: its voters, and the learners of a sole voter.
+    pub fn copy_holders(&self, shard: u16) -> &[u32] {
+        let Some(at) = self.placement(shard) else { return &[] };
+        if self.keeps_sole_voter(&at.voters, &at.target) { &at.target } else { &at.voters }
+    }
+
+    /// The nodes that should vote in a shard.
+    pub fn future_voters(&self, at: &Placement) -> Vec<u32> {
+        match at.maker {
+            Some(maker) => self.voters_among(&[maker], &at.target),
+            None => self.voters_among(&at.voters, &at.target),
+        }
+    }
+
     /// The changes that spread the shards without a placement evenly over the nodes.
     pub(in crate::meta) fn place_new_shards(&self) -> Vec<MetaChange> {
         let new: BTreeSet<u16> = (0..self.head.shards).filter(|shard| !self.placements.contains_key(shard)).collect();
@@ -62,7 +88,10 @@ impl Topology {
 
         let place = |shard: u16| {
             let target = targets.listed(shard);
-            let maker = Some(target[usize::from(shard) % target.len()]);
+
+            // The first node is the sole voter of meta, and all groups must fail together.
+            let has_sole_voter = self.has(Feature::SoleVoters) && target.len() < REPLICAS;
+            let maker = Some(target[if has_sole_voter { 0 } else { usize::from(shard) % target.len() }]);
             MetaChange::Place(shard, Placement { target, voters: Vec::new(), maker })
         };
         new.into_iter().map(place).collect()

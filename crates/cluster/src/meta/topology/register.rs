@@ -37,6 +37,8 @@ pub struct NodeEntry {
     pub absence: Option<Absence>,
     /// The node's relays for calls; `None` if it has reported no secret for them.
     pub relays: Option<NodeRelays>,
+    /// Whether the node ran when its removal began. Nobody has then accepted the loss of data that only it has.
+    pub awaits_copies: bool,
 }
 
 /// The membership state of a node.

@@ -52,7 +52,10 @@ impl Topology {
             return Ok(vec![MetaChange::Forget(node)]);
         }
         if entry.state == NodeState::Leaving {
-            return Ok(Vec::new());
+            // A repetition for a node that has gone down accepts the loss of what only that node has.
+            let accepts_loss = entry.awaits_copies && !entry.runs();
+            let accepted = NodeEntry { awaits_copies: false, ..entry.clone() };
+            return Ok(Vec::from_iter(accepts_loss.then_some(MetaChange::Node(node, accepted))));
         }
         if !self.members().any(|(other, entry)| other != node && entry.serves()) {
             return Err(MetaRefusal::LastNode(node));
@@ -64,7 +67,8 @@ impl Topology {
         }
 
         let draining = entry.draining || !self.has(Feature::GradualRemovals);
-        Ok(vec![MetaChange::Node(node, NodeEntry { state: NodeState::Leaving, draining, ..entry.clone() })])
+        let awaits_copies = entry.runs() && self.has(Feature::SoleVoters);
+        Ok(vec![MetaChange::Node(node, NodeEntry { state: NodeState::Leaving, draining, awaits_copies, ..entry.clone() })])
     }
 
     /// The moves that have begun go on, and the planner then gives the node its share back.
@@ -78,7 +82,7 @@ impl Topology {
         if !self.has_shards(node) {
             return Err(MetaRefusal::RemovalEnds(node));
         }
-        Ok(vec![MetaChange::Node(node, NodeEntry { state: NodeState::Member, ..entry.clone() })])
+        Ok(vec![MetaChange::Node(node, NodeEntry { state: NodeState::Member, awaits_copies: false, ..entry.clone() })])
     }
 
     /// Drains and forgets the nodes whose last shard has gone. The leader delays the latter: see [`Topology::forgets_early`].

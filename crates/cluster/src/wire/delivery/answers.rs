@@ -8,7 +8,7 @@ use crate::delivery::answer::{Answer, BoundAt, FoundRoom, Replayed, RoomLine, Ve
 use crate::gateway::takeover::{RemotePage, RemoteSeat};
 use crate::wire::account_steps::fast_tokens;
 use crate::wire::journal::{decode_stanza, encode_stanza};
-use crate::wire::{events, file_records};
+use crate::wire::{events, file_records, trash};
 
 pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
     use proto::answer::Verdict as To;
@@ -40,6 +40,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::Notified { count, .. } => Some(To::Notified(*count)),
         Verdict::Events(page) => Some(To::Events(events::pages::encode_page(page).into())),
         Verdict::BackendSettings(settings) => Some(To::BackendSettings(events::encode_settings(settings).into())),
+        Verdict::Trash(answer) => Some(To::Trash(trash::encode_answer(answer).into())),
         Verdict::Teams(progress) => Some(To::Teams(teams::encode_progress(progress))),
         Verdict::Missed => Some(To::Missed(proto::Nothing {})),
         Verdict::Moved => Some(To::Moved(proto::Nothing {})),
@@ -110,6 +111,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::BackendSettings(settings)) => {
             events::decode_settings(&settings).map(Box::new).map_or(Verdict::Unreadable, Verdict::BackendSettings)
         }
+        Some(From::Trash(answer)) => trash::decode_answer(&answer).map(Box::new).map_or(Verdict::Unreadable, Verdict::Trash),
         Some(From::Teams(progress)) => {
             teams::decode_progress(&progress).map(Box::new).map_or(Verdict::Unreadable, Verdict::Teams)
         }

@@ -8,6 +8,7 @@ use super::{Decoded, accounts, card, decode_shard, full_jid, listings, proto, re
 use crate::delivery::request::{Request, RequestKind, Resume, Search, UnreadRequest, WhichSessions};
 use crate::delivery::room_list::WhichRooms;
 use crate::wire::sessions::to_priority;
+use crate::wire::trash;
 use crate::wire::{Undecodable, account_steps, events, file_records};
 
 pub(super) fn encode_request(request: &Request) -> proto::Request {
@@ -61,6 +62,7 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
         RequestKind::Unread(UnreadRequest { room, after, is_vouched_for }) => {
             To::Unread(proto::UnreadRequest { room: room.to_string(), after: after.clone(), is_vouched_for: *is_vouched_for })
         }
+        RequestKind::Trash(request) => To::Trash(trash::encode_request(request).into()),
         RequestKind::Teams(query) => To::Teams(teams::encode_query(query)),
         RequestKind::Gap(gap) => To::Gap(proto::Gap {
             domain: gap.domain.as_ref().map(ToString::to_string),
@@ -168,6 +170,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::Unread(proto::UnreadRequest { room, after, is_vouched_for }) => {
             RequestKind::Unread(UnreadRequest { room: BareJid::from_stored(&room), after, is_vouched_for })
         }
+        From::Trash(request) => RequestKind::Trash(Box::new(trash::decode_request(&request)?)),
         From::Teams(query) => RequestKind::Teams(Box::new(teams::decode_query(&query))),
         From::Gap(gap) => RequestKind::Gap(Gap {
             domain: gap.domain.as_deref().map(BareJid::from_stored),

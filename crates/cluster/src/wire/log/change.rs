@@ -211,6 +211,8 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
         | From::Pack(_)
         | From::BackendSettings(_)
         | From::TeamRevision(_)
+        | From::RestoreRoom(_)
+        | From::EraseRooms(_)
         | From::Ended(_)
         | From::Lost(_)
         | From::Moved(_)

@@ -27,6 +27,14 @@ impl ReplicaGuard for HeldRemovals {
         true
     }
 
+    async fn have_caught_up(&self, _: &RaftNode, _: u16, _: u32, _: &[u32]) -> bool {
+        true
+    }
+
+    async fn may_have_last_copies(&self, _: &RaftNode, _: u32) -> bool {
+        false
+    }
+
     async fn has_leftovers(&self, _: &RaftNode, _: u32) -> bool {
         false
     }
@@ -45,6 +53,14 @@ impl ReplicaGuard for RefusedRemovals {
         true
     }
 
+    async fn have_caught_up(&self, _: &RaftNode, _: u16, _: u32, _: &[u32]) -> bool {
+        true
+    }
+
+    async fn may_have_last_copies(&self, _: &RaftNode, _: u32) -> bool {
+        false
+    }
+
     async fn has_leftovers(&self, _: &RaftNode, _: u32) -> bool {
         false
     }
@@ -61,6 +77,14 @@ impl ReplicaGuard for Leftovers {
 
     async fn has_archive(&self, _: &RaftNode, _: u16, _: u32) -> bool {
         true
+    }
+
+    async fn have_caught_up(&self, _: &RaftNode, _: u16, _: u32, _: &[u32]) -> bool {
+        true
+    }
+
+    async fn may_have_last_copies(&self, _: &RaftNode, _: u32) -> bool {
+        false
     }
 
     async fn has_leftovers(&self, _: &RaftNode, _: u32) -> bool {

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::wire::{CountReply, CountRequest, DomainRooms, ShardRooms};
-use super::{Probes, client, peers};
+use super::{Probes, client};
 use crate::locks::Locked;
 use crate::membership::Cluster;
 use crate::shards::shard_task::PendingCount;
@@ -42,7 +42,7 @@ impl Probes {
     }
 
     async fn count(&self, cluster: &Cluster, PendingCount { shard, asked, rooms_max }: PendingCount) -> (u16, JobResult) {
-        let peers = peers(cluster).into_iter().filter(|node| !self.0.silent.locked().contains(node));
+        let peers = cluster.peers().into_iter().filter(|node| !self.0.silent.locked().contains(node));
         let replies = join_all(peers.map(|node| self.ask(cluster, node, &asked.query))).await;
         let answers = replies.into_iter().flatten().flat_map(|reply| reply.shards).filter_map(from_wire).collect();
         (shard, JobResult::Count { asked, answers, rooms_max })

@@ -21,6 +21,13 @@ pub const FILE: &str = "time";
 /// continues from the saved time. The node's time then lags by the downtime plus at most this interval.
 const SAVE_EVERY_MS: u64 = 60_000;
 
+/// The clock offsets of the peers that have answered.
+pub(super) struct PeerOffsets {
+    pub settled: Vec<i64>,
+    /// See [`Clocks::is_new`].
+    pub new: Vec<i64>,
+}
+
 pub(super) struct Time {
     clocks: Mutex<Clocks>,
     pub gaps: watch::Sender<ClockGaps>,
@@ -63,17 +70,27 @@ impl Time {
         self.clocks.locked().opinion().saturating_add(ticks::monotonic_ms())
     }
 
-    /// Whether a majority of the cluster's nodes agrees with the time that this node reports. `others` has the clock offsets of
-    /// the other nodes. `members` is the number of nodes, including this one.
-    pub fn is_confirmed(&self, others: &[i64], members: usize) -> bool {
+    /// See [`Clocks::is_new`].
+    pub fn is_new(&self) -> bool {
+        self.clocks.locked().is_new()
+    }
+
+    /// Whether a majority of the cluster's nodes agrees with the time that this node reports. `members` is the number of nodes,
+    /// including this one.
+    pub fn is_confirmed(&self, PeerOffsets { settled: others, .. }: &PeerOffsets, members: usize) -> bool {
         let own = self.clocks.locked().opinion();
         2 * (1 + others.iter().filter(|other| clocks::agree(own, **other)).count()) > members
     }
 
     /// Chooses the node's time, given the clock offsets of the other nodes. Returns an alarm text if the chosen time disagrees
     /// with the system clock.
-    pub fn compare(&self, others: &[i64], members: usize) -> Option<String> {
+    pub fn compare(&self, peers: &PeerOffsets, members: usize) -> Option<String> {
         let (mut clocks, wall) = (self.clocks.locked(), ticks::system_offset());
+
+        // A new cluster has only new clocks to choose from.
+        let others = if clocks.is_new() && peers.settled.is_empty() { &peers.new } else { &peers.settled };
+        clocks.join(&peers.settled, &peers.new, members);
+
         let before = clocks.opinion();
         clocks.compare(wall, others, members);
         if let Some(used) = self.edit_gaps(|gaps| clocks.track_gaps(gaps, before, others, ticks::monotonic_ms())) {
@@ -108,11 +125,11 @@ impl Time {
 
     /// Saves the current time to the file every `SAVE_EVERY_MS`. A failed write leaves an older time there. That is harmless: at
     /// its next start, the node merely overestimates its downtime. A node that `is_alone` syncs the file, because nothing else
-    /// could check its clock after a power loss.
+    /// could check its clock after a power loss. A new node saves nothing, or its next start would trust its unchecked clock.
     pub async fn save_if_due(&self, is_alone: bool) {
         let now = ticks::wall_clock();
         let now_ms = i64::try_from(now.0).unwrap_or(i64::MAX);
-        if now_ms.abs_diff(self.saved_ms.load(Ordering::Relaxed)) < SAVE_EVERY_MS {
+        if now_ms.abs_diff(self.saved_ms.load(Ordering::Relaxed)) < SAVE_EVERY_MS || self.is_new() {
             return;
         }
         self.saved_ms.store(now_ms, Ordering::Relaxed);

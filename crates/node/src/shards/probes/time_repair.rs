@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::wire::{RepairReply, RepairRequest};
-use super::{ANSWER_MAX, Probes, client, peers};
+use super::{ANSWER_MAX, Probes, client};
 use crate::membership::Cluster;
 use crate::shards::shard_task::ToShard;
 use crate::telemetry::alarms::Alarm;
@@ -99,7 +99,7 @@ impl Probes {
             Some((peer, reply.ok()?.ok()?.into_inner()))
         };
         let own = (cluster.me().borrow().node, self.repair(request));
-        [own].into_iter().chain(join_all(peers(cluster).into_iter().map(ask)).await.into_iter().flatten()).collect()
+        [own].into_iter().chain(join_all(cluster.peers().into_iter().map(ask)).await.into_iter().flatten()).collect()
     }
 }
 

@@ -22,7 +22,8 @@ impl ShardTask {
     /// Call this when the replica has loaded the state at `index`. What an old voter has missed is no copy, or each restart would
     /// lift the limit.
     pub(super) fn begin_replay(&mut self, index: Option<u64>) {
-        let is_moving = self.shared.meta.borrow().topology().placement(self.shard).is_some_and(|at| at.voters != at.target);
+        let meta = self.shared.meta.borrow().clone();
+        let is_moving = meta.topology().placement(self.shard).is_some_and(|at| at.voters != meta.topology().future_voters(at));
         if index.is_none() || is_moving || !self.is_voter() {
             self.replay = Replay::Joining(ticks::wall_clock());
             self.advance_replay();

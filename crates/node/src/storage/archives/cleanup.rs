@@ -10,8 +10,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use conclave_archive::{Archive, OwnerWipe, Record, evict};
+use conclave_cluster::erasure::Cutoffs;
+use conclave_muc::Service;
 use conclave_muc::archive::Archived;
-use conclave_muc::{ClockGaps, Service};
 use conclave_raft::fatal::stop;
 use conclave_xmpp::Timestamp;
 use tracing::info;
@@ -205,10 +206,9 @@ impl Files {
 
     /// Deletes the files that are older than `archive_days`. The clock may run ahead, which would delete files too early. So
     /// `now` is capped at the time of the newest message.
-    pub fn expire(&mut self, archive_days: u32, clock_gaps: ClockGaps, now: Timestamp) {
+    pub fn expire(&mut self, retention: &Service, cutoffs: Cutoffs, now: Timestamp) {
         let newest = self.shards.values().filter_map(Archive::newest_ms).max().unwrap_or(0);
-        let service = Service { archive_days, clock_gaps, ..Service::default() };
-        let Some(before) = service.archives_since(now.min(Timestamp(newest))) else { return };
+        let Some(before) = cutoffs.messages(retention.archives_since(now.min(Timestamp(newest)))) else { return };
         self.shard_numbers().into_iter().for_each(|shard| self.forget_before(shard, before));
     }
 

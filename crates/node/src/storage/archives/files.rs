@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use conclave_archive::{Archive, ArchiveReader, Loss, Merge, MergeError, Record};
+use conclave_cluster::erasure::Erasable;
 use conclave_raft::SyncTimer;
 use conclave_raft::directory::check_room;
 use conclave_raft::fatal::stop;
-use conclave_xmpp::Timestamp;
 use tracing::{error, info, warn};
 
 use super::cleanup::{Freeing, Pending, bytes_of};
@@ -96,7 +96,7 @@ impl Files {
         }
     }
 
-    pub fn tend(&mut self, shard: u16, before: Option<Timestamp>) {
+    pub fn tend(&mut self, shard: u16, before: Option<Erasable>) {
         // The cache would otherwise keep expired tombstones for ever.
         self.tombstones.remove(&shard);
 
@@ -105,10 +105,10 @@ impl Files {
         }
     }
 
-    pub fn forget_before(&mut self, shard: u16, before: Timestamp) {
+    pub fn forget_before(&mut self, shard: u16, erasable: Erasable) {
         let (dir, archive) = self.of(shard);
         let gone = archive
-            .expire(before.0, crate::ticks::wall_clock().0)
+            .expire(erasable.before().0, crate::ticks::wall_clock().0)
             .unwrap_or_else(|cause| stop(dir, "delete expired archive files in", &cause));
         if gone > 0 {
             info!(shard, "deleted {gone} archive files older than `archive_days`");

@@ -7,6 +7,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use conclave_cluster::Shard;
+use conclave_cluster::shard::trash::TrashedRoom;
 use conclave_muc::archive::{Archived, room_archive};
 use conclave_raft::Pair;
 use conclave_xmpp::BareJid;
@@ -120,7 +121,11 @@ pub(super) fn of_state(state: &Shard, pairs: &[Pair]) -> Vec<Named> {
     };
     let accounts =
         state.accounts().all_data().filter_map(|(account, data)| Some((data.archive?, Some(Owner::Account(account.clone())))));
-    pairs.iter().filter_map(named).chain(accounts).collect()
+    let trashed = state
+        .trash()
+        .after(0)
+        .filter_map(|(_, TrashedRoom { room, .. })| Some((room.archive()?, Some(Owner::Room(room.jid().clone())))));
+    pairs.iter().filter_map(named).chain(trashed).chain(accounts).collect()
 }
 
 #[cfg(test)]

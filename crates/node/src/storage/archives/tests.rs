@@ -6,6 +6,7 @@ mod wipes;
 
 use std::sync::Arc;
 
+use conclave_muc::Service;
 use conclave_muc::archive::{ArchiveRequest, ArchivedMessage, Retention, Selection, Tombstone};
 use conclave_muc::effect::GroupchatMessage;
 use conclave_xmpp::{BareJid, Fragment, Head, Iq, IqKind, Timestamp};
@@ -152,7 +153,7 @@ async fn damage_is_found_and_named_and_old_messages_go() {
     let (dir, archives) = start();
     archives.begin(7, 0);
     archives.keep(7, &[kept(4, "a"), kept(5, "b")]);
-    archives.tend(7, Some(Timestamp(5 * DAY_MS)));
+    archives.tend(7, Cutoffs::IMMEDIATE.messages(Some(Timestamp(5 * DAY_MS))));
     assert_eq!(said(&archives).await.unwrap(), "b", "the last one is not old");
     let (synced, done) = oneshot::channel();
     archives.synced(7, || synced.send(()).unwrap());
@@ -204,9 +205,9 @@ fn the_wipe_of_an_ended_room_lets_other_jobs_pass_but_no_checkpoint() {
 async fn fewer_days_delete_files_at_once_but_a_clock_that_is_ahead_deletes_none() {
     let (_dir, archives) = start();
     archives.keep(7, &[kept(4, "a"), kept(5, "b"), kept(6, "c")]);
-    archives.expire(2, Default::default(), Timestamp(400 * DAY_MS));
+    archives.expire(Service { archive_days: 2, ..Service::default() }, Cutoffs::IMMEDIATE, Timestamp(400 * DAY_MS));
     assert_eq!(said(&archives).await.unwrap(), "abc");
-    archives.expire(1, Default::default(), Timestamp(6 * DAY_MS));
+    archives.expire(Service { archive_days: 1, ..Service::default() }, Cutoffs::IMMEDIATE, Timestamp(6 * DAY_MS));
     assert_eq!(said(&archives).await.unwrap(), "bc");
     assert_eq!(archives.ask(|files| files.reader(7)).await.unwrap().floor(), 4, "it is not fetched again");
 }

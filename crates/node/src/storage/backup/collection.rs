@@ -47,10 +47,10 @@ pub async fn collect<W: Write + Send + 'static>(
     let begun = blocking(move || begin(to, &state, time)).await;
     let (mut writer, meta) = begun.map_err(|cause| unwritten(META, &cause))?;
     let mut blobs = Vec::new();
-    for (shard, placement) in (0..meta.topology().shards()).filter_map(|shard| Some((shard, meta.topology().placement(shard)?))) {
+    for shard in (0..meta.topology().shards()).filter(|shard| meta.topology().placement(*shard).is_some()) {
         let group = group_of(shard);
         let has_archive = meta.has(Feature::Archives);
-        let voters = placement.voters.iter().filter(|_| has_archive).map(|node| NodeId((*node).into()));
+        let voters = meta.topology().copy_holders(shard).iter().filter(|_| has_archive).map(|node| NodeId((*node).into()));
         let obtaining = obtain(raft, archives, shard, voters.collect());
         let obtained = if has_archive {
             let waited = keep_alive(writer, group, raft.backup_progress(), obtaining).await;
@@ -81,11 +81,12 @@ pub async fn collect<W: Write + Send + 'static>(
     let shortage = destination.check(writer.written_bytes(), blobs.iter().map(|blob| blob.size).sum()).err();
     // The files come last, so that the states stay seconds apart.
     if let Some(uploads) = uploads.filter(|_| shortage.is_none()) {
-        // In the order of their slots, new files do not come between old ones, which a store can then deduplicate.
-        blobs.sort_unstable();
-        for blob in blobs {
-            writer =
-                files::write(writer, uploads, blob).await.map_err(|cause| format!("a file could not be written: {cause}"))?;
+        let written = files::write_all(writer, uploads, blobs).await;
+        let unread;
+        (writer, unread) = written.map_err(|cause| format!("a file could not be written: {cause}"))?;
+
+        if meta.has(Feature::UnreadFileCounts) {
+            writer.note_unread_files(files::count_stored(raft, &unread).await);
         }
     }
     blocking(move || writer.end().map(drop)).await.map_err(|cause| format!("the backup could not be completed: {cause}"))?;

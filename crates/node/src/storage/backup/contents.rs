@@ -51,6 +51,8 @@ pub struct Contents {
     pub files: u64,
     /// The number of uploaded files in a bucket. No backup has their bytes.
     pub files_in_bucket: u64,
+    /// The number of uploaded files that should be in the backup, but that no node could read.
+    pub files_unread: u64,
 }
 
 impl BackupHeader {
@@ -114,7 +116,14 @@ impl Contents {
                 contents.count(group.group, &key, &value);
             }
         }
+
+        contents.files_unread = reader.unread_files;
         Ok(contents)
+    }
+
+    /// Whether the backup has all that it was meant to have. Files that were left out on purpose do not count.
+    pub fn is_whole(&self) -> bool {
+        self.lacks.is_empty() && self.files_unread == 0
     }
 
     pub fn count_archived(&mut self, archived: &ArchiveChunk) {

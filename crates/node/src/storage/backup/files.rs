@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use conclave_cluster::shard::stored_files::file_in;
 use conclave_files::{Blob, PIECE_BYTES};
-use conclave_raft::{GroupState, Pair};
+use conclave_raft::{GroupState, Pair, RaftNode};
 use sha2::{Digest, Sha256};
 
 use super::collection::blocking;
-use super::{FilePiece, Writer};
+use super::{FilePiece, Writer, group_of};
 use crate::storage::files::{DIR, Download, Files, blob_on_disk};
 
 /// How often a file is read at most: each of the three copies may be damaged.
@@ -28,18 +28,53 @@ pub(super) fn blob_in(shard: u16, (key, value): &Pair) -> Option<Blob> {
     blob_on_disk(shard, &file_in(key, value)?.1)
 }
 
-/// Writes one file. If no node can give it, the backup goes on without it; its reader counts such files.
-pub(super) async fn write<W: Write + Send + 'static>(
+/// Writes the files that some node can give, and returns the others.
+pub(super) async fn write_all<W: Write + Send + 'static>(
+    mut writer: Writer<W>,
+    files: &Arc<Files>,
+    mut blobs: Vec<Blob>,
+) -> io::Result<(Writer<W>, BTreeSet<Blob>)> {
+    // In the order of their slots, new files do not come between old ones, which a store can then deduplicate.
+    blobs.sort_unstable();
+
+    let mut unread = BTreeSet::new();
+    for blob in blobs {
+        let is_written;
+        (writer, is_written) = write(writer, files, blob).await?;
+        unread.extend((!is_written).then_some(blob));
+    }
+    Ok((writer, unread))
+}
+
+/// How many of these files the cluster still has. The others have expired or were deleted during the backup.
+pub(super) async fn count_stored(raft: &RaftNode, blobs: &BTreeSet<Blob>) -> u64 {
+    let mut ended = blobs.clone();
+    for shard in BTreeSet::from_iter(blobs.iter().map(|blob| blob.shard)) {
+        let stored = match raft.acknowledged_state(group_of(shard)).await {
+            Ok(state) => blocking(move || blobs_in(shard, &state)).await.ok(),
+            Err(_) => None,
+        };
+
+        match stored {
+            Some(stored) => stored.iter().for_each(|blob| _ = ended.remove(blob)),
+            None => ended.retain(|blob| blob.shard != shard),
+        }
+    }
+    (blobs.len() - ended.len()) as u64
+}
+
+/// Writes one file. Returns whether any node could give it.
+async fn write<W: Write + Send + 'static>(
     mut writer: Writer<W>,
     files: &Arc<Files>,
     blob: Blob,
-) -> io::Result<Writer<W>> {
+) -> io::Result<(Writer<W>, bool)> {
     for _ in 0..ATTEMPTS_MAX {
         let (mut download, mut offset) = (Download::from_replicas(files, blob, 0..blob.size), 0);
         let cause = loop {
             let piece = match download.next().await {
                 Ok(Some(bytes)) => FilePiece { blob, offset, bytes },
-                Ok(None) => return Ok(writer),
+                Ok(None) => return Ok((writer, true)),
                 Err(cause) => break cause,
             };
             offset += piece.bytes.len() as u64;
@@ -50,7 +85,7 @@ pub(super) async fn write<W: Write + Send + 'static>(
             break;
         }
     }
-    Ok(writer)
+    Ok((writer, false))
 }
 
 /// Writes files from the data directories of stopped nodes. Reports those without an intact copy through `say`.

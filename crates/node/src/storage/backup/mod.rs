@@ -35,8 +35,8 @@ pub use conclave_archive::Record;
 pub use contents::{BackupHeader, Contents};
 pub use destination::Destination;
 pub use reader::{ArchiveChunk, BackupReader, BackupSection, FilePiece, GroupHeader};
-pub use rooms::{BackedUpRoom, read_rooms};
-pub use salvage::{Omissions, SalvageError, salvage};
+pub use rooms::{BackedUpRoom, read_meta, read_rooms};
+pub use salvage::{Omissions, SalvageError, meta_in, salvage};
 pub use writer::Writer;
 
 #[allow(missing_docs, clippy::all)]

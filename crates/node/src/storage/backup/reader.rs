@@ -20,6 +20,8 @@ pub struct BackupReader<R> {
     /// The name of the part of the backup that is being read, for error messages.
     place: String,
     groups: u32,
+    /// What the end marker says; 0 until it has been read.
+    pub(super) unread_files: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -61,7 +63,8 @@ impl<R: Read> BackupReader<R> {
     /// # Errors
     /// The input is not a backup, or this version cannot read it.
     pub fn open(from: R) -> Result<(BackupHeader, BackupReader<R>), BackupError> {
-        let mut reader = BackupReader { from, checksums: Checksums::new(), place: "its header".to_owned(), groups: 0 };
+        let mut reader =
+            BackupReader { from, checksums: Checksums::new(), place: "its header".to_owned(), groups: 0, unread_files: 0 };
         let magic = reader.read(MAGIC.len()).map_err(|error| match error {
             BackupError::Cut { .. } => BackupError::Strange,
             other => other,
@@ -106,7 +109,10 @@ impl<R: Read> BackupReader<R> {
                 place: "the sequence of its parts".to_owned(),
                 reason: "some are missing, repeated or out of order".to_owned(),
             }),
-            Part::End(_) => Ok(None),
+            Part::End(end) => {
+                self.unread_files = end.unread_files;
+                Ok(None)
+            }
             _ => Err(self.damaged("its parts are out of order")),
         }
     }

@@ -1,4 +1,4 @@
-//! Reads single rooms from a backup.
+//! Reads single rooms, or meta, from a backup.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
@@ -6,17 +6,22 @@ use std::path::Path;
 
 use conclave_archive::{Archive, ArchiveReader};
 use conclave_cluster::ShardMap;
-use conclave_cluster::shard::stored_room;
+use conclave_cluster::meta::Meta;
+use conclave_cluster::shard::{stored_room, stored_trash};
+use conclave_cluster::wire::Undecodable;
 use conclave_muc::moving::ArchivePage;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{Context, Outcome, Room};
 use conclave_xmpp::{BareJid, Element, Timestamp, stanza_text};
 
 use super::{BackupError, BackupHeader, BackupReader, BackupSection, group_of, name_of};
+use crate::membership::META;
 use crate::storage::archives::{answer_from, repeat_wipes};
 
 pub struct BackedUpRoom {
     pub room: Room,
+    /// Whether the room had ended, and waited in the trash.
+    pub is_trashed: bool,
     /// What the backup lacks of the archive of the room's shard.
     pub lacks: Vec<String>,
     archive: ArchiveReader,
@@ -24,7 +29,7 @@ pub struct BackedUpRoom {
 }
 
 /// Reads a whole backup, and returns those of the `wanted` rooms that it has. A shard's archive precedes its state, which says whose
-/// the messages are. So the archives of the wanted shards are restored below `scratch`.
+/// the messages are. A room precedes those of its address in the trash, which begin with the newest. So the archives of the wanted shards are restored below `scratch`.
 pub fn read_rooms(
     (head, mut reader): (BackupHeader, BackupReader<impl Read>),
     wanted: &BTreeSet<BareJid>,
@@ -45,23 +50,54 @@ pub fn read_rooms(
                 lacks.extend(chunk.lacks);
             }
             BackupSection::Group(header) => {
-                let is_other = |key: &[u8]| !wanted.iter().any(|room| key.starts_with(&stored_room::prefix(room)));
+                let is_other = |key: &[u8]| {
+                    !key.starts_with(stored_trash::PREFIX)
+                        && !wanted.iter().any(|room| key.starts_with(&stored_room::prefix(room)))
+                };
                 let pairs = reader
                     .pairs()
                     .filter(|pair| !pair.as_ref().is_ok_and(|(key, _)| is_other(key)))
                     .collect::<Result<Vec<_>, _>>()?;
                 let Some((mut archive, lacks)) = shards.remove(&header.group) else { continue };
                 repeat_wipes(&mut archive).map_err(unwritten)?;
-                let rooms = stored_room::read(pairs.iter().map(|(key, value)| (&key[..], &value[..])))
-                    .map_err(|cause| BackupError::Damaged { place: name_of(header.group), reason: cause.to_string() })?;
-                let backed_up =
-                    |room| BackedUpRoom { room, lacks: lacks.clone(), archive: archive.reader(), context: context.clone() };
-                found.extend(rooms.into_values().map(backed_up));
+
+                let damaged =
+                    |cause: Undecodable| BackupError::Damaged { place: name_of(header.group), reason: cause.to_string() };
+                let records = || pairs.iter().map(|(key, value)| (&key[..], &value[..]));
+                let rooms =
+                    stored_room::read(records().filter(|(key, _)| !key.starts_with(stored_trash::PREFIX))).map_err(damaged)?;
+                let trash = stored_trash::read(records()).map_err(damaged)?;
+
+                let backed_up = |room, is_trashed| BackedUpRoom {
+                    room,
+                    is_trashed,
+                    lacks: lacks.clone(),
+                    archive: archive.reader(),
+                    context: context.clone(),
+                };
+                let trashed = trash.after(0).rev().map(|(_, trashed)| &trashed.room).filter(|room| wanted.contains(room.jid()));
+                found.extend(rooms.into_values().filter(|room| !room.is_absent()).map(|room| backed_up(room, false)));
+                found.extend(trashed.map(|room| backed_up(room.clone(), true)));
             }
             BackupSection::File(_) => {}
         }
     }
     reader.close().map(|()| found)
+}
+
+/// Reads a whole backup, and returns its meta.
+pub fn read_meta(mut reader: BackupReader<impl Read>) -> Result<Meta, BackupError> {
+    let mut records = Vec::new();
+    while let Some(section) = reader.next_section()? {
+        match section {
+            BackupSection::Group(header) if header.group == META => records = reader.pairs().collect::<Result<_, _>>()?,
+            BackupSection::Group(_) => reader.pairs().try_for_each(|pair| pair.map(drop))?,
+            BackupSection::Archive(_) | BackupSection::File(_) => {}
+        }
+    }
+
+    reader.close()?;
+    Meta::read(&records).map_err(|cause| BackupError::Damaged { place: name_of(META), reason: cause.to_string() })
 }
 
 impl BackedUpRoom {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use conclave_archive::{Conflict, Remains};
@@ -164,6 +164,15 @@ fn write_archive(
     let lost = (last < archived).then(|| format!("{}: messages from entry {last} to {archived}", name_of(group)));
     writer.archive(group, records, lost)?;
     Ok(remains.damaged)
+}
+
+/// The meta of one stopped node. Unlike that of a backup, it has the cluster's keys.
+///
+/// # Errors
+/// The directory is in use, or has no readable meta.
+pub fn meta_in(dir: &Path) -> Result<Meta, SalvageError> {
+    let found = open(&[dir.to_owned()], &mut drop)?;
+    Ok(best(&found, META, &mut drop, replay::meta).ok_or(SalvageError::NoMeta)?.state)
 }
 
 fn open(dirs: &[PathBuf], say: &mut dyn FnMut(String)) -> Result<Vec<Found>, SalvageError> {

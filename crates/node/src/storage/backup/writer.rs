@@ -27,6 +27,7 @@ pub struct Writer<W> {
     checksums: Checksums,
     groups: u32,
     written_bytes: u64,
+    unread_files: u64,
     /// The archive records whose part has not ended yet.
     buffered: wire::Records,
     boundaries: Boundaries,
@@ -62,6 +63,7 @@ impl<W: Write> Writer<W> {
             checksums: Checksums::new(),
             groups: 0,
             written_bytes: MAGIC.len() as u64,
+            unread_files: 0,
             buffered: wire::Records::default(),
             boundaries: Boundaries::default(),
         };
@@ -143,13 +145,19 @@ impl<W: Write> Writer<W> {
         self.put(Part::File(wire::FilePiece { blob: blob.to_string(), offset, bytes }))
     }
 
+    /// Marks the backup as incomplete, unless `count` is 0.
+    pub fn note_unread_files(&mut self, count: u64) {
+        self.unread_files = count;
+    }
+
     pub fn written_bytes(&self) -> u64 {
         self.written_bytes
     }
 
     pub fn end(mut self) -> io::Result<W> {
         self.flush_records()?;
-        self.put(Part::End(wire::End { groups: self.groups, hash: self.checksums.of_whole().into() }))?;
+        let hash = self.checksums.of_whole().into();
+        self.put(Part::End(wire::End { groups: self.groups, hash, unread_files: self.unread_files }))?;
         self.to.flush()?;
         Ok(self.to)
     }

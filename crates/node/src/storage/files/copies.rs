@@ -47,8 +47,13 @@ pub(super) enum Purpose {
 impl Files {
     /// The quorum of a shard, as far as meta knows it.
     pub(crate) fn quorum(&self, shard: u16) -> Quorum {
-        let at = self.cluster.meta().borrow().topology().placement(shard).cloned().unwrap_or_default();
-        Quorum([if at.voters.is_empty() { at.target.clone() } else { at.voters }, at.target])
+        let meta = self.cluster.meta().borrow().clone();
+        let at = meta.topology().placement(shard).cloned().unwrap_or_default();
+
+        // The learners of a sole voter get their votes only when they have all files.
+        let is_alone = meta.topology().keeps_sole_voter(&at.voters, &at.target);
+        let future = if is_alone { at.voters.clone() } else { meta.topology().future_voters(&at) };
+        Quorum([if at.voters.is_empty() { future.clone() } else { at.voters }, future])
     }
 
     /// Has the replicas fetch a blob from this node. Returns when a quorum has synced it. `held` is dropped after the last call.

@@ -92,7 +92,7 @@ fn refusals_say_what_is_wrong_and_what_to_do() {
         [dialled] node 2 answered at the address of node 3: correct the address of node 3
         [certificate] the peer claims to be node 2, but its certificate is not valid for node-2.test.invalid: give it that node's certificate
         [unknown] node 2 is not a known member yet: if it was invited, it is accepted as soon as this node learns of the invitation
-        [removed] unfit: node 2 was removed from this cluster, or its invitation has expired: shut it down and delete its directory. It can join again under a new id.
+        [removed] unfit: node 2 was removed from this cluster, or its invitation has expired: shut it down, and keep its directory until the cluster is healthy. The machine can join again under a new id.
         [other storage] unfit: node 2 restarted with an empty or different data directory (storage 23232323232323232323232323232323 instead of 22222222222222222222222222222222), so its vote is lost. Start it as a new node under a new id; if it has just joined, its token was already used for another directory.
         [short storage] invalid handshake: the storage id has 15 bytes instead of 16. The peer is not a Conclave node, or runs an incompatible version.
         [no run id] invalid handshake: the run id has 0 bytes instead of 16. The peer is not a Conclave node, or runs an incompatible version.

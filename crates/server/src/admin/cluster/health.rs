@@ -60,6 +60,10 @@ impl ClusterStatus {
             Fault::OnlyTwoNodes => "the cluster has only two nodes and loses quorum if either fails; add a third node to \
                 tolerate one failure"
                 .to_owned(),
+            Fault::SoleVoter(node) => format!(
+                "the cluster has only two nodes, and is as safe as one machine: it stops without node {node}, which alone votes, \
+                 and the loss of that disk can lose the last moments; add a third node to tolerate one failure"
+            ),
             Fault::Node(node, fault) => describe_node(*node, *fault),
             Fault::LostQuorum => "the missing nodes cannot be removed, because their shards have lost quorum. Restart them. If \
                 their disks are lost, recover the data of the other nodes with `conclave backup salvage`"

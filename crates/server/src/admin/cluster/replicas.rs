@@ -154,10 +154,10 @@ impl NodeLine {
     /// Whether the node runs, and its replica has all archived messages and files. A *whole* one may lack what no voter has.
     fn lacks_nothing(&self, shard: u16) -> bool {
         let Some(inventory) = &self.inventory else { return !self.is_away() };
-        // The node counts these over all its shards.
+        // An older node counts these only over all its shards.
         let has_lost_files = self.figures.as_ref().is_some_and(|figures| figures.files_lost > 0);
 
-        !has_lost_files && inventory.replica(shard).is_some_and(|replica| replica.gaps.is_none())
+        !has_lost_files && inventory.lacks_nothing(shard)
     }
 }
 
@@ -201,6 +201,7 @@ impl ClusterStatus {
                 applied_earlier: 9,
                 gaps: *gaps,
                 verified_at_ms: None,
+                has_lost_files: false,
             };
             line.inventory = Some(NodeInventory { replicas: vec![replica], bytes_per_second: 40_000_000, ..Default::default() });
         }

@@ -1,7 +1,7 @@
 //! Lists the audit trail.
 
 use clap::Args;
-use conclave_cluster::meta::{ActorKind, ApiRight, AuditOutcome, AuditRow};
+use conclave_cluster::meta::{ActorKind, ApiRight, AuditOutcome, AuditRow, Meta};
 use conclave_xmpp::Feature;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -98,6 +98,19 @@ pub struct AuditList {
     pub contains: Option<String>,
 }
 
+impl AuditList {
+    /// The rows with numbers `below` that pass the filters, newest first.
+    pub(crate) fn matches<'a>(&self, meta: &'a Meta, below: Option<u64>) -> impl Iterator<Item = AuditLine> + use<'a> {
+        let actor = self.actor.as_deref().unwrap_or_default().to_lowercase();
+        let text = self.contains.as_deref().unwrap_or_default().to_lowercase();
+
+        let of_actor =
+            meta.audit_trail().newest_first(below).filter(move |(_, row)| row.actor.to_lowercase().starts_with(&actor));
+        let lines = of_actor.map(|(number, row)| AuditLine::new(number, row));
+        lines.filter(move |line| line.text().to_lowercase().contains(&text))
+    }
+}
+
 impl Query for AuditList {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<AuditLine>> {
         let below = self.after.as_deref().map(parse_cursor).transpose()?;
@@ -109,12 +122,7 @@ impl Query for AuditList {
         let meta = context.node().cluster.meta().borrow().clone();
         meta.check_level(Feature::AuditTrail)?;
 
-        let actor = self.actor.unwrap_or_default().to_lowercase();
-        let text = self.contains.unwrap_or_default().to_lowercase();
-        let of_actor = meta.audit_trail().newest_first(below).filter(|(_, row)| row.actor.to_lowercase().starts_with(&actor));
-        let lines = of_actor.map(|(number, row)| AuditLine::new(number, row));
-        let mut matches = lines.filter(|line| line.text().to_lowercase().contains(&text));
-
+        let mut matches = self.matches(&meta, below);
         let rows = matches.by_ref().take(LIST_MAX).collect();
         let more = matches.next().is_some();
         Ok(Page { rows, more })

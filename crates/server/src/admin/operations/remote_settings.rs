@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::refusals::refused;
-use super::settings::{ListSettings, SetSetting, SettingChanged, SettingLine};
+use super::settings::{ListSettings, SetSetting, SettingChanged, SettingLine, erasing};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{SettingKey, SettingValue};
@@ -68,6 +68,10 @@ pub struct CompareAndSet {
     /// The value that the list of settings has shown
     #[schemars(with = "SettingValue", extend("example" = "10000"))]
     pub old: String,
+    /// Erase at once what the new value of a limit hides. By default, that waits in the trash for `undo_hours`
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false))]
+    pub now: bool,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -78,18 +82,18 @@ pub struct StoredSetting {
 
 impl Operation for CompareAndSet {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("set {} from {:?} to {:?}", self.key, self.old, self.value))
+        Audit::Always(format!("set {} from {:?} to {:?}{}", self.key, self.old, self.value, erasing(self.now)))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<SettingChanged> {
-        let CompareAndSet { key, value, old } = self;
+        let CompareAndSet { key, value, old, now } = self;
         if *context.actor != Actor::Socket {
             check_writable(&key)?;
         }
 
         // An older leader could not decode the request.
         context.node().cluster.meta().borrow().check_level(Feature::CheckedChanges).map_err(refused)?;
-        SetSetting { key, value }.replace(context.node(), Some(old)).await
+        SetSetting { key, value, now }.replace(context.node(), Some(old)).await
     }
 }
 

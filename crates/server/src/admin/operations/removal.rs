@@ -60,7 +60,8 @@ impl RemoveNode {
         }
 
         // A repeated request would cut the node's drain short. Only an older leader may need it to go on.
-        if plan.has_begun && local.cluster.meta().borrow().topology().all_speak(Feature::GradualRemovals.level()) {
+        let ends_wait = accepts_loss && plan.last_copies.is_some();
+        if plan.has_begun && !ends_wait && local.cluster.meta().borrow().topology().all_speak(Feature::GradualRemovals.level()) {
             return Ok(Accepted {});
         }
         ask_meta(local, MetaRequest::Remove { node: self.node }).await.map(|_| Accepted {})
@@ -82,6 +83,10 @@ impl RemoveNode {
             // No move shows what holds up the change of meta's voters.
             plan.has_begun = true;
             plan.check_voters(node, &[(None, after.meta_voters_after_removals())].into(), &status, &[]);
+
+            let is_awaited = meta.topology().nodes().get(&node).is_some_and(|entry| entry.awaits_copies && !entry.runs());
+            plan.last_copies = LastCopies::at(node, &status).filter(|_| is_awaited);
+            plan.obstacles.extend(plan.last_copies.as_ref().map(|last| last.remedy(node)));
             return Ok(plan);
         }
 
@@ -136,7 +141,7 @@ impl RemovalPlan {
         }
 
         let lost = self.last_copies.as_ref().filter(|last| !last.can_be_fetched && !accepts_loss)?;
-        Some(format!("{}. Start it, and repeat this command. If its disk is lost, add --accept-loss", lost.explained(node)))
+        Some(lost.remedy(node))
     }
 
     fn of(moves: &MovePlan, node: u32) -> RemovalPlan {
@@ -191,6 +196,10 @@ impl LastCopies {
             return Some(LastCopies { shards: "one of two histories (see docs/recovery.md)".to_owned(), can_be_fetched });
         }
         Some(LastCopies { shards: status.only_whole_at(node)?, can_be_fetched })
+    }
+
+    fn remedy(&self, node: u32) -> String {
+        format!("{}. Start it, and repeat this command. If its disk is lost, add --accept-loss", self.explained(node))
     }
 
     pub fn explained(&self, node: u32) -> String {

@@ -19,6 +19,9 @@ use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Opera
 const REMARKS_MAX: usize = 200;
 const REMARK_CHARS_MAX: usize = 400;
 
+pub const ROOM_IN_USE: &str = "the room exists and is in use here. To add the file's messages, use `--merge`. To replace the room, \
+    turn its `keeparchive` off and run `conclave room destroy`";
+
 /// What the cluster can take.
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct ImportTerms {
@@ -208,8 +211,7 @@ async fn read_imported(node: &Node, room: &BareJid) -> Result<Option<(RoomHead, 
         Err(AdminError { reason: Reason::Absent, .. }) => return Ok(None),
         answer => answer?,
     };
-    let text = "the room exists and is in use here; to replace it, turn its `keeparchive` off and run `conclave room destroy`";
-    let mark = answer.first().and_then(ImportMark::read).ok_or_else(|| AdminError::conflict(text))?;
+    let mark = answer.first().and_then(ImportMark::read).ok_or_else(|| AdminError::conflict(ROOM_IN_USE))?;
     let head =
         RoomHead::of(room.clone(), answer.into_iter().flat_map(Element::into_children)).map_err(AdminError::unavailable)?;
     Ok(Some((head, mark)))

@@ -16,6 +16,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::trash;
 use super::{in_time, listed, unix_seconds};
 use crate::admin::pages::page;
 use crate::admin::prefix::Prefix;
@@ -204,17 +205,36 @@ pub struct RoomDestroy {
     #[arg(skip)]
     #[schemars(skip)]
     pub idle_days: Option<u32>,
+    /// Erase the room at once. By default, it waits in the trash for `undo_hours`
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false))]
+    pub now: bool,
 }
 
 impl Operation for RoomDestroy {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("destroy the room {}", self.room))
+        let verb = if self.now { "destroy and erase" } else { "destroy" };
+        Audit::Always(format!("{verb} the room {}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
         let alternate = self.alternate.map(|alternate| context.rooms().domains().any_room(&alternate)).transpose()?;
         let end = Destruction { alternate, reason: self.reason, ..Destruction::default() };
-        context.rooms().change(&self.room, ServiceRequest::Destroy { end, idle_days: self.idle_days }).await
+        let request = ServiceRequest::Destroy { end, idle_days: self.idle_days };
+        if !self.now {
+            return context.rooms().change(&self.room, request).await;
+        }
+
+        // Earlier rooms of that name are not this command's to erase.
+        let (node, room) = (context.node(), context.rooms().domains().room(&self.room)?);
+        let last_earlier = trash::rooms::at(node, &room).await?.last().map_or(0, |earlier| earlier.line.id);
+        let destroyed = context.rooms().change(&self.room, request).await?;
+
+        for trashed in trash::rooms::at(node, &room).await?.iter().filter(|trashed| trashed.line.id > last_earlier) {
+            trash::rooms::erase_one(node, trashed).await?;
+        }
+        Ok(destroyed)
     }
 }
 
@@ -248,7 +268,11 @@ pub(crate) fn calls() -> Vec<Call> {
             .named("set_room_options", "room set", "Change options of a room; other options keep their values")
             .gives_nothing(),
         Call::of::<RoomDestroy>(Verb::Delete, "/rooms/{room}", ApiRight::Rooms)
-            .named("destroy_room", "room destroy", "Permanently destroy a room and all its data; its occupants are notified")
+            .named(
+                "destroy_room",
+                "room destroy",
+                "Destroy a room with all its data, which waits in the trash; its occupants are notified",
+            )
             .gives_nothing(),
     ]
 }

@@ -2,15 +2,18 @@
 
 use std::time::Duration;
 
+use conclave_cluster::erasure::Limit;
 use conclave_cluster::meta::{MetaDone, MetaRequest, REPLICAS_MAX, SHARD_REPLICAS};
 use conclave_config::{check_in_cluster, check_service_setting, service_keys};
 use conclave_muc::BackendSettings;
 use conclave_node::Node;
+use conclave_node::storage::erasure::LISTED_LIMITS;
 use conclave_xmpp::Feature;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::refusals::ask_meta;
+use super::trash::erase_now;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Query};
 use crate::{open_rooms, upload_host};
 
@@ -52,6 +55,9 @@ impl Query for ListSettings {
 pub struct SetSetting {
     pub key: String,
     pub value: String,
+    /// Whether what a limit hides is erased at once.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub now: bool,
 }
 
 /// The change is committed, and takes effect on each node when that node applies the entry.
@@ -65,7 +71,7 @@ pub struct SettingChanged {
 
 impl Operation for SetSetting {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("set {} to {:?}", self.key, self.value))
+        Audit::Always(format!("set {} to {:?}{}", self.key, self.value, erasing(self.now)))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<SettingChanged> {
@@ -76,7 +82,12 @@ impl Operation for SetSetting {
 impl SetSetting {
     /// With `old`, meta refuses the change if the setting has another value.
     pub(super) async fn replace(self, node: &Node, old: Option<String>) -> AdminResult<SettingChanged> {
-        let SetSetting { key, value } = self;
+        let SetSetting { key, value, now } = self;
+        let limit = Limit::named(&key);
+        if now && limit.is_none() {
+            return Err(AdminError::invalid(format!("`{key}` erases nothing, so it takes no `now`")));
+        }
+
         let meta = node.cluster.meta().borrow().clone();
         let to = check_service_setting(&key, &value).map_err(AdminError::invalid)?;
         check_in_cluster(&key, &to, meta.service(), meta.topology().feature_level()).map_err(AdminError::invalid)?;
@@ -99,10 +110,42 @@ impl SetSetting {
                 if is_shard_state {
                     wait_for_shards(node).await?;
                 }
+                if let Some(limit) = limit.filter(|_| now) {
+                    erase_now(node, limit, to.parse().unwrap_or_default()).await?;
+                }
+
+                let warning = warning.or_else(|| undo_advice(node, limit.filter(|_| !now)?, &from, &to));
                 Ok(SettingChanged { from, to, warning })
             }
             _ => Err(AdminError::unavailable("unexpected response from the cluster; check that all nodes run the same version")),
         }
+    }
+}
+
+/// The end of an audit row's sentence.
+pub(super) fn erasing(now: bool) -> &'static str {
+    if now { ", erasing at once" } else { "" }
+}
+
+/// Says for how long the lowering of a limit can be undone.
+fn undo_advice(node: &Node, limit: Limit, from: &str, to: &str) -> Option<String> {
+    let hours = node.erasure.period().as_secs() / 3600;
+    if !limit.is_lowered(from.parse().ok()?, to.parse().ok()?) {
+        return None;
+    }
+    if hours == 0 {
+        let is_final = LISTED_LIMITS.contains(&limit) && !node.cluster.meta().borrow().has(Feature::Trash);
+        return is_final.then(|| format!("below feature level {}, the nodes erase at once", Feature::Trash.level()));
+    }
+
+    let key = limit.key();
+    match limit {
+        Limit::UndoHours => Some(format!("the former period still holds for up to {hours} h, unless you add --now")),
+        _ if LISTED_LIMITS.contains(&limit) => Some(format!(
+            "what is beyond the limit will be erased in {hours} h; `conclave trash undo {key}` sets it back, and `conclave trash \
+             erase {key}` does not wait"
+        )),
+        _ => None,
     }
 }
 

@@ -10,14 +10,23 @@ use super::{name_of, open, refused};
 use crate::admin::call::CliError;
 use crate::complaint::complain;
 
-pub(super) fn check(file: &Path, out: &mut impl Write) -> Result<(), CliError> {
+/// Reads a backup to its end, which verifies it.
+pub(super) fn read(file: &Path) -> Result<(BackupHeader, Contents), CliError> {
     let read = BackupReader::open(open(file)?).and_then(|(head, mut reader)| {
         let contents = Contents::read(&mut reader)?;
         reader.close().map(|()| (head, contents))
     });
-    let (head, contents) = read.map_err(|error| refused(format!("{} {error}", name_of(file))))?;
+    read.map_err(|error| refused(format!("{} {error}", name_of(file))))
+}
+
+pub(super) fn check(file: &Path, accepts_loss: bool, out: &mut impl Write) -> Result<(), CliError> {
+    let (head, contents) = read(file)?;
     write!(out, "{}", described(&name_of(file), &head, &contents)).map_err(CliError::Output)?;
     complain_of(&contents);
+
+    if !contents.is_whole() && !accepts_loss {
+        return Err(refused(format!("{} is incomplete. A restore brings back all that it has", name_of(file))));
+    }
     Ok(())
 }
 
@@ -62,8 +71,9 @@ fn described(name: &str, head: &BackupHeader, contents: &Contents) -> String {
         [] => format!("all {}", head.shards),
         missing => format!("{} of {}; without {missing:?}", usize::from(head.shards) - missing.len(), head.shards),
     };
+    let state = if contents.is_whole() { "intact" } else { "undamaged, but incomplete" };
     format!(
-        "{name} is intact\n\
+        "{name} is {state}\n\
          accounts  {} of {}\n\
          rooms     {} at {}\n\
          shards    {shards}\n\
@@ -116,7 +126,7 @@ mod tests {
         let file = dir.path().join("backup");
         std::fs::write(&file, writer.end().unwrap()).unwrap();
         let mut said = Vec::new();
-        check(&file, &mut said).unwrap();
+        check(&file, false, &mut said).unwrap();
         let said = String::from_utf8(said).unwrap().replace(dir.path().to_str().unwrap(), "DIR");
         expect![[r#"
             DIR/backup is intact

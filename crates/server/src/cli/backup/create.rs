@@ -2,30 +2,47 @@
 
 use std::cell::Cell;
 use std::io::{self, BufRead, Read, Write};
-use std::path::Path;
 
 use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
+use conclave_xmpp::Feature;
 
 use super::check::{complain_with_advice, summary};
-use super::output::Output;
-use super::{FileOptions, is_standard, refused};
+use super::output::{INCOMPLETE, Output};
+use super::{CreateArgs, FileOptions, is_standard, refused};
 use crate::admin::backup::{Backup, BackupSpace, BackupWithFiles, KEPT, SILENCE_MAX, Uploads};
 use crate::admin::call::{CliError, connect};
 use crate::admin::client::AdminClient;
 use crate::admin::{Reason, Refusal};
-use crate::args::WhichNode;
+use crate::cli::bulk::{NodeDisk, Space};
 use crate::complaint::complain;
 
-pub(super) fn create(file: &Path, options: &FileOptions, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    let mut output = Output::open(file)?;
-    let mut client = connect(node)?;
-    let wanted = wanted_uploads(options, output.space(&node.directory()?));
-    let uploads = request(&mut client, wanted)?;
+const UNREAD_ADVICE: &str = "no running node can read them; look for `file_failed` in the nodes' logs";
+
+pub(super) fn create(asked: &CreateArgs, out: &mut impl Write) -> Result<(), CliError> {
+    let CreateArgs { file, retention, .. } = asked;
+    let disk = NodeDisk::of(&asked.node)?;
+    let mut output = Output::open(file, &disk)?;
+    let mut client = connect(&asked.node)?;
+
+    retention.prune(file, &disk)?;
+    let uploads = request(&mut client, wanted_uploads(&asked.files, output.space(&disk)))?;
 
     let mut stream = client.into_stream();
     let lost = |cause: io::Error| refused(format!("lost the connection to the node: {cause}. No backup was created"));
     stream.get_ref().set_read_timeout(Some(SILENCE_MAX)).map_err(lost)?;
     let (head, contents) = copy(&mut stream, &mut output)?;
+
+    if !contents.is_whole() && !asked.accept_loss {
+        let kept = output.keep_as(INCOMPLETE)?;
+        complain_with_advice(&contents, UNREAD_ADVICE);
+        retention.prune(file, &disk)?;
+
+        let place = kept.map(|path| format!(", and lies in {}", path.display())).unwrap_or_default();
+        return Err(refused(format!(
+            "the backup is incomplete{place}. Start all nodes, and back up again; if the data is lost for good, add --accept-loss"
+        )));
+    }
+    output.spare_replaced(&head, &contents)?;
     output.keep()?;
 
     // Confirm the backup to the node, which records the time and closes the connection. Ignore errors, because the backup is
@@ -37,25 +54,27 @@ pub(super) fn create(file: &Path, options: &FileOptions, node: &WhichNode, out: 
     let advice = match uploads {
         Uploads::Never => "to add them, back up with `--files`; in the Helm chart, set `backup.files`",
         _ if !shortage.is_empty() => shortage.trim_end(),
-        _ => {
-            "they have just expired, or no running node can read them. Start all nodes, look for `file_failed` in their logs, and \
-              back up again"
-        }
+        _ if contents.files_unread > 0 => UNREAD_ADVICE,
+        _ if Feature::UnreadFileCounts.exists_at(head.feature_level) => "they have expired or were deleted meanwhile",
+        _ => "they have just expired, or no running node can read them; look for `file_failed` in the nodes' logs",
     };
     complain_with_advice(&contents, advice);
+    retention.prune(file, &disk)?;
+
     if is_standard(file) {
         return Ok(());
     }
     writeln!(out, "{} contains {}", file.display(), summary(&head, &contents)).map_err(CliError::Output)
 }
 
-fn wanted_uploads(options: &FileOptions, measured: Option<BackupSpace>) -> Uploads {
-    let is_shared = measured.is_some_and(|space| space.is_shared);
-    let given = options.free_bytes.map(|free_bytes| BackupSpace { free_bytes, is_shared, further_backups: 0 });
+fn wanted_uploads(options: &FileOptions, measured: Option<Space>) -> Uploads {
+    let is_shared = measured.is_some_and(|space| space.kept_bytes.is_some());
 
-    match given.or(measured) {
+    match options.free_bytes.or(measured.map(|space| space.free_bytes)) {
         _ if options.no_files => Uploads::Never,
-        Some(space) if !options.files => Uploads::Within(BackupSpace { further_backups: options.room_for, ..space }),
+        Some(free_bytes) if !options.files => {
+            Uploads::Within(BackupSpace { free_bytes, is_shared, further_backups: options.room_for })
+        }
         _ => Uploads::Always,
     }
 }

@@ -1,18 +1,21 @@
 //! The destination of a new backup. A file gets its final name only when it is complete.
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufReader, Write};
 use std::os::fd::AsFd;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use conclave_config::Need;
-use rustix::fs::{fstatvfs, statvfs};
-use tempfile::NamedTempFile;
+use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
+use conclave_xmpp::Timestamp;
 
 use super::{is_standard, no_terminal, refused};
-use crate::admin::backup::BackupSpace;
 use crate::admin::call::CliError;
+use crate::cli::bulk::{Metered, NodeDisk, PartFile, Space, folder_of};
+use crate::complaint::complain;
+
+/// What follows the name of a backup that lacks data.
+pub(super) const INCOMPLETE: &str = ".incomplete";
 
 /// The destination of a new backup. Dropping it before [`Output::keep`] deletes what was written.
 pub(super) struct Output {
@@ -23,47 +26,55 @@ pub(super) struct Output {
 
 enum To {
     /// A destination that is written directly: standard output, a pipe or a device.
-    Through(File),
-    /// A temporary file, readable only by its owner, and the backup's final path. The file is renamed when the backup is
-    /// complete.
-    File(BufWriter<NamedTempFile>, PathBuf),
+    Through(Metered<File>),
+    /// A temporary file, and the backup's final path.
+    File(PartFile, PathBuf),
 }
 
 impl Output {
     /// Opens `file` as the destination of a backup. An existing file is replaced only when the new backup is complete.
-    pub fn open(file: &Path) -> Result<Output, CliError> {
+    pub fn open(file: &Path, disk: &NodeDisk) -> Result<Output, CliError> {
         let name = if is_standard(file) { "standard output".to_owned() } else { file.display().to_string() };
-        let to = open(file).map_err(|cause| refused(format!("cannot write {name}: {}", Need::Visit.explain(file, &cause))))?;
+        let to =
+            open(file, disk).map_err(|cause| refused(format!("cannot write {name}: {}", Need::Visit.explain(file, &cause))))?;
         Ok(Output { to, name })
     }
 
-    /// Measures the destination's disk. `None` for a pipe, a device, or a file system that reports no size.
-    pub fn space(&self, data_directory: &Path) -> Option<BackupSpace> {
-        let file = match &self.to {
-            To::Through(file) => file,
-            To::File(file, _) => file.get_ref().as_file(),
-        };
-        let device = file.metadata().ok().filter(fs::Metadata::is_file)?.dev();
-        let disk = fstatvfs(file).ok().filter(|disk| disk.f_blocks > 0)?;
-
-        let is_same_device = data_directory.metadata().is_ok_and(|data| data.dev() == device);
-        // Subvolumes of Btrfs and datasets of ZFS are different devices with common free space.
-        let is_same_pool = statvfs(data_directory).is_ok_and(|data| data.f_bavail == disk.f_bavail);
-        Some(BackupSpace {
-            further_backups: 0,
-            free_bytes: disk.f_bavail.saturating_mul(disk.f_frsize),
-            is_shared: is_same_device || is_same_pool,
+    pub fn space(&self, disk: &NodeDisk) -> Option<Space> {
+        disk.space_at(match &self.to {
+            To::Through(file) => file.get_ref(),
+            To::File(file, _) => file.as_file(),
         })
     }
 
-    /// Completes the backup. If it went to a temporary file, syncs that file to disk and gives it its final name.
+    /// Gives the backup that this one would replace a dated name, if it has something that this one lacks.
+    pub fn spare_replaced(&mut self, head: &BackupHeader, contents: &Contents) -> Result<(), CliError> {
+        let To::File(file, path) = &mut self.to else { return Ok(()) };
+        let Some((time, reason)) = reason_to_spare(path, head, contents) else { return Ok(()) };
+
+        let date = Timestamp(time.saturating_mul(1000)).to_string().replace(['-', ':'], "").replace(".000", "");
+        let dated = with_suffix(path, &format!(".{date}"));
+        file.sync().and_then(|()| fs::rename(&path, &dated)).map_err(|cause| refused(failed(&self.name, &cause)))?;
+
+        complain(&format!("the earlier backup stays as {}, because {reason}", dated.display()));
+        Ok(())
+    }
+
+    /// Completes the backup.
     pub fn keep(self) -> Result<(), CliError> {
-        let name = self.name;
+        self.keep_as("").map(drop)
+    }
+
+    /// Completes the backup, with `suffix` after its name. Returns its path, unless it was written directly.
+    pub fn keep_as(self, suffix: &str) -> Result<Option<PathBuf>, CliError> {
         let kept = match self.to {
-            To::Through(mut to) => to.flush(),
-            To::File(file, path) => keep(file, &path),
+            To::Through(mut to) => to.flush().map(|()| None),
+            To::File(file, path) => {
+                let path = with_suffix(&path, suffix);
+                file.keep(&path).map(|()| Some(path))
+            }
         };
-        kept.map_err(|cause| refused(failed(&name, &cause)))
+        kept.map_err(|cause| refused(failed(&self.name, &cause)))
     }
 
     /// The error for a failed write.
@@ -92,31 +103,37 @@ fn failed(name: &str, cause: &io::Error) -> String {
     format!("cannot write {name}: {cause}. No backup was created")
 }
 
-fn open(file: &Path) -> io::Result<To> {
+fn open(file: &Path, disk: &NodeDisk) -> io::Result<To> {
+    let through = |to: File| Ok(To::Through(disk.meter(to.try_clone()?, to)));
     if is_standard(file) {
-        return Ok(To::Through(no_terminal(io::stdout())?.as_fd().try_clone_to_owned()?.into()));
+        return through(no_terminal(io::stdout())?.as_fd().try_clone_to_owned()?.into());
     }
+
     let path = match fs::metadata(file) {
         Ok(there) if there.is_dir() => return Err(io::Error::other("it is a directory; specify a file")),
         // A device or a pipe must not be replaced.
-        Ok(there) if !there.is_file() => return Ok(To::Through(no_terminal(File::options().write(true).open(file)?)?)),
+        Ok(there) if !there.is_file() => return through(no_terminal(File::options().write(true).open(file)?)?),
         // Replace the target of a symlink, not the symlink.
         Ok(_) => fs::canonicalize(file)?,
         Err(_) => file.to_owned(),
     };
     let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    let unfinished = tempfile::Builder::new().prefix(&format!("{name}.")).suffix(".part").tempfile_in(folder(&path))?;
-    Ok(To::File(BufWriter::new(unfinished), path))
+    Ok(To::File(PartFile::create(folder_of(&path), &format!("{name}."), disk)?, path))
 }
 
-/// Syncs a temporary file, and renames it to `path`.
-pub(crate) fn keep(file: BufWriter<NamedTempFile>, path: &Path) -> io::Result<()> {
-    let file = file.into_inner().map_err(io::IntoInnerError::into_error)?;
-    file.as_file().sync_all()?;
-    file.persist(path)?;
-    File::open(folder(path))?.sync_all()
+/// When the backup at `path` was made, and why the new one must not replace it.
+fn reason_to_spare(path: &Path, new: &BackupHeader, contents: &Contents) -> Option<(u64, &'static str)> {
+    let (old, mut reader) = BackupReader::open(BufReader::new(File::open(path).ok()?)).ok()?;
+    if old.cluster != new.cluster {
+        return Some((old.time, "it is of another cluster"));
+    }
+
+    let lacks_files = contents.files == 0 && contents.files_named > 0;
+    (lacks_files && Contents::read(&mut reader).ok()?.files > 0).then_some((old.time, "only it has the uploaded files"))
 }
 
-fn folder(path: &Path) -> &Path {
-    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut path = path.as_os_str().to_owned();
+    path.push(suffix);
+    path.into()
 }

@@ -3,8 +3,9 @@
 use std::io::Write;
 use std::path::Path;
 
-use conclave_cluster::meta::Reconciled;
-use conclave_node::storage::restore::{self, Restored};
+use conclave_cluster::meta::{Acme, Reconciled};
+use conclave_node::storage::backup::meta_in;
+use conclave_node::storage::restore::{self, Extras, Restored};
 use conclave_xmpp::Timestamp;
 
 use super::check::{complain_of, summary};
@@ -13,13 +14,20 @@ use crate::admin::call::CliError;
 use crate::run::data_directory;
 use crate::terminal;
 
-pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut impl Write) -> Result<(), CliError> {
+pub(super) fn restore(
+    file: &Path,
+    peer: Option<String>,
+    old_dir: Option<&Path>,
+    dir: &Path,
+    out: &mut impl Write,
+) -> Result<(), CliError> {
     if let Some(peer) = peer.as_ref().filter(|peer| !conclave_config::is_host_and_port(peer)) {
         return Err(refused(format!("{peer:?} is not a valid peer address: expected HOST:PORT, such as 10.0.0.1:7400")));
     }
     let backup = open(file)?;
     data_directory::check(dir).map_err(refused)?;
-    let restored = restore::restore(dir, peer, backup);
+    let acme = old_dir.map(certificate_in).transpose()?;
+    let restored = restore::restore(dir, Extras { peer, acme }, backup);
     let restored = restored.map_err(|error| refused(format!("{} was not restored: {error}", name_of(file))))?;
     complain_of(&restored.contents);
     let head = &restored.head;
@@ -45,6 +53,17 @@ pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut i
     .map_err(CliError::Output)
 }
 
+/// An open order and the record of failures belong to the old cluster.
+fn certificate_in(old_dir: &Path) -> Result<Acme, CliError> {
+    let meta = meta_in(old_dir).map_err(|error| refused(format!("nothing was restored: {error}")))?;
+    let Acme { revision, account, certificate, .. } = Acme::clone(meta.acme());
+
+    if certificate.is_none() {
+        return Err(refused(format!("nothing was restored: {} has no certificate from ACME", old_dir.display())));
+    }
+    Ok(Acme { revision, account, certificate, ..Acme::default() })
+}
+
 /// A backup cannot know what was revoked after it, so the operator must check.
 fn access(restored: &Restored) -> String {
     let listed = |names: &[String]| if names.is_empty() { "none".to_owned() } else { names.join(", ") };
@@ -52,7 +71,7 @@ fn access(restored: &Restored) -> String {
     let date = if restored.head.salvaged { "the salvaged directories".to_owned() } else { made.to_string() };
     format!(
         "Passwords, login tokens, room invitations, suspensions, bans and memberships are as of {date}.\n\
-         Repeat any later revocation, purge or deletion.\n\
+         Repeat any later revocation, purge or deletion. `conclave audit --backup FILE` lists them from a later backup or a salvage.\n\
          All links that create an account or reset a password have ended. These have access:\n\
          API tokens      {}\n\
          console admins  {}",

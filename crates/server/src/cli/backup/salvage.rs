@@ -8,11 +8,13 @@ use conclave_node::storage::backup::{self, Omissions, SalvageError};
 use super::output::Output;
 use super::{is_standard, refused};
 use crate::admin::call::CliError;
+use crate::cli::bulk::NodeDisk;
 use crate::complaint::complain;
 use crate::run::data_directory;
 
 pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: Omissions<'_>, out: &mut impl Write) -> Result<(), CliError> {
-    let mut output = Output::open(file)?;
+    // No node runs, and a salvage may need all the space that there is.
+    let mut output = Output::open(file, &NodeDisk::default())?;
     // Remove duplicates: opening a directory locks it, so opening it again would fail.
     let mut dirs: Vec<PathBuf> = dirs.iter().map(|dir| dir.canonicalize().unwrap_or_else(|_| dir.clone())).collect();
     dirs.sort();

@@ -38,9 +38,15 @@ pub(super) fn wait(asked: &ClusterWait, which: &WhichNode, out: &mut impl Write)
 
     let status = await_rest(asked, which, out)?;
     let alarms = status.alarms();
-    let state = if alarms.is_empty() { "healthy" } else { "healthy but for alarms" };
+    let faults = status.faults();
+    let state = match (faults.is_empty(), alarms.is_empty()) {
+        (true, true) => "healthy",
+        (true, false) => "healthy but for alarms",
+        (false, _) => "at rest, but degraded",
+    };
+
     say(out, &number.map_or(state.to_owned(), |number| format!("{state}; node {number} has caught up")))?;
-    alarms.iter().try_for_each(|alarm| say(out, &format!("  {alarm}")))
+    faults.iter().chain(&alarms).try_for_each(|reason| say(out, &format!("  {reason}")))
 }
 
 fn await_rest(asked: &ClusterWait, which: &WhichNode, out: &mut impl Write) -> Result<ClusterStatus, CliError> {

@@ -1,7 +1,7 @@
 //! `conclave export`.
 
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use conclave_accounts::features::export::ExportPage;
@@ -20,6 +20,7 @@ use crate::admin::operations::rooms::RoomList;
 use crate::admin::operations::suspensions::UserLines;
 use crate::admin::operations::teams::GroupList;
 use crate::args::WhichNode;
+use crate::cli::bulk::NodeDisk;
 use crate::cli::{ban, listing};
 
 const HELP: &str = "The files hold password keys and private messages. Rooms and accounts are read one after the other, so an \
@@ -55,7 +56,9 @@ pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
     terms(&asked.node)?;
     let report = Report::default();
     note_groups_and_bans(&asked.node, &report)?;
-    let ended = export_accounts(asked, &report).and_then(|()| export_rooms(asked, &report));
+
+    let disk = NodeDisk::of(&asked.node)?;
+    let ended = export_accounts(asked, &disk, &report).and_then(|()| export_rooms(asked, &disk, &report));
     report.print(ended, out)
 }
 
@@ -78,18 +81,18 @@ fn empty_if_unknown<T>(listed: Result<Vec<T>, CliError>) -> Result<Vec<T>, CliEr
     }
 }
 
-fn export_accounts(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
+fn export_accounts(asked: &ExportArgs, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
     let accounts = listing::all(&asked.node, |after| UserLines(UserList { after, prefix: None }))?;
     in_parallel(progress::bar("exporting accounts", accounts.len() as u64).wrap_iter(accounts.iter()), |line| {
         if line.suspended {
             report.note(Remark::Warning, &line.account, "the account is suspended, which other servers ignore");
         }
-        report.settle(Kind::Accounts, &line.account, export_account(asked, &line.account, report)).map(drop)
+        report.settle(Kind::Accounts, &line.account, export_account(asked, disk, &line.account, report)).map(drop)
     })
 }
 
-fn export_account(asked: &ExportArgs, name: &str, report: &Report) -> Result<(), Failure> {
-    let mut file = NewFile::create(&asked.folder.join(ACCOUNTS), &BareJid::from_stored(name))?;
+fn export_account(asked: &ExportArgs, disk: &NodeDisk, name: &str, report: &Report) -> Result<(), Failure> {
+    let mut file = NewFile::create(&asked.folder.join(ACCOUNTS), &BareJid::from_stored(name), disk)?;
     let first = ExportAccount { name: name.to_owned(), for_ejabberd: asked.reader == Some(Server::Ejabberd) };
     let mut page = ask(&asked.node, &first)?;
     file.write(&page.xml)?;
@@ -112,12 +115,12 @@ fn export_account(asked: &ExportArgs, name: &str, report: &Report) -> Result<(),
     Ok(())
 }
 
-fn export_rooms(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
+fn export_rooms(asked: &ExportArgs, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
     let rooms = listing::all(&asked.node, |after| RoomList { after, prefix: None })?;
     in_parallel(progress::bar("exporting rooms", rooms.len() as u64).wrap_iter(rooms.iter()), |row| {
         if !row.persistent {
             report.note(Remark::Loss, &row.room, "temporary rooms");
-        } else if let Some(messages) = report.settle(Kind::Rooms, &row.room, export_room(asked, &row.room))? {
+        } else if let Some(messages) = report.settle(Kind::Rooms, &row.room, export_room(asked, disk, &row.room))? {
             report.count(Kind::Rooms, Fate::Written, 1);
             report.count(Kind::Messages, Fate::Written, messages);
         }
@@ -125,14 +128,22 @@ fn export_rooms(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
     })
 }
 
-fn export_room(asked: &ExportArgs, room: &str) -> Result<u64, Failure> {
-    let read = |page| -> Result<_, Failure> {
-        let request = ExportRoom { room: room.to_owned(), page };
-        let Exported { xml, next } = ask(&asked.node, &request)?;
-        Ok((stanza_text::elements(xml.as_bytes()).map_err(|fault| fault.0)?, next))
-    };
-    let head = RoomHead::of(BareJid::from_stored(room), read(None)?.0.into_iter().flat_map(Element::into_children))?;
-    room_file::write(&asked.folder, &head, |after| {
-        read(Some(after.unwrap_or_default())).map(|(results, next)| ArchivePage { results, next })
-    })
+fn export_room(asked: &ExportArgs, disk: &NodeDisk, room: &str) -> Result<u64, Failure> {
+    let head = read_head(&asked.node, &BareJid::from_stored(room))?;
+    write_room(&asked.node, &head, &asked.folder, disk)
+}
+
+pub(super) fn read_head(node: &WhichNode, room: &BareJid) -> Result<RoomHead, Failure> {
+    let head = read_page(node, room, None)?.results;
+    Ok(RoomHead::of(room.clone(), head.into_iter().flat_map(Element::into_children))?)
+}
+
+/// Writes `head` and the room's present archive. Returns the number of messages.
+pub(super) fn write_room(node: &WhichNode, head: &RoomHead, folder: &Path, disk: &NodeDisk) -> Result<u64, Failure> {
+    room_file::write(folder, head, disk, |after| read_page(node, &head.jid, Some(after.unwrap_or_default())))
+}
+
+fn read_page(node: &WhichNode, room: &BareJid, page: Option<String>) -> Result<ArchivePage, Failure> {
+    let Exported { xml, next } = ask(node, &ExportRoom { room: room.to_string(), page })?;
+    Ok(ArchivePage { results: stanza_text::elements(xml.as_bytes()).map_err(|fault| fault.0)?, next })
 }

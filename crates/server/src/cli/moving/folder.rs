@@ -1,7 +1,7 @@
 //! The files of a move. They hold passwords and private messages, so only their owner can read them.
 
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, BufReader, BufWriter, ErrorKind, Write};
+use std::io::{self, BufReader, ErrorKind, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
@@ -9,9 +9,9 @@ use conclave_config::Need;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::parser::Document;
 use sha2::{Digest, Sha256};
-use tempfile::NamedTempFile;
 
 use crate::admin::call::CliError;
+use crate::cli::bulk::{NodeDisk, PartFile};
 
 pub(super) const ACCOUNTS: &str = "accounts";
 pub(super) const ROOMS: &str = "rooms";
@@ -53,15 +53,15 @@ pub(super) fn open(path: &Path) -> Result<XmlFile, String> {
 
 /// A file that gets its name when it is complete. Until then, an earlier file of that name stays.
 pub(super) struct NewFile {
-    file: BufWriter<NamedTempFile>,
+    file: PartFile,
     path: PathBuf,
 }
 
 impl NewFile {
     /// Begins the file of a room or an account in `dir`, which is created if it is missing.
-    pub fn create(dir: &Path, jid: &BareJid) -> Result<NewFile, CliError> {
-        let file = DirBuilder::new().recursive(true).mode(0o700).create(dir).and_then(|()| NamedTempFile::new_in(dir));
-        Ok(NewFile { file: BufWriter::new(file.map_err(|cause| unwritten(dir, &cause))?), path: path_of(dir, jid) })
+    pub fn create(dir: &Path, jid: &BareJid, disk: &NodeDisk) -> Result<NewFile, CliError> {
+        let file = DirBuilder::new().recursive(true).mode(0o700).create(dir).and_then(|()| PartFile::create(dir, ".", disk));
+        Ok(NewFile { file: file.map_err(|cause| unwritten(dir, &cause))?, path: path_of(dir, jid) })
     }
 
     pub fn write(&mut self, text: &str) -> Result<(), CliError> {
@@ -69,7 +69,7 @@ impl NewFile {
     }
 
     pub fn keep(self) -> Result<(), CliError> {
-        crate::cli::backup::output::keep(self.file, &self.path).map_err(|cause| unwritten(&self.path, &cause))
+        self.file.keep(&self.path).map_err(|cause| unwritten(&self.path, &cause))
     }
 }
 

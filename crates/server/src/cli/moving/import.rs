@@ -8,6 +8,7 @@ use clap::{Args, Subcommand};
 use super::fetch::{self, FetchArgs};
 use super::folder::{ACCOUNTS, ROOMS, files_in, unlisted};
 use super::report::Report;
+use super::room_merge::RoomMerger;
 use super::{account_import, room_import, terms};
 use crate::admin::call::CliError;
 use crate::args::WhichNode;
@@ -31,6 +32,10 @@ pub struct ImportArgs {
     /// With =NAME,NAME only of these
     #[arg(long, value_name = "NAMES", num_args = 0..=1, require_equals = true, value_delimiter = ',')]
     replace_accounts: Option<Vec<String>>,
+    /// Also give rooms that are in use here the older messages of their files. Each is closed, destroyed, and imported
+    /// with all messages. It keeps its options and affiliations, so its present readers can read the older messages
+    #[arg(long)]
+    merge: bool,
     #[command(flatten)]
     node: WhichNode,
 }
@@ -55,7 +60,7 @@ pub fn run(asked: &ImportArgs, out: &mut impl Write) -> Result<(), CliError> {
 
 fn import(asked: &ImportArgs, folder: &std::path::Path, report: &Report) -> Result<(), CliError> {
     std::fs::read_dir(folder).map_err(|cause| unlisted(folder, &cause))?;
-    let (account_files, room_files) = (files_in(&folder.join(ACCOUNTS))?, files_in(&folder.join(ROOMS))?);
+    let (account_files, mut room_files) = (files_in(&folder.join(ACCOUNTS))?, files_in(&folder.join(ROOMS))?);
     if account_files.is_empty() && room_files.is_empty() {
         return Err(CliError::Refused(format!(
             "{} has no files in {ACCOUNTS}/ or {ROOMS}/; name the folder that holds these two",
@@ -65,6 +70,10 @@ fn import(asked: &ImportArgs, folder: &std::path::Path, report: &Report) -> Resu
     let terms = terms(&asked.node)?;
     let accounts =
         account_import::check(&asked.node, &terms.domain, (&account_files, asked.replace_accounts.as_deref()), report)?;
+    if asked.merge {
+        room_files = RoomMerger::new(&asked.node, &terms, folder, report)?.merge_used_rooms(room_files, asked.dry_run)?;
+    }
+
     let rooms = room_import::check(&asked.node, &terms, &room_files, report)?;
     if asked.dry_run {
         accounts.count();

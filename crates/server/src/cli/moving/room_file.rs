@@ -9,6 +9,7 @@ use conclave_xmpp::{BareJid, Element, ns};
 use super::Failure;
 use super::folder::{self, NewFile, ROOMS, XmlFile};
 use crate::admin::call::CliError;
+use crate::cli::bulk::NodeDisk;
 
 /// Reads the archive of a room's file.
 pub struct RoomReader {
@@ -63,10 +64,10 @@ impl RoomReader {
 
 impl RoomWriter {
     /// Begins the file of a room below `folder`.
-    pub fn create(folder: &Path, head: &RoomHead) -> Result<RoomWriter, CliError> {
+    pub fn create(folder: &Path, head: &RoomHead, disk: &NodeDisk) -> Result<RoomWriter, CliError> {
         let mut start = String::from("<?xml version='1.0' encoding='UTF-8'?>\n");
         Element::new("room", NS).with("jid", head.jid.as_str()).write_start(&mut start, "");
-        let mut writer = RoomWriter(NewFile::create(&folder.join(ROOMS), &head.jid)?);
+        let mut writer = RoomWriter(NewFile::create(&folder.join(ROOMS), &head.jid, disk)?);
         writer.0.write(&start)?;
         head.elements().try_for_each(|element| writer.push(element))?;
         Ok(writer)
@@ -88,9 +89,10 @@ impl RoomWriter {
 pub(in crate::cli) fn write(
     folder: &Path,
     head: &RoomHead,
+    disk: &NodeDisk,
     page: impl Fn(Option<String>) -> Result<ArchivePage, Failure>,
 ) -> Result<u64, Failure> {
-    let (mut writer, mut after, mut messages) = (RoomWriter::create(folder, head)?, None, 0);
+    let (mut writer, mut after, mut messages) = (RoomWriter::create(folder, head, disk)?, None, 0);
     loop {
         let ArchivePage { results, next } = page(after)?;
         results.iter().try_for_each(|result| writer.push(result))?;

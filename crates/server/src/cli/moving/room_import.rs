@@ -22,7 +22,7 @@ use crate::args::WhichNode;
 const BATCH_BYTES: usize = 48 * 1024;
 
 /// About what the archive stores for a message besides its content: ids, addresses, the record's header and its index row.
-const RECORD_BYTES: u64 = 256;
+pub(super) const RECORD_BYTES: u64 = 256;
 
 /// A message's time counts as wrong if it is off by more than this. Less can come from a wrong time zone.
 const CLOCK_ERROR_MS_MAX: u64 = 24 * 60 * 60 * 1000;
@@ -86,7 +86,7 @@ pub(super) fn check<'a>(
     Ok(CheckedRooms { node, report, rooms })
 }
 
-fn check_limit(setting: &str, needed: u64, left: u64) -> Result<(), CliError> {
+pub(super) fn check_limit(setting: &str, needed: u64, left: u64) -> Result<(), CliError> {
     match needed.saturating_sub(left) {
         0 => Ok(()),
         excess => Err(CliError::Refused(format!(
@@ -180,7 +180,7 @@ fn check_messages(
     Ok(new)
 }
 
-fn check_message(room: &BareJid, result: &Element, ids: &mut HashSet<Box<str>>) -> Result<ImportedMessage, String> {
+pub(super) fn check_message(room: &BareJid, result: &Element, ids: &mut HashSet<Box<str>>) -> Result<ImportedMessage, String> {
     let imported = ImportedMessage::of_result(room, result, false).map_err(|why| why.to_string())?;
     // Times never go back in an archive, so all later messages would lose theirs.
     if imported.message.time.0 > ticks::wall_clock().0 + CLOCK_ERROR_MS_MAX {
@@ -190,7 +190,7 @@ fn check_message(room: &BareJid, result: &Element, ids: &mut HashSet<Box<str>>) 
     is_new.then_some(imported).ok_or_else(|| "an earlier message has the same id".to_owned())
 }
 
-fn take_step(node: &WhichNode, head: &RoomHead, step: ImportStep) -> Result<RoomImport, Failure> {
+pub(super) fn take_step(node: &WhichNode, head: &RoomHead, step: ImportStep) -> Result<RoomImport, Failure> {
     let request = ImportRoom { room: head.jid.to_string(), head: head.to_element().to_string(), step };
     // JSON can double the size.
     if request.head.len() >= IMPORT_BYTES_MAX / 2 {
@@ -206,6 +206,11 @@ impl CheckedRooms<'_> {
             self.report.count(Kind::Rooms, room.fate, 1);
             self.report.count(Kind::Messages, Fate::New, room.messages.count);
         }
+    }
+
+    /// Whether rooms have passed the check, and equal their files.
+    pub fn are_all_unchanged(&self) -> bool {
+        !self.rooms.is_empty() && self.rooms.iter().all(|room| room.fate == Fate::Unchanged && room.messages.except.is_empty())
     }
 
     pub fn import(&self) -> Result<(), CliError> {

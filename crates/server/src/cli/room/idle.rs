@@ -25,7 +25,7 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
     let mut client = connect(node)?;
     let mut destroyed = Vec::new();
     for IdleRoomLine { room, .. } in rooms {
-        let ask = RoomDestroy { room, reason: None, alternate: None, idle_days: Some(days) };
+        let ask = RoomDestroy { room, reason: None, alternate: None, idle_days: Some(days), now: false };
         match client.ask(&ask)? {
             Ok(RoomChanged { room, .. }) => {
                 if !form.json {

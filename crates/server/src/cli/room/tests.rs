@@ -11,7 +11,7 @@ use expect_test::expect;
 use crate::admin::addresses::Domains;
 use crate::admin::room_actions::NotDone;
 use crate::admin::rooms::{RoomRow, RoomShown, Rooms};
-use crate::admin::{Target, scripted_node};
+use crate::admin::{AdminError, AdminRequest, Line, Target, scripted_node};
 use crate::cli::program;
 
 /// A node with this many rooms. Only the first two have something special.
@@ -21,6 +21,16 @@ fn room(number: usize) -> RoomRow {
     let (persistent, detached) = (number == 0, u64::from(number == 1));
     let traits = if number == 0 { vec!["members-only".to_owned(), "password".to_owned()] } else { Vec::new() };
     RoomRow { room: format!("r{number:04}@conference.localhost"), occupants: number as u64 + 1, detached, persistent, traits }
+}
+
+impl House {
+    /// Like an older node, it has no trash.
+    async fn answer(self, request: AdminRequest) -> Line {
+        if matches!(request, AdminRequest::TrashList(_)) {
+            return AdminError::invalid("unknown request").encode();
+        }
+        request.answer(&self).await
+    }
 }
 
 impl Target for House {
@@ -89,7 +99,7 @@ fn rooms_are_listed_and_shown() {
     let dir = tempfile::tempdir().unwrap();
     // They do not fit into one answer.
     let count = 6000;
-    scripted_node::serve(dir.path(), move |ask| Box::pin(async move { ask.answer(&House(count)).await }));
+    scripted_node::serve(dir.path(), move |ask| Box::pin(House(count).answer(ask)));
     let listed = typed("list --dir DIR", dir.path());
     let json: Vec<RoomRow> = serde_json::from_str(&typed("list --json --dir DIR", dir.path())).unwrap();
     assert_eq!(json, (0..count).map(room).collect::<Vec<_>>());

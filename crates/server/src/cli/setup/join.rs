@@ -42,7 +42,7 @@ pub(super) fn run(site: &SetupArgs, source: &Path, out: &mut impl Write) -> Outc
         say(out, &format!("  {host}. 300 IN {record}"))?;
     }
     if status.nodes.iter().filter(|line| line.is_member()).count() == 2 {
-        say(out, "Add the third machine now: with two, the failure of either stops the site.")?;
+        say(out, "Add the third machine now: two are only as safe as the first one.")?;
     }
     Ok(())
 }

@@ -151,7 +151,7 @@ pub(super) fn report(node: &WhichNode, out: &mut impl Write) -> Outcome {
     let quota = format!("{} GiB in {account_files_max} files", account_files_bytes_max >> 30);
 
     say(out, &format!("Messages are kept {messages}, and uploaded files {files}."))?;
-    say(out, "  `conclave settings set` changes archive_days and files_days. Shortening deletes for good.")?;
+    say(out, "  `conclave settings set` changes archive_days and files_days. Shortening can be undone for three days.")?;
     say(out, &format!("  The disk still limits both, and by default an account may store {quota}."))?;
     say(out, "  Deleting an account deletes its uploads. Suspending it keeps them.")?;
     Ok(())

@@ -59,7 +59,7 @@ fn restore(node: &WhichNode, former: &ServiceSettings) -> Result<(), CliError> {
 }
 
 fn set(node: &WhichNode, key: &str, value: &str) -> Result<(), CliError> {
-    obtain(node, &SetSetting { key: key.to_owned(), value: value.to_owned() }).map(drop)
+    obtain(node, &SetSetting { key: key.to_owned(), value: value.to_owned(), now: false }).map(drop)
 }
 
 /// The cluster's values count, but the node would warn of others in its file.

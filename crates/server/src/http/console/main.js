@@ -14,6 +14,7 @@ import { personPage } from "./pages/person.js";
 import { roomPage } from "./pages/room.js";
 import { roomsPage } from "./pages/rooms.js";
 import { settingsPage } from "./pages/settings.js";
+import { trashPage } from "./pages/trash.js";
 import { forgetSession, isLoggedIn, may, openSession, session } from "./session.js";
 import { closeDialogs } from "./ui/dialog.js";
 import { byId, el, fill } from "./ui/dom.js";
@@ -39,6 +40,7 @@ const SECTIONS = [
   { title: "Rooms", permissions: ["rooms"], page: roomsPage, item: roomPage },
   { title: "Moderation", permissions: MODERATION_PERMISSIONS, page: moderationPage, item: roomOrSenderPage },
   { title: "Settings", permissions: ["settings"], page: settingsPage },
+  { title: "Trash", permissions: ["rooms"], page: trashPage },
   { title: "Audit", permissions: ["audit"], page: auditPage },
 ];
 

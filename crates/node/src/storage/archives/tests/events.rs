@@ -44,7 +44,7 @@ async fn events_have_the_texts_of_the_archive_and_expire_with_it() {
         assert_eq!(read_after(&archives, ShardCursor { index, part, ..cursor }).await.unwrap(), "Reset");
     }
 
-    archives.tend(7, Some(Timestamp(6 * DAY_MS)));
+    archives.tend(7, Cutoffs::IMMEDIATE.messages(Some(Timestamp(6 * DAY_MS))));
     assert_eq!(read_after(&archives, cursor).await.unwrap(), "Lost { first: 2, last: 2 } <body>d</body>");
 }
 

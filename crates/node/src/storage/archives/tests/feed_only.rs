@@ -1,5 +1,6 @@
 //! The messages that are stored for the feed alone.
 
+use conclave_cluster::erasure::Cutoffs;
 use conclave_muc::archive::{Archived, ArchivedMessage, Lookup, PagePosition, Selection, feed_only_archive};
 use conclave_xmpp::Timestamp;
 
@@ -30,6 +31,6 @@ async fn a_client_catches_up_from_such_a_first_message_until_later_ones_may_have
     let after = Selection { page: PagePosition::After(id.clone()), issued: vec![id], ..Selection::default() };
     assert!(reply(&archives, after.clone()).await.unwrap().contains("aloud"));
 
-    archives.tend(7, Some(Timestamp(5 * DAY_MS)));
+    archives.tend(7, Cutoffs::IMMEDIATE.messages(Some(Timestamp(5 * DAY_MS))));
     assert!(reply(&archives, after).await.unwrap().contains("item-not-found"));
 }

@@ -197,7 +197,7 @@ async fn a_fetch_tells_damaged_sources_and_takes_their_intact_records() {
 #[tokio::test]
 async fn a_new_replica_reaches_the_lowest_floor_and_an_old_one_keeps_its_own() {
     let (whole, expired, new) = (Node::with(1, 1..=25).await, Node::with(2, 1..=25).await, Node::with(3, 23..=25).await);
-    expired.archives.tend(SHARD, Some(Timestamp(DAY_MS)));
+    expired.archives.tend(SHARD, Cutoffs::IMMEDIATE.messages(Some(Timestamp(DAY_MS))));
     assert_eq!(new.verify(&[&whole]).await.held, []);
 
     new.fill_from(&expired).await.unwrap();
@@ -305,7 +305,7 @@ async fn a_backup_goes_on_when_a_source_stops_or_a_segment_expires() {
     nodes[0].archives.run(|files| files.shards.clear());
     assert_eq!(backup(both).await, (all_but(&[25]), vec![]));
 
-    nodes[1].archives.tend(SHARD, Some(Timestamp(DAY_MS)));
+    nodes[1].archives.tend(SHARD, Cutoffs::IMMEDIATE.messages(Some(Timestamp(DAY_MS))));
     assert_eq!(backup(second).await, (Vec::from_iter(10..=24), vec![]));
 }
 

@@ -146,7 +146,13 @@ impl Operation for DestroyIdle {
 
         let mut destroyed = Vec::new();
         for row in idle.rows {
-            let destroy = RoomDestroy { room: row.room.clone(), reason: reason.clone(), alternate: None, idle_days: Some(days) };
+            let destroy = RoomDestroy {
+                room: row.room.clone(),
+                reason: reason.clone(),
+                alternate: None,
+                idle_days: Some(days),
+                now: false,
+            };
             let call = changes::ApiCall { id: "destroy_room", arguments: format!("room={}", json!(row.room)) };
             match changes::run_step(destroy, &call, context).await {
                 Ok(_) => {

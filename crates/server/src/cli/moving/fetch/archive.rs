@@ -8,6 +8,7 @@ use conclave_xmpp::{BareJid, Condition, DataForm, Element, Field, FieldKind, For
 
 use super::old_server::OldServer;
 use crate::admin::call::CliError;
+use crate::cli::bulk::NodeDisk;
 use crate::cli::moving::Failure;
 use crate::cli::moving::folder::{ROOMS, path_of};
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};
@@ -33,7 +34,7 @@ pub(super) struct ArchiveCopy<'a> {
 impl<'a> ArchiveCopy<'a> {
     /// Begins a new file with the messages of the earlier one, which may have expired at the old server since.
     pub fn begin(folder: &Path, head: &'a RoomHead) -> Result<ArchiveCopy<'a>, Failure> {
-        let (room, writer) = (&head.jid, RoomWriter::create(folder, head)?);
+        let (room, writer) = (&head.jid, RoomWriter::create(folder, head, &NodeDisk::usual())?);
         let mut copy = ArchiveCopy { room, writer, after: None, second: None, known: HashSet::new(), written: 0, earlier: 0 };
         let path = path_of(&folder.join(ROOMS), room);
         let unusable = |why| format!("cannot continue {}; delete it to fetch the whole room again: {why}", path.display());

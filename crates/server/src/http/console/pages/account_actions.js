@@ -1,7 +1,7 @@
 // What an admin does to one account, from the list or from its page.
 
 import { call, path } from "../api.js";
-import { ask } from "../ui/dialog.js";
+import { ask, closeDialogs } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
 import { checkbox, field, input, text } from "../ui/fields.js";
 import { localPart } from "../ui/format.js";
@@ -101,8 +101,14 @@ function remove(account) {
 
   ask({
     title: `Delete ${account}?`,
-    text: "This deletes its contacts, direct messages and files, and cannot be undone. A suspension keeps them.",
-    fields: field(`Type ${name} to confirm`, input("confirm", { required: true })),
+    text: "This deletes its contacts, direct messages, files and memberships. They do not go to the Trash. A suspension keeps them.",
+    fields: [
+      field(`Type ${name} to confirm`, input("confirm", { required: true })),
+      button("Suspend instead", () => {
+        closeDialogs();
+        suspend(account);
+      }),
+    ],
     verb: "Delete",
     danger: true,
     async submit(form) {

@@ -59,7 +59,7 @@ export function destroyRoom(room) {
 
   ask({
     title: `Destroy ${room}?`,
-    text: "This removes its occupants, and deletes its affiliations and messages. It cannot be undone.",
+    text: "This removes its occupants, affiliations and messages. A persistent room waits in the Trash, if that is on.",
     fields: [field(`Type ${name} to confirm`, input("confirm", { required: true })), reasonField()],
     verb: "Destroy",
     danger: true,

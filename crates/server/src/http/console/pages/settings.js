@@ -8,6 +8,7 @@ import { isLowered, messageOf, prose } from "../ui/format.js";
 import { loader } from "../ui/loader.js";
 import { readQuantity, showQuantity } from "../ui/quantity.js";
 import { button, card, empty, heading, small, table } from "../ui/widgets.js";
+import { undoHours } from "./trash.js";
 
 /**
  * During an upgrade, an older node may answer without topics and units.
@@ -59,7 +60,9 @@ function retentionCard(settings) {
   const quota = [limit("account_files_bytes_max"), files && `${files} files`].filter(Boolean).join(" or ");
   const notes = [
     "Change these here, or with `conclave settings set`. A node's file sets them only for a new cluster.",
-    "Shortening a time deletes what is older, for good.",
+    limit("undo_hours")
+      ? `Shortening a time hides what is older. It waits in the Trash for ${limit("undo_hours")}, and is then erased.`
+      : "Shortening a time deletes what is older, for good. Turn the Trash on to change that.",
     archives && `A node also deletes its oldest messages when they exceed ${archives}.`,
     `Even with "forever", a full disk stops new messages and files.${quota && ` An account can keep at most ${quota}.`}`,
     "Deleting a person deletes their uploads. Suspending them keeps the uploads.",
@@ -144,7 +147,8 @@ async function save(setting, value) {
   const { key, value: old } = setting;
   if (key in RETENTION && isLowered(old, value)) {
     const title = `Lower ${key} to ${shown(setting, value)}?`;
-    await confirmLoss(title, `This deletes ${RETENTION[key]}. It cannot be undone.`, "Lower and delete");
+    const undo = (await undoHours()) ? "You can undo that in the Trash for a while." : "It cannot be undone.";
+    await confirmLoss(title, `This deletes ${RETENTION[key]}. ${undo}`, "Lower and delete");
   }
 
   try {

@@ -1,0 +1,155 @@
+//! A home keeps the rooms that have ended, and erases them only when they are due or exceed the bounds.
+
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::delivery::trash::TrashRequest;
+use conclave_cluster::erasure::{Limit, UndoWindow};
+use conclave_muc::{ClockGaps, ClockTime};
+use conclave_xmpp::{BareJid, Element, Timestamp, ns};
+
+use crate::bench::{Bench, HERE, admin, configure, finds, iq, item, join, say};
+
+const HOUR_MS: u64 = 3_600_000;
+const DAY_MS: u64 = 24 * HOUR_MS;
+
+/// The beginning of the bench's calendar, in milliseconds.
+const BEGIN_MS: u64 = 1_000_000;
+
+/// A bench, and the samples that its node takes.
+struct Site {
+    bench: Bench,
+    window: UndoWindow,
+    running_ms: u64,
+}
+
+fn usual(limit: Limit) -> u64 {
+    match limit {
+        Limit::UndoHours => 72,
+        Limit::ArchiveDays => 90,
+        Limit::RoomsMax => 10,
+        Limit::ArchiveBytesMax | Limit::FilesDays | Limit::AccountMemoryBytesMax => 0,
+    }
+}
+
+impl Site {
+    fn new() -> Site {
+        let mut site = Site { bench: Bench::new(), window: UndoWindow::default(), running_ms: 0 };
+        site.run(0);
+        site
+    }
+
+    fn run(&mut self, hours: u64) {
+        self.running_ms += hours * HOUR_MS;
+        let (running_ms, now) = (self.running_ms, Timestamp(BEGIN_MS + self.running_ms));
+        self.bench.context.now = now;
+
+        self.window.sample(running_ms, usual, now, &ClockGaps::default());
+        self.window.sample_shard(0, self.bench.replica.clock(running_ms));
+        self.bench.replica.set_cutoffs(self.window.cutoffs(0, 1));
+
+        self.bench.run(|replica, out| replica.tick(running_ms, now, out));
+        self.bench.commit_all();
+    }
+
+    /// `who` creates a persistent room with a member and a message, and destroys it.
+    fn end_room(&mut self, who: &str, room: &str) {
+        let destroy = iq("set", "d", Element::new("query", ns::MUC_OWNER).with_child(Element::new("destroy", ns::MUC_OWNER)));
+        let entry = join("Owner").with("to", &format!("{room}/Owner"));
+        let rest = [configure("muc#roomconfig_persistentroom", "1"), admin([item("bob@h", "member")]), say("night"), destroy];
+
+        for stanza in [entry].into_iter().chain(rest.map(|stanza| stanza.with("to", room))) {
+            self.bench.ask_by(HERE, who, room, stanza);
+            self.bench.commit_all();
+        }
+    }
+
+    fn ask(&mut self, request: TrashRequest) {
+        self.bench.put("admin", RequestKind::Trash(Box::new(request)));
+        self.bench.commit_all();
+    }
+
+    fn trashed(&self) -> Vec<String> {
+        self.bench.replica.shard().trash().after(0).map(|(_, trashed)| trashed.room.jid().to_string()).collect()
+    }
+
+    /// The affiliations of the bench's room.
+    fn items(&self) -> String {
+        let room = self.bench.replica.shard().room(&self.bench.room);
+        room.and_then(|room| room.head()).map(|head| head.to_element().to_string()).unwrap_or_default()
+    }
+}
+
+#[test]
+fn a_room_and_its_archive_wait_through_a_restart_and_go_when_they_are_due() {
+    finds("trashed-archive-wiped", "the archive waits", || {
+        let mut site = Site::new();
+        site.end_room("ann", "r@c");
+        site.bench.restart();
+        site.bench.commit_all();
+
+        site.run(71);
+        assert_eq!(site.trashed(), ["r@c"]);
+        assert_eq!(site.bench.kept().len(), 1, "the archive waits");
+
+        site.run(2);
+        assert_eq!((site.trashed().len(), site.bench.kept().len()), (0, 0));
+    });
+}
+
+#[test]
+fn an_undone_room_has_its_rights_but_not_those_of_a_deleted_account() {
+    finds("trash-keeps-rights", "the deleted member", || {
+        let mut site = Site::new();
+        site.end_room("ann", "r@c");
+
+        site.bench.delete(BareJid::parse("bob@h").unwrap(), 1);
+        (0..3).for_each(|_| site.run(1));
+
+        for _ in 0..2 {
+            site.ask(TrashRequest::Restore(1));
+        }
+        assert!(site.items().contains("ann@h") && site.trashed().is_empty(), "{}", site.items());
+        assert!(!site.items().contains("bob@h"), "the deleted member is back");
+        assert_eq!(site.bench.kept().len(), 1);
+    });
+}
+
+#[test]
+fn endless_churn_stays_bounded_and_displaces_no_other_creator() {
+    let mut site = Site::new();
+    site.end_room("ann", "r@c");
+
+    for number in 0..200 {
+        site.end_room("eve", &format!("churn{number}@c"));
+        site.run(0);
+    }
+
+    let trashed = site.trashed();
+    assert_eq!((trashed.len(), trashed[0].as_str(), trashed[63].as_str()), (64, "r@c", "churn199@c"));
+    assert_eq!(site.bench.kept().len(), 64);
+}
+
+/// The days of messages that a node keeps one hour after a mistake, if it has kept 90 days for long.
+fn days_kept_after(days: u64, jump_ms: u64) -> u64 {
+    let mut window = UndoWindow::default();
+    let start_ms = 1000 * DAY_MS;
+    for hours in [0, 72] {
+        window.sample(hours * HOUR_MS, usual, Timestamp(start_ms + hours * HOUR_MS), &ClockGaps::default());
+        window.sample_shard(0, ClockTime(hours * HOUR_MS));
+    }
+
+    let true_now_ms = start_ms + 73 * HOUR_MS;
+    let mistyped = |limit| if limit == Limit::ArchiveDays { days } else { usual(limit) };
+    window.sample(73 * HOUR_MS, mistyped, Timestamp(true_now_ms + jump_ms), &ClockGaps::default());
+
+    true_now_ms.saturating_sub(window.cutoffs(0, 1).messages_kept_since().0) / DAY_MS
+}
+
+#[test]
+fn a_mistyped_limit_erases_nothing_yet() {
+    finds("limit-erases-at-once", "the days kept", || assert_eq!(days_kept_after(1, 0), 90, "the days kept"));
+}
+
+#[test]
+fn a_wrong_clock_erases_nothing_yet() {
+    finds("jump-erases-at-once", "the days kept", || assert_eq!(days_kept_after(90, 365 * DAY_MS), 90, "the days kept"));
+}

@@ -1,0 +1,185 @@
+//! Asks all nodes what they keep for an undo, or tells them to erase it: see `proto/erasure.proto`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use conclave_archive::usage_by_owner;
+use conclave_cluster::erasure::{Hold, HoldCause, Limit};
+use conclave_raft::Channel;
+use futures_util::future::join_all;
+use tokio::time::timeout;
+use tonic::{Request, Response, Status};
+
+use super::{Erasure, Overdue};
+use crate::membership::raft_id;
+use crate::storage::archives;
+use wire::erasure_client::ErasureClient;
+use wire::erasure_server::ErasureServer;
+use wire::overdue::Cause;
+
+#[allow(missing_docs, clippy::all)]
+mod wire {
+    tonic::include_proto!("conclave.erasure.v1");
+}
+
+/// The timeout for a node's answer. Measuring an archive reads the indexes of its shard.
+const ANSWER_MAX: Duration = Duration::from_secs(10);
+
+/// Answers the other nodes, once it is opened.
+#[derive(Clone, Default)]
+pub struct ErasureService(Arc<OnceLock<Weak<Erasure>>>);
+
+/// The archive of a room.
+#[derive(Clone, Copy)]
+pub struct ArchiveAt {
+    pub shard: u16,
+    pub id: u64,
+}
+
+/// Of each figure, the highest among the nodes.
+#[derive(Default)]
+pub struct Described {
+    pub overdue: BTreeMap<Limit, Overdue>,
+    /// In the order of the request.
+    pub archive_bytes: Vec<u64>,
+}
+
+impl ErasureService {
+    pub fn server(&self) -> ErasureServer<ErasureService> {
+        ErasureServer::new(self.clone())
+    }
+
+    pub fn open(&self, erasure: &Arc<Erasure>) {
+        self.0.get_or_init(|| Arc::downgrade(erasure));
+    }
+
+    fn erasure(&self) -> Result<Arc<Erasure>, Status> {
+        self.0.get().and_then(Weak::upgrade).ok_or_else(|| Status::unavailable("the node is starting"))
+    }
+}
+
+#[tonic::async_trait]
+impl wire::erasure_server::Erasure for ErasureService {
+    async fn describe(&self, request: Request<wire::DescribeRequest>) -> Result<Response<wire::DescribeReply>, Status> {
+        self.erasure()?.describe_here(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn release(&self, request: Request<wire::ReleaseRequest>) -> Result<Response<wire::ReleaseReply>, Status> {
+        self.erasure()?.release_here(request.get_ref()).map(Response::new)
+    }
+}
+
+impl Erasure {
+    /// Measures `archives`, and with `limits` also the overdue data, on all nodes. Fails with the nodes that do not answer.
+    pub async fn describe(self: &Arc<Self>, limits: bool, archives: &[ArchiveAt]) -> Result<Described, Vec<u32>> {
+        let request = describe_request(limits, archives);
+        let own = self.clone().describe_here(request.clone()).await;
+        let ask = |mut client: ErasureClient<Channel>| {
+            let request = request.clone();
+            async move { client.describe(request).await }
+        };
+
+        let mut described = Described { archive_bytes: vec![0; archives.len()], ..Described::default() };
+        for reply in self.with_peers(own, ask).await? {
+            for overdue in reply.overdue.iter().filter_map(read_overdue) {
+                let known = described.overdue.entry(overdue.limit).or_insert(overdue);
+                *known = Overdue { hold: known.hold.max(overdue.hold), bytes: known.bytes.max(overdue.bytes), ..overdue };
+            }
+            for (known, bytes) in described.archive_bytes.iter_mut().zip(reply.archive_bytes) {
+                *known = bytes.max(*known);
+            }
+        }
+        Ok(described)
+    }
+
+    /// The size of each of `archives` on this node.
+    pub async fn measure(self: &Arc<Self>, archives: &[ArchiveAt]) -> Vec<u64> {
+        self.clone().describe_here(describe_request(false, archives)).await.map(|reply| reply.archive_bytes).unwrap_or_default()
+    }
+
+    /// Makes all nodes erase by `limit`, if it still has this `value`. Fails with the nodes that have not confirmed that.
+    pub async fn release_everywhere(&self, limit: Limit, value: u64) -> Result<(), Vec<u32>> {
+        self.cluster.wait_for_peers().await;
+
+        let request = wire::ReleaseRequest { limit: limit.key().to_owned(), value };
+        let ask = |mut client: ErasureClient<Channel>| {
+            let request = request.clone();
+            async move { client.release(request).await }
+        };
+        self.with_peers(self.release_here(&request), ask).await.map(drop)
+    }
+
+    async fn describe_here(self: Arc<Self>, request: wire::DescribeRequest) -> Result<wire::DescribeReply, Status> {
+        let describe = move || {
+            let overdue = if request.limits { self.overdue(0, usize::MAX) } else { Vec::new() };
+
+            let usage_of = |shard: u32| usage_by_owner(&self.dir.join(archives::DIR).join(shard.to_string())).unwrap_or_default();
+            let shards = BTreeSet::from_iter(request.archives.iter().map(|archive| archive.shard));
+            let usages = BTreeMap::from_iter(shards.into_iter().map(|shard| (shard, usage_of(shard))));
+            let bytes = |archive: &wire::Archive| usages[&archive.shard].get(&archive.id).map_or(0, |usage| usage.bytes);
+
+            wire::DescribeReply {
+                overdue: overdue.into_iter().map(wire_overdue).collect(),
+                archive_bytes: request.archives.iter().map(bytes).collect(),
+            }
+        };
+        tokio::task::spawn_blocking(describe).await.map_err(|cause| Status::internal(cause.to_string()))
+    }
+
+    fn release_here(&self, request: &wire::ReleaseRequest) -> Result<wire::ReleaseReply, Status> {
+        let limit = Limit::named(&request.limit).ok_or_else(|| Status::invalid_argument("unknown limit"))?;
+        if self.value_of(limit) != request.value {
+            return Err(Status::failed_precondition("the limit has another value here"));
+        }
+
+        self.release(limit);
+        Ok(wire::ReleaseReply {})
+    }
+
+    /// The replies of all nodes, or the nodes without one.
+    async fn with_peers<T, F>(
+        &self,
+        own: Result<T, Status>,
+        ask: impl Fn(ErasureClient<Channel>) -> F,
+    ) -> Result<Vec<T>, Vec<u32>>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let ask_peer = |peer: u32| {
+            let asked = self.cluster.raft().channel(raft_id(peer)).map(ErasureClient::new).map(&ask);
+            async move {
+                let reply = async { timeout(ANSWER_MAX, asked?).await.ok()?.ok() };
+                (peer, reply.await.map(Response::into_inner))
+            }
+        };
+        let mut replies = join_all(self.cluster.peers().into_iter().map(ask_peer)).await;
+        replies.push((self.cluster.me().borrow().node, own.ok()));
+
+        let silent = Vec::from_iter(replies.iter().filter(|(_, reply)| reply.is_none()).map(|(node, _)| *node));
+        if silent.is_empty() { Ok(replies.into_iter().filter_map(|(_, reply)| reply).collect()) } else { Err(silent) }
+    }
+}
+
+fn describe_request(limits: bool, archives: &[ArchiveAt]) -> wire::DescribeRequest {
+    let archives = archives.iter().map(|archive| wire::Archive { shard: archive.shard.into(), id: archive.id }).collect();
+    wire::DescribeRequest { limits, archives }
+}
+
+fn wire_overdue(Overdue { limit, hold, bytes }: Overdue) -> wire::Overdue {
+    let cause = match hold.cause {
+        HoldCause::NewReplica => None,
+        HoldCause::Clock => Some(Cause::Clock(true)),
+        HoldCause::Lowered(former) => Some(Cause::LoweredFrom(former)),
+    };
+    wire::Overdue { limit: limit.key().to_owned(), cause, left_ms: hold.left_ms, bytes }
+}
+
+fn read_overdue(overdue: &wire::Overdue) -> Option<Overdue> {
+    let cause = match overdue.cause {
+        None => HoldCause::NewReplica,
+        Some(Cause::Clock(_)) => HoldCause::Clock,
+        Some(Cause::LoweredFrom(former)) => HoldCause::Lowered(former),
+    };
+    Some(Overdue { limit: Limit::named(&overdue.limit)?, hold: Hold { cause, left_ms: overdue.left_ms }, bytes: overdue.bytes })
+}

@@ -1,0 +1,178 @@
+//! Writes the large files of backups, exports and fetches. They must not stop the rooms of a node on the same disk (I38), and a
+//! command that fails or is interrupted must leave no part of them behind.
+
+mod leftovers;
+
+use std::fs::File;
+use std::io::{self, BufWriter, ErrorKind, Read, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use conclave_node::storage::space::reserve_bytes_in;
+use rustix::fs::{fstatvfs, statvfs};
+use tempfile::NamedTempFile;
+
+use crate::admin::call::CliError;
+use crate::args::WhichNode;
+pub(super) use leftovers::Leftover;
+
+/// A writer measures the free space after this many bytes. The smallest reserve is far larger.
+const MEASURE_BYTES: usize = 1024 * 1024;
+
+/// Output leaves a node this many times its reserve. Below that, the node refuses uploads.
+const RESERVES_LEFT: u64 = 2;
+
+/// The disk of the node on this machine, if there is one.
+#[derive(Clone, Default)]
+pub(super) struct NodeDisk {
+    dir: Option<PathBuf>,
+}
+
+/// The space for a file.
+#[derive(Clone, Copy)]
+pub(super) struct Space {
+    pub free_bytes: u64,
+    /// What must stay free for the node. `None` on another disk.
+    pub kept_bytes: Option<u64>,
+}
+
+/// Passes bytes on, and fails before they take the node's space.
+pub(super) struct Metered<T> {
+    inner: T,
+    /// A file or folder on the node's disk, and the bytes that must stay free there.
+    guarded: Option<(File, u64)>,
+    /// How many bytes may pass before the next measurement.
+    allowed_bytes: usize,
+}
+
+/// A file that gets its name when it is complete. Until then, an earlier file of that name stays. Only its owner can read it.
+pub(super) struct PartFile {
+    file: BufWriter<Metered<NamedTempFile>>,
+    _leftover: Leftover,
+}
+
+impl NodeDisk {
+    pub fn of(node: &WhichNode) -> Result<NodeDisk, CliError> {
+        Ok(NodeDisk { dir: Some(node.directory()?) })
+    }
+
+    /// For a command that needs no node, and so does not name one.
+    pub fn usual() -> NodeDisk {
+        NodeDisk { dir: WhichNode::default().directory().ok() }
+    }
+
+    /// Measures the disk of a file or folder. `None` for a pipe, a device, or a file system that reports no size.
+    pub fn space_at(&self, place: &File) -> Option<Space> {
+        let device = place.metadata().ok().filter(|place| place.is_file() || place.is_dir())?.dev();
+        let disk = fstatvfs(place).ok().filter(|disk| disk.f_blocks > 0)?;
+
+        let is_same_device = |dir: &Path| dir.metadata().is_ok_and(|data| data.dev() == device);
+        // Subvolumes of Btrfs and datasets of ZFS are different devices with common free space.
+        let is_same_pool = |dir: &Path| statvfs(dir).is_ok_and(|data| data.f_bavail == disk.f_bavail);
+        let shared = self.dir.as_deref().filter(|dir| is_same_device(dir) || is_same_pool(dir));
+
+        Some(Space {
+            free_bytes: disk.f_bavail.saturating_mul(disk.f_frsize),
+            kept_bytes: shared.and_then(reserve_bytes_in).map(|reserve| reserve.saturating_mul(RESERVES_LEFT)),
+        })
+    }
+
+    /// `place` is the file or folder that the bytes of `inner` fill.
+    pub fn meter<T>(&self, inner: T, place: File) -> Metered<T> {
+        let kept_bytes = self.space_at(&place).and_then(|space| space.kept_bytes);
+        Metered { inner, guarded: kept_bytes.map(|bytes| (place, bytes)), allowed_bytes: 0 }
+    }
+}
+
+impl Space {
+    pub fn usable_bytes(self) -> u64 {
+        self.free_bytes.saturating_sub(self.kept_bytes.unwrap_or(0))
+    }
+}
+
+impl<T> Metered<T> {
+    pub fn get_ref(&self) -> &T {
+        &self.inner
+    }
+
+    /// How many of `wanted` bytes may pass now.
+    fn admit(&mut self, wanted: usize) -> io::Result<usize> {
+        let Some((place, kept_bytes)) = &self.guarded else { return Ok(wanted) };
+        if self.allowed_bytes == 0 {
+            let disk = fstatvfs(place)?;
+            if disk.f_bavail.saturating_mul(disk.f_frsize) < kept_bytes.saturating_add(MEASURE_BYTES as u64) {
+                let megabytes = kept_bytes.div_ceil(1_000_000);
+                let text = format!("the node on this disk needs the last {megabytes} MB; free space, or use another disk");
+                return Err(io::Error::new(ErrorKind::StorageFull, text));
+            }
+            self.allowed_bytes = MEASURE_BYTES;
+        }
+        Ok(wanted.min(self.allowed_bytes))
+    }
+
+    fn count(&mut self, bytes: usize) -> usize {
+        self.allowed_bytes = self.allowed_bytes.saturating_sub(bytes);
+        bytes
+    }
+}
+
+impl<W: Write> Write for Metered<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let admitted = self.admit(bytes.len())?;
+        self.inner.write(&bytes[..admitted]).map(|written| self.count(written))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.inner.flush()
+    }
+}
+
+impl<R: Read> Read for Metered<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let admitted = self.admit(buffer.len())?;
+        self.inner.read(&mut buffer[..admitted]).map(|read| self.count(read))
+    }
+}
+
+impl PartFile {
+    pub const SUFFIX: &str = ".part";
+
+    /// Begins a file in `folder`. Its temporary name begins with `prefix`.
+    pub fn create(folder: &Path, prefix: &str, disk: &NodeDisk) -> io::Result<PartFile> {
+        let create = || tempfile::Builder::new().prefix(prefix).suffix(Self::SUFFIX).tempfile_in(folder);
+        let (file, leftover) = Leftover::create(create, NamedTempFile::path)?;
+
+        let place = file.as_file().try_clone()?;
+        Ok(PartFile { file: BufWriter::new(disk.meter(file, place)), _leftover: leftover })
+    }
+
+    pub fn as_file(&self) -> &File {
+        self.file.get_ref().get_ref().as_file()
+    }
+
+    pub fn sync(&mut self) -> io::Result<()> {
+        self.file.flush()?;
+        self.as_file().sync_all()
+    }
+
+    /// Syncs the file, and renames it to `path`.
+    pub fn keep(mut self, path: &Path) -> io::Result<()> {
+        self.sync()?;
+        self.file.into_inner().map_err(io::IntoInnerError::into_error)?.inner.persist(path)?;
+        File::open(folder_of(path))?.sync_all()
+    }
+}
+
+impl Write for PartFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+pub(super) fn folder_of(path: &Path) -> &Path {
+    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}

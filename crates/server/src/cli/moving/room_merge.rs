@@ -1,0 +1,321 @@
+//! `conclave import --merge`. An archive only grows at its end, so a used room gets older messages by being imported anew.
+//!
+//! The steps for one room are: save its head, close it, export it, write the union with the file, move the room to the trash,
+//! and import the union. The saved files stay until the import has ended, so a repeated command continues after any step.
+
+use std::collections::HashSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use conclave_muc::moving::{ImportedMessage, RoomHead};
+use conclave_node::seed;
+use conclave_xmpp::{BareJid, Element, Timestamp};
+
+use super::export::{read_head, write_room};
+use super::folder::{ROOMS, path_of};
+use super::report::{Fate, Kind, Remark, Report};
+use super::room_file::{RoomReader, RoomWriter};
+use super::room_import::{self, RECORD_BYTES, check_limit, check_message, take_step};
+use super::{Failure, ask};
+use crate::admin::call::CliError;
+use crate::admin::operations::occupants::{RoomKick, RoomOccupants};
+use crate::admin::operations::room_moves::{ImportStep, ImportTerms, ROOM_IN_USE};
+use crate::admin::operations::rooms::{RoomDestroy, RoomOptions, RoomSet, RoomShow};
+use crate::admin::operations::trash::TrashList;
+use crate::admin::rooms::OptionLine;
+use crate::args::WhichNode;
+use crate::cli::bulk::NodeDisk;
+use crate::cli::listing;
+
+/// The folder for the files of the steps, inside the import's folder.
+const WORK: &str = "merging";
+
+const ARCHIVE_LIMITS: [&str; 2] = ["archivedays", "archivemessages"];
+
+const REASON: &str = "The room is getting its older messages back. Join it again in a moment.";
+
+const WARNING: &str = "whoever may read the room's archive now can read the added messages. The room keeps its options and \
+affiliations, but loses its invitation links, hats, mutes and groups. Authors can no longer retract their earlier messages";
+
+pub(super) struct RoomMerger<'a> {
+    node: &'a WhichNode,
+    terms: &'a ImportTerms,
+    report: &'a Report,
+    disk: NodeDisk,
+    work: PathBuf,
+}
+
+/// What the file of a step holds.
+#[derive(Clone, Copy)]
+enum Stage {
+    /// The room's head from before it was closed.
+    Head,
+    /// The room as it is now.
+    Present,
+    /// A union that is only counted.
+    Trial,
+    /// The union to import.
+    Union,
+}
+
+/// The size of a union.
+#[derive(Default)]
+struct Union {
+    /// The messages that the room lacks.
+    added: u64,
+    bytes: u64,
+}
+
+/// A file, with its next message.
+struct Source {
+    reader: RoomReader,
+    next: Option<Message>,
+}
+
+struct Message {
+    result: Element,
+    id: String,
+    time: Timestamp,
+    bytes: u64,
+}
+
+impl<'a> RoomMerger<'a> {
+    pub fn new(node: &'a WhichNode, terms: &'a ImportTerms, folder: &Path, report: &'a Report) -> Result<Self, CliError> {
+        Ok(RoomMerger { node, terms, report, disk: NodeDisk::of(node)?, work: folder.join(WORK) })
+    }
+
+    /// Returns the files that are left for an ordinary import.
+    pub fn merge_used_rooms(&self, files: Vec<PathBuf>, is_dry_run: bool) -> Result<Vec<PathBuf>, CliError> {
+        let mut left = Vec::new();
+        for file in files {
+            let Some(room) = self.room_to_merge(&file)? else {
+                left.push(file);
+                continue;
+            };
+
+            let merged = self.merge(&room, &file, is_dry_run);
+            self.delete(&room, &[Stage::Present, Stage::Trial]);
+            self.report.settle(Kind::Rooms, &room, merged)?;
+        }
+        Ok(left)
+    }
+
+    /// `None` if the room does not exist here. The ordinary import also says what is wrong with a file or its address.
+    fn room_to_merge(&self, file: &Path) -> Result<Option<BareJid>, CliError> {
+        let Ok((head, _)) = RoomReader::open(file) else { return Ok(None) };
+        let room = head.jid.spelt_like([self.terms.service_domain.as_str()]).to_bare();
+
+        match self.exists(&room) {
+            Ok(exists) => Ok((exists || self.path(&room, Stage::Union).exists()).then_some(room)),
+            Err(Failure::Refused(_)) => Ok(None),
+            Err(Failure::Fatal(error)) => Err(error),
+        }
+    }
+
+    fn merge(&self, room: &BareJid, file: &Path, is_dry_run: bool) -> Result<(), Failure> {
+        if !self.is_import_begun(room)? {
+            let head = self.open_head(room)?;
+            self.check_head(&head)?;
+            let trial = self.unite(&head, file, Stage::Trial)?;
+            let is_closed = self.path(room, Stage::Head).exists();
+            if trial.added == 0 && !is_closed {
+                self.report.count(Kind::Rooms, Fate::Unchanged, 1);
+                return Ok(());
+            }
+
+            check_limit("archive_bytes_max", trial.bytes, self.terms.archive_bytes_left.unwrap_or(u64::MAX))?;
+            self.report.note(Remark::Warning, room, WARNING);
+            if is_dry_run {
+                self.report.count(Kind::Rooms, Fate::Changed, 1);
+                self.report.count(Kind::Messages, Fate::New, trial.added);
+                return Ok(());
+            }
+
+            RoomWriter::create(&self.folder(Stage::Head), &head, &self.disk)?.keep()?;
+            self.close(room)?;
+            self.unite(&head, file, Stage::Union)?;
+            self.trash(room)?;
+        }
+
+        self.import(room, is_dry_run)
+    }
+
+    /// Whether an earlier run has moved the room to the trash, and nobody has used the address since.
+    fn is_import_begun(&self, room: &BareJid) -> Result<bool, Failure> {
+        let Ok((head, _)) = RoomReader::open(&self.path(room, Stage::Union)) else { return Ok(false) };
+        if self.path(room, Stage::Head).exists() {
+            return Ok(!self.exists(room)?);
+        }
+
+        match take_step(self.node, &head, ImportStep::Check) {
+            Ok(_) => Ok(true),
+            Err(Failure::Refused(_)) => Ok(false),
+            Err(fatal) => Err(fatal),
+        }
+    }
+
+    /// The head of the room, without what an earlier run has changed to close it.
+    fn open_head(&self, room: &BareJid) -> Result<RoomHead, Failure> {
+        let saved = self.path(room, Stage::Head);
+        if saved.exists() { Ok(RoomReader::open(&saved)?.0) } else { read_head(self.node, room) }
+    }
+
+    /// Fails if the import would refuse the head, or if the room's export would lack messages that a limit only hides.
+    fn check_head(&self, head: &RoomHead) -> Result<(), Failure> {
+        match take_step(self.node, head, ImportStep::Check) {
+            Err(Failure::Refused(text)) if text == ROOM_IN_USE => {}
+            checked => drop(checked?),
+        }
+
+        let options = ask(self.node, &RoomOptions(RoomShow { room: head.jid.to_string() }))?.options;
+        let is_limited = |option: &OptionLine| ARCHIVE_LIMITS.contains(&option.name.as_str()) && option.values != ["0"];
+        if options.iter().any(is_limited) {
+            return Err(format!(
+                "the merge would erase what the room's limits hide; first set {} to 0",
+                ARCHIVE_LIMITS.join(" and ")
+            )
+            .into());
+        }
+
+        // A cluster without a trash hides nothing.
+        let trash = listing::all(self.node, |after| TrashList { after, room: None }).unwrap_or_default();
+        if trash.iter().any(|item| item.id == "archive_days" && item.bytes > 0) {
+            return Err("the merge would erase what `archive_days` hides; first undo or erase that in the trash"
+                .to_owned()
+                .into());
+        }
+        Ok(())
+    }
+
+    /// Nobody knows the password, so no message can come between the export and the end of the room.
+    fn close(&self, room: &BareJid) -> Result<(), Failure> {
+        let password = hex::encode(&seed::fresh()[..16]);
+        let options = [("persistentroom", "1"), ("keeparchive", "0"), ("passwordprotectedroom", "1"), ("roomsecret", &password)];
+        let options = options.into_iter().map(|(name, value)| (name.to_owned(), vec![value.to_owned()])).collect();
+        ask(self.node, &RoomSet { room: room.to_string(), options })?;
+
+        for occupant in listing::all(self.node, |after| RoomOccupants { room: room.to_string(), after, parked: false })? {
+            let kick = RoomKick { room: room.to_string(), nick: occupant.nick, reason: Some(REASON.to_owned()) };
+            // The occupant may have left meanwhile.
+            if let Err(fatal @ Failure::Fatal(_)) = ask(self.node, &kick) {
+                return Err(fatal);
+            }
+        }
+        Ok(())
+    }
+
+    fn trash(&self, room: &BareJid) -> Result<(), Failure> {
+        let reason = Some(REASON.to_owned());
+        ask(self.node, &RoomDestroy { room: room.to_string(), reason, alternate: None, idle_days: None, now: false }).map(drop)
+    }
+
+    fn import(&self, room: &BareJid, is_dry_run: bool) -> Result<(), Failure> {
+        let union = [self.path(room, Stage::Union)];
+        let checked = room_import::check(self.node, self.terms, &union, self.report)?;
+        if is_dry_run {
+            checked.count();
+            return Ok(());
+        }
+
+        self.delete(room, &[Stage::Head]);
+        checked.import()?;
+
+        // Until the room has all messages, the union may be their only copy.
+        let (head, _) = RoomReader::open(&union[0])?;
+        if room_import::check(self.node, self.terms, &union, &Report::default())?.are_all_unchanged() {
+            self.delete(room, &[Stage::Union]);
+            return Ok(());
+        }
+        Err(format!("{} is not whole yet; keep {}, and repeat the command", head.jid, self.work.display()).into())
+    }
+
+    /// Writes the room's messages and those of `file`, in the order of their times. Of two with one id, the room's counts: it may
+    /// have been retracted since.
+    fn unite(&self, head: &RoomHead, file: &Path, into: Stage) -> Result<Union, Failure> {
+        let room = &head.jid;
+        write_room(self.node, head, &self.folder(Stage::Present), &self.disk)?;
+        let present = self.path(room, Stage::Present);
+
+        let mut known = HashSet::new();
+        let mut own = Source::open(&present, room)?;
+        while let Some(message) = own.take(room)? {
+            known.insert(message.id);
+        }
+
+        // The union of an interrupted run has the messages of the room that it has moved to the trash.
+        let earlier = Some(self.path(room, Stage::Union)).filter(|path| path.exists());
+        let paths = [Some(present), earlier, Some(file.to_owned())].into_iter().flatten();
+        let mut sources = paths.map(|path| Source::open(&path, room)).collect::<Result<Vec<_>, _>>()?;
+
+        let mut writer = RoomWriter::create(&self.folder(into), head, &self.disk)?;
+        let mut union = Union::default();
+        while let Some(at) = earliest(&sources) {
+            let Some(message) = sources[at].take(room)? else { break };
+            let is_added = at > 0 && message.time.0 >= self.terms.archives_since && known.insert(message.id);
+            if at == 0 || is_added {
+                writer.push(&message.result)?;
+                union.added += u64::from(is_added);
+                union.bytes += message.bytes;
+            }
+        }
+
+        writer.keep()?;
+        Ok(union)
+    }
+
+    fn exists(&self, room: &BareJid) -> Result<bool, Failure> {
+        let shown = ask(self.node, &RoomShow { room: room.to_string() })?;
+        if !shown.home_answered {
+            return Err(CliError::Refused(format!("the home of {room} does not answer; try again")).into());
+        }
+        Ok(shown.exists.is_some())
+    }
+
+    fn folder(&self, stage: Stage) -> PathBuf {
+        self.work.join(match stage {
+            Stage::Head => "head",
+            Stage::Present => "present",
+            Stage::Trial => "trial",
+            Stage::Union => "union",
+        })
+    }
+
+    fn path(&self, room: &BareJid, stage: Stage) -> PathBuf {
+        path_of(&self.folder(stage).join(ROOMS), room)
+    }
+
+    /// A folder goes with its last file.
+    fn delete(&self, room: &BareJid, stages: &[Stage]) {
+        for path in stages.iter().map(|stage| self.path(room, *stage)) {
+            let _ = fs::remove_file(&path);
+            let folders = path.ancestors().skip(1).take_while(|folder| folder.starts_with(&self.work));
+            folders.for_each(|folder| drop(fs::remove_dir(folder)));
+        }
+    }
+}
+
+impl Source {
+    fn open(path: &Path, room: &BareJid) -> Result<Source, String> {
+        let mut source = Source { reader: RoomReader::open(path)?.1, next: None };
+        source.take(room)?;
+        Ok(source)
+    }
+
+    /// Fails for a message that the import would refuse, because the merge would lose it.
+    fn take(&mut self, room: &BareJid) -> Result<Option<Message>, String> {
+        let read = |result: Element| {
+            let ImportedMessage { message, .. } = check_message(room, &result, &mut HashSet::new())?;
+            let bytes = RECORD_BYTES + message.content.as_str().len() as u64;
+            Ok::<_, String>(Message { id: message.stanza_id.to_string(), time: message.time, bytes, result })
+        };
+
+        let following = self.reader.next_result()?.map(read).transpose().map_err(|why| self.reader.here(why))?;
+        Ok(std::mem::replace(&mut self.next, following))
+    }
+}
+
+/// The source whose next message is the oldest. At equal times the later source wins, because it has the older messages.
+fn earliest(sources: &[Source]) -> Option<usize> {
+    let times = sources.iter().enumerate().rev().filter_map(|(at, source)| Some((at, source.next.as_ref()?.time)));
+    times.min_by_key(|(_, time)| *time).map(|(at, _)| at)
+}
