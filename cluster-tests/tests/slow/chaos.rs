@@ -19,8 +19,8 @@ const SAFETY: Duration = Duration::from_secs(8);
 /// How many runs play at the same time.
 const ABREAST: usize = 2;
 
-/// Two short plans. They have full disks, a tight limit, damage in all copies, replacements and removals.
-const OPERATOR_SEEDS: [u64; 2] = [1, 6];
+/// Short plans. Two have full disks, a tight limit, damage in all copies, replacements and removals. The third has typos.
+const OPERATOR_SEEDS: [u64; 3] = [1, 6, 10_003];
 
 /// Plays the runs marked `always`. With `CONCLAVE_EVERY_RUN=1` it also plays those marked `asked`.
 #[test]

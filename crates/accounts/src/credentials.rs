@@ -49,6 +49,8 @@ pub struct Account {
     pub reset_version: u64,
     /// The keys of the password that a lockout has ended, until the account has a new one. The lost device knows that password.
     pub locked_out_keys: Option<Arc<Credentials>>,
+    /// Whether the outside source no longer knew the person, who has not logged in since. Since feature level 21.
+    pub has_left_source: bool,
 }
 
 impl Account {
@@ -65,6 +67,7 @@ impl Account {
             login_version: 0,
             reset_version: 0,
             locked_out_keys: None,
+            has_left_source: false,
         }
     }
 
@@ -118,7 +121,7 @@ pub enum AccountRequest {
     SetPassword(BareJid, Credentials),
     /// Deletes an account.
     Delete(BareJid),
-    /// A login that an outside source has verified. Creates the account, or sets its empty subject.
+    /// A login that an outside source has verified. Creates the account, sets its empty subject, or notes its return.
     Admit(BareJid, Credentials, Source),
     /// Sets the source of an account. For an outside source, creates the account if needed.
     SetSource(BareJid, Credentials, Source),

@@ -296,8 +296,8 @@ settings! {
     /// The attribute that holds a user's full name. Each login copies it to the account [default: none]
     pub ldap_full_name_attribute: Option<String> = None,
         optional(text(word, "an attribute, such as \"displayName\"")), Node, Logins;
-    /// How often the node asks the directory about each LDAP account that has a session here. One that could no longer log in loses
-    /// its sessions, FAST tokens and pushes
+    /// How often the node asks the directory about the LDAP accounts. One that could no longer log in loses its sessions, and all
+    /// that its logins have made
     pub ldap_recheck_seconds: u64 = 1_200, number(0..=86_400, "seconds; 0 for never"), Node, Logins;
     /// The issuer whose tokens log users in, exactly as in their claim `iss`. Without `token_key_file` and `token_secret_file`, the
     /// node finds the issuer's keys by OpenID Connect Discovery [default: none]

@@ -287,6 +287,8 @@ features! {
     Trash = 21,
     /// A sole voter keeps a second node as a learner. Node entries say whether a removal awaits the copies of the node.
     SoleVoters = 21,
+    /// The mark on accounts that have left their LDAP directory.
+    Leavers = 21,
 }
 
 impl Feature {

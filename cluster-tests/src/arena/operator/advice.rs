@@ -162,6 +162,15 @@ impl Site {
         }
     }
 
+    pub fn undrain_all(&mut self) -> Result<(), Finding> {
+        for remedy in self.status()?.reasons.iter().flat_map(|text| remedies(text)) {
+            if let Remedy::Undrain(node) = remedy {
+                self.undrain(node)?;
+            }
+        }
+        Ok(())
+    }
+
     /// The status also offers a restart, which works where `undrain` refuses to pause the shards.
     fn undrain(&mut self, node: u32) -> Result<(), Finding> {
         if self.run("cluster undrain", &[&node.to_string()])?.is_ok() || !self.sound().contains(&node) {

@@ -77,11 +77,14 @@ impl Site {
         self.come_and_go();
         std::thread::sleep(UNNOTICED);
 
+        if typo.interface == Interface::Commands {
+            // A drained node would refuse the commands below.
+            self.undrain_all()?;
+        }
         self.restore_settings(&settings)?;
         self.restore_rooms()?;
         self.restore_options(&options)?;
         if typo.interface == Interface::Commands {
-            // One of them may have drained a node.
             self.recover()?;
         }
         self.check_belongings()

@@ -23,7 +23,7 @@ pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use console_admins::ConsoleRequest;
 pub use console_logins::{CheckedLogin, ConsoleLogin, LoginDigest};
 pub use issuers::Issuer;
-pub use lockouts::Lockout;
+pub use lockouts::{Leaver, Lockout};
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Access {

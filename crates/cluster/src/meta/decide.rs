@@ -66,6 +66,7 @@ impl Meta {
             MetaRequest::WithdrawInvitation(id) => return self.withdraw_invitation(*id),
             MetaRequest::ChangeOwnAccount(change) => return self.change_own_account(change),
             MetaRequest::LockOut(lockout) => return self.lock_out(lockout),
+            MetaRequest::LogOutLeaver(leaver) => return self.log_out_leaver(leaver),
         };
         self.topology.follow_up(&mut changes);
         Ok((changes, MetaDone::Done))

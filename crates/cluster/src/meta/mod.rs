@@ -46,7 +46,7 @@ use part::Part;
 
 pub use access::{
     AccountInvitation, Actor, ApiRight, ApiToken, CheckedLogin, ConsoleLogin, ConsoleRequest, InvitationDigest, InvitationId,
-    InvitationKind, InvitationUse, Issuer, Lockout, LoginDigest, PendingInvitation, TOKENS_MAX,
+    InvitationKind, InvitationUse, Issuer, Leaver, Lockout, LoginDigest, PendingInvitation, TOKENS_MAX,
 };
 pub use accounts::{Deletion, FirstLogin, OpenDeletions, OwnChange};
 pub use acme::{

@@ -7,8 +7,8 @@ use conclave_xmpp::BareJid;
 
 use super::{
     AccountInvitation, Acme, ApiToken, AuditRow, Authority, Ban, BanListEdit, ConsoleRequest, Deletion, FirstLogin,
-    InvitationDigest, InvitationId, InvitationUse, Location, Lockout, Move, NodeRelays, OwnChange, ServiceSettings, TeamRefusal,
-    TeamRequest, UnixSeconds,
+    InvitationDigest, InvitationId, InvitationUse, Leaver, Location, Lockout, Move, NodeRelays, OwnChange, ServiceSettings,
+    TeamRefusal, TeamRequest, UnixSeconds,
 };
 use crate::incarnation::Incarnation;
 
@@ -158,6 +158,8 @@ pub enum MetaRequest {
     ChangeOwnAccount(OwnChange),
     /// Locks all devices out of an account.
     LockOut(Box<Lockout>),
+    /// Ends the logins of an account whose outside source no longer knows the person.
+    LogOutLeaver(Box<Leaver>),
     /// Reports that shards have removed a deleted account from all their rooms.
     Cleared {
         /// The deleted account.

@@ -62,6 +62,7 @@ fn encode_account(jid: &BareJid, account: &Account) -> proto::Account {
         login_version: account.login_version,
         reset_version: account.reset_version,
         locked_out_keys: account.locked_out_keys.as_deref().map(from_credentials),
+        left_source: account.has_left_source,
     }
 }
 
@@ -81,6 +82,7 @@ fn decode_account(account: proto::Account) -> Decoded<Account> {
         login_version: account.login_version,
         reset_version: account.reset_version,
         locked_out_keys: account.locked_out_keys.map(|keys| to_credentials(Some(keys))).transpose()?.map(Into::into),
+        has_left_source: account.left_source,
     })
 }
 

@@ -1,7 +1,7 @@
 //! Takes a lockout to meta, which has the rules.
 
-use conclave_accounts::AccountRefusal;
-use conclave_cluster::meta::{Actor, ApiToken, Lockout, MetaRequest};
+use conclave_accounts::{Account, AccountRefusal};
+use conclave_cluster::meta::{Actor, ApiToken, Leaver, Lockout, MetaRequest};
 use conclave_xmpp::{BareJid, Feature};
 use tracing::info;
 
@@ -47,6 +47,18 @@ impl AccountStore {
 
         self.cluster.wait_for_peers().await;
         Ok(link)
+    }
+
+    /// `searched` is the account as it was before its source was asked.
+    pub(crate) async fn log_out_leaver(&self, jid: &BareJid, searched: &Account) -> Result<(), AccountError> {
+        let leaver = Leaver {
+            account: jid.clone(),
+            source: searched.source.clone(),
+            generation: searched.generation,
+            login_version: searched.login_version,
+            credentials: self.without_password(jid),
+        };
+        self.ask(MetaRequest::LogOutLeaver(Box::new(leaver))).await
     }
 
     /// People type the password that they know, which would let the lost device in again.

@@ -181,10 +181,10 @@ impl OutsideLogins {
         Ok(Verified { jid, account, valid_for: bearer.valid_for })
     }
 
-    /// Finds or creates the account of a verified person. Only the first login needs meta's leader.
+    /// Finds or creates the account of a verified person. Only the first login, or the first after a return, needs meta's leader.
     async fn admit(&self, jid: &BareJid, source: Source, issued: Option<UnixSeconds>) -> Result<Account, LoginError> {
         let is_new = match self.accounts.get(jid) {
-            Some(account) if account.source == source => return Ok(account),
+            Some(account) if account.source == source && !account.has_left_source => return Ok(account),
             Some(account) if account.source.admits(&source) => false,
             Some(_) => return Err(failure(AccountError::Refused(AccountRefusal::OtherSource(jid.clone())))),
             None => true,

@@ -56,7 +56,7 @@ pub(crate) async fn run<O: Operation>(operation: O, context: &AdminContext<'_>) 
 }
 
 /// Records what a command has done outside of [`run`].
-pub(super) async fn record(node: &Node, description: &str) {
+pub(crate) async fn record(node: &Node, description: &str) {
     recorded(&AdminContext::of_socket(node), description, async {}, |()| Some(AuditOutcome::Done { link: None })).await;
 }
 

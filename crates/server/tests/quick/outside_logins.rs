@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::common::monitor::Monitor;
 use crate::common::outside::{LATER, REFUSED, Site, attempt};
-use crate::common::{HEADER, RawClient};
+use crate::common::{HEADER, RawClient, between};
 
 const KEY_FILE: &str = "token_issuer = 'app'\ntoken_audience = 'chat'\ntoken_name_claim = 'name'\ntoken_key_file = 'keys.pem'";
 
@@ -224,6 +224,31 @@ fn who_leaves_the_directory_loses_the_session_and_returns_with_the_entry() {
 
     mock.state().entries.push(person("ann", "ann"));
     assert_eq!([site.plain("ann", "secret"), site.plain("bob", "secret")], ["ann", REFUSED]);
+}
+
+#[test]
+fn a_leaver_without_a_session_loses_its_room_tokens_each_time() {
+    const ROOM: &str = "vault@conference.localhost";
+
+    let dir = tempfile::tempdir().unwrap();
+    let (mock, site, mut sessions) = with_staff(dir.path(), &["bob", "eve"]);
+    let everybody = ["ann", "bob", "eve"].map(|name| person(name, name)).to_vec();
+    site.node.admin().run(&format!("room create {ROOM} membersonly=1 --owner ann@localhost")).success();
+
+    for (earlier_leaves, stranger) in sessions.iter_mut().enumerate() {
+        mock.state().entries = everybody.clone();
+        let mut ann = site.session("ann", "secret");
+        ann.ask(&format!("<iq type='set' id='t' to='{ROOM}'><request xmlns='urn:xmpp:muc-token-invite:0'/></iq>"), "<token ");
+        let token = between(&ann.until("</token>"), ">", "</token>").to_owned();
+        ann.ask("</stream:stream>", "</stream:stream>");
+
+        mock.state().entries.remove(0);
+        let rows = || site.node.admin().run("audit").success().matches("which has left the directory").count();
+        within(Duration::from_secs(30), "the audit row", || (rows() > earlier_leaves).then_some(()));
+
+        let password = format!("<x xmlns='http://jabber.org/protocol/muc'><password>{token}</password></x>");
+        stranger.ask(&format!("<presence to='{ROOM}/stranger'>{password}</presence>"), "<registration-required ");
+    }
 }
 
 #[test]

@@ -41,6 +41,9 @@ fn a_destroyed_room_returns_after_a_failover_a_move_and_a_restore() {
     let backup = cluster.root().join("backup");
     cluster.run(4, &format!("backup create {}", backup.display())).success();
     let machine = tempfile::tempdir().unwrap();
+    let rows = CONCLAVE.run(&machine.path().join("data"), &["audit", "--backup", backup.to_str().unwrap()]).success();
+    assert!(rows.contains("destroy the room"), "{rows}");
+
     CONCLAVE.run(&machine.path().join("data"), &["backup", "restore", backup.to_str().unwrap()]).success();
     let restored = serve(machine.path());
 

@@ -137,6 +137,8 @@ fn without_sessions(account: Account) -> Account {
 fn may_change_admins(request: &MetaRequest) -> bool {
     match request {
         MetaRequest::Console(_) => true,
+        // Only nodes ask for it.
+        MetaRequest::LogOutLeaver(_) => true,
         // A first login by LDAP only sets the subject.
         MetaRequest::AdmitAll { .. } | MetaRequest::Account(AccountRequest::Admit(..)) => true,
         // Only the admin socket creates a reset for an admin.

@@ -1,6 +1,6 @@
 //! A lockout takes an account from all its devices. It is one entry, so a thief has no time between the steps.
 
-use conclave_accounts::{Account, AccountChange, AccountRefusal};
+use conclave_accounts::{Account, AccountChange, AccountRefusal, Source};
 use conclave_xmpp::{BareJid, Credentials, Feature};
 
 use crate::meta::decide::Decided;
@@ -25,6 +25,21 @@ pub struct Lockout {
     pub reinstates: bool,
 }
 
+/// An account whose outside source no longer knows the person. It needs no suspension, because the source refuses its logins.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Leaver {
+    /// The account.
+    pub account: BareJid,
+    /// The source that was searched, with the account's subject.
+    pub source: Source,
+    /// The account's generation.
+    pub generation: u64,
+    /// The account's login version before the search.
+    pub login_version: u64,
+    /// Keys that no password matches.
+    pub credentials: Credentials,
+}
+
 impl Meta {
     pub(in crate::meta) fn lock_out(&self, lockout: &Lockout) -> Decided {
         self.check_level(Feature::Lockouts)?;
@@ -46,24 +61,43 @@ impl Meta {
 
         // The device can still log in at an outside source.
         let is_suspended = found.source.is_outside() || (found.is_suspended && !lockout.reinstates);
-        let locked = Account {
-            credentials: lockout.credentials.clone().into(),
-            resets: found.resets + 1,
-            is_suspended,
-            // Otherwise the next import would bring the old password back.
-            is_imported: false,
-            ..found.clone()
-        };
-
-        let mut changes = vec![MetaChange::Account(AccountChange::Put(jid.clone(), locked))];
-        changes.extend(self.end_invitations_for(jid));
-        changes.extend(self.end_invitations_by(jid));
-        changes.extend(self.end_links_of(&Issuer::Admin(jid.clone())));
+        let mut changes = self.take_from_devices(jid, Account { is_suspended, ..found.clone() }, &lockout.credentials);
         // No quota applies: an account has at most one reset.
         if !is_suspended {
             changes.push(MetaChange::Invitation(lockout.digest, Some(lockout.reset.clone())));
         }
         Ok((changes, MetaDone::Done))
+    }
+
+    /// Changes nothing if the account has changed since the search. That also covers a repeated request.
+    pub(in crate::meta) fn log_out_leaver(&self, leaver: &Leaver) -> Decided {
+        self.check_level(Feature::Leavers)?;
+        let is_as_searched = |found: &&Account| {
+            found.generation == leaver.generation && found.login_version == leaver.login_version && found.source == leaver.source
+        };
+        let Some(found) = self.accounts().get(&leaver.account).filter(is_as_searched) else {
+            return Ok((Vec::new(), MetaDone::Done));
+        };
+
+        let marked = Account { has_left_source: true, ..found.clone() };
+        Ok((self.take_from_devices(&leaver.account, marked, &leaver.credentials), MetaDone::Done))
+    }
+
+    /// Puts the account with new keys and one more reset, and ends its links.
+    fn take_from_devices(&self, jid: &BareJid, account: Account, credentials: &Credentials) -> Vec<MetaChange> {
+        let taken = Account {
+            credentials: credentials.clone().into(),
+            resets: account.resets + 1,
+            // Otherwise the next import would bring the old password back.
+            is_imported: false,
+            ..account
+        };
+
+        let mut changes = vec![MetaChange::Account(AccountChange::Put(jid.clone(), taken))];
+        changes.extend(self.end_invitations_for(jid));
+        changes.extend(self.end_invitations_by(jid));
+        changes.extend(self.end_links_of(&Issuer::Admin(jid.clone())));
+        changes
     }
 
     /// A thief could have made them, to return under another name.

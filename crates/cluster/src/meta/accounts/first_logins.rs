@@ -6,7 +6,7 @@ use conclave_xmpp::{BareJid, Credentials, Feature};
 use crate::meta::decide::Decided;
 use crate::meta::{Meta, MetaDone, UnixSeconds};
 
-/// A login that an outside source has verified, and whose account is missing or has no subject yet.
+/// A login that an outside source has verified, and whose account is missing, has no subject yet, or had left the source.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FirstLogin {
     /// The account to create.

@@ -31,6 +31,7 @@ fn of_account(account: Account) {
         reset_version: _,   // `Sanction::Reset`
         resets: _,          // the same below feature level 21
         locked_out_keys: _, // links refuse them
+        has_left_source: _, // it comes with `Sanction::Reset`
         credentials: _,     // each login compares them
         source: _,
         generation: _,  // each home refuses a deleted one

@@ -5,8 +5,8 @@ use conclave_xmpp::{BareJid, Credentials};
 
 use super::{decode_digest, proto};
 use crate::meta::{
-    AccountInvitation, FirstLogin, InvitationDigest, InvitationKind, InvitationUse, Issuer, Lockout, MetaChange, OwnChange,
-    UnixSeconds,
+    AccountInvitation, FirstLogin, InvitationDigest, InvitationKind, InvitationUse, Issuer, Leaver, Lockout, MetaChange,
+    OwnChange, UnixSeconds,
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
@@ -95,6 +95,14 @@ pub(super) fn encode_lockout(lockout: &Lockout) -> proto::Lockout {
 pub(super) fn decode_lockout(proto::Lockout { put, generation, resets, reset, reinstates }: proto::Lockout) -> Decoded<Lockout> {
     let (digest, reset) = decode_invitation(reset.ok_or_else(|| Undecodable::lacks("the reset of a lockout"))?)?;
     decode_put(&put, |account, credentials, _| Lockout { account, generation, resets, credentials, digest, reset, reinstates })
+}
+
+pub(super) fn encode_leaver(Leaver { account, source, generation, login_version, credentials }: &Leaver) -> proto::Leaver {
+    proto::Leaver { put: encode_put(account, credentials, source), generation: *generation, login_version: *login_version }
+}
+
+pub(super) fn decode_leaver(proto::Leaver { put, generation, login_version }: proto::Leaver) -> Decoded<Leaver> {
+    decode_put(&put, |account, credentials, source| Leaver { account, source, generation, login_version, credentials })
 }
 
 pub(super) fn encode_invitation(digest: &InvitationDigest, invitation: &AccountInvitation) -> proto::AccountInvitation {

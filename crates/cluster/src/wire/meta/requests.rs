@@ -87,6 +87,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::WithdrawInvitation(id) => To::WithdrawInvitation(id.0),
         MetaRequest::ChangeOwnAccount(change) => To::ChangeOwnAccount(logins::encode_own_change(change)),
         MetaRequest::LockOut(lockout) => To::LockOut(logins::encode_lockout(lockout)),
+        MetaRequest::LogOutLeaver(leaver) => To::LogOutLeaver(logins::encode_leaver(leaver)),
         MetaRequest::Cleared { account, cleared } => To::Cleared(encode_deletion(account, cleared)),
         MetaRequest::RaiseFeatureLevel { to } => To::RaiseFeatureLevel(*to),
         MetaRequest::CompareAndSet { key, old, value } => {
@@ -186,6 +187,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::UseInvitation(used) => MetaRequest::UseInvitation(logins::decode_use(used)?),
         From::ChangeOwnAccount(change) => MetaRequest::ChangeOwnAccount(logins::decode_own_change(change)?),
         From::LockOut(lockout) => MetaRequest::LockOut(Box::new(logins::decode_lockout(lockout)?)),
+        From::LogOutLeaver(leaver) => MetaRequest::LogOutLeaver(Box::new(logins::decode_leaver(leaver)?)),
         From::WithdrawInvitation(id) => MetaRequest::WithdrawInvitation(InvitationId(id)),
         From::Cleared(cleared) => {
             let (account, cleared) = decode_deletion(cleared)?;

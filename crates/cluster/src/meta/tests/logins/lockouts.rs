@@ -127,3 +127,22 @@ fn a_full_quota_does_not_keep_the_link_back() {
     site.lock_out(lockout("user")).unwrap();
     assert_eq!(site.check(LINK, 0), Ok(()));
 }
+
+#[test]
+fn a_leaver_is_reset_once_and_a_late_duplicate_spares_its_return() {
+    let mut site = Site::new();
+    let source = Source::Ldap("1".to_owned());
+    site.account(SetSource(jid("user"), keys(1), source.clone())).unwrap();
+
+    let Account { generation, login_version, .. } = user_of(&site).clone();
+    let leaver = Leaver { account: jid("user"), source: source.clone(), generation, login_version, credentials: keys(2) };
+    let request = MetaRequest::LogOutLeaver(Box::new(leaver));
+
+    site.ask(request.clone()).unwrap();
+    let left = user_of(&site).clone();
+    assert_eq!((left.has_left_source, left.is_suspended, left.reset_version), (true, false, login_version + 1));
+
+    site.account(Admit(jid("user"), keys(3), source)).unwrap();
+    site.ask(request).unwrap();
+    assert_eq!(user_of(&site).clone(), Account { has_left_source: false, ..left });
+}
