@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use conclave_archive::{Archive, Record, Remains};
 use conclave_server::admin::cluster::ClusterStatus;
-use conclave_testkit::{CLUSTER_LIMIT, Cluster, within};
+use conclave_testkit::{CLUSTER_LIMIT, Cluster, Execute, within};
 use serde_json::Value;
 
 use crate::archive::{files, log_in, make_room, texts};
@@ -15,7 +15,11 @@ use crate::common::files::{WITH_UPLOADS, on_disk, web};
 
 /// Nodes with one shard, whose archive has messages from before the newest checkpoint.
 fn with_archive(nodes: usize) -> Cluster {
-    let cluster = CONCLAVE.cluster(nodes, &format!("{WITH_UPLOADS}limits.log_entries_kept = 0"));
+    with_archive_and(nodes, "")
+}
+
+fn with_archive_and(nodes: usize, settings: &str) -> Cluster {
+    let cluster = CONCLAVE.cluster(nodes, &format!("{WITH_UPLOADS}{settings}limits.log_entries_kept = 0"));
 
     let mut owner = make_room(cluster.node(1));
     ["night", "rain", "door"].iter().for_each(|text| owner.say("annals", text));
@@ -154,6 +158,46 @@ fn a_replaced_voter_returns_with_the_last_copy_and_deletes_it_only_when_the_othe
     cluster.run(1, "cluster wait --timeout 90").success();
     assert_eq!(texts(&mut log_in(cluster.node(1))), "night rain door");
     assert!(!cluster[3].data.join("archive/0").exists());
+}
+
+/// Node 3 has the only archive, and is down.
+fn without_last_copy(settings: &str) -> Cluster {
+    let mut cluster = with_archive_and(3, settings);
+    cluster.crash([3]);
+    lose_archives(&mut cluster, &[1, 2]);
+    cluster.start_unbalanced([1, 2]);
+    cluster
+}
+
+#[test]
+fn a_backup_without_the_messages_of_a_stopped_node_fails_and_replaces_nothing() {
+    let cluster = without_last_copy("");
+    let backup = cluster.root().join("backup");
+    fs::write(&backup, "an earlier backup").unwrap();
+
+    cluster.admin(1).fails(&format!("backup create {}", backup.display()), "backup.incomplete");
+
+    assert_eq!(fs::read_to_string(&backup).unwrap(), "an earlier backup");
+    CONCLAVE.command(&["backup", "check"]).arg(backup.with_extension("incomplete")).execute().failure();
+}
+
+#[test]
+fn a_machine_that_starts_without_its_volume_does_not_give_up_the_last_copy() {
+    let mut cluster = without_last_copy("log = 'debug'\n");
+    let (data, volume) = (cluster[3].data.clone(), cluster.root().join("volume"));
+    fs::rename(&data, &volume).unwrap();
+
+    cluster.spawn([3]);
+    let has_refused = |node| cluster.node(node).said().contains("a replaced node stays");
+    within(CLUSTER_LIMIT, "the refused succession", || (has_refused(1) || has_refused(2)).then_some(()));
+
+    cluster.crash([3]);
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(&volume, &data).unwrap();
+    cluster.start_unbalanced([3]);
+
+    cluster.node(1).await_said("the archive is complete again");
+    assert_eq!(files(&cluster[1].data), files(&cluster[3].data));
 }
 
 #[test]
