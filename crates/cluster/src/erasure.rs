@@ -39,8 +39,10 @@ pub enum Rule {
     Limit(Limit),
     /// The wall clock, without its gaps.
     Calendar,
-    /// The clock of this shard.
+    /// The clock of this shard, as it ages files.
     ShardClock(u16),
+    /// The same clock, as it ages the rooms in the trash. Erasing the overdue files must not shorten their wait.
+    TrashClock(u16),
 }
 
 /// The settings that erase something when they are lowered.
@@ -147,7 +149,7 @@ impl Limit {
 impl Rule {
     /// A new node must not exceed its bounds, so it takes those as they are. It lets nothing expire for one period.
     fn begins_unknown(self) -> bool {
-        matches!(self, Rule::Limit(Limit::ArchiveDays | Limit::FilesDays) | Rule::ShardClock(_))
+        matches!(self, Rule::Limit(Limit::ArchiveDays | Limit::FilesDays) | Rule::ShardClock(_) | Rule::TrashClock(_))
     }
 
     /// Whether this clock tells the ages that `limit` bounds.
@@ -180,12 +182,15 @@ impl UndoWindow {
 
     /// Samples the clock of a shard. Returns whether the node must store the window now.
     pub fn sample_shard(&mut self, shard: u16, clock: ClockTime) -> bool {
-        let rule = Rule::ShardClock(shard);
-        // A shard's clock never falls behind. Only a replica does, while it replays its log.
         let lag = signed(self.running_ms) - signed(clock.0);
-        let lag = self.series.get(&rule).map_or(lag, |series| lag.min(series.newest()));
 
-        let has_changed = self.note(rule, lag);
+        let mut has_changed = false;
+        for rule in [Rule::ShardClock(shard), Rule::TrashClock(shard)] {
+            // A shard's clock never falls behind. Only a replica does, while it replays its log.
+            let lag = self.series.get(&rule).map_or(lag, |series| lag.min(series.newest()));
+            has_changed |= self.note(rule, lag);
+        }
+
         self.expire();
         has_changed
     }
@@ -215,7 +220,7 @@ impl UndoWindow {
         Cutoffs {
             messages: Timestamp(before(Rule::Calendar, days(Limit::ArchiveDays)).unwrap_or(0)),
             files: before(Rule::ShardClock(shard), days(Limit::FilesDays)).map(ClockTime),
-            rooms: before(Rule::ShardClock(shard), Some(period_ms)).map(ClockTime),
+            rooms: before(Rule::TrashClock(shard), Some(period_ms)).map(ClockTime),
             period_ms,
             trash_bounds: TrashBounds {
                 rooms: share(Limit::RoomsMax).saturating_mul(TRASH_SHARES).max(TRASH_ROOMS_MIN),

@@ -11,7 +11,7 @@ securityContext: {{ toJson .Values.securityContext }}
 {{- define "conclave.pruneContainer" -}}
 {{ include "conclave.image" . }}
 {{ include "conclave.backupContainer" . }}
-args: [backup, prune, --keep-days={{ .Values.backup.keepDays }}, --keep=2, {{ include "conclave.name" . }}.0.backup]
+args: [backup, prune, --keep-days={{ .Values.backup.keepDays }}, --keep=2, {{ if .Values.backup.acceptLoss }}--accept-loss, {{ end }}{{ include "conclave.name" . }}.0.backup]
 {{- end }}
 
 {{- if .Values.backup.enabled }}

@@ -6,7 +6,8 @@ use super::series::Series;
 use super::{Limit, Rule, UndoWindow};
 
 const CALENDAR: &str = "calendar";
-const SHARD: &str = "shard-";
+const SHARD: &str = "shard";
+const TRASH: &str = "trash";
 
 impl UndoWindow {
     /// The content of the file.
@@ -46,13 +47,16 @@ impl Rule {
         match self {
             Rule::Limit(limit) => limit.key().to_owned(),
             Rule::Calendar => CALENDAR.to_owned(),
-            Rule::ShardClock(shard) => format!("{SHARD}{shard}"),
+            Rule::ShardClock(shard) => format!("{SHARD}-{shard}"),
+            Rule::TrashClock(shard) => format!("{TRASH}-{shard}"),
         }
     }
 
     fn named(name: &str) -> Option<Rule> {
-        match name.strip_prefix(SHARD) {
-            Some(shard) => shard.parse().ok().map(Rule::ShardClock),
+        match name.split_once('-') {
+            Some((SHARD, shard)) => shard.parse().ok().map(Rule::ShardClock),
+            Some((TRASH, shard)) => shard.parse().ok().map(Rule::TrashClock),
+            Some(_) => None,
             None if name == CALENDAR => Some(Rule::Calendar),
             None => Limit::named(name).map(Rule::Limit),
         }

@@ -104,6 +104,20 @@ fn a_jump_of_the_clock_waits_too() {
 }
 
 #[test]
+fn erasing_the_overdue_files_after_a_jump_spares_the_rooms() {
+    let mut node = Node::settled();
+    let since = ClockTime(node.now_ms);
+    node.now_ms += 365 * DAY_MS;
+    node.run(1);
+
+    node.window.release(Limit::FilesDays);
+
+    let cutoffs = node.window.cutoffs(0, 1);
+    assert_eq!(cutoffs.files(node.hidden_ms().map(ClockTime)), node.hidden_ms().map(ClockTime));
+    assert!(!cutoffs.is_due(since, ClockTime(node.now_ms)));
+}
+
+#[test]
 fn a_confirmed_gap_waits_from_its_confirmation() {
     let mut node = Node::settled();
     let mut gaps = ClockGaps::default();

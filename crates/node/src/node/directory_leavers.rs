@@ -63,20 +63,22 @@ impl<F: Future<Output = ()>, R: Fn(BareJid) -> F> Watcher<'_, R> {
     async fn recheck(&mut self, directory: &Directory) -> Result<(), String> {
         let online = BTreeSet::from_iter(self.node.sessions.accounts());
         let members = online.iter().filter_map(|jid| Member::of(jid, &self.node.accounts.get(jid)?)).collect();
-        let staying = self.log_out_missing(directory, members, 0).await?;
-
-        if self.node.cluster.meta_group().leads() {
-            let others = self.next_others(&online);
-            self.log_out_missing(directory, others, staying).await?;
+        let staying = self.log_out_missing(directory, members, 0).await;
+        if !self.node.cluster.meta_group().leads() {
+            return staying.map(drop);
         }
-        Ok(())
+
+        // Those who seem too many among the sessions may be few among all accounts.
+        let judged = if staying.is_ok() { online } else { BTreeSet::new() };
+        let others = self.next_others(&judged);
+        self.log_out_missing(directory, others, staying.unwrap_or(0)).await.map(drop)
     }
 
-    fn next_others(&mut self, online: &BTreeSet<BareJid>) -> Vec<Member> {
+    fn next_others(&mut self, judged: &BTreeSet<BareJid>) -> Vec<Member> {
         let meta = self.node.cluster.meta().borrow().clone();
         let accounts = meta.accounts();
 
-        let others = accounts.after(self.cursor.as_ref()).filter(|jid| !online.contains(*jid));
+        let others = accounts.after(self.cursor.as_ref()).filter(|jid| !judged.contains(*jid));
         let members: Vec<Member> = others.filter_map(|jid| Member::of(jid, accounts.get(jid)?)).take(OTHERS_MAX).collect();
 
         self.cursor = members.get(OTHERS_MAX - 1).map(|last| last.jid.clone());

@@ -88,13 +88,13 @@ async fn write<W: Write + Send + 'static>(
     Ok((writer, false))
 }
 
-/// Writes files from the data directories of stopped nodes. Reports those without an intact copy through `say`.
+/// Writes files from the data directories of stopped nodes. Reports those without an intact copy through `say`, and returns their number.
 pub(super) fn salvage_all(
     writer: &mut Writer<impl Write>,
     dirs: &[PathBuf],
     blobs: BTreeSet<Blob>,
     say: &mut dyn FnMut(String),
-) -> io::Result<()> {
+) -> io::Result<u64> {
     let mut lost = Vec::new();
     for blob in &blobs {
         if !salvage(writer, dirs, *blob)? {
@@ -106,7 +106,7 @@ pub(super) fn salvage_all(
         let share = format!("{} of {}", lost.len(), blobs.len());
         say(format!("the backup lacks {share} files, such as {DIR}/{first}: no directory has an intact, readable copy"));
     }
-    Ok(())
+    Ok(lost.len() as u64)
 }
 
 /// Writes one file. Returns whether any directory has a copy with the right hash.

@@ -102,12 +102,18 @@ pub fn salvage(
             Some(ReplayedShard { applied: Replayed { state, index }, records, time, archived }) => {
                 say(format!("{}: recovered up to entry {index}, written at {time}", name_of(group)));
                 if meta.has(Feature::Archives) {
-                    let dirs = found.iter().map(|found| archive_dir(&found.dir, shard));
+                    let dirs = Vec::from_iter(found.iter().map(|found| archive_dir(&found.dir, shard)));
                     let archive = (index, state.archived());
-                    let damaged = write_archive(&mut writer, shard, Remains::of(dirs)?, archive, &archived)?;
+                    let damaged = write_archive(&mut writer, shard, Remains::of(dirs.clone())?, archive, &archived)?;
                     damaged.iter().for_each(|file| {
                         say(format!("{} is damaged; another directory may have the lost records", file.display()))
                     });
+
+                    let is_intact = |dir: &PathBuf| dir.exists() && !damaged.iter().any(|file| file.starts_with(dir));
+                    if !damaged.is_empty() && !dirs.iter().any(is_intact) {
+                        let lacks = format!("{}: the messages that are damaged in every directory", name_of(group));
+                        writer.archive(group, Vec::new(), Some(lacks))?;
+                    }
                 }
                 let records = records.inspect(|pair| blobs.extend(pair.iter().filter_map(|pair| files::blob_in(shard, pair))));
                 writer.group(group, index, records)?;
@@ -117,7 +123,10 @@ pub fn salvage(
     }
 
     if !without.files {
-        files::salvage_all(&mut writer, dirs, blobs, say)?;
+        let unread = files::salvage_all(&mut writer, dirs, blobs, say)?;
+        if meta.has(Feature::UnreadFileCounts) {
+            writer.note_unread_files(unread);
+        }
     }
     writer.end()?;
     Ok(())

@@ -33,6 +33,8 @@ pub struct ImportTerms {
     pub archive_days: u32,
     /// Messages before this time have expired, in milliseconds since 1970.
     pub archives_since: u64,
+    #[serde(default)]
+    pub has_trash: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -112,6 +114,7 @@ impl Query for GetImportTerms {
             archive_bytes_left: (limits.archive_bytes_max > 0).then_some(left_here * nodes / replicas as u64),
             archive_days: service.archive_days,
             archives_since: service.archives_since(ticks::wall_clock()).unwrap_or_default().0,
+            has_trash: service.has(Feature::Trash),
         })
     }
 }

@@ -18,6 +18,8 @@ use crate::complaint::complain;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
+const YEAR_DIGITS: usize = 4;
+
 /// The next backup is expected to exceed the newest by one of this many parts.
 const GROWTH_PARTS: u64 = 10;
 
@@ -30,9 +32,18 @@ pub struct Retention {
     /// Like --keep, but keep those that are at most DAYS older than the newest. With both, either keeps a backup
     #[arg(long, value_name = "DAYS")]
     keep_days: Option<u32>,
-    /// Whether the files may have come through a pipe, so that their names do not tell which are whole.
     #[arg(skip)]
-    is_unverified: bool,
+    proof: Proof,
+}
+
+/// What shows that a backup counts as whole.
+#[derive(Clone, Copy, Debug, Default)]
+enum Proof {
+    /// `create` has named it.
+    #[default]
+    Name,
+    /// It may have come through a pipe, so it must be read.
+    Content { accepts_loss: bool },
 }
 
 /// What the names of a series have before and after their date.
@@ -56,8 +67,8 @@ impl Retention {
         self.keep.is_some() || self.keep_days.is_some()
     }
 
-    pub(super) fn of_unverified_files(self) -> Retention {
-        Retention { is_unverified: true, ..self }
+    pub(super) fn of_unverified_files(self, accepts_loss: bool) -> Retention {
+        Retention { proof: Proof::Content { accepts_loss }, ..self }
     }
 
     /// Prunes the series of `file`, which need not exist.
@@ -92,8 +103,8 @@ impl Retention {
         stored.retain(|backup| backup.written <= SystemTime::now() + DAY);
         stored.sort_by(|one, other| (other.written, &other.path).cmp(&(one.written, &one.path)));
 
-        if self.is_unverified {
-            demote_until_whole(&mut stored);
+        if let Proof::Content { accepts_loss } = self.proof {
+            demote_until_whole(&mut stored, accepts_loss);
         }
 
         let (mut expired, mut optional) = self.divide(&stored);
@@ -146,9 +157,9 @@ impl Retention {
 }
 
 /// Reads the newest backups through, until one is intact and whole.
-fn demote_until_whole(stored: &mut [Stored]) {
+fn demote_until_whole(stored: &mut [Stored], accepts_loss: bool) {
     for backup in stored.iter_mut().filter(|backup| backup.is_whole) {
-        backup.is_whole = check::read(&backup.path).is_ok_and(|(_, contents)| contents.is_whole());
+        backup.is_whole = check::read(&backup.path).is_ok_and(|(_, contents)| accepts_loss || contents.is_whole());
         if backup.is_whole {
             return;
         }
@@ -175,7 +186,11 @@ impl<'a> Series<'a> {
         let run = name[..last_digit].trim_end_matches(is_of_date).len();
         let first_digit = run + name[run..].find(|sign: char| sign.is_ascii_digit())?;
 
-        Some(Series { start: &name[..first_digit], end: name[last_digit..].trim_start_matches(is_of_date) })
+        // In chat1-20270131, the 1 belongs to the name. In 31-01-2027, nothing follows the year.
+        let is_year = |at: &usize| name.as_bytes()[*at..][..YEAR_DIGITS].iter().all(u8::is_ascii_digit);
+        let date = (first_digit..(last_digit + 1).saturating_sub(YEAR_DIGITS)).find(is_year).unwrap_or(first_digit);
+
+        Some(Series { start: &name[..date], end: name[last_digit..].trim_start_matches(is_of_date) })
     }
 
     /// What `name` has after a name of this series.
@@ -243,7 +258,7 @@ mod tests {
             (Some(9), None, "a0 a1?", "a1?", ""),
         ] {
             let stored = backups(stored);
-            let divided = Retention { keep, keep_days, is_unverified: false }.divide(&stored);
+            let divided = Retention { keep, keep_days, proof: Proof::Name }.divide(&stored);
             assert_eq!([names(&divided.0), names(&divided.1)], [expired, optional], "{stored:?}");
         }
     }
@@ -261,6 +276,10 @@ mod tests {
             ("conclave-20270131T031700Z.backup", "conclave-20261231T031700Z.backup", Some("")),
             ("conclave-2027-01-31.backup", "conclave-2027-01-30.backup.incomplete", Some(INCOMPLETE)),
             ("conclave-7.backup", "conclave-12.backup.x3Fa9c.part", Some(".x3Fa9c.part")),
+            ("chat1-20270131.backup", "chat2-20270131.backup", None),
+            ("chat-1-2027-01-31.backup", "chat-2-2027-01-31.backup", None),
+            ("chat1-20270131.backup", "chat1-20261231.backup", Some("")),
+            ("chat-31-01-2027.backup", "chat-30-12-2026.backup", Some("")),
             ("chat1.20270131.backup", "chat2.20270131.backup", None),
             ("conclave-20270131.backup", "conclave-before-upgrade-20270131.backup", None),
             ("conclave-20270131.backup", "conclave-0.21.backup", None),

@@ -133,6 +133,9 @@ impl<'a> RoomMerger<'a> {
 
             RoomWriter::create(&self.folder(Stage::Head), &head, &self.disk)?.keep()?;
             self.close(room)?;
+
+            // Somebody may have been banned since the head was read. Closing has changed only the form.
+            let head = RoomHead { form: head.form, ..read_head(self.node, room)? };
             self.unite(&head, file, Stage::Union)?;
             self.trash(room)?;
         }
@@ -177,8 +180,11 @@ impl<'a> RoomMerger<'a> {
             .into());
         }
 
-        // A cluster without a trash hides nothing.
-        let trash = listing::all(self.node, |after| TrashList { after, room: None }).unwrap_or_default();
+        if !self.terms.has_trash {
+            return Ok(());
+        }
+
+        let trash = listing::all(self.node, |after| TrashList { after, room: None })?;
         if trash.iter().any(|item| item.id == "archive_days" && item.bytes > 0) {
             return Err("the merge would erase what `archive_days` hides; first undo or erase that in the trash"
                 .to_owned()
