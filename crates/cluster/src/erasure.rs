@@ -64,7 +64,7 @@ pub enum HoldCause {
     NewReplica,
     /// A clock has jumped ahead, or the cluster was down.
     Clock,
-    /// The limit had this milder value.
+    /// The limit had this milder value before it was last lowered.
     Lowered(u64),
 }
 
@@ -91,6 +91,8 @@ pub struct Cutoffs {
     messages: Timestamp,
     files: Option<ClockTime>,
     rooms: Option<ClockTime>,
+    /// For how much longer a jump of the clock, or a new replica, keeps `rooms` back.
+    rooms_held_ms: u64,
     /// How long ended rooms stay in the trash. 0: they do not get there.
     pub(crate) period_ms: u64,
     pub(crate) trash_bounds: TrashBounds,
@@ -221,6 +223,7 @@ impl UndoWindow {
             messages: Timestamp(before(Rule::Calendar, days(Limit::ArchiveDays)).unwrap_or(0)),
             files: before(Rule::ShardClock(shard), days(Limit::FilesDays)).map(ClockTime),
             rooms: before(Rule::TrashClock(shard), Some(period_ms)).map(ClockTime),
+            rooms_held_ms: self.held_ms(Rule::TrashClock(shard)),
             period_ms,
             trash_bounds: TrashBounds {
                 rooms: share(Limit::RoomsMax).saturating_mul(TRASH_SHARES).max(TRASH_ROOMS_MIN),
@@ -232,19 +235,17 @@ impl UndoWindow {
     /// Why `limit` erases less than its present value says. Of several causes, this is the one that an operator can undo.
     pub fn hold(&self, limit: Limit) -> Option<Hold> {
         let holds_of = |rule: Rule, series: &Series| {
-            let hold = |(value, seen_ms): (i64, u64)| {
-                let cause = match (rule, value) {
-                    (_, UNKNOWN) => HoldCause::NewReplica,
-                    (Rule::Limit(_), NO_LIMIT) => HoldCause::Lowered(0),
-                    (Rule::Limit(_), former) => HoldCause::Lowered(former.unsigned_abs()),
-                    _ => HoldCause::Clock,
-                };
-                Hold { cause, left_ms: (seen_ms + self.period_ms()).saturating_sub(self.running_ms) }
-            };
+            // An undo goes back by one value, but the data of the mildest one is erased first.
+            let known = Vec::from_iter(series.former().filter(|(value, _)| *value != UNKNOWN));
+            let (_, seen_ms) = known.first().copied().or(series.former().next())?;
 
-            // The mildest known value comes first.
-            let former = || series.former().filter(|(value, _)| *value != UNKNOWN);
-            former().next().or(series.former().next()).map(hold)
+            let cause = match (rule, known.last()) {
+                (_, None) => HoldCause::NewReplica,
+                (Rule::Limit(_), Some((NO_LIMIT, _))) => HoldCause::Lowered(0),
+                (Rule::Limit(_), Some((former, _))) => HoldCause::Lowered(former.unsigned_abs()),
+                _ => HoldCause::Clock,
+            };
+            Some(Hold { cause, left_ms: self.lasts_ms(seen_ms) })
         };
 
         let concerned = self.series.iter().filter(|(rule, _)| **rule == Rule::Limit(limit) || rule.times(limit));
@@ -290,6 +291,17 @@ impl UndoWindow {
         });
     }
 
+    /// For how much longer a former value counts that was in force until `seen_ms`.
+    fn lasts_ms(&self, seen_ms: u64) -> u64 {
+        (seen_ms + self.period_ms()).saturating_sub(self.running_ms)
+    }
+
+    /// For how much longer the mildest former value of `rule` counts.
+    fn held_ms(&self, rule: Rule) -> u64 {
+        let mildest = self.series.get(&rule).and_then(|series| series.former().next());
+        mildest.map_or(0, |(_, seen_ms)| self.lasts_ms(seen_ms))
+    }
+
     /// What a clock would show without the jumps of the period. `None` if that is not known.
     fn slowest(&self, clock: Rule) -> Option<u64> {
         let series = self.series.get(&clock)?;
@@ -304,6 +316,7 @@ impl Cutoffs {
         messages: Timestamp(u64::MAX),
         files: Some(ClockTime(u64::MAX)),
         rooms: Some(ClockTime(u64::MAX)),
+        rooms_held_ms: 0,
         period_ms: 0,
         trash_bounds: TrashBounds { rooms: 0, creator_bytes: 0 },
     };
@@ -331,6 +344,13 @@ impl Cutoffs {
     /// Whether a room that has been in the trash `since` then may be erased at `now`.
     pub(crate) fn is_due(&self, since: ClockTime, now: ClockTime) -> bool {
         Some(since) <= self.rooms && since.plus(self.period_ms) <= now
+    }
+
+    /// How long it takes until such a room is due, at the least.
+    pub(crate) fn left_ms(&self, since: ClockTime, now: ClockTime) -> u64 {
+        let by_clock = since.plus(self.period_ms).0.saturating_sub(now.0);
+        let by_cutoff = self.rooms.map_or(u64::MAX, |cutoff| since.0.saturating_sub(cutoff.0));
+        by_clock.max(by_cutoff.min(self.rooms_held_ms))
     }
 }
 

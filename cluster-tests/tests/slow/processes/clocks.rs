@@ -94,8 +94,9 @@ async fn a_lone_node_follows_no_jump_and_a_command_takes_the_time_back() {
     let mut client = ClusterClient::must_open(&arena.doors().of(1).unwrap(), "user2", "later").await;
     client.enter(&room, "Bob").await;
     client.say_and_hear(&room, "ahead").await;
+    await_alarms(&arena, 1, &["erasure_pending"]);
     arena.set_clock(1, 0, 0).unwrap();
-    await_alarms(&arena, 1, &["clock_wrong"]);
+    await_alarms(&arena, 1, &["clock_wrong", "erasure_pending"]);
     repair(&["--accept-clocks"]).unwrap();
     await_saved(&arena, 0);
     arena.kill(1).unwrap();

@@ -25,7 +25,10 @@ async fn a_chat_goes_on_while_nodes_come_and_go() {
     let chatting = tokio::spawn(chat(owner, stopped));
 
     cluster.grow(1, 2);
-    cluster.await_status(1, "two replicas of everything", |status| serve_all(status, &[1, 2]));
+    cluster.await_status(1, "a learner of everything", |status| {
+        stands(status, 2) == Some(NodeStands::Serving)
+            && status.groups.iter().all(|group| group.voters == [1] && group.learners == [2])
+    });
     // The command works at every node.
     cluster.grow(2, 3);
     cluster.await_status(3, "three replicas of everything", |status| serve_all(status, &[1, 2, 3]));

@@ -115,6 +115,18 @@ fn erasing_the_overdue_files_after_a_jump_spares_the_rooms() {
     let cutoffs = node.window.cutoffs(0, 1);
     assert_eq!(cutoffs.files(node.hidden_ms().map(ClockTime)), node.hidden_ms().map(ClockTime));
     assert!(!cutoffs.is_due(since, ClockTime(node.now_ms)));
+    assert_eq!(cutoffs.left_ms(since, ClockTime(node.now_ms)), 71 * HOUR_MS);
+}
+
+#[test]
+fn an_undo_goes_back_by_one_value_and_the_oldest_data_sets_the_time() {
+    let mut node = Node::settled();
+    node.days = 30;
+    node.run(10);
+    node.days = 3;
+    node.run(0);
+
+    assert_eq!(node.hold(), Some((HoldCause::Lowered(30), 62)));
 }
 
 #[test]

@@ -200,7 +200,7 @@ async fn a_node_that_was_taken_for_dead_by_mistake_is_another_one_from_then_on()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_minority_decides_nothing_and_says_so_and_goes_on_with_the_others() {
-    let mut cluster = LoopbackCluster::running(2).await;
+    let mut cluster = LoopbackCluster::pair().await;
     cluster.until("both vote in meta", || cluster.vote_in_meta(1).len() == 2).await;
     cluster.kill(2).await;
     let drain = MetaRequest::Drain { node: 2 };

@@ -274,14 +274,11 @@ impl Erasure {
         let Overdue { limit, hold, .. } = self.overdue(DAY_MS, 1).into_iter().find(is_alarming)?;
 
         let (key, hours) = (limit.key(), hold.left_ms.div_ceil(3_600_000));
-        let cause = match hold.cause {
-            HoldCause::Lowered(former) => format!("`{key}` was lowered from {former}"),
-            _ => format!("the time has jumped ahead of `{key}`"),
+        let (cause, undo) = match hold.cause {
+            HoldCause::Lowered(_) => (format!("`{key}` was lowered"), format!("`conclave trash undo {key}` keeps it")),
+            _ => (format!("the time has jumped ahead of `{key}`"), "a higher limit keeps it".to_owned()),
         };
-        Some(format!(
-            "{cause}, so data will be erased within {hours} h; `conclave trash list` shows it, and `conclave trash erase {key}` \
-             confirms that"
-        ))
+        Some(format!("{cause}, so data will be erased within {hours} h; {undo}, and `conclave trash erase {key}` erases it now"))
     }
 
     /// A node that cannot store the window goes on. After a restart, it erases by the older one.

@@ -59,7 +59,7 @@ fn a_flipped_bit_in_the_log_keeps_the_node_out() {
     cluster.kill(&[2]);
     let (file, at) = log_middle(&cluster.node(2).dir);
     flip(&file, at);
-    assert_refused(&mut cluster, 2, &[&file.display().to_string(), "byte ", "under a new id"]);
+    assert_refused(&mut cluster, 2, &[&file.display().to_string(), "byte ", "Keep this directory"]);
     finish(&cluster, clients);
 }
 

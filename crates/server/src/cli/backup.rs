@@ -140,7 +140,9 @@ pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {
         BackupCommand::Extract { file, folder, rooms } => extract::extract(file, folder, rooms, out),
         BackupCommand::Check { file, accept_loss } => check::check(file, *accept_loss, out),
         BackupCommand::Prune { retention, .. } if !retention.is_set() => Err(refused("give --keep or --keep-days".to_owned())),
-        BackupCommand::Prune { file, retention, accept_loss } => retention.of_unverified_files(*accept_loss).prune(file, &NodeDisk::usual()),
+        BackupCommand::Prune { file, retention, accept_loss } => {
+            retention.of_unverified_files(*accept_loss).prune(file, &NodeDisk::usual())
+        }
         BackupCommand::Restore { file, peer, certificate_from, node } => {
             restore::restore(file, peer.clone(), certificate_from.as_deref(), &node.directory()?, out)
         }

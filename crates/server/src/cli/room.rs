@@ -164,9 +164,12 @@ fn set(node: &WhichNode, request: &RoomSet) -> Result<String, CliError> {
 
     trash::with_advice(node, &request.room, || {
         let RoomChanged { room, .. } = obtain(node, request)?;
-        let has_ended =
-            obtain(node, &RoomShow { room: room.clone() }).is_ok_and(|shown| shown.home_answered && shown.exists.is_none());
-        let done = if has_ended { "destroyed, because it is empty and no longer persistent" } else { "changed" };
+        let shown = obtain(node, &RoomShow { room: room.clone() }).ok().filter(|shown| shown.home_answered);
+        let done = match shown.map(|shown| shown.exists) {
+            Some(None) => "destroyed, because it is empty and no longer persistent",
+            Some(Some(row)) if !row.persistent => "changed; it ends when its last occupant leaves",
+            _ => "changed",
+        };
         Ok(terminal::line(&format!("{room} {done}")))
     })
 }

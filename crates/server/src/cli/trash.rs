@@ -63,7 +63,8 @@ pub(super) fn with_advice<T>(node: &WhichNode, room: &str, command: impl FnOnce(
         && let Ok(Some(line)) = newest()
         && earlier.as_ref() != Some(&line.id)
     {
-        complain(&format!("the room waits in the trash for {}: `conclave trash undo {}`", span(line.seconds_left), line.id));
+        let hours = line.seconds_left.div_ceil(3600);
+        complain(&format!("the room waits in the trash for {hours} h: `conclave trash undo {}`", line.id));
     }
     Ok(output)
 }

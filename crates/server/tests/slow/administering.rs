@@ -155,6 +155,7 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         conclave: there are no sessions
         > room destroy garden
         garden@conference.localhost destroyed
+        conclave: the room waits in the trash for 72 h: `conclave trash undo 3-1`
         > room list
         conclave: there are no rooms
     "#]]

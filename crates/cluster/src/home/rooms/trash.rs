@@ -118,7 +118,7 @@ impl Rooms {
 }
 
 fn line(home: &HomeContext, id: u64, TrashedRoom { room, end }: &TrashedRoom) -> TrashLine {
-    let left_ms = end.since.plus(home.shared.cutoffs.period_ms).0.saturating_sub(home.shared.clock.0);
+    let left_ms = home.shared.cutoffs.left_ms(end.since, home.shared.clock);
     TrashLine { id, room: room.jid().clone(), end: *end, archive: room.archive(), left_ms }
 }
 

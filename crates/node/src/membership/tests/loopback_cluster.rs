@@ -139,6 +139,14 @@ impl LoopbackCluster {
         cluster
     }
 
+    /// Two voters. A cluster gets those only by shrinking, because a second node is a learner.
+    pub async fn pair() -> LoopbackCluster {
+        let mut cluster = LoopbackCluster::running(3).await;
+        cluster.remove(3).await;
+        cluster.settled(&[1, 2]).await;
+        cluster
+    }
+
     /// An address with a port that is free now, known before the node starts.
     pub(super) fn free_address(&self) -> SocketAddr {
         free_port(self.host).unwrap().local_addr().unwrap()

@@ -9,7 +9,7 @@ use crate::membership::propagation::wait_until_applied;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_peer_is_skipped_until_it_has_caught_up() {
-    let mut cluster = LoopbackCluster::running(2).await;
+    let mut cluster = LoopbackCluster::pair().await;
     let node = cluster.node(1).clone();
     let ahead = 20;
     let wanted = *node.0.applied.borrow() + ahead;

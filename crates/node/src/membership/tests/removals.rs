@@ -95,7 +95,7 @@ impl ReplicaGuard for Leftovers {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_running_node_is_forgotten_only_without_leftovers() {
-    let mut cluster = LoopbackCluster::running(2).await;
+    let mut cluster = LoopbackCluster::pair().await;
     let questions_left = watch::Sender::new(5);
     cluster.node(1).guard_replicas(Box::new(Leftovers(questions_left.clone())));
 

@@ -64,7 +64,7 @@ impl Query for TrashList {
         let archives = Vec::from_iter(trashed.iter().filter_map(rooms::Trashed::archive));
         let described = match room {
             Some(_) => Default::default(),
-            None => node.erasure.describe(after_room.is_none(), &archives).await.map_err(|nodes| silent(&nodes))?,
+            None => node.erasure.describe(after_room.is_none(), &archives).await.map_err(|nodes| unlisted(&nodes))?,
         };
 
         let is_unlisted = |limit: &Limit| !matches!(after, Some(Cursor::Limit(last)) if *limit <= last);
@@ -165,6 +165,11 @@ fn check_person(actor: &Actor, action: &str) -> Result<(), AdminError> {
 fn silent(nodes: &[u32]) -> AdminError {
     let (noun, pronoun) = if nodes.len() == 1 { ("node", "it") } else { ("nodes", "them") };
     AdminError::unavailable(format!("no answer from {noun} {}; start or remove {pronoun}, and try again", listed(nodes)))
+}
+
+fn unlisted(nodes: &[u32]) -> AdminError {
+    let AdminError { reason, text } = silent(nodes);
+    AdminError { reason, text: format!("{text}. Until then, name the room that you want to undo") }
 }
 
 pub(crate) fn calls() -> Vec<Call> {

@@ -48,8 +48,8 @@ pub(super) async fn undo(node: &Node, limit: Limit) -> Result<String, AdminError
             Ok(format!("`{key}` is {former} again; it was {value}"))
         }
         Some(HoldCause::Clock | HoldCause::NewReplica) => Err(AdminError::conflict(format!(
-            "`{key}` was not lowered. If the clocks are wrong, correct them and run `conclave cluster repair-time`; otherwise \
-             raise the limit"
+            "the nodes know no earlier value of `{key}`; raise it with `conclave settings set`. If the clocks are wrong, correct \
+             them and run `conclave cluster repair-time`"
         ))),
     }
 }
@@ -63,6 +63,10 @@ pub(in crate::admin::operations) async fn erase_now(node: &Node, limit: Limit, v
 
     node.erasure.release_everywhere(limit, value).await.map_err(|nodes| {
         let AdminError { reason, text } = silent(&nodes);
-        AdminError { reason, text: format!("the other nodes erase what is beyond `{}` now, but there is {text}", limit.key()) }
+        let key = limit.key();
+        AdminError {
+            reason,
+            text: format!("`{key}` is {value}, and the other nodes erase what is beyond it now, but there is {text}"),
+        }
     })
 }

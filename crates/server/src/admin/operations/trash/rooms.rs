@@ -163,8 +163,8 @@ pub(super) async fn undo(context: &AdminContext<'_>, item: &str) -> Result<Strin
         TrashOutcome::Missing if exists().await => {}
         TrashOutcome::AddressTaken => {
             return Err(AdminError::conflict(format!(
-                "another room has the address {room} now. Destroy that one first, and undo {}; `conclave import --merge` can then \
-                 unite their messages",
+                "another room has the address {room} now. Destroy that one first, and undo {}. To keep its messages too, \
+                 see \"One room from a backup\" in the manual before that",
                 trashed.id()
             )));
         }

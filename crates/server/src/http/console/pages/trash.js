@@ -4,7 +4,8 @@ import { call, get, getPage, path } from "../api.js";
 import { may } from "../session.js";
 import { ask } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
-import { bytes, duration, sentence } from "../ui/format.js";
+import { searchBox } from "../ui/fields.js";
+import { bytes, duration, plural, sentence } from "../ui/format.js";
 import { loader, pagedList } from "../ui/loader.js";
 import { notify } from "../ui/notice.js";
 import { banner, button, card, empty, heading, row, small } from "../ui/widgets.js";
@@ -21,18 +22,28 @@ import { banner, button, card, empty, heading, row, small } from "../ui/widgets.
 
 const OFFERED_HOURS = "72";
 
+const HOUR_SECONDS = 3600;
+
 export function trashPage() {
+  // A search needs only the room's home, and measures nothing. The whole list needs all nodes.
+  const search = searchBox("The name of a room", () => list.restart());
+  const room = () => search.value.trim();
+
   const list = pagedList({
     columns: ["Item", "Size", "Time left", "Actions"],
-    fetch: (paging) => getPage("/trash", "items", paging),
-    cells,
-    whenEmpty: () => empty("The trash is empty", "Deleted accounts and retracted messages never get here."),
+    fetch: (paging) => getPage("/trash", "items", { ...paging, room: room() }),
+    /** @param {TrashItem} item */
+    cells: (item) => cells(item, room() ? "" : bytes(item.bytes)),
+    whenEmpty: () =>
+      room()
+        ? empty("The trash has no room of this name")
+        : empty("The trash is empty", "Deleted accounts and retracted messages never get here."),
   });
 
   return [
-    heading("Trash", "Rooms that have ended, and what a lowered limit hides. Nobody can read them."),
+    heading("Trash", "Rooms that have ended, and data beyond a lowered limit."),
     loader(offer).element,
-    card("Waiting for erasure", list.element),
+    card("Waiting for erasure", list.element, search),
   ];
 }
 
@@ -60,27 +71,36 @@ function turnOn() {
   });
 }
 
-/** @param {TrashItem} item */
-function cells(item) {
+/**
+ * Whole days would show a new item of 72 hours as two days.
+ * @param {number} seconds
+ */
+function timeLeft(seconds) {
+  return seconds < HOUR_SECONDS ? duration(seconds) : plural(Math.floor(seconds / HOUR_SECONDS), "hour");
+}
+
+/** @param {TrashItem} item @param {string} size */
+function cells(item, size) {
   const subject = item.name;
+  const id = item.kind === "room" ? ` Id ${item.id}.` : "";
   return [
-    [el("bdi", {}, item.name), small(sentence(item.cause))],
-    bytes(item.bytes),
-    duration(item.seconds_left),
+    [el("bdi", {}, item.name), small(sentence(item.cause) + id)],
+    size,
+    timeLeft(item.seconds_left),
     row(button("Undo", () => undo(item), { subject }), button("Erase", () => erase(item), { kind: "danger", subject })),
   ];
 }
 
 /** @param {TrashItem} item */
-function undo({ id, kind, name }) {
+function undo({ id, kind, name, cause }) {
   ask({
     title: kind === "room" ? `Bring ${name} back?` : `Set ${name} back?`,
-    text: kind === "room" ? "It returns with its options, affiliations and messages." : "What it hides becomes readable again.",
+    text: kind === "room" ? "It returns with its options, affiliations and messages." : `It was ${cause}.`,
     verb: "Undo",
     async submit() {
       /** @type {{ note: string }} */
       const { note } = await call("POST", path`/trash/${id}/undo`);
-      notify(`${note}.`);
+      notify(`${note.replaceAll("`", "")}.`);
     },
   });
 }
