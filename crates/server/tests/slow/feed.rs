@@ -120,7 +120,7 @@ fn a_restore_resets_only_later_cursors_and_expiry_is_reported() {
     late.expect(&node, "events.reset door dawn");
     early.clone().expect(&node, "rain door dawn");
 
-    node.admin().run("settings set archive_days 1").success();
+    node.admin().run("settings set archive_days 1 --now").success();
     node.await_said("archive files older than");
     guest.say("annals", "noon");
     early.expect(&node, "events.lost door dawn noon");

@@ -46,7 +46,7 @@ const MEMBERSHIP: &[Procedure] = &[
 const OUTAGES: &[Procedure] = &[
     Procedure("One node is down; its disk is intact", outages::one_node),
     Procedure("Several nodes are down; the disks are intact", outages::two_nodes),
-    Procedure("Recovery", outages::all_nodes),
+    Procedure("Something has failed", outages::all_nodes),
     Procedure("A damaged archive", damage::archive),
     // After the damage, because a new day closes the archive's segment, and a start checks only the open one.
     Procedure("A wrong clock", clocks::repair),
@@ -81,6 +81,7 @@ const BACKUPS: &[Procedure] = &[
     Procedure("New rooms", rooms::set_defaults),
     Procedure("Guests", rooms::admit_guests),
     Procedure("Destroy a room", rooms::destroy),
+    Procedure("I have made a mistake", rooms::undo),
     Procedure("Backups", backups::create),
     Procedure("Restore a backup", backups::restore),
     Procedure("Hourly backups off the site", backups::send_to_restic),
@@ -94,6 +95,10 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     ("Upgrade four or more pods from 0.12.0", ""),
     // This is for the first release only.
     ("What old nodes lack", "conclave cluster drain NODE"),
+    // This needs a cluster of an older release. The test `trash` sets `undo_hours`.
+    ("To 0.22.0", "conclave settings set undo_hours"),
+    // "Several disks are lost" runs this.
+    ("Restore a backup", "conclave audit --backup"),
     // This needs uploads: see the quick tests `files`.
     ("A spam wave", "conclave file delete "),
     // This opens an editor.

@@ -42,7 +42,7 @@ fn a_destroyed_room_returns_after_a_failover_a_move_and_a_restore() {
     cluster.run(4, &format!("backup create {}", backup.display())).success();
     let machine = tempfile::tempdir().unwrap();
     let rows = CONCLAVE.run(&machine.path().join("data"), &["audit", "--backup", backup.to_str().unwrap()]).success();
-    assert!(rows.contains("destroy the room"), "{rows}");
+    assert!(rows.contains("remove node 1"), "{rows}");
 
     CONCLAVE.run(&machine.path().join("data"), &["backup", "restore", backup.to_str().unwrap()]).success();
     let restored = serve(machine.path());

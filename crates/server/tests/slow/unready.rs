@@ -36,7 +36,7 @@ fn a_node_that_waits_for_its_cluster_refuses_connections() {
 
 #[test]
 fn a_node_without_a_majority_closes_its_ports_and_later_its_streams_which_resume() {
-    let cluster = CONCLAVE.cluster(2, "shards = 2\nclose_when_unready = true\napi = ['127.0.0.1:0']");
+    let cluster = CONCLAVE.cluster(3, "shards = 2\nclose_when_unready = true\napi = ['127.0.0.1:0']");
     cluster.run(1, "user add user@localhost").success();
     let addresses = cluster.node(1).status().addresses;
     let port = addresses.c2s[0];
@@ -45,7 +45,8 @@ fn a_node_without_a_majority_closes_its_ports_and_later_its_streams_which_resume
     phone.create_room("hall", "Ann");
     let token = enable(&mut phone);
 
-    cluster.node(2).signal(Signal::STOP);
+    let signal_others = |signal| [2, 3].map(|node| cluster.node(node).signal(signal));
+    signal_others(Signal::STOP);
     within(CLUSTER_LIMIT, "the closed port", || is_closed(port).then_some(()));
     assert!(!is_closed(addresses.api[0]));
     phone.ask("<r xmlns='urn:xmpp:sm:3'/>", "<a ");
@@ -55,7 +56,7 @@ fn a_node_without_a_majority_closes_its_ports_and_later_its_streams_which_resume
     let rest = phone.rest();
     assert!(!rest.contains("stream:"), "{rest}");
 
-    cluster.node(2).signal(Signal::CONT);
+    signal_others(Signal::CONT);
     cluster.await_balanced();
     let mut phone = log_in(port, 3);
     phone.send(&format!("<resume xmlns='urn:xmpp:sm:3' previd='{token}' h='0'/>"));

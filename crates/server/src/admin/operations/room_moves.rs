@@ -33,7 +33,7 @@ pub struct ImportTerms {
     pub archive_days: u32,
     /// Messages before this time have expired, in milliseconds since 1970.
     pub archives_since: u64,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_trash: bool,
 }
 

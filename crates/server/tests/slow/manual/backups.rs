@@ -104,6 +104,9 @@ pub fn salvage(site: &mut Site, section: &Section) {
     }
 
     site.run(FIRST, &section.script("backup salvage").with("/mnt/", "mnt/"));
-    restore_first(site, &Section::find(&PAGES, "Restore a backup"), "salvaged.backup");
+    let restore = Section::find(&PAGES, "Restore a backup");
+    assert!(site.run(FIRST, &restore.script("audit --backup")).contains("destroy the room"));
+
+    restore_first(site, &restore, "salvaged.backup");
     site.cluster.start_unbalanced(site.cluster.all());
 }

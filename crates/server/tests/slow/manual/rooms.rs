@@ -59,3 +59,8 @@ pub fn destroy(site: &mut Site, section: &Section) {
     site.run(MACHINE, &section.script("room destroy"));
     site.client(MACHINE).ask(&join("garden", "Ada"), "<gone");
 }
+
+pub fn undo(site: &mut Site, section: &Section) {
+    let said = site.run(MACHINE, &section.script("trash undo garden"));
+    assert!(said.contains(": destroyed at ") && said.contains(" is back"), "{said}");
+}
