@@ -13,6 +13,10 @@ use crate::arena::wait::START_LIMIT;
 
 impl Site {
     pub fn impair(&mut self, target: Target, impairment: Impairment) -> Result<(), Finding> {
+        // Of two nodes, neither can tell a cut link from a dead peer.
+        let is_only_link = impairment == Impairment::CutLink && self.arena.nodes().len() == 2;
+        let impairment = if is_only_link { Impairment::Isolated } else { impairment };
+
         let node = self.choose(target)?;
         let only_worsens = self.impairment(node).is_some_and(|before| before != Impairment::CutLink);
         let can_happen = self.sound().contains(&node) || impairment == Impairment::LostDisk;

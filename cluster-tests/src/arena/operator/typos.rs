@@ -176,6 +176,11 @@ impl Site {
     }
 
     fn restore_options(&mut self, former: &Values) -> Result<(), Finding> {
+        // The room of a group must stay members-only. The command fails for the groups that lack the room.
+        for group in self.rows("group list", &[])? {
+            self.run("group detach", &[&text(&group["name"]), GARDEN])?;
+        }
+
         let present = self.options()?;
         let mut arguments = vec![GARDEN.to_owned()];
         for (name, values) in former.iter().filter(|(name, values)| present.get(*name) != Some(values)) {

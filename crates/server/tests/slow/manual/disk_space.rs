@@ -51,9 +51,11 @@ pub fn fill(site: &mut Site, _: &Section) {
 /// The commands must work on the full node, and spare what is within their limits.
 pub fn free(site: &mut Site, section: &Section) {
     site.run(1, "conclave room create attic");
+    site.run(1, "conclave room create cellar; conclave room destroy cellar");
     fill_volume(site);
 
     site.run(FULL, &section.script("conclave disk"));
+    site.run(FULL, &section.script("trash erase").with("ITEM", "cellar"));
     site.run(FULL, &section.script("room destroy").with("ROOM", "attic"));
     site.run(FULL, &section.script("archive_bytes_max").with("BYTES", 500 * MIB));
     site.run(FULL, &section.script("archive_days").with("DAYS", 7));
