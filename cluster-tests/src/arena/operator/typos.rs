@@ -59,6 +59,7 @@ impl Site {
     pub fn make_typo(&mut self, typo: Typo) -> Result<(), Finding> {
         let settings = self.settings()?;
         let options = self.options()?;
+        let trashed = self.trashed_gardens();
         self.user.disconnect();
 
         // An earlier mistake may have deleted it.
@@ -82,6 +83,7 @@ impl Site {
             self.undrain_all()?;
         }
         self.restore_settings(&settings)?;
+        self.restore_garden(&trashed)?;
         self.restore_rooms()?;
         self.restore_options(&options)?;
         if typo.interface == Interface::Commands {
@@ -151,6 +153,20 @@ impl Site {
             }
         }
         Ok(())
+    }
+
+    /// The ids of the items, the oldest first.
+    fn trashed_gardens(&mut self) -> Vec<String> {
+        let trash = self.rows("trash list", &[]).unwrap_or_default();
+        trash.iter().filter(|item| is_address_of(&item["name"], GARDEN)).map(|item| text(&item["id"])).collect()
+    }
+
+    /// A later typo may have created another room at the address. The first one to end since `earlier` is the right one.
+    fn restore_garden(&mut self, earlier: &[String]) -> Result<(), Finding> {
+        let Some(id) = self.trashed_gardens().into_iter().find(|id| !earlier.contains(id)) else { return Ok(()) };
+
+        self.run("room destroy", &[GARDEN])?;
+        self.run("trash undo", &[&id]).map(drop)
     }
 
     /// The user may have created a temporary room at the address, which ends a moment after it has left.
