@@ -19,7 +19,7 @@ const STEP: Duration = Duration::from_secs(5);
 /// A smaller archive frees too little to be worth its loss.
 const ARCHIVE_BYTES_MIN: u64 = 1024 * 1024;
 
-/// After a search that has found no large room, so many steps pass without one. A search reads the indexes of the archives.
+/// How many steps skip the search after it has found no large room in the trash. Each search reads the archives' indexes.
 const STEPS_WITHOUT_SEARCH: u32 = 6;
 
 /// Never returns.

@@ -1,4 +1,4 @@
-//! `conclave import --merge`. An archive only grows at its end, so a used room gets older messages by being imported anew.
+//! `conclave import --merge`. Archives are append-only, so the command adds older messages by importing the whole room again.
 //!
 //! The steps for one room are: save its head, close it, export it, write the union with the file, move the room to the trash,
 //! and import the union. The saved files stay until the import has ended, so a repeated command continues after any step.
