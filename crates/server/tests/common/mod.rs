@@ -11,6 +11,7 @@ pub mod fetching;
 pub mod files;
 pub mod hall;
 pub mod invitations;
+pub mod mock_bucket;
 pub mod monitor;
 pub mod outside;
 pub mod peer;

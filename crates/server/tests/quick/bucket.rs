@@ -1,7 +1,5 @@
 //! Files at an S3 server that fails, changes its keys, or differs from Amazon's.
 
-mod mock;
-
 use std::fs;
 use std::path::Path;
 
@@ -9,7 +7,7 @@ use conclave_testkit::{Execute, STEP_LIMIT, WITHOUT_TLS, within};
 
 use crate::common::CONCLAVE;
 use crate::common::files::{bytes, serve, uploader, web};
-use mock::{Fault, MockBucket};
+use crate::common::mock_bucket::{Fault, MockBucket};
 
 /// Writes the keys, and returns the settings for the bucket.
 fn settings(dir: &Path, bucket: &MockBucket) -> String {
