@@ -1,11 +1,17 @@
 //! A site grows from one machine. The second is a learner until there is a third.
 
-use conclave_server::admin::cluster::ClusterStatus;
+use std::ops::ControlFlow;
+
+use conclave_preload::Orders;
+use conclave_server::admin::cluster::{ClusterStatus, GroupLine};
 use conclave_testkit::{CLUSTER_LIMIT, Cluster, within};
+use serde::Deserialize;
+use serde_json::Value;
 
 use crate::archive::{files, log_in, make_room, texts};
 use crate::common::files::{WITH_UPLOADS, web};
 use crate::common::{CONCLAVE, RawClient};
+use crate::faulty_disk;
 
 fn await_members(cluster: &Cluster, machine: usize, voters: &[u32], learners: &[u32]) {
     cluster.admin(machine).await_status("the members", |status: &ClusterStatus| {
@@ -74,4 +80,79 @@ fn the_removal_of_the_sole_voter_promotes_its_learner() {
     await_members(&cluster, 2, &[2], &[]);
     assert_eq!(texts(&mut log_in(cluster.node(2))), "night");
     slot.get(web(cluster.node(2))).has(b"picture");
+}
+
+/// How a newcomer fails.
+#[derive(Clone, Copy, Debug)]
+enum Failure {
+    /// It is killed. Each sync is a step.
+    Killed,
+    /// Its disk is full. Each call that takes space is a step.
+    Filled,
+}
+
+/// Lets the last of `machines` fail at a `step` of its join. Breaks if the join has fewer steps.
+fn fail_join(machines: usize, failure: Failure, step: u32) -> ControlFlow<()> {
+    let mut cluster = Cluster::new(CONCLAVE, machines, WITH_UPLOADS);
+    cluster.start([1]);
+    let mut owner = make_room(cluster.node(1));
+    owner.say("annals", "night");
+    let early = owner.upload(web(cluster.node(1)), b"early");
+    cluster.grow(2..machines);
+
+    let orders = match failure {
+        // A call that hangs keeps the node at its step until the kill.
+        Failure::Killed => Orders { slow_fail_ms: Some(3_600_000), ..Orders::fail(&format!("sync:{step}:EIO")) },
+        Failure::Filled => Orders::fail(&format!("space:{step}:ENOSPC")),
+    };
+    let disk = faulty_disk::attach(&mut cluster[machines], orders);
+    cluster.spawn([machines]);
+
+    let has_joined = || cluster.admin(1).status().is_ok_and(|status| has_all_members(&status, machines));
+    within(CLUSTER_LIMIT, "the step", || (disk.hit().is_some() || has_joined()).then_some(()));
+    let Some(hit) = disk.hit() else { return ControlFlow::Break(()) };
+    println!("{failure:?} at {hit}");
+
+    if let Failure::Killed = failure {
+        cluster.crash([machines]);
+    }
+    owner.say("annals", "rain");
+    owner.upload(web(cluster.node(1)), b"late").get(web(cluster.node(1))).has(b"late");
+    early.get(web(cluster.node(1))).has(b"early");
+    assert_eq!(texts(&mut owner), "night rain");
+
+    cluster.run(1, "user add newer").success();
+    ControlFlow::Continue(())
+}
+
+/// Whether the join has ended: each group has all `machines`, and each of them has all data.
+fn has_all_members(status: &Value, machines: usize) -> bool {
+    let status = ClusterStatus::deserialize(status).unwrap();
+    let is_complete = |group: &GroupLine| group.voters.len() + group.learners.len() == machines && !group.is_moving();
+    status.groups.iter().all(is_complete) && status.view().is_settled()
+}
+
+fn fail_each_step(machines: usize, failure: Failure) {
+    let steps = (1..).take_while(|step| fail_join(machines, failure, *step).is_continue()).count();
+    assert!(steps >= 10, "a join has only {steps} steps");
+}
+
+#[test]
+fn the_first_machine_serves_wherever_the_second_is_killed() {
+    fail_each_step(2, Failure::Killed);
+}
+
+#[test]
+fn the_first_machine_serves_wherever_the_second_disk_fills() {
+    fail_each_step(2, Failure::Filled);
+}
+
+#[test]
+fn the_first_machine_serves_wherever_the_third_is_killed() {
+    fail_each_step(3, Failure::Killed);
+}
+
+#[test]
+fn the_first_machine_serves_wherever_the_third_disk_fills() {
+    fail_each_step(3, Failure::Filled);
 }
