@@ -52,7 +52,6 @@ use crate::backend::Backend;
 use crate::http::{self, api};
 use crate::run::health::{Health, StartStage};
 use crate::{acme, admin, restart};
-use parts::Parts;
 use signals::{closed, stdin_pipe};
 
 pub(crate) use error::LOW_PORTS_ADVICE;
@@ -204,39 +203,25 @@ impl Running {
             // Replacing the socket is safe now: this process holds the directory's lock, so no other node uses the directory.
             None => admin::listener::bind(&socket).map_err(|cause| StartError::Admin(socket.clone(), cause))?,
         };
-        let Parts {
-            cluster,
-            accounts,
-            sessions,
-            hub,
-            replicas,
-            archives,
-            erasure,
-            inventories,
-            transfers,
-            probes,
-            forwarding,
-            metrics,
-        } = parts;
         let certificate = tls.clone();
         let certificate_end = Box::new(move || certificate.as_ref()?.borrow().expiry());
-        let feed = SharedFeed::of_hub(hub.clone(), cluster.meta().borrow().topology().shards());
+        let feed = SharedFeed::of_hub(parts.hub.clone(), parts.cluster.meta().borrow().topology().shards());
         tasks::spawn(ended.clone().run_until_cancelled_owned(feed.clone().run()));
         let node = Node {
             settings,
-            cluster,
-            outside: OutsideLogins::start(sources, accounts.clone(), metrics.clone()),
-            accounts,
-            sessions,
-            hub,
+            cluster: parts.cluster,
+            outside: OutsideLogins::start(sources, parts.accounts.clone(), parts.metrics.clone()),
+            accounts: parts.accounts,
+            sessions: parts.sessions,
+            hub: parts.hub,
             feed,
-            replicas,
-            archives,
-            erasure,
-            inventories,
-            transfers,
-            probes,
-            metrics,
+            replicas: parts.replicas,
+            archives: parts.archives,
+            erasure: parts.erasure,
+            inventories: parts.inventories,
+            transfers: parts.transfers,
+            probes: parts.probes,
+            metrics: parts.metrics,
             about: About::new(certificate_end),
             look_again: renewal.as_ref().map(Renewal::look_again),
             certificate_covers: renewal.as_ref().map(Renewal::covers),
@@ -288,7 +273,7 @@ impl Running {
         let entrances = [(c2s, Entrance::StartTls), (c2s_tls, Entrance::DirectTls), (websocket, web)];
         let entrances =
             entrances.into_iter().flat_map(|(listeners, entrance)| listeners.into_iter().zip(std::iter::repeat(entrance)));
-        let transport = Transport::start(&running.node, setup, &forwarding, for_peers);
+        let transport = Transport::start(&running.node, setup, &parts.forwarding, for_peers);
         vital::spawn("the probes of the dependencies", dependencies::watch_all(running.node.clone(), transport.clone(), backend));
         gateway::start(&running.node, transport.clone());
         clients::take(&running.node, tls.as_ref(), &transport, web_chat, &logins, entrances);

@@ -82,6 +82,7 @@ struct Probing {
     compared: watch::Sender<bool>,
 }
 
+#[derive(Default)]
 struct Report {
     offset: i64,
     has_new_clock: bool,
@@ -298,17 +299,8 @@ async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
     addresses::suggest(cluster.raft(), addresses);
 
     let offset = time_ms.saturating_sub(sent + round_trip / 2);
-    (
-        node,
-        Some(Report {
-            offset,
-            has_new_clock,
-            disk_full,
-            disk_low,
-            commits_slowly,
-            slow: u32::from(round_trip > ROUND_TRIP_MAX_MS),
-        }),
-    )
+    let slow = u32::from(round_trip > ROUND_TRIP_MAX_MS);
+    (node, Some(Report { offset, has_new_clock, disk_full, disk_low, commits_slowly, slow }))
 }
 
 #[tonic::async_trait]
@@ -355,20 +347,7 @@ mod tests {
     fn a_peer_is_slow_after_ten_slow_answers_in_a_row() {
         let mut reports = BTreeMap::new();
         for (answers, slow, found) in [(9, 1, None), (1, 0, None), (9, 1, None), (1, 1, Some(2)), (1, 0, None)] {
-            (0..answers).for_each(|_| {
-                record(
-                    &mut reports,
-                    2,
-                    Some(Report {
-                        offset: 0,
-                        has_new_clock: false,
-                        disk_full: false,
-                        disk_low: false,
-                        commits_slowly: false,
-                        slow,
-                    }),
-                )
-            });
+            (0..answers).for_each(|_| record(&mut reports, 2, Some(Report { slow, ..Report::default() })));
             assert_eq!(slow_peer(&reports), found);
         }
     }

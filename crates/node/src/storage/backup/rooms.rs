@@ -29,7 +29,9 @@ pub struct BackedUpRoom {
 }
 
 /// Reads a whole backup, and returns those of the `wanted` rooms that it has. A shard's archive precedes its state, which says whose
-/// the messages are. A room precedes those of its address in the trash, which begin with the newest. So the archives of the wanted shards are restored below `scratch`.
+/// the messages are. So the archives of the wanted shards are restored below `scratch`.
+///
+/// In the result, a room precedes those of its address in the trash, which begin with the newest.
 pub fn read_rooms(
     (head, mut reader): (BackupHeader, BackupReader<impl Read>),
     wanted: &BTreeSet<BareJid>,

@@ -34,8 +34,8 @@ const ARCHIVE_LIMITS: [&str; 2] = ["archivedays", "archivemessages"];
 
 const REASON: &str = "The room is getting its older messages back. Join it again in a moment.";
 
-const WARNING: &str = "whoever may read the room's archive now can read the added messages. The room keeps its options and \
-affiliations, but loses its invitation links, hats, mutes and groups. Authors can no longer retract their earlier messages";
+const WARNING: &str = "the room's present readers can read the older messages too. The room keeps its options and \
+affiliations. It loses its invitation links, hats, mutes and groups. Authors can no longer retract their earlier messages";
 
 pub(super) struct RoomMerger<'a> {
     node: &'a WhichNode,
