@@ -163,6 +163,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 108, "I4"), judged(Whispers, 25, "I4")],
     },
     Planted {
+        name: "evicts-at-once",
+        what: "A lowered `archive_bytes_max` evicts at once.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test slow a_lowered_size_evicts" }],
+    },
+    Planted {
         name: "expire-stale",
         what: "The end of a grace period removes a session that has come back meanwhile.",
         proofs: &[simulated("a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap", 0, "I15"), judged(Nicks, 7, "I15")],
@@ -269,6 +274,16 @@ pub const PLANTED: &[Planted] = &[
         ],
     },
     Planted {
+        name: "hidden-files-ended",
+        what: "The home ends a file as soon as it is hidden.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test quick a_hidden_file_waits" }],
+    },
+    Planted {
+        name: "hidden-offline-dropped",
+        what: "A login drops the offline messages that are only hidden.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test slow a_hidden_offline_message" }],
+    },
+    Planted {
         name: "home-clung-to",
         what: "An edge whose stream to the home ends does not look for the next home.",
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 1, "I2")],
@@ -280,6 +295,11 @@ pub const PLANTED: &[Planted] = &[
             simulated("a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap", 77, "I15"),
             judged(Rooms, 178, "I14"),
         ],
+    },
+    Planted {
+        name: "incomplete-backup-kept",
+        what: "A backup counts as whole although it lacks messages.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test slow a_backup_without_the_messages" }],
     },
     Planted {
         name: "invitation-stays",
@@ -295,6 +315,16 @@ pub const PLANTED: &[Planted] = &[
         name: "jump-erases-at-once",
         what: "What a jump of a clock makes expire is erased at once.",
         proofs: &[Proof::Test { promise: "I38", command: "--test quick a_wrong_clock_erases" }],
+    },
+    Planted {
+        name: "kept-archive-erased",
+        what: "The end of a tombstone erases the archive that it kept.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test quick a_kept_archive_waits" }],
+    },
+    Planted {
+        name: "last-copy-given-up",
+        what: "A new node at the address of a stopped one removes it, although it may have the last copy.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test slow without_its_volume" }],
     },
     Planted {
         name: "lease-from-answer",

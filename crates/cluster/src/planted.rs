@@ -30,6 +30,12 @@ switch::bugs! {
         LimitErasesAtOnce = "limit-erases-at-once",
         /// Planted bug: what a jump of a clock makes expire is erased at once.
         JumpErasesAtOnce = "jump-erases-at-once",
+        /// Planted bug: the home ends a file as soon as it is hidden.
+        HiddenFilesEnded = "hidden-files-ended",
+        /// Planted bug: a login drops the offline messages that are only hidden.
+        HiddenOfflineDropped = "hidden-offline-dropped",
+        /// Planted bug: the end of a tombstone erases the archive that it kept.
+        KeptArchiveErased = "kept-archive-erased",
         /// Planted bug: the archive of a room in the trash is wiped.
         TrashedArchiveWiped = "trashed-archive-wiped",
         /// Planted bug: a room in the trash keeps the rights of a deleted account.

@@ -21,6 +21,12 @@ switch::bugs! {
         CopiesEvict = "copies-evict",
         /// Planted bug: a repair takes nothing from a peer's damaged segment, and replicas never compare their archives.
         DamagedCopiesIgnored = "damaged-copies-ignored",
+        /// Planted bug: a lowered `archive_bytes_max` evicts at once.
+        EvictsAtOnce = "evicts-at-once",
+        /// Planted bug: a backup counts as whole although it lacks messages.
+        IncompleteBackupKept = "incomplete-backup-kept",
+        /// Planted bug: a new node at the address of a stopped one removes it, although it may have the last copy.
+        LastCopyGivenUp = "last-copy-given-up",
         /// Planted bug: an uploaded file stays only on the node that took it.
         FileUncopied = "file-uncopied",
         /// Planted bug: a replica goes although those that stay have not read their copies.

@@ -173,7 +173,7 @@ impl Shard {
         let kept = tombstone.of_kept_archive()?;
         let archive = kept.archive()?;
 
-        if trashes && !self.trash.has_archive(archive) {
+        if trashes && !self.trash.has_archive(archive) && !planted::is(Bug::KeptArchiveErased) {
             let cause = EndCause::TombstoneEnded;
             self.trash.add(kept, RoomEnd { cause, time: self.time, since: self.clock, is_charged: false, had_groups: false });
         }

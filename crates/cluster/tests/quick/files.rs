@@ -8,6 +8,8 @@ use conclave_cluster::Shard;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::frame::Direct;
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::erasure::{Limit, UndoWindow};
+use conclave_muc::{ClockGaps, ClockTime};
 use conclave_xmpp::upload::UploadTerms;
 use conclave_xmpp::{Stanza, Timestamp, keyed_hash};
 
@@ -157,6 +159,27 @@ fn slots_and_files_expire_by_the_shard_clock() {
     assert_eq!(bench.ended_at(2 * DAY_MS, 2), [unused]);
     assert_eq!(bench.ended_at(2 * DAY_MS + SLOT_MS, 0), [unused]);
     assert_eq!(bench.ended_at(2 * DAY_MS + SLOT_MS, 2), [unused, stored]);
+}
+
+#[test]
+fn a_hidden_file_waits_for_the_period() {
+    finds("hidden-files-ended", "the file waits", || {
+        let mut bench = Bench::with_uploads();
+        let file = bench.slot("ann", SMALL).unwrap();
+        bench.file(file, FileAction::Store(content(1)));
+
+        // The limit falls from 30 days to 1 on the fifth day. The period is three days.
+        let mut window = UndoWindow::default();
+        for (day, days, is_ended) in [(0, 30, false), (2, 30, false), (5, 30, false), (5, 1, false), (7, 1, false), (8, 1, true)]
+        {
+            let value_of = |limit| if limit == Limit::UndoHours { 72 } else { u64::from(days) };
+            window.sample(day * DAY_MS, value_of, Timestamp(day * DAY_MS), &ClockGaps::default());
+            window.sample_shard(0, ClockTime(day * DAY_MS));
+            bench.replica.set_cutoffs(window.cutoffs(0, 1));
+
+            assert_eq!(bench.ended_at(day * DAY_MS, days).contains(&file), is_ended, "the file waits; day {day}");
+        }
+    });
 }
 
 #[test]

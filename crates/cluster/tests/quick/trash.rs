@@ -52,14 +52,33 @@ impl Site {
 
     /// `who` creates a persistent room with a member and a message, and destroys it.
     fn end_room(&mut self, who: &str, room: &str) {
+        self.end_room_with(who, room, []);
+    }
+
+    fn end_room_with(&mut self, who: &str, room: &str, options: impl IntoIterator<Item = Element>) {
         let destroy = iq("set", "d", Element::new("query", ns::MUC_OWNER).with_child(Element::new("destroy", ns::MUC_OWNER)));
         let entry = join("Owner").with("to", &format!("{room}/Owner"));
-        let rest = [configure("muc#roomconfig_persistentroom", "1"), admin([item("bob@h", "member")]), say("night"), destroy];
+        let options = [configure("muc#roomconfig_persistentroom", "1")].into_iter().chain(options);
+        let rest = options.chain([admin([item("bob@h", "member")]), say("night"), destroy]);
 
         for stanza in [entry].into_iter().chain(rest.map(|stanza| stanza.with("to", room))) {
             self.bench.ask_by(HERE, who, room, stanza);
             self.bench.commit_all();
         }
+    }
+
+    /// Leaves a tombstone that alone has the room's archive.
+    fn leave_kept_archive(&mut self, who: &str, room: &str) {
+        self.end_room_with(who, room, [configure("muc#roomconfig_keeparchive", "1")]);
+
+        let (id, _) = self.bench.replica.shard().trash().after(0).next_back().unwrap();
+        self.ask(TrashRequest::Erase(id));
+    }
+
+    /// A tombstone ends with the next entry of its shard.
+    fn run_past_tombstones(&mut self) {
+        (0..32).for_each(|_| self.run(24));
+        self.bench.begin_again(0);
     }
 
     fn ask(&mut self, request: TrashRequest) {
@@ -111,6 +130,41 @@ fn an_undone_room_has_its_rights_but_not_those_of_a_deleted_account() {
         assert!(!site.items().contains("bob@h"), "the deleted member is back");
         assert_eq!(site.bench.kept().len(), 1);
     });
+}
+
+#[test]
+fn a_kept_archive_waits_after_the_end_of_its_tombstone() {
+    finds("kept-archive-erased", "the archive waits", || {
+        for is_undone in [false, true] {
+            let mut site = Site::new();
+            site.leave_kept_archive("ann", "r@c");
+            site.run_past_tombstones();
+
+            site.run(71);
+            assert_eq!((site.trashed().len(), site.bench.kept().len()), (1, 1), "the archive waits");
+
+            if is_undone {
+                site.ask(TrashRequest::Restore(2));
+                assert!(site.bench.ask("eve", join("Eve"))[0].contains("registration-required"));
+            }
+            site.run(2);
+            assert_eq!((site.trashed().len(), site.bench.kept().len()), (0, usize::from(is_undone)));
+        }
+    });
+}
+
+#[test]
+fn too_many_tombstones_pass_the_archives_of_their_main_creator_to_the_trash() {
+    const TOMBSTONES_MAX: usize = 2000;
+
+    let mut site = Site::new();
+    site.leave_kept_archive("ann", "r@c");
+    for number in 0..TOMBSTONES_MAX {
+        site.leave_kept_archive("eve", &format!("churn{number:04}@c"));
+    }
+
+    assert_eq!(site.trashed(), ["churn0000@c"]);
+    assert_eq!(site.bench.kept().len(), TOMBSTONES_MAX + 1);
 }
 
 #[test]

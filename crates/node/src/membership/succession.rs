@@ -9,6 +9,7 @@ use tracing::{debug, info};
 
 use super::Inner;
 use super::decisions::{Outcome, decide};
+use crate::planted::{self, Bug};
 use crate::ticks;
 
 /// How often the leader of meta checks for replaced nodes. A node is replaced when a newer node has the same address.
@@ -23,7 +24,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
             continue;
         }
         let Some(node) = inner.meta().topology().succeeded() else { continue };
-        if may_have_last_copies(&inner, node).await {
+        if !planted::is(Bug::LastCopyGivenUp) && may_have_last_copies(&inner, node).await {
             debug!(node, "a replaced node stays, because it may have the only copy of some data");
             continue;
         }

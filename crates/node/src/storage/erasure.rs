@@ -21,6 +21,7 @@ use tracing::warn;
 
 use crate::locks::Locked;
 use crate::membership::{Cluster, raft_dir};
+use crate::planted::{self, Bug};
 use crate::storage::archives::Archives;
 use crate::storage::files::Files;
 use crate::telemetry::alarms::{Alarm, Alarms};
@@ -197,7 +198,7 @@ impl Erasure {
                 self.save(window).await;
             }
 
-            if self.sample().window.mildest(Limit::ArchiveBytesMax) != bytes_max {
+            if self.sample().window.mildest(Limit::ArchiveBytesMax) != bytes_max || planted::is(Bug::EvictsAtOnce) {
                 bytes_max = self.limit_archives();
             }
             let mildest_days = self.sample().window.mildest(Limit::ArchiveDays);
@@ -214,7 +215,9 @@ impl Erasure {
         // The lock keeps two callers from passing their values in the wrong order.
         let state = self.sample();
         let bytes_max = state.window.mildest(Limit::ArchiveBytesMax);
-        self.archives.limit(bytes_max.unwrap_or(0));
+        let present = state.value_of(Limit::ArchiveBytesMax);
+
+        self.archives.limit(if planted::is(Bug::EvictsAtOnce) { present } else { bytes_max.unwrap_or(0) });
         bytes_max
     }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 pub struct MockBucket {
@@ -35,6 +36,12 @@ impl MockBucket {
         let state = mock.state.clone();
         std::thread::spawn(move || listener.incoming().flatten().for_each(|tcp| _ = serve(&tcp, &state)));
         mock
+    }
+
+    /// Writes the keys into `dir`, and returns the settings for a node whose file of settings is there.
+    pub fn settings(&self, dir: &Path) -> String {
+        std::fs::write(dir.join("keys"), "FIRST secret").unwrap();
+        format!("files_s3 = '{}'\nfiles_s3_bucket = 'bucket'\nfiles_s3_keys_file = 'keys'\n", self.url)
     }
 
     pub fn state(&self) -> MutexGuard<'_, State> {

@@ -31,13 +31,16 @@ use conclave_client::login;
 use conclave_server::admin::NodeStatus;
 use conclave_server::admin::client::AdminClient;
 use conclave_server::admin::operations::upkeep::GetStatus;
-use conclave_testkit::{Dev, Program, Serving, net};
+use conclave_testkit::{Cluster, Dev, Program, Serving, net};
 use conclave_xmpp::{FullJid, Jid};
 use rcgen::{CertificateParams, KeyPair};
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore};
 
 pub const CONCLAVE: Program = Program(env!("CARGO_BIN_EXE_conclave"));
+
+/// The copy of the program that can have a planted bug. Only `--workspace` builds it.
+pub const CONCLAVE_UNDER_TEST: Program = Program(concat!(env!("CARGO_BIN_EXE_conclave"), "-under-test"));
 
 /// The timeout for what a client waits for. It is well below the grace period of 30 s, whose end would deliver a missing departure.
 pub const LIMIT: Duration = Duration::from_secs(20);
@@ -66,10 +69,10 @@ impl DevServer {
     }
 
     /// Starts a server in a directory that may already have a cluster of this many nodes. The other functions speak to its first
-    /// node. A planted bug needs the copy of the program that `--workspace` builds.
+    /// node.
     pub fn start_in(dir: tempfile::TempDir, nodes: u16, settings: &[(&str, &str)]) -> DevServer {
         let has_bug = settings.iter().any(|(name, _)| *name == "CONCLAVE_PLANTED");
-        let program = if has_bug { Program(concat!(env!("CARGO_BIN_EXE_conclave"), "-under-test")) } else { CONCLAVE };
+        let program = if has_bug { CONCLAVE_UNDER_TEST } else { CONCLAVE };
         DevServer::of(program.dev_in(dir, &["--nodes", &nodes.to_string()], &[FEW_SHARDS, settings].concat()))
     }
 
@@ -141,6 +144,16 @@ pub trait Reach {
 impl Reach for Serving {
     fn status(&self) -> NodeStatus {
         AdminClient::connect(&self.dir).unwrap().obtain(&GetStatus {}).unwrap()
+    }
+}
+
+/// Gives all nodes the planted bug, if there is one, from their next start on.
+pub fn plant(cluster: &mut Cluster, bug: Option<&'static str>) {
+    let Some(bug) = bug else { return };
+
+    for machine in cluster.all() {
+        cluster[machine].program = CONCLAVE_UNDER_TEST;
+        cluster[machine].on_start(move |command| _ = command.env("CONCLAVE_PLANTED", bug));
     }
 }
 

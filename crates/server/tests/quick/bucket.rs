@@ -9,12 +9,6 @@ use crate::common::CONCLAVE;
 use crate::common::files::{bytes, serve, uploader, web};
 use crate::common::mock_bucket::{Fault, MockBucket};
 
-/// Writes the keys, and returns the settings for the bucket.
-fn settings(dir: &Path, bucket: &MockBucket) -> String {
-    fs::write(dir.join("keys"), "FIRST secret").unwrap();
-    format!("files_s3 = '{}'\nfiles_s3_bucket = 'bucket'\nfiles_s3_keys_file = 'keys'\n", bucket.url)
-}
-
 /// The report of a `serve --check` that exits with 0.
 fn check(dir: &Path, settings: &str, environment: &[(&str, &str)]) -> String {
     fs::write(dir.join("settings"), format!("dir = 'data'\n{WITHOUT_TLS}{settings}")).unwrap();
@@ -26,7 +20,7 @@ fn check(dir: &Path, settings: &str, environment: &[(&str, &str)]) -> String {
 #[test]
 fn a_transient_failure_is_retried_twice_and_a_broken_download_continues() {
     let (dir, bucket) = (tempfile::tempdir().unwrap(), MockBucket::start());
-    let node = serve(dir.path(), &settings(dir.path(), &bucket), &[]);
+    let node = serve(dir.path(), &bucket.settings(dir.path()), &[]);
     let (web, picture) = (web(&node), bytes(600_000));
 
     bucket.state().faults = [Fault::Status(503), Fault::Cut].into();
@@ -44,7 +38,7 @@ fn a_transient_failure_is_retried_twice_and_a_broken_download_continues() {
 #[test]
 fn a_deleted_file_leaves_the_bucket_and_the_quota() {
     let (dir, bucket) = (tempfile::tempdir().unwrap(), MockBucket::start());
-    let node = serve(dir.path(), &(settings(dir.path(), &bucket) + "limits.account_files_max = 2"), &[]);
+    let node = serve(dir.path(), &(bucket.settings(dir.path()) + "limits.account_files_max = 2"), &[]);
     let mut client = uploader(&node);
     let [deleted, kept] = [(); 2].map(|()| client.upload(web(&node), b"note"));
 
@@ -57,7 +51,7 @@ fn a_deleted_file_leaves_the_bucket_and_the_quota() {
 #[test]
 fn new_keys_apply_at_once_and_an_unusable_file_leaves_the_last_ones() {
     let (dir, bucket) = (tempfile::tempdir().unwrap(), MockBucket::start());
-    let node = serve(dir.path(), &settings(dir.path(), &bucket), &[]);
+    let node = serve(dir.path(), &bucket.settings(dir.path()), &[]);
     let slot = uploader(&node).upload(web(&node), b"note");
 
     for keys in ["SECOND secret token\n", ""] {
@@ -75,7 +69,7 @@ fn new_keys_apply_at_once_and_an_unusable_file_leaves_the_last_ones() {
 #[test]
 fn a_check_warns_of_each_missing_permission() {
     let (dir, bucket) = (tempfile::tempdir().unwrap(), MockBucket::start());
-    let settings = settings(dir.path(), &bucket);
+    let settings = bucket.settings(dir.path());
 
     for (denied, action) in
         [("PUT ", "PutObject"), ("GET /bucket/probe", "GetObject"), ("list-type", "ListBucket"), ("DELETE ", "DeleteObject")]
@@ -115,7 +109,7 @@ fn the_proxy_of_the_environment_applies_only_with_the_setting() {
         ("files_s3_use_proxy = true", "", "403 Forbidden"),
         ("files_s3_use_proxy = true", "127.0.0.1", "deleted an object"),
     ] {
-        let settings = settings(dir.path(), &bucket) + setting;
+        let settings = bucket.settings(dir.path()) + setting;
         let said = check(dir.path(), &settings, &[("HTTP_PROXY", &proxy.url), ("NO_PROXY", exempt)]);
         assert!(said.contains(expected), "{said}");
     }

@@ -1,12 +1,14 @@
 //! What a mistake hides waits for `undo_hours`, and an undo brings it back.
 
+mod period;
+
 use std::path::Path;
 
-use conclave_testkit::{Admin, CLUSTER_LIMIT, Cluster, Execute, Serving, WITHOUT_TLS, within};
+use conclave_testkit::{Admin, CLUSTER_LIMIT, Cluster, Execute, Serving, WITHOUT_TLS, assert_fails_with, within};
 use serde_json::Value;
 
 use crate::archive::{files, log_in, make_room, texts};
-use crate::common::{CONCLAVE, RawClient, Reach};
+use crate::common::{CONCLAVE, RawClient, Reach, plant};
 
 fn is_stored(data: &Path, text: &str) -> bool {
     let body = format!("<body>{text}</body>");
@@ -124,6 +126,32 @@ fn a_lowered_limit_waits_until_it_is_undone_or_forced() {
 }
 
 #[test]
+fn a_lowered_size_evicts_nothing_yet() {
+    fn story(bug: Option<&'static str>) {
+        let mut cluster = Cluster::new(CONCLAVE, 1, "shards = 1\nlimits.room_messages_per_second = 0");
+        plant(&mut cluster, bug);
+        cluster.start([1]);
+
+        let mut owner = make_room(cluster.node(1));
+        (0..10).for_each(|number| owner.say("annals", &format!("{number} {}", "x".repeat(20_000))));
+        cluster.run(1, "settings set archive_bytes_max 100000").success();
+
+        // The node raises the alarm after it has passed the limit to the archives.
+        let has_evicted = || cluster.node(1).said().contains("deleting the oldest messages");
+        cluster
+            .admin(1)
+            .await_status("the alarm", |status: &Value| status.to_string().contains("erasure_pending") || has_evicted());
+        assert!(owner.archive("annals").len() == 10 && !has_evicted(), "the messages wait");
+
+        cluster.run(1, "trash erase archive_bytes_max").success();
+        within(CLUSTER_LIMIT, "the eviction", || (owner.archive("annals").len() < 6).then_some(()));
+    }
+
+    story(None);
+    assert_fails_with(&["the messages wait"], || story(Some("evicts-at-once")));
+}
+
+#[test]
 fn a_merge_gives_a_used_room_its_past_once() {
     let machine = tempfile::tempdir().unwrap();
     let node = serve(machine.path());
@@ -145,13 +173,41 @@ fn a_merge_gives_a_used_room_its_past_once() {
     admin.fails(&format!("import {}", paths[1]), "use `--merge`");
 
     admin.succeeds(&format!("import {} --merge --dry-run", paths[1]), "messages: 2 new");
-    admin.succeeds(&format!("import {} --merge", paths[1]), "can read the added messages");
+    admin.succeeds(&format!("import {} --merge", paths[1]), "can read the older messages too");
     admin.succeeds(&format!("import {} --merge", paths[1]), "rooms: 1 unchanged");
 
     let said = texts(&mut log_in_again(&node));
     assert_eq!(said.trim_end(), "night rain door");
     let options = admin.succeeds("room set annals", "roomname=Second");
     assert!(options.contains("passwordprotectedroom=0") && !folder.join("merging").exists(), "{options}");
+}
+
+#[test]
+fn a_merge_waits_for_all_nodes_and_keeps_a_ban_from_after_its_start() {
+    let mut cluster = CONCLAVE.cluster(2, "shards = 1");
+    let admin = cluster.admin(1);
+    let folder = cluster.root().join("rescued");
+    let merge = format!("import {} --merge", folder.display());
+
+    make_room(cluster.node(1)).say("annals", "night");
+    admin.run(&format!("export {}", folder.display())).success();
+    admin.run("room destroy annals").success();
+    admin.run("room create annals --owner user@localhost").success();
+    admin.run("room say annals rain").success();
+
+    // Only all nodes together know what `archive_days` hides.
+    cluster.crash([2]);
+    admin.fails(&merge, "no answer from node 2");
+    assert_eq!(texts(&mut log_in(cluster.node(1))), "rain");
+    cluster.start([2]);
+
+    // This is what a merge leaves that is interrupted after its first step.
+    admin.run(&format!("export {}", folder.join("merging/head").display())).success();
+    admin.run("room affiliate annals tybalt@example.net outcast").success();
+
+    admin.run(&merge).success();
+    admin.succeeds("room affiliations annals", "tybalt@example.net: outcast");
+    assert_eq!(texts(&mut log_in(cluster.node(1))), "night rain");
 }
 
 fn log_in_again(node: &Serving) -> RawClient {

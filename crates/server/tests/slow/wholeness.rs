@@ -2,16 +2,16 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 use conclave_archive::{Archive, Record, Remains};
 use conclave_server::admin::cluster::ClusterStatus;
-use conclave_testkit::{CLUSTER_LIMIT, Cluster, Execute, within};
+use conclave_testkit::{CLUSTER_LIMIT, Cluster, Execute, assert_fails_with, within};
 use serde_json::Value;
 
 use crate::archive::{files, log_in, make_room, texts};
-use crate::common::CONCLAVE;
 use crate::common::files::{WITH_UPLOADS, on_disk, web};
+use crate::common::{CONCLAVE, CONCLAVE_UNDER_TEST, plant};
 
 /// Nodes with one shard, whose archive has messages from before the newest checkpoint.
 fn with_archive(nodes: usize) -> Cluster {
@@ -161,43 +161,107 @@ fn a_replaced_voter_returns_with_the_last_copy_and_deletes_it_only_when_the_othe
 }
 
 /// Node 3 has the only archive, and is down.
-fn without_last_copy(settings: &str) -> Cluster {
+fn without_last_copy(settings: &str, bug: Option<&'static str>) -> Cluster {
     let mut cluster = with_archive_and(3, settings);
     cluster.crash([3]);
     lose_archives(&mut cluster, &[1, 2]);
+
+    plant(&mut cluster, bug);
     cluster.start_unbalanced([1, 2]);
     cluster
 }
 
 #[test]
 fn a_backup_without_the_messages_of_a_stopped_node_fails_and_replaces_nothing() {
-    let cluster = without_last_copy("");
-    let backup = cluster.root().join("backup");
-    fs::write(&backup, "an earlier backup").unwrap();
+    let cluster = without_last_copy("", None);
+    let (data, backup) = (cluster[1].data.clone(), cluster.root().join("backup"));
 
-    cluster.admin(1).fails(&format!("backup create {}", backup.display()), "backup.incomplete");
+    let story = |mut command: Command| {
+        fs::write(&backup, "an earlier backup").unwrap();
+        let (is_made, said) = command.arg(&backup).execute().outcome();
 
-    assert_eq!(fs::read_to_string(&backup).unwrap(), "an earlier backup");
+        assert!(fs::read(&backup).unwrap() == b"an earlier backup", "the earlier backup is replaced");
+        assert!(!is_made && said.contains("backup.incomplete"), "{said}");
+    };
+
+    story(CONCLAVE.admin(&data).command("backup create"));
     CONCLAVE.command(&["backup", "check"]).arg(backup.with_extension("incomplete")).execute().failure();
+
+    assert_fails_with(&["the earlier backup is replaced"], || {
+        let mut command = CONCLAVE_UNDER_TEST.admin(&data).command("backup create");
+        command.env("CONCLAVE_PLANTED", "incomplete-backup-kept");
+        story(command);
+    });
+}
+
+#[test]
+fn pruning_counts_backups_with_an_accepted_loss_only_on_request() {
+    let cluster = without_last_copy("", None);
+    let folder = tempfile::tempdir().unwrap();
+    let path = |day: u32| folder.path().join(format!("chat-2027-01-0{day}.backup"));
+    for day in 1..=3 {
+        cluster.run(1, &format!("backup create --accept-loss {}", path(day).display())).success();
+    }
+
+    for (flags, kept) in [(&["--accept-loss"][..], [false, true, true]), (&[], [false, false, true])] {
+        CONCLAVE.command(&["backup", "prune", "--keep", "2"]).args(flags).arg(path(0)).execute().success();
+        assert_eq!([1, 2, 3].map(|day| path(day).exists()), kept, "{flags:?}");
+    }
+}
+
+#[test]
+fn a_salvage_that_lacks_a_message_or_a_file_is_incomplete() {
+    let mut cluster = CONCLAVE.cluster(1, &format!("{WITH_UPLOADS}limits.log_entries_kept = 0"));
+    let mut owner = make_room(cluster.node(1));
+    owner.upload(web(cluster.node(1)), b"picture");
+    owner.say("annals", "night");
+
+    cluster.await_log_purged(&[1], "night", "rain", |text| owner.say("annals", text));
+    let segment = cluster.await_checkpoint(1, "night");
+    cluster.stop([1]);
+
+    let backup = cluster.root().join("backup");
+    let check_salvage = || {
+        CONCLAVE.command(&["backup", "salvage", "--accept-loss"]).arg(&backup).arg(&cluster[1].data).execute().success();
+        CONCLAVE.command(&["backup", "check"]).arg(&backup).execute()
+    };
+    check_salvage().success();
+
+    for (file, text) in [(segment, "night"), (on_disk(&cluster[1].data).remove(0), "picture")] {
+        let intact = fs::read(&file).unwrap();
+        let mut damaged = intact.clone();
+        damaged[intact.windows(text.len()).position(|part| part == text.as_bytes()).unwrap()] ^= 1;
+
+        fs::write(&file, damaged).unwrap();
+        assert!(check_salvage().failure().contains("is incomplete"), "{text}");
+        fs::write(&file, intact).unwrap();
+    }
 }
 
 #[test]
 fn a_machine_that_starts_without_its_volume_does_not_give_up_the_last_copy() {
-    let mut cluster = without_last_copy("log = 'debug'\n");
-    let (data, volume) = (cluster[3].data.clone(), cluster.root().join("volume"));
-    fs::rename(&data, &volume).unwrap();
+    fn story(bug: Option<&'static str>) {
+        let mut cluster = without_last_copy("log = 'debug'\n", bug);
+        let (data, volume) = (cluster[3].data.clone(), cluster.root().join("volume"));
+        fs::rename(&data, &volume).unwrap();
 
-    cluster.spawn([3]);
-    let has_refused = |node| cluster.node(node).said().contains("a replaced node stays");
-    within(CLUSTER_LIMIT, "the refused succession", || (has_refused(1) || has_refused(2)).then_some(()));
+        cluster.spawn([3]);
+        let has_said = |words| [1, 2].iter().any(|node| cluster.node(*node).said().contains(words));
+        let is_removed = || has_said("removed a stopped node");
+        within(CLUSTER_LIMIT, "the succession", || (has_said("a replaced node stays") || is_removed()).then_some(()));
+        assert!(!is_removed(), "the node with the last copy is removed");
 
-    cluster.crash([3]);
-    fs::remove_dir_all(&data).unwrap();
-    fs::rename(&volume, &data).unwrap();
-    cluster.start_unbalanced([3]);
+        cluster.crash([3]);
+        fs::remove_dir_all(&data).unwrap();
+        fs::rename(&volume, &data).unwrap();
+        cluster.start_unbalanced([3]);
 
-    cluster.node(1).await_said("the archive is complete again");
-    assert_eq!(files(&cluster[1].data), files(&cluster[3].data));
+        cluster.node(1).await_said("the archive is complete again");
+        assert_eq!(files(&cluster[1].data), files(&cluster[3].data));
+    }
+
+    story(None);
+    assert_fails_with(&["the node with the last copy is removed"], || story(Some("last-copy-given-up")));
 }
 
 #[test]

@@ -7,9 +7,11 @@ use conclave_xmpp::{BareJid, Iq, Jid, Stanza, upload};
 
 use super::Accounts;
 use crate::delivery::answer::Verdict;
+use crate::erasure::Cutoffs;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
 use crate::home::proposals::too_large;
+use crate::planted::{self, Bug};
 
 /// How many files one entry ends. With the longest JIDs, they still fit.
 const ENDS_PER_ENTRY: usize = 100;
@@ -72,9 +74,10 @@ impl Accounts {
     pub fn expire_files(&mut self, home: &mut HomeContext, days: u32) {
         if home.serves() {
             let clock = home.shared.clock.0;
-            let erasable = home.shared.cutoffs.files(expired_until(clock, days).map(ClockTime));
-            let expired =
-                home.speculative_accounts().files.expired(clock, erasable.map(|until| until.0)).take(ENDS_PER_TICK).collect();
+            let cutoffs = if planted::is(Bug::HiddenFilesEnded) { Cutoffs::IMMEDIATE } else { home.shared.cutoffs };
+            let until = cutoffs.files(expired_until(clock, days).map(ClockTime)).map(|until| until.0);
+
+            let expired = home.speculative_accounts().files.expired(clock, until).take(ENDS_PER_TICK).collect();
             self.end_files(home, expired);
         }
     }

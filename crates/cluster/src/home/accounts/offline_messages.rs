@@ -11,8 +11,10 @@ use conclave_xmpp::{BareJid, TieBreaker};
 use super::Accounts;
 use super::decisions::BATCH_BYTES;
 use super::queries::{ArchiveJob, ArchiveWanted, ReadJob, Reader};
+use crate::erasure::Cutoffs;
 use crate::home::answers::{Asking, origin};
 use crate::home::context::HomeContext;
+use crate::planted::{self, Bug};
 
 /// The maximum number of accounts that fetch at once. Each can put 1 MiB into the log.
 const RUNNING_MAX: usize = 8;
@@ -76,7 +78,8 @@ impl Accounts {
         let data = home.shard.sessions.data(&account);
         let listed = data.offline.entries();
         let now = home.shared.clock.0;
-        let kept_since = home.shared.cutoffs.messages_kept_since();
+        let cutoffs = if planted::is(Bug::HiddenOfflineDropped) { Cutoffs::IMMEDIATE } else { home.shared.cutoffs };
+        let kept_since = cutoffs.messages_kept_since();
 
         let wanted = if listed.is_empty() && data.tracked_since.is_some() {
             let is_allowed = self.charges.allows_page(&account, now);

@@ -13,6 +13,7 @@ use super::{
     ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FORMAT_WITH_CHAINED_CHECKSUMS, FORMAT_WITHOUT_ARCHIVES,
     FilePiece, META, wire,
 };
+use crate::planted::{self, Bug};
 
 /// Describes the cluster that was backed up, and the program that wrote the backup.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -123,7 +124,7 @@ impl Contents {
 
     /// Whether the backup has all that it was meant to have. Files that were left out on purpose do not count.
     pub fn is_whole(&self) -> bool {
-        self.lacks.is_empty() && self.files_unread == 0
+        (self.lacks.is_empty() || planted::is(Bug::IncompleteBackupKept)) && self.files_unread == 0
     }
 
     pub fn count_archived(&mut self, archived: &ArchiveChunk) {
