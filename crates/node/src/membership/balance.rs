@@ -107,7 +107,7 @@ pub(super) fn local_groups(inner: &Inner) -> impl Iterator<Item = (Group, Option
 
 /// A node that still fetches the archive would refuse queries for hours.
 pub(super) async fn has_archive(inner: &Inner, shard: Option<u16>, node: u32) -> bool {
-    let (Some(guard), Some(shard)) = (inner.replica_guard.get(), shard) else { return true };
+    let (Some(guard), Some(shard)) = (inner.guard(), shard) else { return true };
     guard.has_archive(&inner.raft, shard, node).await
 }
 

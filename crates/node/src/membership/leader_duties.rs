@@ -207,7 +207,7 @@ async fn take(group: &Group, step: MembershipStep, planned_from: ReplicaStatus) 
 /// Whether `step` may be taken now. A voter may have the only complete archive, so its removal needs the `ReplicaGuard`'s
 /// approval. So do the first promotions beside a sole voter: from then on, the group can go on without it.
 async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: MembershipStep) -> bool {
-    let Some(guard) = inner.replica_guard.get() else { return true };
+    let Some(guard) = inner.guard() else { return true };
 
     match step {
         MembershipStep::Replace { old, .. } | MembershipStep::Remove(old) if view.voters.contains(&old) => {
@@ -301,7 +301,7 @@ async fn finish_removals(inner: &Inner, meta: &Meta, voters: &BTreeSet<u32>, dra
 
 /// A node that restarts or goes down during its removal loses replicas without a handover, and so may have the last copy.
 async fn has_leftovers(inner: &Inner, meta: &Meta, node: u32) -> bool {
-    let (Some(guard), Some(entry)) = (inner.replica_guard.get(), meta.topology().nodes().get(&node)) else { return false };
+    let (Some(guard), Some(entry)) = (inner.guard(), meta.topology().nodes().get(&node)) else { return false };
 
     if entry.runs() {
         guard.has_leftovers(&inner.raft, node).await

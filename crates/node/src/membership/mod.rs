@@ -105,6 +105,32 @@ pub(crate) trait ReplicaGuard: Send + Sync {
     async fn may_have_last_copies(&self, raft: &RaftNode, node: u32) -> bool;
 }
 
+/// Stands in for the guard of a node that is starting. Such a node may lead its groups already.
+struct StartingGuard;
+
+#[tonic::async_trait]
+impl ReplicaGuard for StartingGuard {
+    async fn may_remove(&self, _: &RaftNode, _: u16, _: NodeId, _: &[NodeId]) -> bool {
+        false
+    }
+
+    async fn has_archive(&self, _: &RaftNode, _: u16, _: u32) -> bool {
+        false
+    }
+
+    async fn has_leftovers(&self, _: &RaftNode, _: u32) -> bool {
+        true
+    }
+
+    async fn have_caught_up(&self, _: &RaftNode, _: u16, _: u32, _: &[u32]) -> bool {
+        false
+    }
+
+    async fn may_have_last_copies(&self, _: &RaftNode, _: u32) -> bool {
+        true
+    }
+}
+
 /// This node as a member of its cluster. Cheap to clone.
 #[derive(Clone)]
 pub struct Cluster(Arc<Inner>);
@@ -159,7 +185,7 @@ struct Inner {
     /// Allows one leadership transfer at a time, because each pauses its group briefly.
     transfers: Semaphore,
     on_replica: OnReplica,
-    /// Until `guard_replicas` sets it, every removal and every handover is allowed.
+    /// Read it with [`Inner::guard`].
     replica_guard: OnceLock<Box<dyn ReplicaGuard>>,
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -307,6 +333,15 @@ impl Cluster {
 }
 
 impl Inner {
+    /// `None` if the log is all that the replicas have.
+    fn guard(&self) -> Option<&dyn ReplicaGuard> {
+        match self.replica_guard.get() {
+            Some(guard) => Some(guard.as_ref()),
+            None if self.settings.awaits_guard => Some(&StartingGuard),
+            None => None,
+        }
+    }
+
     fn meta(&self) -> Arc<Meta> {
         self.meta.borrow().clone()
     }

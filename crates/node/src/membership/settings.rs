@@ -41,6 +41,8 @@ pub struct ClusterSettings {
     /// that the XMPP domains must match the cluster's.
     pub service: ServiceSettings,
     pub timing: ClusterTiming,
+    /// Whether the replicas have archives and files. The node then gives up no copy until it has its `ReplicaGuard`.
+    pub awaits_guard: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -112,6 +114,7 @@ impl ClusterSettings {
             log_entries_kept: settings.given.contains("log_entries_kept").then_some(settings.limits.log_entries_kept),
             service: settings.of_the_service(),
             timing: ClusterTiming { silent_max: Duration::from_millis(settings.node_silent_ms), ..ClusterTiming::default() },
+            awaits_guard: true,
         }
     }
 }

@@ -41,7 +41,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
 
 /// The machine may merely have started without its volume. Once it is removed, that volume is turned away.
 async fn may_have_last_copies(inner: &Inner, node: u32) -> bool {
-    match inner.replica_guard.get() {
+    match inner.guard() {
         Some(guard) => guard.may_have_last_copies(&inner.raft, node).await,
         None => false,
     }

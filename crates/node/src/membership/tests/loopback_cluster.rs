@@ -101,6 +101,7 @@ pub fn settings_of(dir: PathBuf) -> ClusterSettings {
             raft,
             ..ClusterTiming::default()
         },
+        awaits_guard: false,
     }
 }
 

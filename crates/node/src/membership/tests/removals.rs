@@ -7,8 +7,8 @@ use conclave_cluster::scores::ScoreVerdict;
 use conclave_raft::{NodeId, RaftNode};
 use tokio::sync::watch;
 
-use super::loopback_cluster::{LoopbackCluster, SHARDS, start_bare};
-use crate::membership::ReplicaGuard;
+use super::loopback_cluster::{LoopbackCluster, SHARDS, settings_of, start_bare};
+use crate::membership::{Cluster, ClusterSettings, ReplicaGuard};
 
 /// Counts the removals of voters, and holds them until they are released.
 struct HeldRemovals {
@@ -91,6 +91,19 @@ impl ReplicaGuard for Leftovers {
         self.0.send_modify(|left| *left = left.saturating_sub(1));
         *self.0.borrow() > 0
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_takes_every_copy_for_the_last_one_until_it_has_its_guard() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = ClusterSettings { awaits_guard: true, ..settings_of(dir.path().to_owned()) };
+    let node = Cluster::start_telling(settings, Default::default(), Box::new(|_, _, _| {}), &|_| {}).await.unwrap();
+    let is_last_copy = async || node.0.guard().unwrap().may_have_last_copies(node.raft(), 2).await;
+
+    assert!(is_last_copy().await);
+    node.guard_replicas(Box::new(RefusedRemovals));
+    assert!(!is_last_copy().await);
+    node.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
