@@ -183,7 +183,7 @@ fn a_merge_gives_a_used_room_its_past_once() {
 }
 
 #[test]
-fn a_merge_waits_for_all_nodes_and_keeps_a_ban_from_after_its_start() {
+fn a_merge_waits_for_all_nodes_and_keeps_the_changes_since_its_start() {
     let mut cluster = CONCLAVE.cluster(2, "shards = 1");
     let admin = cluster.admin(1);
     let folder = cluster.root().join("rescued");
@@ -201,13 +201,33 @@ fn a_merge_waits_for_all_nodes_and_keeps_a_ban_from_after_its_start() {
     assert_eq!(texts(&mut log_in(cluster.node(1))), "rain");
     cluster.start([2]);
 
-    // This is what a merge leaves that is interrupted after its first step.
+    // This is what a merge leaves that is interrupted after closing the room.
     admin.run(&format!("export {}", folder.join("merging/head").display())).success();
-    admin.run("room affiliate annals tybalt@example.net outcast").success();
+    admin.run("room set annals passwordprotectedroom=1 roomsecret=merging-1f").success();
 
+    admin.run("room affiliate annals tybalt@example.net outcast").success();
+    admin.run("room set annals membersonly=1").success();
     admin.run(&merge).success();
+
+    assert!(admin.succeeds("room set annals", "membersonly=1").contains("passwordprotectedroom=0"));
     admin.succeeds("room affiliations annals", "tybalt@example.net: outcast");
     assert_eq!(texts(&mut log_in(cluster.node(1))), "night rain");
+}
+
+#[test]
+fn a_repeated_merge_keeps_a_password_that_the_owner_has_set_meanwhile() {
+    let machine = tempfile::tempdir().unwrap();
+    let node = serve(machine.path());
+    let (admin, folder) = (node.admin(), machine.path().join("rescued"));
+
+    make_room(&node).say("annals", "night");
+    for saved in [folder.clone(), folder.join("merging/head")] {
+        admin.run(&format!("export {}", saved.display())).success();
+    }
+    admin.run("room set annals passwordprotectedroom=1 roomsecret=cauldron").success();
+
+    admin.run(&format!("import {} --merge", folder.display())).success();
+    admin.succeeds("room set annals", "passwordprotectedroom=1");
 }
 
 fn log_in_again(node: &Serving) -> RawClient {

@@ -32,6 +32,12 @@ const WORK: &str = "merging";
 
 const ARCHIVE_LIMITS: [&str; 2] = ["archivedays", "archivemessages"];
 
+/// The options that close a room. The last two are its password.
+const CLOSING: [&str; 4] = ["persistentroom", "keeparchive", "passwordprotectedroom", "roomsecret"];
+
+/// Begins the password of a closed room.
+const PASSWORD_PREFIX: &str = "merging-";
+
 const REASON: &str = "The room is getting its older messages back. Join it again in a moment.";
 
 const WARNING: &str = "the room's present readers can read the older messages too. The room keeps its options and \
@@ -134,8 +140,8 @@ impl<'a> RoomMerger<'a> {
             RoomWriter::create(&self.folder(Stage::Head), &head, &self.disk)?.keep()?;
             self.close(room)?;
 
-            // Somebody may have been banned since the head was read. Closing has changed only the form.
-            let head = RoomHead { form: head.form, ..read_head(self.node, room)? };
+            // Somebody may have been banned since the head was read.
+            let head = self.open_head(room)?;
             self.unite(&head, file, Stage::Union)?;
             self.trash(room)?;
         }
@@ -157,10 +163,16 @@ impl<'a> RoomMerger<'a> {
         }
     }
 
-    /// The head of the room, without what an earlier run has changed to close it.
+    /// The present head of the room, without what this or an earlier run has changed to close it.
     fn open_head(&self, room: &BareJid) -> Result<RoomHead, Failure> {
+        let head = read_head(self.node, room)?;
         let saved = self.path(room, Stage::Head);
-        if saved.exists() { Ok(RoomReader::open(&saved)?.0) } else { read_head(self.node, room) }
+        if !saved.exists() {
+            return Ok(head);
+        }
+
+        let (before, _) = RoomReader::open(&saved)?;
+        Ok(RoomHead { form: reopened(head.form, before.form), ..head })
     }
 
     /// Fails if the import would refuse the head, or if the room's export would lack messages that a limit only hides.
@@ -195,9 +207,9 @@ impl<'a> RoomMerger<'a> {
 
     /// Nobody knows the password, so no message can come between the export and the end of the room.
     fn close(&self, room: &BareJid) -> Result<(), Failure> {
-        let password = hex::encode(&seed::fresh()[..16]);
-        let options = [("persistentroom", "1"), ("keeparchive", "0"), ("passwordprotectedroom", "1"), ("roomsecret", &password)];
-        let options = options.into_iter().map(|(name, value)| (name.to_owned(), vec![value.to_owned()])).collect();
+        let password = format!("{PASSWORD_PREFIX}{}", hex::encode(&seed::fresh()[..16]));
+        let options = CLOSING.into_iter().zip(["1", "0", "1", &password]);
+        let options = options.map(|(name, value)| (name.to_owned(), vec![value.to_owned()])).collect();
         ask(self.node, &RoomSet { room: room.to_string(), options })?;
 
         for occupant in listing::all(self.node, |after| RoomOccupants { room: room.to_string(), after, parked: false })? {
@@ -318,6 +330,23 @@ impl Source {
         let following = self.reader.next_result()?.map(read).transpose().map_err(|why| self.reader.here(why))?;
         Ok(std::mem::replace(&mut self.next, following))
     }
+}
+
+/// The form of a `closed` room, with the closing options as they were `before`. A password that an owner has set since then stays.
+fn reopened(closed: Element, before: Element) -> Element {
+    let is_named = |field: &Element, names: &[&str]| {
+        let name = field.attribute("var").and_then(|var| var.strip_prefix("muc#roomconfig_"));
+        name.is_some_and(|name| names.contains(&name))
+    };
+
+    let passwords = closed.children().filter(|field| is_named(field, &["roomsecret"])).flat_map(Element::children);
+    let has_own_password = !passwords.map(Element::text).any(|password| password.starts_with(PASSWORD_PREFIX));
+    let restored = if has_own_password { &CLOSING[..2] } else { &CLOSING[..] };
+    let is_closing = |field: &Element| is_named(field, restored);
+
+    let form = Element::new(closed.name(), closed.namespace()).with_some("type", closed.attribute("type"));
+    let others = closed.into_children().filter(|field| !is_closing(field));
+    form.with_children(others.chain(before.into_children().filter(is_closing)))
 }
 
 /// The source whose next message is the oldest. At equal times the later source wins, because it has the older messages.
