@@ -279,9 +279,19 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I38", command: "--test quick a_hidden_file_waits" }],
     },
     Planted {
+        name: "hidden-history-trimmed",
+        what: "The home trims the history of a room as soon as it is hidden.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test quick a_hidden_history_waits" }],
+    },
+    Planted {
         name: "hidden-offline-dropped",
         what: "A login drops the offline messages that are only hidden.",
         proofs: &[Proof::Test { promise: "I38", command: "--test slow a_hidden_offline_message" }],
+    },
+    Planted {
+        name: "hidden-segments-deleted",
+        what: "A node deletes segments as soon as their messages are hidden.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test slow an_early_deletion" }],
     },
     Planted {
         name: "home-clung-to",

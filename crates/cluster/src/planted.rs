@@ -32,6 +32,8 @@ switch::bugs! {
         JumpErasesAtOnce = "jump-erases-at-once",
         /// Planted bug: the home ends a file as soon as it is hidden.
         HiddenFilesEnded = "hidden-files-ended",
+        /// Planted bug: the home trims the history of a room as soon as it is hidden.
+        HiddenHistoryTrimmed = "hidden-history-trimmed",
         /// Planted bug: a login drops the offline messages that are only hidden.
         HiddenOfflineDropped = "hidden-offline-dropped",
         /// Planted bug: the end of a tombstone erases the archive that it kept.

@@ -23,6 +23,8 @@ switch::bugs! {
         DamagedCopiesIgnored = "damaged-copies-ignored",
         /// Planted bug: a lowered `archive_bytes_max` evicts at once.
         EvictsAtOnce = "evicts-at-once",
+        /// Planted bug: a node deletes segments as soon as their messages are hidden.
+        HiddenSegmentsDeleted = "hidden-segments-deleted",
         /// Planted bug: a backup counts as whole although it lacks messages.
         IncompleteBackupKept = "incomplete-backup-kept",
         /// Planted bug: a new node at the address of a stopped one removes it, although it may have the last copy.

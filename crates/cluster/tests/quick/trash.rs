@@ -3,7 +3,7 @@
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::delivery::trash::TrashRequest;
 use conclave_cluster::erasure::{Limit, UndoWindow};
-use conclave_muc::{ClockGaps, ClockTime};
+use conclave_muc::{ClockGaps, ClockTime, Service};
 use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 
 use crate::bench::{Bench, HERE, admin, configure, finds, iq, item, join, say};
@@ -196,6 +196,30 @@ fn days_kept_after(days: u64, jump_ms: u64) -> u64 {
     window.sample(73 * HOUR_MS, mistyped, Timestamp(true_now_ms + jump_ms), &ClockGaps::default());
 
     true_now_ms.saturating_sub(window.cutoffs(0, 1).messages_kept_since().0) / DAY_MS
+}
+
+#[test]
+fn a_hidden_history_waits_while_an_earlier_limit_keeps_it() {
+    finds("hidden-history-trimmed", "the history", || {
+        let mut site = Site::new();
+        site.bench.ask_each("ann", [join("Ann"), configure("muc#roomconfig_persistentroom", "1"), say("night")]);
+
+        // The node's samples have 90 days.
+        for (days, left) in [(10, 1), (81, 0)] {
+            (0..days).for_each(|_| site.run(24));
+            site.bench.begin_again(0);
+
+            let mistyped = Service { archive_days: 1, ..Service::default() };
+            site.bench.run(|replica, out| {
+                let (home, shard) = replica.home_mut().unwrap();
+                home.trim_histories(shard, &mistyped, site.running_ms, out);
+            });
+            site.bench.commit_all();
+
+            let room = site.bench.replica.shard().room(&site.bench.room).unwrap();
+            assert_eq!(room.state().unwrap().history.len(), left, "the history");
+        }
+    });
 }
 
 #[test]

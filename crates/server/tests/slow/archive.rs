@@ -36,7 +36,8 @@ pub fn files(data: &Path) -> BTreeMap<String, Vec<u8>> {
         for file in std::fs::read_dir(shard.path()).into_iter().flatten().flatten() {
             let name = format!("{}/{}", shard.file_name().to_string_lossy(), file.file_name().to_string_lossy());
             if name.ends_with(".seg") {
-                all.insert(name, std::fs::read(file.path()).unwrap());
+                // The node may have deleted the segment meanwhile.
+                all.extend(std::fs::read(file.path()).map(|bytes| (name, bytes)));
             }
         }
     }

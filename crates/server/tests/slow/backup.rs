@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use conclave_server::admin::cluster::ClusterStatus;
 use conclave_testkit::loopback::own_address;
-use conclave_testkit::{Execute, Serving, WITHOUT_TLS, within};
+use conclave_testkit::{Execute, KillOnDrop, Serving, WITHOUT_TLS, send_signal, within};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 
 use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient, Reach};
@@ -256,4 +256,22 @@ fn all_shards_of_a_young_lone_node_get_a_home_after_it_has_accepted_a_loss() {
     let node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
     let groups = || status(&node.dir).groups;
     assert!(groups().len() > 1 && groups().iter().all(|group| group.leader.is_some()), "{}", node.said());
+}
+
+#[test]
+fn an_interrupted_backup_leaves_no_part() {
+    let [machine, folder] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let node = CONCLAVE.serve(machine.path(), &format!("{WITHOUT_TLS}shards = 1"));
+    let files = || fs::read_dir(folder.path()).unwrap().count();
+
+    // The command waits for the node as long as the test needs.
+    node.signal(Signal::STOP);
+    for signal in [Signal::INT, Signal::TERM] {
+        let mut command = node.admin().command("backup create");
+        let mut backup = KillOnDrop(command.arg(folder.path().join("backup")).spawn().unwrap());
+        within(LIMIT, "the part", || (files() == 1).then_some(()));
+
+        send_signal(backup.0.id(), signal);
+        assert_eq!((backup.0.wait().unwrap().code(), files()), (Some(128 + signal.as_raw()), 0));
+    }
 }

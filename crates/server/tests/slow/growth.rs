@@ -122,6 +122,10 @@ fn fail_join(machines: usize, failure: Failure, step: u32) -> ControlFlow<()> {
     assert_eq!(texts(&mut owner), "night rain");
 
     cluster.run(1, "user add newer").success();
+
+    // With two voters, the next failure would stop the site.
+    let status = ClusterStatus::deserialize(cluster.admin(1).status().unwrap()).unwrap();
+    assert!(status.groups.iter().all(|group| group.voters.len() != 2), "{:?}", status.groups);
     ControlFlow::Continue(())
 }
 

@@ -4,9 +4,10 @@ use conclave_muc::Service;
 use conclave_xmpp::Feature;
 
 use super::Rooms;
-use crate::erasure::Erasable;
+use crate::erasure::{Cutoffs, Erasable};
 use crate::home::context::HomeContext;
 use crate::home::scan::Scan;
+use crate::planted::{self, Bug};
 
 /// Milliseconds between two scans of all rooms for expired history. Hourly is enough: retention is set in days, and a join skips
 /// expired messages even before they are deleted.
@@ -16,7 +17,8 @@ impl Rooms {
     /// Proposes to delete expired messages from the next page of rooms. `now` is the home's monotonic time in milliseconds.
     pub fn trim_histories(&mut self, home: &mut HomeContext, service: &Service, now: u64) {
         let is_due = home.serves() && home.has(Feature::HistoryExpiry) && now >= self.next_trim;
-        let erasable = home.shared.cutoffs.messages(service.archives_since(home.shared.time));
+        let cutoffs = if planted::is(Bug::HiddenHistoryTrimmed) { Cutoffs::IMMEDIATE } else { home.shared.cutoffs };
+        let erasable = cutoffs.messages(service.archives_since(home.shared.time));
         let Some(before) = erasable.filter(|_| is_due).map(Erasable::before) else { return };
 
         // The cursor moves only after a whole page. So the next tick repeats a page for which the log had no capacity.

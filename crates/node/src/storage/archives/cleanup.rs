@@ -20,6 +20,7 @@ use tracing::info;
 use super::ceiling::Ceiling;
 use super::files::Files;
 use super::{Archives, names, records_of};
+use crate::planted::{self, Bug};
 use crate::storage::space::bytes_below;
 
 /// An eviction frees an extra `1 / SLACK_PARTS` of the archives' size limit. Otherwise the next message would trigger another
@@ -208,6 +209,7 @@ impl Files {
     /// `now` is capped at the time of the newest message.
     pub fn expire(&mut self, retention: &Service, cutoffs: Cutoffs, now: Timestamp) {
         let newest = self.shards.values().filter_map(Archive::newest_ms).max().unwrap_or(0);
+        let cutoffs = if planted::is(Bug::HiddenSegmentsDeleted) { Cutoffs::IMMEDIATE } else { cutoffs };
         let Some(before) = cutoffs.messages(retention.archives_since(now.min(Timestamp(newest)))) else { return };
         self.shard_numbers().into_iter().for_each(|shard| self.forget_before(shard, before));
     }

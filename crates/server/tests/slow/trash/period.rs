@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use conclave_cluster::erasure::{Limit, UndoWindow};
 use conclave_muc::{ClockGaps, ClockTime};
-use conclave_preload::Clock;
+use conclave_preload::{Clock, Orders};
 use conclave_testkit::{CLUSTER_LIMIT, Cluster, assert_fails_with, within};
 use conclave_xmpp::Timestamp;
 
@@ -16,6 +16,7 @@ use crate::common::account::ARCHIVE;
 use crate::common::files::{Slot, WITH_UPLOADS, on_disk, web};
 use crate::common::mock_bucket::MockBucket;
 use crate::common::{CONCLAVE, Reach, plant};
+use crate::faulty_disk;
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -120,6 +121,17 @@ impl Site {
         within(CLUSTER_LIMIT, &format!("{wanted:?} of {name}"), || (self.copies(name) == wanted).then_some(()));
     }
 
+    /// Nodes delete expired segments hourly, and whenever they release a limit. Returns when the first node has done so.
+    fn expire_segments(&self) {
+        self.run("trash erase archive_bytes_max");
+        // A query waits for the earlier jobs of the archives.
+        texts(&mut log_in(self.cluster.node(1)));
+    }
+
+    fn lower_limits(&self, flags: &str) {
+        LOWERED.iter().for_each(|key| drop(self.run(&format!("settings set {key} 1{flags}"))));
+    }
+
     /// A setting reaches the shard after the command has returned.
     fn await_personal_archive(&self, shows_old: bool) {
         let mut reader = self.cluster.node(1).bind("sender", "archive");
@@ -145,65 +157,86 @@ struct Copies {
 }
 
 /// Returns the slot of the old file.
-fn aged(nodes: usize, bucket: Option<MockBucket>) -> (Site, Slot) {
-    let mut site = Site::start(nodes, bucket, None);
+fn age(site: &mut Site) -> Slot {
     make_room(site.cluster.node(1));
 
     let old = site.fill("old");
     site.run_for(AGE_HOURS);
-    (site, old)
+    old
 }
 
-fn hides_and_erases_after_the_period(nodes: usize, bucket: Option<MockBucket>) {
-    let (mut site, old) = aged(nodes, bucket);
-    let lower = |site: &Site| LOWERED.iter().for_each(|key| drop(site.run(&format!("settings set {key} 1"))));
+fn hides_and_erases_after_the_period(mut site: Site) {
+    let old = age(&mut site);
 
-    lower(&site);
+    site.lower_limits("");
     site.run_for(71);
     site.fill("late");
+    site.expire_segments();
     site.assert_shows("late", &old, 404);
-    assert_eq!(site.copies("old"), site.all_copies());
+    assert_eq!(site.copies("old"), site.all_copies(), "the bytes wait");
 
     LOWERED.iter().for_each(|key| drop(site.run(&format!("trash undo {key}"))));
     site.assert_shows("old late", &old, 200);
 
-    lower(&site);
+    site.lower_limits("");
     site.run_for(73);
     site.fill("new");
-
-    // A node deletes expired segments hourly, and when the limit changes.
-    site.run("settings set archive_days 2");
+    site.expire_segments();
     site.await_copies("old", Copies::default());
     assert_eq!(site.copies("new"), site.all_copies());
 }
 
-fn erases_at_once_on_request(nodes: usize, bucket: Option<MockBucket>) {
-    let (site, _) = aged(nodes, bucket);
+fn erases_at_once_on_request(mut site: Site) {
+    age(&mut site);
     site.fill("new");
 
-    LOWERED.iter().for_each(|key| drop(site.run(&format!("settings set {key} 1 --now"))));
+    site.lower_limits(" --now");
     site.await_copies("old", Copies::default());
     assert_eq!(site.copies("new"), site.all_copies());
 }
 
 #[test]
 fn no_disk_has_the_bytes_after_the_period() {
-    hides_and_erases_after_the_period(3, None);
+    hides_and_erases_after_the_period(Site::start(3, None, None));
 }
 
 #[test]
 fn no_bucket_has_the_bytes_after_the_period() {
-    hides_and_erases_after_the_period(1, Some(MockBucket::start()));
+    hides_and_erases_after_the_period(Site::start(1, Some(MockBucket::start()), None));
 }
 
 #[test]
 fn no_disk_has_the_bytes_after_now() {
-    erases_at_once_on_request(3, None);
+    erases_at_once_on_request(Site::start(3, None, None));
 }
 
 #[test]
 fn no_bucket_has_the_bytes_after_now() {
-    erases_at_once_on_request(1, Some(MockBucket::start()));
+    erases_at_once_on_request(Site::start(1, Some(MockBucket::start()), None));
+}
+
+#[test]
+fn an_early_deletion_of_segments_is_found() {
+    let site = || Site::start(1, None, Some("hidden-segments-deleted"));
+    assert_fails_with(&["the bytes wait"], || hides_and_erases_after_the_period(site()));
+}
+
+#[test]
+fn one_low_disk_ends_the_wait_for_its_messages_and_for_all_copies_of_its_files() {
+    let mut site = Site::start(3, None, None);
+    let disk = faulty_disk::attach(&mut site.cluster[3], Orders::default());
+    age(&mut site);
+    site.fill("new");
+    site.lower_limits("");
+
+    disk.order(&faulty_disk::nearly_full()).unwrap();
+    site.await_copies("old", Copies { messages: 2, files: 0 });
+    assert_eq!(site.copies("new"), site.all_copies());
+
+    for key in LOWERED {
+        let row = format!("erase early what `{key}` hides, because a disk is low");
+        within(CLUSTER_LIMIT, &row, || site.run("audit").contains(&row).then_some(()));
+    }
 }
 
 /// Sends the user a message, and returns all that the user's next login gets until that one.
