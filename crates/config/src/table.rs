@@ -506,6 +506,7 @@ settings! {
     resume_push_seconds_max: u32 = 259_200, number(0..=2_592_000, "seconds; 0 for no extension"), Node, Phones;
     /// Maximum memory for the queues of this node's parked sessions, including their copies at the standby. A stanza counts for
     /// each session that waits for it. Above the limit, the sessions with the longest queues end; apps with push get one.
+    /// Unless you set it, it is at most a quarter of the memory of the node's cgroup or machine.
     parked_bytes_max: u64 = 1_073_741_824, number(65_536..=1_610_612_736, "bytes"), Node, Phones;
     /// Timeout after which a new room that its creator has not configured is unlocked with its current configuration.
     room_lock_seconds_max: u32 = 300, number(0..=86_400, "seconds; 0 for no lock"), Service, Rooms;

@@ -4,6 +4,7 @@ pub mod about;
 pub mod alarms;
 pub mod dependencies;
 pub mod logging;
+pub mod memory;
 pub mod metrics;
 pub mod push_services;
 pub mod stop_wait;

@@ -179,6 +179,7 @@ impl Running {
         // If the start fails or is cancelled, dropping this guard stops the listeners that are already running.
         let given_up = ended.clone().drop_guard();
         metrics.register_directory(dir.clone());
+        conclave_node::telemetry::memory::register_gauges(&metrics);
         let answers = Arc::new(health.answers(metrics.clone(), settings.clone()));
         for (listener, address) in http.into_iter().zip(&addresses.http) {
             info!("metrics and health on http://{address}");
@@ -245,7 +246,7 @@ impl Running {
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::backup::alarm::follow(running.node.clone())));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::disk_pressure::relieve(running.node.clone())));
         tasks::spawn(admin::events::record(running.node.clone()));
-        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(memory::release_freed()));
+        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(memory::watch(running.node.metrics.alarms.clone())));
         tasks::spawn(
             running.node.ended.clone().run_until_cancelled_owned(crate::open_rooms::warn_at_start(running.node.clone())),
         );

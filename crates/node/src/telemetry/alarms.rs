@@ -62,9 +62,11 @@ pub enum Alarm {
     OtherCluster,
     /// Client connections use all the file descriptors that the node allows them.
     OpenFiles,
+    /// The node is near the limit of its memory.
+    MemoryHigh,
 }
 
-const NAMES: [(Alarm, &str); 33] = [
+const NAMES: [(Alarm, &str); 34] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::DiskStalled, "disk_stalled"),
     (Alarm::CheckpointSlow, "checkpoint_slow"),
@@ -98,6 +100,7 @@ const NAMES: [(Alarm, &str); 33] = [
     (Alarm::TwoHistories, "two_histories"),
     (Alarm::OtherCluster, "other_cluster"),
     (Alarm::OpenFiles, "open_files"),
+    (Alarm::MemoryHigh, "memory_high"),
 ];
 
 impl Alarm {

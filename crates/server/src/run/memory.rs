@@ -1,9 +1,10 @@
-//! Returns freed memory to the system. The allocator does that only while it is busy, so a quiet node would keep the peak of its
-//! start or of its last snapshot.
+//! Keeps a node's memory small, and watches its limit.
 
 use std::ffi::c_long;
 use std::time::Duration;
 
+use conclave_node::telemetry::alarms::Alarms;
+use conclave_node::telemetry::memory::MemoryLimit;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
@@ -19,9 +20,17 @@ pub(crate) fn configure() {
     mimalloc::option_set(mimalloc::sys::mi_option_arena_purge_immediate_size, RELEASE_AT_ONCE_KIB);
 }
 
-pub(super) async fn release_freed() {
+/// Raises `memory_high`, and returns freed memory to the system. The allocator does that only while it is busy, so a quiet node
+/// would keep the peak of its start or of its last snapshot.
+pub(super) async fn watch(alarms: Alarms) {
     loop {
         sleep(RELEASE_EVERY).await;
-        let _ = spawn_blocking(|| mimalloc::collect(true)).await;
+
+        let alarms = alarms.clone();
+        let look = move || {
+            mimalloc::collect(true);
+            MemoryLimit::read().check(&alarms);
+        };
+        let _ = spawn_blocking(look).await;
     }
 }

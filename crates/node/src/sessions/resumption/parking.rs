@@ -32,6 +32,7 @@ use crate::sessions::session::OpenSession;
 use crate::sessions::session::ack_counter::AckCounter;
 use crate::sessions::session::handle::{EndCause, SessionHandle};
 use crate::sessions::session::requests::ParkingNotices;
+use crate::telemetry::memory::MemoryLimit;
 use crate::telemetry::metrics::SessionEnd;
 pub use claim::Unclaimed;
 
@@ -95,11 +96,14 @@ struct ClaimTicket {
 
 impl Parking {
     pub(crate) fn new(settings: &Settings, secret: [u8; 32], hub: Arc<Hub>, shutdown: CancellationToken) -> Arc<Parking> {
+        let is_given = settings.given.contains("parked_bytes_max");
+        let bytes_max = eviction::parked_bytes_max(settings.limits.parked_bytes_max, is_given, MemoryLimit::read().bytes);
+
         let parking = Arc::new(Parking {
             secret,
             seconds_max: settings.limits.resume_seconds_max,
             with_push_max: Duration::from_secs(settings.limits.resume_push_seconds_max.into()),
-            bytes_max: settings.limits.parked_bytes_max,
+            bytes_max,
             is_asked_for: settings.given.contains("resume_seconds_max"),
             pace: Pace::of(&settings.limits),
             hub,

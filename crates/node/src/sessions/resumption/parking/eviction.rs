@@ -10,6 +10,14 @@ use super::Parking;
 use crate::locks::Locked;
 use crate::sessions::session::handle::{EndCause, SessionHandle};
 
+/// By default, parked sessions take at most one of this many parts of a node's memory. The allocator and a failover need the rest.
+const MEMORY_PARTS: u64 = 4;
+
+/// The operator's value, or else the default as far as the memory allows it.
+pub(super) fn parked_bytes_max(setting: u64, is_given: bool, memory_bytes: u64) -> u64 {
+    if is_given { setting } else { setting.min(memory_bytes / MEMORY_PARTS) }
+}
+
 impl Parking {
     /// Ends one parked session of `account`, here or else at another node. Returns false if there is none.
     pub async fn evict(self: &Arc<Self>, account: &BareJid) -> bool {
@@ -67,5 +75,19 @@ impl Parking {
         let holders = self.holders.locked();
         let parked = holders.values().filter_map(|holder| holder.parked.as_ref());
         parked.filter(|parked| !parked.handle.is_ended()).map(|parked| parked.handle.clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GIB: u64 = 1 << 30;
+
+    #[test]
+    fn only_the_default_shrinks_with_the_memory() {
+        for (is_given, memory_bytes, bytes_max) in [(false, GIB, GIB / 4), (false, 64 * GIB, GIB), (true, GIB, GIB)] {
+            assert_eq!(parked_bytes_max(GIB, is_given, memory_bytes), bytes_max);
+        }
     }
 }
