@@ -6,6 +6,7 @@ mod dependencies;
 pub mod drain;
 mod error;
 pub mod health;
+pub(crate) mod huge_pages;
 pub(crate) mod memory;
 pub mod notify;
 pub mod open_files;
@@ -83,6 +84,7 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
     signals::outlive_harmless().map_err(StartError::Signals)?;
     let stdin = if end_with_stdin { Some(stdin_pipe().map_err(StartError::Signals)?) } else { None };
     open_files::raise();
+    tasks::spawn(huge_pages::allow_when_large());
     let wanted = async {
         tokio::select! {
             signal = signals.wait() => info!(name: "node_stops", "{signal} received; shutting down"),
@@ -120,6 +122,8 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
 async fn stop_and_restart(running: Running, wanted: impl Future<Output = ()>) -> Result<(), StartError> {
     info!(name: "node_restarts", "this node is being undrained; restarting");
     running.stop().await;
+    huge_pages::allow();
+
     tokio::select! {
         biased;
         () = wanted => notify::stopping(),

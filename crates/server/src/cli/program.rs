@@ -29,6 +29,7 @@ pub fn main() -> ExitCode {
 }
 
 pub(super) fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
+    run::huge_pages::defer();
     let settings = Settings::load(serve.settings_file(), std::env::vars_os(), &serve.settings)?;
     if serve.check {
         return check::run(&settings, &mut std::io::stdout());
