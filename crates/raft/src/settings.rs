@@ -81,7 +81,7 @@ pub struct Sizes {
     /// The size of a log segment, in bytes; smaller on a nearly full disk. The log grows and shrinks by whole segments.
     pub segment_bytes: u64,
     /// The size in bytes of the cache of recent log entries. All groups share it, to replicate and apply entries from memory.
-    /// Older entries are read from the log's files.
+    /// Entries that do not fit, or are some seconds old, are read from the log's files.
     pub tail_bytes: usize,
 }
 

@@ -30,6 +30,9 @@ const UNEXECUTED_MAX: u64 = 1024;
 /// A failover takes less than this. After a longer silence, this node was suspended itself.
 const FAILOVER_MAX: Duration = Duration::from_secs(3);
 
+/// Entries stay in memory for this long, and at most twice as long. Lazy followers and failovers need them sooner.
+const CACHE_AGE: Duration = Duration::from_secs(3);
+
 /// The groups that one pulse covers. Each pair holds a group's local replica and that group's part of the message.
 type Named = Vec<(Arc<Replica>, wire::Led)>;
 
@@ -38,6 +41,8 @@ pub(crate) async fn run(node: Opaque<Inner>) {
     let mut beats = interval(node.settings.timing.pulse());
     beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let mut count = 0;
+    let mut evicted_at = Instant::now();
+
     while node.stop.run_until_cancelled(beats.tick()).await.is_some() {
         count += 1;
         let (now, mut pulses) = (Instant::now(), BTreeMap::<NodeId, Named>::new());
@@ -58,6 +63,11 @@ pub(crate) async fn run(node: Opaque<Inner>) {
             if let Some(answer) = node.streams.pulse(peer, pulse) {
                 tasks::spawn(hear(peer, named, now, answer));
             }
+        }
+
+        if now >= evicted_at + CACHE_AGE {
+            evicted_at = now;
+            node.disk.log.evict_aged();
         }
     }
 }

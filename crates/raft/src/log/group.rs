@@ -73,6 +73,11 @@ impl Group {
         self.tail.drain(..count).map(|recent| recent.cost()).sum()
     }
 
+    /// Frees what a burst has made the cache allocate.
+    pub fn shrink(&mut self) {
+        self.tail.shrink_to(2 * self.tail.len());
+    }
+
     pub fn tail_bytes(&self) -> usize {
         self.tail.iter().map(Recent::cost).sum()
     }

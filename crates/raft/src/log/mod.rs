@@ -231,6 +231,11 @@ impl Log {
         let _ = self.shared().pass(done);
     }
 
+    /// Drops the entries from memory that were already on disk at the previous call.
+    pub fn evict_aged(&self) {
+        self.shared().lock().evict_aged();
+    }
+
     pub fn stats(&self) -> LogStats {
         self.shared().lock().stats()
     }

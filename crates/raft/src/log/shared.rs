@@ -44,6 +44,10 @@ pub(super) struct State {
     queue_bytes: usize,
     /// The sequence number of the most recently queued job.
     jobs: u64,
+    /// The sequence number of the last synced job.
+    written: u64,
+    /// The value of `written` at the last call of `evict_aged`.
+    aged: u64,
     tail_bytes: usize,
     closing: bool,
     /// Whether the writer waits for a job, and no caller has woken it yet.
@@ -164,6 +168,7 @@ impl Shared {
         account(&mut state);
         state.queue_bytes -= jobs.iter().map(|job| job.bytes).sum::<usize>();
         if let Some(last) = jobs.last() {
+            state.written = last.number;
             state.evict(last.number, self.settings.tail_bytes_max);
         }
         drop(state);
@@ -210,6 +215,15 @@ impl State {
         self.counts.frames += 1;
         self.counts.syncs += 1;
         self.counts.entries += entries as u64;
+    }
+
+    /// Evicts the entries that were already on disk at the previous call.
+    pub fn evict_aged(&mut self) {
+        let aged = std::mem::replace(&mut self.aged, self.written);
+        for group in self.groups.values_mut() {
+            self.tail_bytes -= group.evict(aged);
+            group.shrink();
+        }
     }
 
     /// Whether all changes are written, and a restart would still find another range of the group than the callers see.

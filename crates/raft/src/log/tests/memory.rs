@@ -43,6 +43,28 @@ fn the_oldest_entries_leave_memory_first_and_are_read_from_files() {
 }
 
 #[test]
+fn an_entry_leaves_memory_by_its_age_only_after_a_whole_interval_on_disk() {
+    let (_dir, log) = with_tail(1 << 20);
+    let cached = || [0, 1].map(|index| log.shared().lock().groups[&1].recent(index).is_some());
+    synced(|done| log.append(1, entries(0, &["written"]), done));
+
+    let go = hold_writer(|done| log.set(1, 1, entry("value"), done));
+    log.append(1, entries(1, &["queued"]), None).unwrap();
+    for expected in [[true, true], [false, true], [false, true]] {
+        log.evict_aged();
+        assert_eq!(cached(), expected);
+    }
+
+    go.send(()).unwrap();
+    settled(&log);
+    for expected in [[false, true], [false, false]] {
+        log.evict_aged();
+        assert_eq!(cached(), expected);
+    }
+    assert_eq!((log.stats().tail_bytes, all(&log, 1)), (0, entries(0, &["written", "queued"])));
+}
+
+#[test]
 fn nothing_leaves_memory_before_it_is_written() {
     let (_dir, log) = with_tail(0);
     let go = hold_writer(|done| log.set(1, 1, entry("value"), done));
