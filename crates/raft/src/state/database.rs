@@ -17,7 +17,10 @@ use crate::{directory, fatal};
 /// The size of sled's page cache. After startup only large values are read, so the cache mainly serves writes. With a smaller
 /// cache, a checkpoint of a thousand keys takes twice as long. A larger cache hardly helps.
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
-/// A scan accesses the cache once for this many bytes, so that at most about 8 MiB of pages await eviction.
+/// A read accesses the cache once for this many bytes, so that at most about 8 MiB of pages await eviction.
+///
+/// Each of the 256 parts of sled's cache evicts only at every 64th access. With one access for each page, large pages would leave
+/// hundreds of megabytes in memory.
 const BYTES_PER_ACCESS: usize = 512;
 /// About what a record takes in a cached page, besides its value: its key, two handles and two allocations.
 const RECORD_OVERHEAD_BYTES: usize = 160;
@@ -79,7 +82,13 @@ impl Database {
     /// Like `get`, but does not wait for the end of a batch, and so may see a part of it.
     pub(super) fn get_uncommitted(&self, key: &[u8]) -> Result<Option<sled::IVec>, StateError> {
         let sled = self.sled()?;
-        self.gate.get(sled, key).map_err(|cause| self.error("read", cause))
+        let get = || self.gate.get(sled, key).map_err(|cause| self.error("read", cause));
+
+        let value = get()?;
+        for _ in 0..value.as_ref().map_or(0, |value| value.len() / BYTES_PER_ACCESS) {
+            get()?;
+        }
+        Ok(value)
     }
 
     /// All keys with this prefix, in order, with their values.
@@ -96,8 +105,6 @@ impl Database {
         let mut bytes = 0;
         pairs.map(move |pair| {
             let (key, value) = pair.map_err(|cause| self.error("read", cause))?;
-            // Each of the 256 parts of sled's cache evicts only at every 64th access, and a scan accesses a page once. Without
-            // further accesses, a scan of large pages leaves hundreds of megabytes in memory.
             bytes += value.len() + RECORD_OVERHEAD_BYTES;
             while bytes >= BYTES_PER_ACCESS {
                 self.get(&key)?;
