@@ -45,8 +45,8 @@ pub struct Store {
 pub(crate) struct Index {
     /// Each blob on the disk, and whether it is intact as far as known. A damaged one stays until a copy replaces it.
     pub blobs: BTreeMap<Blob, bool>,
-    /// Counts the changes of each shard's blobs.
-    revisions: BTreeMap<u16, u64>,
+    /// See [`Store::take_changed`].
+    changed: BTreeSet<Blob>,
     /// The size of all blobs and drafts.
     pub bytes: u64,
     /// The part of `bytes` for which drafts have no blocks yet.
@@ -70,7 +70,7 @@ impl Index {
             self.blobs.insert(blob, is_intact);
             self.bytes += blob.size;
         }
-        *self.revisions.entry(blob.shard).or_default() += 1;
+        self.changed.insert(blob);
     }
 }
 
@@ -92,6 +92,8 @@ impl Store {
             // The earlier process may have crashed between a rename and its sync.
             sync_directories(shard)?;
         }
+
+        index.changed.clear();
 
         Ok(Arc::new(Store {
             checksums: Checksums::open(&dir, &index.blobs),
@@ -124,9 +126,16 @@ impl Store {
         self.index().blobs.range(first..).map(|(blob, _)| *blob).take_while(|blob| blob.shard == shard).collect()
     }
 
-    /// A number that changes whenever a blob of the shard comes, goes or is found damaged.
-    pub fn revision(&self, shard: u16) -> u64 {
-        self.index().revisions.get(&shard).copied().unwrap_or(0)
+    /// The blobs of one slot. Concurrent uploads can leave several.
+    pub fn blobs_of_slot(&self, shard: u16, slot: (u64, u64)) -> Vec<Blob> {
+        let first = Blob { shard, slot, ..Blob::default() };
+        let is_of_slot = |blob: &Blob| (blob.shard, blob.slot) == (shard, slot);
+        self.index().blobs.range(first..).map(|(blob, _)| *blob).take_while(is_of_slot).collect()
+    }
+
+    /// The blobs that have come, have gone or were found damaged since the last call.
+    pub fn take_changed(&self) -> BTreeSet<Blob> {
+        std::mem::take(&mut self.index().changed)
     }
 
     /// The size of all blobs and drafts.

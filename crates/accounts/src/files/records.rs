@@ -1,10 +1,15 @@
 //! The records of one shard's files, and their indexes.
 
+use std::collections::BTreeSet;
+
 use conclave_xmpp::BareJid;
-use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
+use rpds::{ListSync, RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use super::{FileContent, FileId, FileRecord, FileStage, LogPosition, SLOT_MS};
 use crate::planted::{self, Bug};
+
+/// How many changes the records remember. Each time that these are forgotten, comparisons visit all records once.
+const RECENT_MAX: usize = 256;
 
 /// The files of a shard. Clones share their memory.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -15,6 +20,17 @@ pub struct FileRecords {
     stored: ByAge,
     ended: ByAge,
     usage: RedBlackTreeMapSync<BareJid, Usage>,
+    recent: RecentChanges,
+}
+
+/// The files that have changed last, newest first. They are no part of the state.
+#[derive(Clone, Eq, Debug, Default)]
+struct RecentChanges(ListSync<FileId>);
+
+impl PartialEq for RecentChanges {
+    fn eq(&self, _: &RecentChanges) -> bool {
+        true
+    }
 }
 
 type ByAge = RedBlackTreeSetSync<(u64, FileId)>;
@@ -41,6 +57,11 @@ impl FileRecords {
     /// The record of a file.
     pub fn get(&self, id: &FileId) -> Option<&FileRecord> {
         self.by_id.get(id)
+    }
+
+    /// The record whose slot the entry at this position has made.
+    pub fn of_slot(&self, slot: LogPosition) -> Option<&FileRecord> {
+        self.get(self.by_slot.get(&slot)?)
     }
 
     /// All records.
@@ -81,7 +102,7 @@ impl FileRecords {
 
     /// Judges the copy of the bytes with `hash` for `slot`. `applied` is the last entry that these records include.
     pub fn fate(&self, slot: LogPosition, hash: [u8; 32], applied: LogPosition) -> CopyFate {
-        match self.by_slot.get(&slot).and_then(|id| self.get(id)).map(|record| record.stage) {
+        match self.of_slot(slot).map(|record| record.stage) {
             None if slot > applied && !planted::is(Bug::FileSweptEarly) => CopyFate::Needed,
             Some(FileStage::Stored(content)) if content == (FileContent { hash, is_in_bucket: false }) => CopyFate::Needed,
             Some(FileStage::Slot) => CopyFate::Undecided,
@@ -89,19 +110,24 @@ impl FileRecords {
         }
     }
 
-    /// Whether one is an unchanged clone of the other.
-    pub fn is_clone_of(&self, other: &FileRecords) -> bool {
-        self.by_id.ptr_eq(&other.by_id)
+    /// The files that may differ in `later`, without a visit to the others. `None` unless `later` has come from a clone of these
+    /// records by few changes.
+    pub fn changed_in(&self, later: &FileRecords) -> Option<BTreeSet<FileId>> {
+        if self.by_id.ptr_eq(&later.by_id) {
+            return Some(BTreeSet::new());
+        }
+
+        // Clones share the items of the list, so an address names one change.
+        let own_newest = self.recent.0.first()?;
+        let count = later.recent.0.iter().position(|id| std::ptr::eq(id, own_newest))?;
+        Some(later.recent.0.iter().take(count).copied().collect())
     }
 
     /// The records that differ in `target`; `None` for a removed one.
     pub fn changes_to(&self, target: &FileRecords) -> Vec<(FileId, Option<FileRecord>)> {
-        if self.is_clone_of(target) {
-            return Vec::new();
-        }
-        let gone = self.by_id.keys().filter(|id| target.get(id).is_none()).map(|id| (*id, None));
-        let put = target.iter().filter(|(id, new)| !self.get(id).is_some_and(|old| std::ptr::eq(old, *new)));
-        gone.chain(put.map(|(id, record)| (*id, Some(record.clone())))).collect()
+        let ids = self.changed_in(target).unwrap_or_else(|| self.by_id.keys().chain(target.by_id.keys()).copied().collect());
+        let differing = ids.into_iter().filter(|id| self.get(id) != target.get(id));
+        differing.map(|id| (id, target.get(&id).cloned())).collect()
     }
 
     pub(super) fn usage(&self, account: &BareJid) -> Usage {
@@ -109,6 +135,11 @@ impl FileRecords {
     }
 
     pub(crate) fn set(&mut self, id: FileId, record: Option<FileRecord>) {
+        if self.recent.0.len() >= RECENT_MAX {
+            self.recent = RecentChanges::default();
+        }
+        self.recent.0.push_front_mut(id);
+
         self.remove(id);
         let Some(record) = record else { return };
         let Usage { files, bytes } = self.usage(&record.owner);
@@ -142,5 +173,72 @@ impl FileRecords {
             FileStage::Stored(_) => &mut self.stored,
             FileStage::Ended => &mut self.ended,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn change(records: &mut FileRecords, (file, size): (u8, u64)) {
+        let mut id = FileId::default();
+        id.0[0] = file;
+
+        let owner = BareJid::from_stored("ann@h");
+        let record = FileRecord {
+            owner,
+            slot: (1, file.into()),
+            size,
+            since: 0,
+            stage: FileStage::Slot,
+            name: "a".into(),
+            media_type: "".into(),
+            login_version: 0,
+        };
+        records.set(id, Some(record).filter(|_| size > 0));
+    }
+
+    fn changes(max: usize) -> impl Strategy<Value = Vec<(u8, u64)>> {
+        proptest::collection::vec((0..40_u8, 0..3_u64), 0..max)
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(64))]
+
+        /// `diverging` stands for a home's speculative records, or for those from before a snapshot.
+        #[test]
+        fn the_changes_lead_to_the_target(shared in changes(300), later in changes(300), diverging in changes(2)) {
+            let mut before = FileRecords::default();
+            shared.into_iter().for_each(|step| change(&mut before, step));
+
+            let mut target = before.clone();
+            later.into_iter().for_each(|step| change(&mut target, step));
+            diverging.into_iter().for_each(|step| change(&mut before, step));
+
+            for (id, record) in before.changes_to(&target) {
+                prop_assert_ne!(before.get(&id), record.as_ref());
+                before.set(id, record);
+            }
+            prop_assert_eq!(before, target);
+        }
+    }
+
+    #[test]
+    fn a_change_is_nearly_always_found_without_the_other_records() {
+        let mut records = FileRecords::default();
+        let mut full_comparisons = 0;
+
+        for step in 0..4 * RECENT_MAX {
+            let before = records.clone();
+            change(&mut records, (step as u8, step as u64 + 1));
+
+            match before.changed_in(&records) {
+                Some(ids) => assert_eq!(ids.len(), 1),
+                None => full_comparisons += 1,
+            }
+        }
+        assert_eq!(full_comparisons, 4);
     }
 }

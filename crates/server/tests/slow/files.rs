@@ -142,6 +142,20 @@ fn an_upload_during_a_move_needs_a_majority_of_the_future_voters() {
 }
 
 #[test]
+fn a_failed_deletion_is_retried() {
+    let root = tempfile::tempdir().unwrap();
+    let (node, disk) = serve_on_faulty_disk(root.path(), "", &Orders::default());
+    let slot = uploader(&node).upload(web(&node), b"picture");
+
+    disk.order(&Orders::fail("unlink@files/0/:1:EIO")).unwrap();
+    CONCLAVE.run(&node.dir, &["file", "delete", &slot.url]).success();
+    within(STEP_LIMIT, "further attempts", || (disk.failed().unwrap() >= 3).then_some(()));
+
+    disk.order(&Orders::default()).unwrap();
+    within(STEP_LIMIT, "the deletion", || on_disk(&node.dir).is_empty().then_some(()));
+}
+
+#[test]
 fn a_power_loss_takes_no_acknowledged_file() {
     let root = tempfile::tempdir().unwrap();
     let (mut node, disk) = serve_on_faulty_disk(root.path(), "", &Orders::default());

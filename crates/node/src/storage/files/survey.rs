@@ -1,11 +1,11 @@
 //! Compares the disk with the records of the replicas on this node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use conclave_accounts::files::{CopyFate, FileRecords};
+use conclave_accounts::files::{CopyFate, FileId, FileRecords};
 use conclave_files::Blob;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep_until;
@@ -20,13 +20,16 @@ pub(super) const LOOK: Duration = Duration::from_secs(1);
 /// The last comparison for one shard.
 #[derive(Default)]
 pub(super) struct Survey {
-    records: FileRecords,
-    revision: u64,
-    /// Whether a blob was ahead of the replica. Its record can come and go between two comparisons.
-    is_provisional: bool,
+    /// `None` before the first one.
+    records: Option<FileRecords>,
+    /// The blobs that the next comparison must visit even if no record changes:
+    /// - those that have changed on the disk;
+    /// - garbage, because its deletion can fail;
+    /// - those ahead of the replica, whose records can come and go between two comparisons.
+    unsettled: BTreeSet<Blob>,
     /// The blobs that the records name and the disk lacks.
     pub gaps: BTreeMap<Blob, Gap>,
-    garbage: Vec<Blob>,
+    garbage: BTreeSet<Blob>,
 }
 
 /// What the repair has found out about a blob that the disk lacks.
@@ -55,7 +58,8 @@ impl Files {
     pub(super) async fn sweep(self: Arc<Self>) {
         loop {
             sleep_until(ticks::next(LOOK)).await;
-            let garbage: Vec<Blob> = self.survey().await.values_mut().flat_map(|survey| survey.garbage.drain(..)).collect();
+            let garbage: Vec<Blob> =
+                self.survey().await.values_mut().flat_map(|survey| std::mem::take(&mut survey.garbage)).collect();
             for blob in garbage {
                 self.remove(blob).await;
             }
@@ -92,34 +96,69 @@ impl Files {
         missing
     }
 
-    /// Repeats the comparison for each shard that has changed.
+    /// Compares what has changed. The caller may be cancelled, so no change is lost across an `await`.
     pub(super) async fn survey(self: &Arc<Self>) -> tokio::sync::MutexGuard<'_, BTreeMap<u16, Survey>> {
         let mut surveys = self.surveys.lock().await;
         let replicas = self.replicas.locked().clone();
         surveys.retain(|shard, _| replicas.contains_key(shard));
+
+        for blob in self.store.take_changed() {
+            surveys.entry(blob.shard).and_modify(|survey| _ = survey.unsettled.insert(blob));
+        }
+
         for (shard, state) in replicas {
             let survey = surveys.entry(shard).or_default();
-            if survey.is_provisional
-                || !survey.records.is_clone_of(&state.records)
-                || survey.revision != self.store.revision(shard)
-            {
-                let (files, known) = (self.clone(), survey.gaps.clone());
-                *survey = spawn_blocking(move || files.compare(shard, state, &known)).await.unwrap_or_default();
+            if let Some(changed) = survey.records.as_ref().and_then(|records| records.changed_in(&state.records)) {
+                self.compare_changed(survey, shard, state, &changed);
+            } else {
+                let (files, gaps) = (self.clone(), survey.gaps.clone());
+                *survey = spawn_blocking(move || files.compare_all(shard, state, gaps)).await.unwrap_or_default();
             }
         }
         surveys
     }
 
-    fn compare(&self, shard: u16, state: ReplicaFiles, known: &BTreeMap<Blob, Gap>) -> Survey {
-        let (revision, mut garbage) = (self.store.revision(shard), self.store.blobs(shard));
-        let is_provisional = garbage.iter().any(|blob| blob.slot > state.applied);
-        garbage.retain(|blob| state.fate(blob) == CopyFate::Garbage);
+    fn compare_changed(&self, survey: &mut Survey, shard: u16, state: ReplicaFiles, changed: &BTreeSet<FileId>) {
+        let mut blobs = std::mem::take(&mut survey.unsettled);
+        for records in survey.records.iter().chain([&state.records]) {
+            for record in changed.iter().filter_map(|id| records.get(id)) {
+                blobs.extend(blob_on_disk(shard, record));
+                blobs.extend(self.store.blobs_of_slot(shard, record.slot));
+            }
+        }
+        self.compare(survey, state, blobs);
+    }
+
+    fn compare_all(&self, shard: u16, state: ReplicaFiles, gaps: BTreeMap<Blob, Gap>) -> Survey {
         let named = state.records.iter().filter_map(|(_, record)| blob_on_disk(shard, record));
-        let gaps = named
-            .filter(|blob| !self.store.has(blob))
-            .map(|blob| (blob, known.get(&blob).copied().unwrap_or(Gap::New)))
-            .collect();
-        Survey { records: state.records, revision, is_provisional, gaps, garbage }
+        let blobs = named.chain(self.store.blobs(shard)).chain(gaps.keys().copied()).collect();
+
+        let mut survey = Survey { gaps, ..Survey::default() };
+        self.compare(&mut survey, state, blobs);
+        survey
+    }
+
+    fn compare(&self, survey: &mut Survey, state: ReplicaFiles, blobs: BTreeSet<Blob>) {
+        for blob in blobs {
+            let is_intact = self.store.has(&blob);
+            let is_on_disk = is_intact || self.store.is_damaged(&blob);
+            let is_named = state.records.of_slot(blob.slot).and_then(|record| blob_on_disk(blob.shard, record)) == Some(blob);
+
+            if is_named && !is_intact {
+                survey.gaps.entry(blob).or_insert(Gap::New);
+            } else {
+                survey.gaps.remove(&blob);
+            }
+
+            let is_garbage = is_on_disk && state.fate(&blob) == CopyFate::Garbage;
+            if is_garbage {
+                survey.garbage.insert(blob);
+            }
+            if is_garbage || (is_on_disk && blob.slot > state.applied) {
+                survey.unsettled.insert(blob);
+            }
+        }
+        survey.records = Some(state.records);
     }
 
     pub(super) async fn remove(&self, blob: Blob) {
