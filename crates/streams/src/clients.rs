@@ -109,7 +109,7 @@ pub fn take(
     let registrar = registrar(node);
     let parking = node.new_parking();
     tasks::spawn(parking.clone().take_migrations(node.hub.peers.standby.migrations()));
-    vital::spawn("the task that asks for pushes", parking.clone().watch_phones());
+    vital::spawn("the task that asks for pushes", parking.clone().watch_queues());
     vital::spawn("the task that adopts the sessions of dead nodes", parking.clone().adopt_orphans());
     let farewells = Farewells::new(node.metrics.clone());
     if let Some(tls) = tls.cloned() {

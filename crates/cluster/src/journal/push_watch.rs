@@ -1,4 +1,4 @@
-//! Decides when a holder asks for a push to one of its sessions (XEP-0357). The holder polls, so deliveries cost nothing more.
+//! Decides when a holder asks for a push to one of its sessions (XEP-0357). The holder polls the queues that have changed.
 
 use conclave_accounts::features::push::WakeRule;
 use conclave_xmpp::backlog::Backlog;
@@ -26,6 +26,11 @@ struct Cursor {
 }
 
 impl PushWatch {
+    /// Whether a push can become due without a change of the backlog.
+    pub fn is_waiting(&self) -> bool {
+        self.calls.found.is_some() || self.messages.found.is_some()
+    }
+
     /// Returns the push to ask for now. `is_crowded` means that the queue is half full, so the session would soon end.
     pub fn poll(
         &mut self,

@@ -4,8 +4,10 @@
 mod batch;
 mod capacity;
 mod outflow;
+mod use_signal;
 
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Sender;
 use std::sync::{Mutex, MutexGuard};
 
 use conclave_cluster::journal::marks::Progress;
@@ -21,6 +23,7 @@ use crate::locks::Locked;
 use crate::ticks;
 pub use batch::WriteBatch;
 pub use outflow::Outflow;
+use use_signal::UseSignal;
 
 /// The producer side of a session's outgoing queue: edges and other tasks push stanzas here. The connection takes them out
 /// through an `Outflow`.
@@ -33,6 +36,7 @@ pub struct Outbound {
     /// Notified when an archive query releases the queue space that it reserved for its results.
     released: Notify,
     has_push: AtomicBool,
+    use_signal: UseSignal,
     /// How many stanzas and bytes may be queued for a session that does not read.
     limits: Amount,
 }
@@ -46,6 +50,7 @@ impl Outbound {
             reserved: Mutex::default(),
             released: Notify::new(),
             has_push: AtomicBool::new(false),
+            use_signal: UseSignal::default(),
             limits,
         }
     }
@@ -104,8 +109,9 @@ impl Outbound {
         self.queue().mark(shard, index);
     }
 
+    /// The edge asks this of quiet sessions too, so it does not count as a use.
     pub(crate) fn progress(&self) -> Progress {
-        self.queue().progress()
+        self.queue.locked().progress()
     }
 
     pub(crate) fn begin_arrival(&self, backlog: Excerpt) {
@@ -153,8 +159,17 @@ impl Outbound {
         result
     }
 
+    /// Reads the queue for a watcher. `changed` gets `session` once, when anybody else next uses the queue or drops it.
+    pub(crate) fn watch<T>(&self, session: u64, changed: &Sender<u64>, read: impl FnOnce(&Queue) -> T) -> T {
+        let queue = self.queue.locked();
+        self.use_signal.request(session, changed);
+        read(&queue)
+    }
+
     fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.locked()
+        let queue = self.queue.locked();
+        self.use_signal.send();
+        queue
     }
 }
 
@@ -170,6 +185,22 @@ mod tests {
 
     const LIMITS: Amount = Amount { bytes: 200, stanzas: 3 };
     const TIME: Timestamp = Timestamp(7);
+
+    #[test]
+    fn a_watcher_hears_once_of_a_change_and_of_the_end() {
+        let (outbound, (changed, changes)) = (Outbound::new(LIMITS, 3), std::sync::mpsc::channel());
+        let heard = || Vec::from_iter(changes.try_iter());
+
+        (0..2).for_each(|_| outbound.watch(7, &changed, |_| ()));
+        assert_eq!(heard(), [0; 0]);
+
+        (0..2).for_each(|_| assert!(outbound.push(None, whole("<iq/>"), TIME).is_ok()));
+        assert_eq!(heard(), [7]);
+
+        outbound.watch(7, &changed, |_| ());
+        drop(outbound);
+        assert_eq!(heard(), [7]);
+    }
 
     fn whole(text: &str) -> Outgoing {
         Outgoing::Whole(text.to_owned().into())

@@ -9,6 +9,7 @@
 
 use std::time::Duration;
 
+use conclave_cluster::journal::queue::Queue;
 use conclave_xmpp::backlog::Amount;
 use tokio::time::Instant;
 
@@ -31,7 +32,12 @@ const SHORT_BYTES_MAX: usize = 4096;
 impl Outbound {
     /// Whether the session's outbound queue is over half full. A crowded queue refuses stanzas that can bounce to their sender.
     pub fn is_crowded(&self) -> bool {
-        !self.queue().unread().is_within(self.share(1, 2))
+        self.finds_crowded(&self.queue())
+    }
+
+    /// The same for a caller that has the queue's lock.
+    pub(crate) fn finds_crowded(&self, queue: &Queue) -> bool {
+        !queue.unread().is_within(self.share(1, 2))
     }
 
     /// Whether the queue has space for a stanza of length `bytes` that cannot be returned to its sender. Such stanzas may fill

@@ -10,6 +10,7 @@ mod eviction;
 mod orphans;
 mod phones;
 mod reclaim;
+mod watcher;
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -97,7 +98,7 @@ struct ClaimTicket {
 impl Parking {
     pub(crate) fn new(settings: &Settings, secret: [u8; 32], hub: Arc<Hub>, shutdown: CancellationToken) -> Arc<Parking> {
         let is_given = settings.given.contains("parked_bytes_max");
-        let bytes_max = eviction::parked_bytes_max(settings.limits.parked_bytes_max, is_given, MemoryLimit::read().bytes);
+        let bytes_max = watcher::parked_bytes_max(settings.limits.parked_bytes_max, is_given, MemoryLimit::read().bytes);
 
         let parking = Arc::new(Parking {
             secret,
@@ -241,6 +242,9 @@ impl ClaimTicket {
         if let Some(holder) = holders.get_mut(&self.session).filter(|_| self.is_last()) {
             holder.parked = Some(ParkedSince { since: Instant::now(), handle: handle.clone() });
         }
+        drop(holders);
+
+        self.parking.hub.sessions.to_watch.locked().insert(self.session, Arc::downgrade(handle));
     }
 }
 

@@ -33,8 +33,8 @@ pub struct SessionTable {
     next_id: AtomicU64,
     limits: Amount,
     pub(crate) budgets: BudgetTable,
-    /// The sessions that have enabled push since the task for pushes last looked, by id.
-    pub(crate) new_phones: Mutex<HashMap<u64, Weak<SessionHandle>>>,
+    /// The sessions that have been parked, or have turned push on or off, since their watcher last looked. By id.
+    pub(crate) to_watch: Mutex<HashMap<u64, Weak<SessionHandle>>>,
     pub(crate) new_avatars: Arc<NewAvatars>,
     metrics: Arc<Metrics>,
 }
@@ -46,7 +46,7 @@ impl SessionTable {
         let next_id = AtomicU64::new(id_at_this_moment(node));
         SessionTable {
             accounts: RwLock::default(),
-            new_phones: Mutex::default(),
+            to_watch: Mutex::default(),
             new_avatars: Arc::default(),
             node,
             next_id,
@@ -214,7 +214,7 @@ impl conclave_cluster::Sessions for ShardSessions {
 
         if session.outbound().set_push(profile.push_sessions.contains(&session.session.id)) {
             session.mirror_push();
-            self.table.new_phones.locked().insert(session.session.id, Arc::downgrade(session));
+            self.table.to_watch.locked().insert(session.session.id, Arc::downgrade(session));
         }
     }
 
