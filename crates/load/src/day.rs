@@ -6,6 +6,7 @@
 mod clock;
 mod counters;
 mod device;
+mod disk_probe;
 mod highest_rate;
 mod inbox;
 mod schedule;

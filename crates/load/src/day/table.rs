@@ -36,6 +36,7 @@ pub fn print(candidates: &[Candidate], rounds: &[Vec<Turn>]) {
     print_with_ratios(candidates, "CPU time of the busiest node: s", &busiest);
     print_figures("delivery to a connected device, median: ms", &row(&|turn| turn.window.latencies().median()));
     print_figures("    99th percentile: ms", &row(&|turn| turn.window.latencies().percentile(99.0)));
+    print_figures("    longest sync of the benchmark itself: ms", &row(&|turn| turn.cost.longest_sync.as_secs_f64() * 1e3));
     print_figures("clients behind the schedule, 99th percentile: ms", &row(&|turn| turn.window.lags().percentile(99.0)));
     print_figures("memory of all nodes: MB", &row(&|turn| turn.cost.resident_megabytes));
     print_figures("machine busy, clients included: %", &row(&|turn| turn.cost.machine_busy_percent));

@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep_until};
 use super::clock::Clock;
 use super::counters::Counters;
 use super::device::{log_in_all, play_all};
+use super::disk_probe::longest_sync_until;
 use super::schedule::Schedule;
 use super::server::{Candidate, Server};
 use super::tally::{Tally, Window};
@@ -28,6 +29,8 @@ pub struct Cost {
     pub resident_megabytes: f64,
     pub counters: Counters,
     pub machine_busy_percent: f64,
+    /// Of the benchmark itself, on the same disk.
+    pub longest_sync: Duration,
 }
 
 struct Site<'a> {
@@ -94,12 +97,14 @@ impl Site<'_> {
         let seconds = self.server.seconds_by_node()?;
 
         // The window does not wait for the counters, so that it is equally long for all servers.
-        let ((), counters) = tokio::join!(self.tally.measure_until(end), self.server.counters());
+        let ((), counters, longest_sync) =
+            tokio::join!(self.tally.measure_until(end), self.server.counters(), longest_sync_until(end.into_std()));
 
         Ok(Cost {
             nodes: self.server.seconds_by_node()?.iter().zip(seconds).map(|(after, before)| after - before).collect(),
             resident_megabytes: (self.server.processes().resident()? * 1024) as f64 / 1e6,
             machine_busy_percent: machine.busy_percent_since()?,
+            longest_sync: longest_sync?,
             counters: self.server.counters().await?.since(&counters?),
         })
     }
