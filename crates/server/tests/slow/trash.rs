@@ -201,7 +201,7 @@ fn a_merge_waits_for_all_nodes_and_keeps_the_changes_since_its_start() {
     assert_eq!(texts(&mut log_in(cluster.node(1))), "rain");
     cluster.start([2]);
 
-    // This is what a merge leaves that is interrupted after closing the room.
+    // Simulates an interrupted merge: it has saved the room's head, and has set a password.
     admin.run(&format!("export {}", folder.join("merging/head").display())).success();
     admin.run("room set annals passwordprotectedroom=1 roomsecret=merging-1f").success();
 
