@@ -289,6 +289,8 @@ features! {
     SoleVoters = 21,
     /// The mark on accounts that have left their LDAP directory.
     Leavers = 21,
+    /// Shards forget answered requests after ten minutes.
+    RequestExpiry = 21,
 }
 
 impl Feature {

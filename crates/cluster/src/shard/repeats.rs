@@ -12,8 +12,8 @@ use crate::planted::{self, Bug};
 /// count of request numbers per session to detect retries.
 pub const UNANSWERED_MAX: usize = 64;
 
-/// How long the shard keeps a session's request numbers to detect retries. It is counted in log entries after the session's last
-/// entry. An edge retries within seconds, and a shard logs fewer entries than this in that time.
+/// How long the shard keeps a session's request numbers while an edge may lack the answer. It is counted in log entries after the
+/// session's last entry. An edge retries within seconds, and a shard logs fewer entries than this in that time.
 const REMEMBERED_ENTRIES: u64 = 100_000;
 
 /// The minimum time for which the shard keeps a session's request numbers, if sessions are resumable. A resuming client resends
@@ -151,12 +151,21 @@ impl Repeats {
     }
 
     fn forget(&mut self, index: u64, now: Timestamp) {
+        if let Some(last) = index.checked_sub(REMEMBERED_ENTRIES) {
+            self.forget_up_to(last, index, now);
+        }
+    }
+
+    /// Forgets the sessions that have had no entry after the index `last`, unless their clients may still resend a request.
+    /// `index` and `now` are those of the current entry.
+    pub(super) fn forget_up_to(&mut self, last: u64, index: u64, now: Timestamp) {
+        debug_assert!(last < index, "a renewed record would expire again at once");
         debug_assert_eq!(self.by_age.len(), self.sessions.len(), "each session has one age");
 
         let is_recent = |logged: &Logged| logged.time.0 > 0 && logged.time.plus(REMEMBERED_MS) > now;
         while let Some((newest, session)) = self.by_age.first() {
             let is_needed = || self.sessions.get(session).is_some_and(is_recent) && !planted::is(Bug::RepeatsForgotten);
-            if newest + REMEMBERED_ENTRIES > index || is_needed() {
+            if *newest > last || is_needed() {
                 return;
             }
             let session = *session;

@@ -84,6 +84,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         tombstone_delay_ms: if Feature::TombstoneDelays.exists_at(level) { entry.tombstone_delay_ms } else { 0 },
         drops_events: entry.drops_events && Feature::EventFeed.exists_at(level),
         trashes: entry.trashes && Feature::Trash.exists_at(level),
+        forgets_answered: entry.forgets_answered && Feature::RequestExpiry.exists_at(level),
         trashed,
         room,
         origin: from.map(|origin| encode_origin(origin, level)),
@@ -151,6 +152,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         tombstone_delay_ms: entry.tombstone_delay_ms,
         drops_events: entry.drops_events,
         trashes: entry.trashes,
+        forgets_answered: entry.forgets_answered,
         change,
     })
 }

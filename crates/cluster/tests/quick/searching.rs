@@ -43,6 +43,7 @@ impl Logged {
             tombstone_delay_ms: 0,
             drops_events: false,
             trashes: false,
+            forgets_answered: false,
             change,
         };
         assert!(!self.shard.apply(self.index, &entry).void);
