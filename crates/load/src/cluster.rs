@@ -259,6 +259,12 @@ impl MeasuredCluster {
         self.dir.path().join("node1/admin.sock")
     }
 
+    /// The size of sled's file, summed over the nodes.
+    pub fn state_bytes(&self) -> Result<u64> {
+        let file = |node: &MeasuredNode| self.dir.path().join(format!("node{}/raft/state/db", node.node));
+        self.nodes.iter().map(|node| Ok(file(node).metadata()?.len())).sum()
+    }
+
     /// The certificate that clients must trust.
     pub fn ca_file(&self) -> PathBuf {
         self.dir.path().join("ca.pem")

@@ -3,20 +3,24 @@
 //! By default each turn has a new server. ejabberd's default archive gets slower as it grows, so later rounds would otherwise
 //! favour Conclave.
 
+mod churn;
 mod clock;
 mod counters;
 mod device;
 mod disk_probe;
 mod highest_rate;
 mod inbox;
+mod scale_out;
 mod schedule;
 mod server;
 mod session;
+mod session_cost;
 mod stanzas;
 mod stream;
 mod table;
 mod tally;
 mod turns;
+mod visitor;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -28,8 +32,11 @@ use crate::cluster::Clusters;
 use crate::columns::Column;
 use crate::processes::require_connections;
 use crate::report::Report;
+pub use churn::Churn;
+pub use scale_out::ScaleOut;
 use schedule::{Period, Schedule};
-use server::Candidate;
+use server::{Candidate, SetUp};
+pub use session_cost::SessionCost;
 pub use table::CPU_ROW;
 use turns::Turn;
 
@@ -38,9 +45,12 @@ const RATE_MAX: u16 = 1000;
 
 #[derive(Args)]
 pub struct Day {
-    /// The number of people. Each has a desktop and a phone, and they share half as many rooms
+    /// The number of people. Each has a desktop and a phone
     #[arg(long, value_name = "NUMBER", default_value_t = Day::default().people, value_parser = value_parser!(u16).range(10..))]
     people: u16,
+    /// The number of rooms, each with three to nine members [default: half of --people]
+    #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u16).range(1..))]
+    rooms: Option<u16>,
     /// Messages with a body per second, from all people together. All other traffic is in proportion
     #[arg(long, value_name = "NUMBER", default_value_t = Day::default().rate)]
     #[arg(value_parser = value_parser!(u16).range(1..=i64::from(RATE_MAX)))]
@@ -67,6 +77,12 @@ pub struct Day {
     /// Find the highest rate at which 99% of the deliveries take at most 250 ms. Starts at --rate, and adds a tenth every 5 s
     #[arg(long, conflicts_with_all = ["reuse", "seconds"])]
     highest_rate: bool,
+    /// Kill one of three nodes in the middle of the warm-up. Its clients resume at the others
+    #[arg(long, conflicts_with = "highest_rate")]
+    kill: bool,
+    /// Move the started nodes of Conclave into these cgroups, for example to cap their memory: three directories, separated by commas
+    #[arg(long, value_delimiter = ',', value_name = "DIRECTORIES", conflicts_with = "reuse")]
+    cgroups: Vec<PathBuf>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -85,6 +101,7 @@ impl Default for Day {
     fn default() -> Day {
         Day {
             people: 200,
+            rooms: None,
             rate: 20,
             seconds: 30,
             warm_up: 11,
@@ -93,6 +110,8 @@ impl Default for Day {
             against: Vec::new(),
             reuse: false,
             highest_rate: false,
+            kill: false,
+            cgroups: Vec::new(),
         }
     }
 }
@@ -100,11 +119,7 @@ impl Default for Day {
 impl Day {
     pub async fn measure(&self, clusters: &Clusters, rounds: usize) -> Result<Report> {
         let Day { people, rate, seconds, .. } = *self;
-        let mut others = Vec::new();
-        for program in &self.against {
-            others.extend(clusters.of_other(Some(program.clone()))?);
-        }
-
+        let others = self.other_builds(clusters)?;
         let candidates = self.candidates(clusters, &others);
         let servers_at_once = if self.reuse { candidates.len() } else { 1 };
         require_connections(2 * usize::from(people) * servers_at_once)?;
@@ -128,6 +143,10 @@ impl Day {
         Ok(table::report(&candidates, &turns, seconds))
     }
 
+    fn other_builds(&self, clusters: &Clusters) -> Result<Vec<Clusters>> {
+        self.against.iter().map(|program| Clusters::new(Some(program.clone()), clusters.log.clone())).collect()
+    }
+
     fn period(&self, number: u32) -> Period {
         let warm_up = Duration::from_secs(self.warm_up.into());
         let length = warm_up + Duration::from_secs(self.seconds.into());
@@ -136,7 +155,7 @@ impl Day {
     }
 
     /// In the order of the turns. Builds on the same number of nodes follow each other, because the machine's speed changes.
-    fn candidates<'a>(&self, ours: &'a Clusters, others: &'a [Clusters]) -> Vec<Candidate<'a>> {
+    fn candidates<'a>(&'a self, ours: &'a Clusters, others: &'a [Clusters]) -> Vec<Candidate<'a>> {
         let kinds = if self.servers.is_empty() { ServerKind::value_variants() } else { &self.servers };
         let mut candidates = Vec::new();
         for kind in kinds {
@@ -146,7 +165,9 @@ impl Day {
                 ServerKind::Ejabberd => (Column::EjabberdMam, None),
                 ServerKind::Prosody => (Column::ProsodyMam, None),
             };
-            candidates.push(Candidate { name: column.to_string(), column, clusters: ours });
+            let nodes = if column == Column::Conclave3 { 3 } else { 1 };
+            let set_up = SetUp { nodes, settings: &[], cgroups: &self.cgroups, loses_node: self.kill && nodes > 1 };
+            candidates.push(Candidate { name: column.to_string(), column, clusters: ours, set_up });
 
             let Some(column) = column_of_others else { continue };
             for clusters in others {
@@ -155,7 +176,7 @@ impl Day {
                     Some(file) => file.display().to_string(),
                     None => column.to_string(),
                 };
-                candidates.push(Candidate { name, column, clusters });
+                candidates.push(Candidate { name, column, clusters, set_up });
             }
         }
         candidates

@@ -71,7 +71,7 @@ struct Arguments {
     /// Append the nodes' logs to this file; CONCLAVE_LOG sets the log level
     #[arg(long, global = true, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// The number of rounds [default: 5; compare, logins and web 3, kills and freezes 30, drains 10, day and site 1]
+    /// The number of rounds [default: 5; compare, logins and web 3, kills and freezes 30, drains 10, day, scale-out and site 1]
     #[arg(long, global = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     rounds: Option<u16>,
     /// Enable stream resumption (XEP-0198) for the clients of `idle` and `chat`, and of the first program in `against`
@@ -125,6 +125,12 @@ enum What {
     /// A working day on Conclave, ejabberd and Prosody: TLS, two devices a person, small rooms, direct messages, markers, logins
     /// and resumptions. Fails if a message is lost, duplicated or refused
     Day(day::Day),
+    /// Memory and disk of three nodes during hours of logins, resumptions, guests, temporary rooms, searches and uploads
+    Churn(day::Churn),
+    /// Memory per session with contacts and rooms, after talk, on Conclave, ejabberd and Prosody
+    SessionCost(day::SessionCost),
+    /// The working day on 3, 6 and 9 nodes, with the same load for each node
+    ScaleOut(day::ScaleOut),
     /// An application's backend on three nodes: the speed, delay and disk space of events, and the delay of guarded messages.
     /// Fails if an event is missing, duplicated or out of order.
     Backend(backend::Backend),
@@ -203,6 +209,9 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Import { sizes } => import::measure(&clusters, &sizes).await,
             What::Site(site) => site.measure(&clusters, rounds(1)).await.map(drop),
             What::Day(day) => day.measure(&clusters, rounds(1)).await.map(drop),
+            What::Churn(churn) => churn.measure(&clusters).await,
+            What::SessionCost(cost) => cost.measure(&clusters).await,
+            What::ScaleOut(scale_out) => scale_out.measure(&clusters, rounds(1)).await,
             What::Backend(backend) => backend.measure(&clusters).await,
             What::Teams(teams) => teams.measure(&clusters).await,
             What::Search => search::measure(&clusters, rounds(5)).await,

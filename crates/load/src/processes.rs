@@ -56,6 +56,19 @@ impl Processes {
         self.sum("status", "VmRSS:")
     }
 
+    /// The part of the resident memory that no file backs, in MB. It lacks the program's code.
+    pub fn anonymous_megabytes(&self) -> Result<f64> {
+        Ok(megabytes(self.sum("status", "RssAnon:")?))
+    }
+
+    pub fn threads(&self) -> Result<u64> {
+        self.sum("status", "Threads:")
+    }
+
+    pub fn open_files(&self) -> Result<usize> {
+        self.0.iter().map(|pid| Ok(std::fs::read_dir(format!("/proc/{pid}/fd"))?.count())).sum()
+    }
+
     /// The sum of the peaks of resident memory, in KiB.
     pub fn peak(&self) -> Result<u64> {
         self.sum("status", "VmHWM:")
@@ -99,6 +112,10 @@ impl MachineTicks {
         let (busy, idle) = (now.busy - self.busy, now.idle - self.idle);
         Ok(100.0 * busy / (busy + idle))
     }
+}
+
+pub fn megabytes(kibibytes: u64) -> f64 {
+    (kibibytes * 1024) as f64 / 1e6
 }
 
 fn read(pid: u32, file: &str) -> Result<String> {

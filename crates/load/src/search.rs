@@ -133,7 +133,13 @@ async fn wait_for_messages(client: &mut LoadClient, request: &str) -> Result<f64
 }
 
 fn filtered(var: &str, value: &str) -> String {
-    query(&format!("<x xmlns='{}' type='submit'><field var='{var}'><value>{value}</value></field></x>", ns::DATA))
+    format!("<iq type='set' id='q' to='{ROOM}'>{}</iq>", filter(var, value))
+}
+
+/// The query for the messages that match one field.
+pub fn filter(var: &str, value: &str) -> String {
+    let form = format!("<x xmlns='{}' type='submit'><field var='{var}'><value>{value}</value></field></x>", ns::DATA);
+    format!("<query xmlns='{}'>{form}</query>", ns::MAM)
 }
 
 fn query(content: &str) -> String {

@@ -10,12 +10,21 @@ pub struct Slot {
 }
 
 impl Slot {
-    pub async fn request(client: &mut LoadClient, size: usize) -> Result<Slot> {
-        let request = format!("<request xmlns='urn:xmpp:http:upload:0' filename='file' size='{size}'/>");
-        let slot = client.request(&format!("<iq type='get' id='slot' to='upload.localhost'>{request}</iq>"), "<put ").await?;
+    pub const SERVICE: &str = "upload.localhost";
 
-        let url = between(&slot, "<get url='", "'")?.to_owned();
-        let authorization = between(&slot, "'Authorization'>", "<")?.to_owned();
+    pub async fn request(client: &mut LoadClient, size: usize) -> Result<Slot> {
+        let request = format!("<iq type='get' id='slot' to='{}'>{}</iq>", Slot::SERVICE, Slot::payload(size));
+        Slot::of(&client.request(&request, "<put ").await?, size)
+    }
+
+    /// The content of the request.
+    pub fn payload(size: usize) -> String {
+        format!("<request xmlns='urn:xmpp:http:upload:0' filename='file' size='{size}'/>")
+    }
+
+    pub fn of(answer: &str, size: usize) -> Result<Slot> {
+        let url = between(answer, "<get url='", "'")?.to_owned();
+        let authorization = between(answer, "'Authorization'>", "<")?.to_owned();
         Ok(Slot { url, size, authorization })
     }
 

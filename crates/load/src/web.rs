@@ -2,7 +2,7 @@
 //!
 //! Two programs do each step at the same time, so that changes in the machine's speed cancel out.
 
-mod client;
+pub mod client;
 
 use std::time::Duration;
 

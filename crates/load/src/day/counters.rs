@@ -6,7 +6,7 @@ use tokio::process::Command;
 
 use crate::Result;
 use crate::client::between;
-use crate::cluster::MeasuredCluster;
+use crate::cluster::MeasuredNode;
 
 /// Each metric with its label in the table.
 pub const METRICS: [(&str, &str); 6] = [
@@ -27,9 +27,9 @@ pub struct Counters {
 }
 
 impl Counters {
-    pub async fn read(cluster: &MeasuredCluster) -> Result<Counters> {
+    pub async fn read(nodes: &[MeasuredNode]) -> Result<Counters> {
         let mut metrics = BTreeMap::new();
-        for node in &cluster.nodes {
+        for node in nodes {
             let page = node.metrics_page().await?;
             for (name, _) in METRICS {
                 if let Ok(value) = between(&page, &format!("\n{name} "), "\n") {
@@ -38,7 +38,7 @@ impl Counters {
             }
         }
 
-        let packets = if cluster.nodes.len() > 1 { read_packets(cluster).await? } else { BTreeMap::new() };
+        let packets = if nodes.len() > 1 { read_packets(nodes).await? } else { BTreeMap::new() };
         Ok(Counters { metrics, packets })
     }
 
@@ -65,8 +65,8 @@ fn subtract<K: Ord>(counts: &mut BTreeMap<K, f64>, earlier: &BTreeMap<K, f64>) {
     }
 }
 
-async fn read_packets(cluster: &MeasuredCluster) -> Result<BTreeMap<String, f64>> {
-    let listeners = cluster.nodes.iter().filter_map(|node| node.peer);
+async fn read_packets(nodes: &[MeasuredNode]) -> Result<BTreeMap<String, f64>> {
+    let listeners = nodes.iter().filter_map(|node| node.peer);
     let filters: Vec<String> = listeners.map(|address| format!("src {address} or dst {address}")).collect();
     let output = Command::new("ss").args(["-tinHO", "state", "established", &filters.join(" or ")]).output().await;
     let output = output.map_err(|error| format!("cannot run ss: {error}; install it with `apt-get install iproute2`"))?;

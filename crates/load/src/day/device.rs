@@ -181,6 +181,10 @@ impl<'a> Device<'a> {
     /// Handles one element. Returns false if the deadline passes first.
     async fn receive(&mut self, deadline: Instant) -> Result<bool> {
         let Ok(element) = timeout_at(deadline, self.session.next()).await else { return Ok(false) };
+        if element.is_err() && self.session.is_cut_off() {
+            self.session.resume().await?;
+            return Ok(true);
+        }
         let element = element?;
 
         match (element.name(), element.attribute("type")) {

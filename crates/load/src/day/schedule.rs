@@ -131,7 +131,7 @@ impl Schedule {
             dice: Dice::new(day.seed),
         };
         (0..people).for_each(|person| schedule.add_devices(person));
-        (0..people / 2).for_each(|_| schedule.add_room());
+        (0..day.rooms.map_or(people / 2, usize::from)).for_each(|_| schedule.add_room());
 
         // Absences come first, because the other actions avoid them.
         for &period in periods {

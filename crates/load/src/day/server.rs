@@ -1,9 +1,11 @@
 //! A server of any kind, and its accounts, contacts and rooms.
 
+use std::cell::Cell;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use rustix::process::Signal;
 use tokio::io::AsyncWriteExt as _;
 use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::pki_types::CertificateDer;
@@ -28,14 +30,32 @@ pub struct Candidate<'a> {
     pub column: Column,
     /// The build of Conclave.
     pub clusters: &'a Clusters,
+    pub set_up: SetUp<'a>,
 }
 
-impl Candidate<'_> {
+/// How Conclave runs. Other servers ignore it.
+#[derive(Clone, Copy, Default)]
+pub struct SetUp<'a> {
+    pub nodes: usize,
+    /// Variables of the environment.
+    pub settings: &'a [(&'a str, &'a str)],
+    /// The directory of a cgroup for each node, or none.
+    pub cgroups: &'a [PathBuf],
+    /// Whether the last node is killed in the middle of the first warm-up.
+    pub loses_node: bool,
+}
+
+impl<'a> Candidate<'a> {
+    pub fn conclave(clusters: &'a Clusters, set_up: SetUp<'a>) -> Candidate<'a> {
+        Candidate { name: format!("Conclave x{}", set_up.nodes), column: Column::Conclave3, clusters, set_up }
+    }
+
     /// Returns a new server with the accounts, contacts and rooms of the schedule.
     pub async fn start(&self, schedule: &Schedule) -> Result<Server> {
         let server = match self.column {
-            Column::Conclave | Column::Other => Server::conclave(self.clusters, 1).await?,
-            Column::Conclave3 | Column::Other3 => Server::conclave(self.clusters, 3).await?,
+            Column::Conclave | Column::Other | Column::Conclave3 | Column::Other3 => {
+                Server::conclave(self.clusters, self.set_up).await?
+            }
             Column::ProsodyMam => Server::peer(peers::prosody(Modules::Day).await?)?,
             _ => Server::peer(peers::ejabberd(Modules::Day).await?)?,
         };
@@ -51,6 +71,8 @@ impl Candidate<'_> {
 pub struct Server {
     program: Program,
     doors: Vec<SocketAddr>,
+    /// The number of nodes that run. They are the first ones.
+    living: Cell<usize>,
     pub roots: RootCertStore,
     pub authenticator: Authenticator,
 }
@@ -61,8 +83,16 @@ enum Program {
 }
 
 impl Server {
-    async fn conclave(clusters: &Clusters, nodes: usize) -> Result<Server> {
-        let cluster = clusters.start_with(nodes, &SETTINGS).await?;
+    async fn conclave(clusters: &Clusters, set_up: SetUp<'_>) -> Result<Server> {
+        if (1..set_up.nodes).contains(&set_up.cgroups.len()) {
+            return Err(format!("--cgroups needs a directory for each of the {} nodes", set_up.nodes).into());
+        }
+        let cluster = clusters.start_with(set_up.nodes, &[&SETTINGS, set_up.settings].concat()).await?;
+
+        for (node, cgroup) in cluster.nodes.iter().zip(set_up.cgroups) {
+            let moved = std::fs::write(cgroup.join("cgroup.procs"), node.pid.to_string());
+            moved.map_err(|error| format!("cannot move node {} to the cgroup {}: {error}", node.node, cgroup.display()))?;
+        }
         Server::new(cluster.doors(), &cluster.ca_file(), Program::Conclave(cluster))
     }
 
@@ -73,12 +103,29 @@ impl Server {
     fn new(doors: Vec<SocketAddr>, ca_file: &Path, program: Program) -> Result<Server> {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(ca_file)?)?;
-        Ok(Server { program, doors, roots, authenticator: Authenticator::new(Mechanism::Scram) })
+        Ok(Server { program, living: doors.len().into(), doors, roots, authenticator: Authenticator::new(Mechanism::Scram) })
     }
 
-    /// Any number selects a node.
+    /// Any number selects a node that runs.
     pub fn door(&self, number: usize) -> SocketAddr {
-        self.doors[number % self.doors.len()]
+        self.doors[number % self.living.get()]
+    }
+
+    /// Whether the node of this door was killed.
+    pub fn is_dead(&self, door: SocketAddr) -> bool {
+        self.doors[self.living.get()..].contains(&door)
+    }
+
+    pub fn cluster(&self) -> Result<&MeasuredCluster> {
+        match &self.program {
+            Program::Conclave(cluster) => Ok(cluster),
+            Program::Peer(_) => Err("the server is not Conclave".into()),
+        }
+    }
+
+    pub fn kill_last_node(&self) -> Result<()> {
+        let last = self.living.replace(self.living.get() - 1);
+        self.cluster()?.signal(last, Signal::KILL)
     }
 
     async fn fill(&self, schedule: &Schedule) -> Result<()> {
@@ -110,7 +157,7 @@ impl Server {
 
     pub fn processes(&self) -> Processes {
         match &self.program {
-            Program::Conclave(cluster) => cluster.processes(),
+            Program::Conclave(cluster) => Processes(cluster.processes().0[..self.living.get()].to_vec()),
             Program::Peer(peer) => peers::processes([peer]),
         }
     }
@@ -121,7 +168,7 @@ impl Server {
 
     pub async fn counters(&self) -> Result<Counters> {
         match &self.program {
-            Program::Conclave(cluster) => Counters::read(cluster).await,
+            Program::Conclave(cluster) => Counters::read(&cluster.nodes[..self.living.get()]).await,
             Program::Peer(_) => Ok(Counters::default()),
         }
     }

@@ -1,6 +1,7 @@
 //! A session with stream management (XEP-0198). Each new connection goes to the next node, as it may behind a load balancer.
 
 use std::collections::VecDeque;
+use std::net::SocketAddr;
 
 use conclave_client::login;
 use conclave_xmpp::{Element, FullJid, ns};
@@ -17,29 +18,51 @@ pub struct Session<'a> {
     pub connected: Instant,
     server: &'a Server,
     door: usize,
+    /// Where `door` led when the stream was opened.
+    address: SocketAddr,
     stream: Stream,
     id: String,
     received: usize,
     acknowledged: usize,
-    /// The finite schedule bounds this queue.
+    /// Each message asks for an acknowledgement, which bounds this queue.
     unacknowledged: VecDeque<String>,
 }
 
 impl<'a> Session<'a> {
     pub async fn open(server: &'a Server, door: usize, jid: FullJid) -> Result<Session<'a>> {
-        let mut stream = Stream::authenticate(server, door, &jid).await?;
+        let address = server.door(door);
+        match Session::open_at(server, door, jid.clone()).await {
+            Err(_) if server.is_dead(address) => Session::open_at(server, door, jid).await,
+            opened => opened,
+        }
+    }
+
+    async fn open_at(server: &'a Server, door: usize, jid: FullJid) -> Result<Session<'a>> {
+        let address = server.door(door);
+        let mut stream = Stream::authenticate(server, address, &jid).await?;
         let [.., bind] = login::steps(&jid, "password");
         stream.exchange(&bind.say, "iq").await?;
 
         let enabled = stream.exchange(ENABLE, "enabled").await?;
         let id = enabled.attribute("id").ok_or("the server offers no resumption")?.to_owned();
         let connected = Instant::now();
-        Ok(Session { jid, connected, server, door, stream, id, received: 0, acknowledged: 0, unacknowledged: VecDeque::new() })
+        Ok(Session {
+            jid,
+            connected,
+            server,
+            door,
+            address,
+            stream,
+            id,
+            received: 0,
+            acknowledged: 0,
+            unacknowledged: VecDeque::new(),
+        })
     }
 
     pub async fn close(&mut self) -> Result<()> {
         self.acknowledge().await?;
-        self.stream.write("</stream:stream>").await
+        self.write("</stream:stream>").await
     }
 
     /// Replaces a closed session with a new one.
@@ -49,12 +72,27 @@ impl<'a> Session<'a> {
     }
 
     pub async fn disconnect(&mut self) -> Result<()> {
-        self.stream.disconnect().await
+        let outcome = self.stream.disconnect().await;
+        if self.is_cut_off() { Ok(()) } else { outcome }
+    }
+
+    /// Whether the session's node was killed.
+    pub fn is_cut_off(&self) -> bool {
+        self.server.is_dead(self.address)
     }
 
     pub async fn resume(&mut self) -> Result<()> {
+        match self.resume_at_next_node().await {
+            Err(_) if self.is_cut_off() => self.resume_at_next_node().await,
+            resumed => resumed,
+        }
+    }
+
+    async fn resume_at_next_node(&mut self) -> Result<()> {
         self.door += 1;
-        self.stream = Stream::authenticate(self.server, self.door, &self.jid).await?;
+        self.address = self.server.door(self.door);
+        self.stream = Stream::authenticate(self.server, self.address, &self.jid).await?;
+
         let request = format!("<resume xmlns='{}' previd='{}' h='{}'/>", ns::SM, self.id, self.received);
         let resumed = self.stream.exchange(&request, "resumed").await?;
         self.connected = Instant::now();
@@ -69,7 +107,7 @@ impl<'a> Session<'a> {
     /// Requests an acknowledgement with each message, as a client does that shows which messages were sent.
     pub async fn send(&mut self, stanza: String) -> Result<()> {
         let request = if stanza.starts_with("<message") { "<r xmlns='urn:xmpp:sm:3'/>" } else { "" };
-        self.stream.write(&format!("{stanza}{request}")).await?;
+        self.write(&format!("{stanza}{request}")).await?;
         self.unacknowledged.push_back(stanza);
         Ok(())
     }
@@ -84,7 +122,13 @@ impl<'a> Session<'a> {
     }
 
     pub async fn acknowledge(&mut self) -> Result<()> {
-        self.stream.write(&format!("<a xmlns='{}' h='{}'/>", ns::SM, self.received)).await
+        self.write(&format!("<a xmlns='{}' h='{}'/>", ns::SM, self.received)).await
+    }
+
+    /// Ignores the death of the node. The next read notices it, and the resumption resends what is missing.
+    async fn write(&mut self, text: &str) -> Result<()> {
+        let outcome = self.stream.write(text).await;
+        if self.is_cut_off() { Ok(()) } else { outcome }
     }
 
     pub fn forget_acknowledged(&mut self, answer: &Element) -> Result<()> {

@@ -64,14 +64,16 @@ pub fn archive_query(archive: &str, after: Option<&String>) -> String {
 
 /// Makes a room persistent, members-only and non-anonymous.
 pub fn configure_private(room: &str) -> String {
-    let fields = [
-        ("FORM_TYPE", "http://jabber.org/protocol/muc#roomconfig"),
-        ("muc#roomconfig_persistentroom", "1"),
-        ("muc#roomconfig_membersonly", "1"),
-        ("muc#roomconfig_whois", "anyone"),
-    ];
-    let fields = fields.map(|(name, value)| format!("<field var='{name}'><value>{value}</value></field>")).concat();
-    of_owner(room, &format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>"))
+    let options =
+        [("muc#roomconfig_persistentroom", "1"), ("muc#roomconfig_membersonly", "1"), ("muc#roomconfig_whois", "anyone")];
+    of_owner(room, &configuration(&options))
+}
+
+/// The form that gives a room these options.
+pub fn configuration(options: &[(&str, &str)]) -> String {
+    let fields = [("FORM_TYPE", "http://jabber.org/protocol/muc#roomconfig")].iter().chain(options);
+    let fields: String = fields.map(|(name, value)| format!("<field var='{name}'><value>{value}</value></field>")).collect();
+    format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>")
 }
 
 /// Prosody reads only the first item of a request.

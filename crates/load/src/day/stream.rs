@@ -1,5 +1,7 @@
 //! A connection with STARTTLS and SCRAM. It parses what it receives, because a device must count stanzas and unwrap messages.
 
+use std::net::SocketAddr;
+
 use conclave_client::{LIMITS, login, tls};
 use conclave_xmpp::{Element, FullJid, Parser, XmlEvent, ns};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
@@ -21,9 +23,9 @@ pub struct Stream<S = TlsStream<TcpStream>> {
 }
 
 impl Stream {
-    /// Returns a stream that can bind a resource or resume a session.
-    pub async fn authenticate(server: &Server, door: usize, jid: &FullJid) -> Result<Stream> {
-        let tcp = TcpStream::connect(server.door(door)).await?;
+    /// Returns a stream that can bind a resource or resume a session. A JID without a localpart logs in as a guest.
+    pub async fn authenticate(server: &Server, door: SocketAddr, jid: &FullJid) -> Result<Stream> {
+        let tcp = TcpStream::connect(door).await?;
         tcp.set_nodelay(true)?;
         let mut plain = Stream::open(tcp, jid).await?;
         plain.exchange(&format!("<starttls xmlns='{}'/>", ns::TLS), "proceed").await?;
@@ -32,8 +34,13 @@ impl Stream {
         let handshake = tls::connector(server.roots.clone())?.connect("localhost".try_into()?, plain.socket);
         let mut secure = Stream::open(timeout(ANSWER_MAX, handshake).await??, jid).await?;
 
-        let challenge = secure.exchange(&scram_auth(jid), "challenge").await?;
-        secure.exchange(&server.authenticator.scram_response(jid, &challenge.text())?, "success").await?;
+        let last_step = if jid.local().is_some() {
+            let challenge = secure.exchange(&scram_auth(jid), "challenge").await?;
+            server.authenticator.scram_response(jid, &challenge.text())?
+        } else {
+            format!("<auth xmlns='{}' mechanism='ANONYMOUS'>=</auth>", ns::SASL)
+        };
+        secure.exchange(&last_step, "success").await?;
         Stream::open(secure.socket, jid).await
     }
 

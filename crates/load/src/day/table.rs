@@ -23,13 +23,13 @@ pub fn report(candidates: &[Candidate], rounds: &[Vec<Turn>], seconds: u16) -> R
     report
 }
 
-fn figures(rounds: &[Vec<Turn>], figure: &dyn Fn(&Turn) -> f64) -> Vec<Vec<f64>> {
+pub fn figures(rounds: &[Vec<Turn>], figure: &dyn Fn(&Turn) -> f64) -> Vec<Vec<f64>> {
     rounds.iter().map(|turns| turns.iter().map(figure).collect()).collect()
 }
 
 pub fn print(candidates: &[Candidate], rounds: &[Vec<Turn>]) {
     let row = |figure: &dyn Fn(&Turn) -> f64| figures(rounds, figure);
-    let busiest = row(&|turn| turn.cost.nodes.iter().copied().fold(0.0, f64::max));
+    let busiest = row(&|turn| turn.cost.busiest_node());
 
     print_names(candidates);
     print_with_ratios(candidates, "CPU time of all nodes: s", &row(&|turn| turn.cost.nodes.iter().sum()));
@@ -39,6 +39,7 @@ pub fn print(candidates: &[Candidate], rounds: &[Vec<Turn>]) {
     print_figures("    longest sync of the benchmark itself: ms", &row(&|turn| turn.cost.longest_sync.as_secs_f64() * 1e3));
     print_figures("clients behind the schedule, 99th percentile: ms", &row(&|turn| turn.window.lags().percentile(99.0)));
     print_figures("memory of all nodes: MB", &row(&|turn| turn.cost.resident_megabytes));
+    print_figures("    the highest peak of a node", &row(&|turn| turn.cost.peak_megabytes));
     print_figures("machine busy, clients included: %", &row(&|turn| turn.cost.machine_busy_percent));
 
     for (name, label) in METRICS {

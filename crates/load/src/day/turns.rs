@@ -14,7 +14,7 @@ use super::server::{Candidate, Server};
 use super::tally::{Tally, Window};
 use crate::Result;
 use crate::cluster::QUIET;
-use crate::processes::MachineTicks;
+use crate::processes::{MachineTicks, Processes, megabytes};
 
 /// What one server did in one round.
 pub struct Turn {
@@ -27,10 +27,19 @@ pub struct Cost {
     pub nodes: Vec<f64>,
     /// Of all nodes, at the end of the window.
     pub resident_megabytes: f64,
+    /// The highest that any process has had since its start.
+    pub peak_megabytes: f64,
     pub counters: Counters,
     pub machine_busy_percent: f64,
     /// Of the benchmark itself, on the same disk.
     pub longest_sync: Duration,
+}
+
+impl Cost {
+    /// Its CPU time, in seconds.
+    pub fn busiest_node(&self) -> f64 {
+        self.nodes.iter().copied().fold(0.0, f64::max)
+    }
 }
 
 struct Site<'a> {
@@ -80,6 +89,11 @@ async fn alternate(sites: &[Site<'_>], schedule: &Schedule) -> Result<Vec<Vec<Tu
 impl Site<'_> {
     async fn measure_windows(&self, clock: Clock<'_>) -> Result<Vec<Cost>> {
         let name = &self.candidate.name;
+        if self.candidate.set_up.loses_node {
+            sleep_until(clock.instant(clock.periods[0].window_start / 2)).await;
+            self.server.kill_last_node()?;
+        }
+
         let mut costs = Vec::new();
         for period in clock.periods {
             sleep_until(clock.instant(period.window_start)).await;
@@ -100,9 +114,11 @@ impl Site<'_> {
         let ((), counters, longest_sync) =
             tokio::join!(self.tally.measure_until(end), self.server.counters(), longest_sync_until(end.into_std()));
 
+        let peaks: Result<Vec<u64>> = self.server.processes().0.into_iter().map(|pid| Processes(vec![pid]).peak()).collect();
         Ok(Cost {
             nodes: self.server.seconds_by_node()?.iter().zip(seconds).map(|(after, before)| after - before).collect(),
-            resident_megabytes: (self.server.processes().resident()? * 1024) as f64 / 1e6,
+            resident_megabytes: megabytes(self.server.processes().resident()?),
+            peak_megabytes: megabytes(peaks?.into_iter().max().unwrap_or(0)),
             machine_busy_percent: machine.busy_percent_since()?,
             longest_sync: longest_sync?,
             counters: self.server.counters().await?.since(&counters?),
