@@ -14,6 +14,7 @@ use crate::features::pep::{Item, NodeConfig};
 use crate::features::push::{self, PhoneRooms, PushRegistration, PushTarget};
 use crate::features::roster::Contact;
 use crate::features::teams::BookmarkOrigin;
+use crate::lazy_roster::LazyRoster;
 use crate::shared_map::SharedMap;
 
 /// The data of one account. It outlives the account's sessions. Cloning must be cheap, because the home clones the data for each
@@ -23,7 +24,7 @@ pub struct AccountData {
     /// The `<vCard/>` element. Since feature level 10, a new photo is stored as PEP items instead.
     pub vcard: Option<Fragment>,
     /// The roster.
-    pub contacts: SharedMap<BareJid, Contact>,
+    pub contacts: LazyRoster,
     /// Names the last change of the roster (RFC 6121 §2.6).
     pub roster_version: Option<Arc<str>>,
     /// The subscription requests that the account has not answered, by sender.
@@ -95,7 +96,10 @@ impl AccountData {
     pub fn apply(&mut self, change: &DataChange) {
         match change.clone() {
             DataChange::VCard(vcard) => self.vcard = vcard,
-            DataChange::Contact(jid, contact) => self.contacts.set(&jid, contact.map(|contact| self.sharing_groups(contact))),
+            DataChange::Contact(jid, contact) => {
+                let contact = contact.map(|contact| self.sharing_groups(contact));
+                self.contacts.set(&jid, contact);
+            }
             DataChange::RosterVersion(version) => self.roster_version = version,
             DataChange::Request(jid, request) => self.requests.set(&jid, request),
             DataChange::Blocked(jid, blocked) => self.blocked.set(&jid, blocked),
@@ -147,7 +151,10 @@ impl AccountData {
             last_activity,
         } = target;
         let mut all = Vec::from_iter(changed(&self.vcard, vcard).map(DataChange::VCard));
-        all.extend(self.contacts.changes_to(contacts).map(|(jid, contact)| DataChange::Contact(jid, contact)));
+        if !self.contacts.is_clone_of(contacts) {
+            let [before, after] = [&self.contacts, contacts].map(LazyRoster::to_map);
+            all.extend(before.changes_to(&after).map(|(jid, contact)| DataChange::Contact(jid, contact)));
+        }
         all.extend(changed(&self.roster_version, roster_version).map(DataChange::RosterVersion));
         all.extend(self.requests.changes_to(requests).map(|(jid, request)| DataChange::Request(jid, request)));
         all.extend(self.blocked.changes_to(blocked).map(|(jid, blocked)| DataChange::Blocked(jid, blocked)));

@@ -25,6 +25,7 @@ use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::room_quota::{RoomQuota, ShardQuota};
 use crate::shard::Shard;
+use crate::shard::idle_data::{IdlePass, SharedGenerations};
 use crate::shard::stored::RecordChange;
 use crate::unsaved::UnsavedWrites;
 use crate::wire::{Undecodable, log};
@@ -52,6 +53,7 @@ pub struct Replica {
     deleted_accounts: OpenDeletions,
     /// The archive changes that applied entries have produced since the last call of [`Replica::take_archived`].
     archived: Vec<Archived>,
+    idle_pass: IdlePass,
 }
 
 impl Replica {
@@ -71,6 +73,7 @@ impl Replica {
             unsaved: None,
             deleted_accounts: OpenDeletions::default(),
             archived: Vec::new(),
+            idle_pass: IdlePass::default(),
         }
     }
 
@@ -91,6 +94,11 @@ impl Replica {
         if let Some(home) = &mut self.home {
             home.count_writes_in(self.unsaved.clone());
         }
+    }
+
+    /// Shares the names of deleted accounts with the node's other replicas.
+    pub fn share_generations_in(&mut self, generations: SharedGenerations) {
+        self.idle_pass.generations = generations;
     }
 
     /// Sets the memory for the frames from which sessions resume. Each session of the shard adds to it.
@@ -339,6 +347,7 @@ impl Replica {
             home.tick(&self.shard, now, time, clock, out);
             home.follow_backend_settings(&self.shard, &self.backend_settings, out);
         }
+        self.idle_pass.tick(&mut self.shard, now, time);
     }
 
     /// Whether the replica needs no tick for the next `ms` milliseconds, unless an event arrives. See [`Home::can_rest`].

@@ -1,9 +1,11 @@
 //! The state of one shard. Every replica builds the same state by applying the log. Nothing is decided here.
 
 mod accounts;
+mod block;
 pub mod entry;
 pub(crate) mod events;
 mod holdings;
+pub mod idle_data;
 mod interner;
 mod invariants;
 pub mod map;

@@ -1,11 +1,11 @@
-//! A queue that stays encoded from the start of a node until its first use. Most rooms of a large site are idle, and their decoded
-//! histories and moderation logs would take most of the node's memory.
+//! A queue that stays encoded while its room is idle: a history or a moderation log.
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use conclave_xmpp::Timestamp;
+use conclave_xmpp::lazy::Lazy;
 use rpds::QueueSync;
 
 type Queue<T> = QueueSync<Arc<T>>;
@@ -23,19 +23,13 @@ pub trait QueueItem {
 
 /// A queue, oldest item first. Dereferencing decodes it; its own methods leave it encoded.
 #[derive(Clone)]
-pub struct LazyQueue<T> {
-    /// Empty while there is an encoded form.
-    decoded: Queue<T>,
-    encoded: Option<Arc<Encoded<T>>>,
-}
+pub struct LazyQueue<T>(Lazy<Queue<T>, Summary>);
 
-struct Encoded<T> {
+#[derive(Clone)]
+struct Summary {
     len: usize,
     oldest_time: Timestamp,
     content_bytes: usize,
-    decode: Box<dyn Fn() -> Queue<T> + Send + Sync>,
-    /// All clones get the same items, because a checkpoint finds the changed ones by their addresses.
-    decoded: OnceLock<Queue<T>>,
 }
 
 impl<T: QueueItem> LazyQueue<T> {
@@ -48,35 +42,35 @@ impl<T: QueueItem> LazyQueue<T> {
             let items = decode().expect("the same bytes were decoded before");
             items.into_iter().map(Arc::new).collect()
         };
-        let encoded = Encoded {
-            len: items.len(),
-            oldest_time: oldest.time(),
-            content_bytes: items.iter().map(T::content_bytes).sum(),
-            decode: Box::new(decode_again),
-            decoded: OnceLock::new(),
-        };
-        Ok(LazyQueue { decoded: Queue::default(), encoded: Some(Arc::new(encoded)) })
+        let content_bytes = items.iter().map(T::content_bytes).sum();
+        let summary = Summary { len: items.len(), oldest_time: oldest.time(), content_bytes };
+        Ok(LazyQueue(Lazy::encoded(summary, decode_again)))
     }
 
     pub(crate) fn oldest_time(&self) -> Option<Timestamp> {
-        match &self.encoded {
-            Some(encoded) => Some(encoded.oldest_time),
-            None => self.decoded.peek().map(|oldest| oldest.time()),
+        match self.0.summary() {
+            Some(summary) => Some(summary.oldest_time),
+            None => self.peek().map(|oldest| oldest.time()),
         }
     }
 
     pub(crate) fn content_bytes(&self) -> usize {
-        match &self.encoded {
-            Some(encoded) => encoded.content_bytes,
-            None => self.decoded.iter().map(|item| item.content_bytes()).sum(),
+        match self.0.summary() {
+            Some(summary) => summary.content_bytes,
+            None => self.iter().map(|item| item.content_bytes()).sum(),
         }
+    }
+
+    /// Whether the queue holds decoded items, and none of them is from after `time`.
+    pub fn is_decoded_and_idle_since(&self, time: Timestamp) -> bool {
+        self.is_decoded() && !self.is_empty() && self.iter().all(|item| item.time() <= time)
     }
 }
 
 impl<T> LazyQueue<T> {
     /// The number of items.
     pub fn len(&self) -> usize {
-        self.encoded.as_ref().map_or(self.decoded.len(), |encoded| encoded.len)
+        self.0.summary().map_or_else(|| Queue::len(self), |summary| summary.len)
     }
 
     /// Whether there is no item.
@@ -86,20 +80,17 @@ impl<T> LazyQueue<T> {
 
     /// Whether the decoded items are in memory.
     pub fn is_decoded(&self) -> bool {
-        self.encoded.as_ref().is_none_or(|encoded| encoded.decoded.get().is_some())
+        self.0.is_decoded()
     }
 
     /// Whether both are unchanged clones of one encoded queue.
     pub fn shares_encoding(&self, other: &Self) -> bool {
-        matches!((&self.encoded, &other.encoded), (Some(own), Some(other)) if Arc::ptr_eq(own, other))
+        self.0.shares_encoding(&other.0)
     }
 
     /// The items, for a reader of all rooms, such as a snapshot.
     pub fn to_queue(&self) -> Queue<T> {
-        match &self.encoded {
-            Some(encoded) => encoded.decoded.get().cloned().unwrap_or_else(&encoded.decode),
-            None => self.decoded.clone(),
-        }
+        self.0.to_value()
     }
 }
 
@@ -107,31 +98,25 @@ impl<T> Deref for LazyQueue<T> {
     type Target = Queue<T>;
 
     fn deref(&self) -> &Queue<T> {
-        match &self.encoded {
-            Some(encoded) => encoded.decoded.get_or_init(&encoded.decode),
-            None => &self.decoded,
-        }
+        &self.0
     }
 }
 
 impl<T> DerefMut for LazyQueue<T> {
     fn deref_mut(&mut self) -> &mut Queue<T> {
-        if let Some(encoded) = self.encoded.take() {
-            self.decoded = encoded.decoded.get_or_init(&encoded.decode).clone();
-        }
-        &mut self.decoded
+        &mut self.0
     }
 }
 
 impl<T> Default for LazyQueue<T> {
     fn default() -> Self {
-        LazyQueue { decoded: Queue::default(), encoded: None }
+        LazyQueue(Queue::default().into())
     }
 }
 
 impl<T> FromIterator<Arc<T>> for LazyQueue<T> {
     fn from_iter<I: IntoIterator<Item = Arc<T>>>(items: I) -> Self {
-        LazyQueue { decoded: items.into_iter().collect(), encoded: None }
+        LazyQueue(Queue::from_iter(items).into())
     }
 }
 

@@ -13,6 +13,7 @@ use crate::affiliation::Affiliation;
 use crate::archive::{Lookup, Query};
 use crate::change::{Change, Entry};
 use crate::consent::Consultation;
+use crate::effect::GroupchatMessage;
 use crate::effect::{Effect, What};
 use crate::features::iq_relay::RelayedIq;
 use crate::features::room_tombstone::RoomTombstone;
@@ -27,6 +28,7 @@ use crate::refusal::Refusal;
 use crate::request::{Context, RequestBody, RoomIq, RoomMessage, RoomRequest};
 use crate::service_request;
 pub(crate) use crate::state::RoomState;
+use crate::{LazyQueue, Moderated};
 
 /// A room, or an address where no room exists. Cloning is cheap: clones share their data until one of them changes it.
 #[derive(Clone, Debug)]
@@ -99,6 +101,12 @@ impl Room {
     /// The state of an address at which no room exists.
     pub fn absent(jid: BareJid) -> Room {
         Room { jid, existing: None, tombstone: None, generations: Generations::default() }
+    }
+
+    /// The history and the moderation log, to replace them with equal ones that take less memory.
+    pub fn queues_mut(&mut self) -> Option<(&mut LazyQueue<GroupchatMessage>, &mut LazyQueue<Moderated>)> {
+        let existing = self.existing.as_deref_mut()?;
+        Some((&mut existing.history, &mut existing.moderated))
     }
 
     /// Updates the account generations, from which the room derives occupant ids. The caller keeps one map for all rooms, and

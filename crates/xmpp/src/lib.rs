@@ -26,6 +26,7 @@ mod guest;
 pub mod jid;
 pub mod jid_escaping;
 pub mod keyed_hash;
+pub mod lazy;
 pub mod limit;
 pub mod management;
 pub mod nick;

@@ -16,10 +16,7 @@ impl BoundSessions {
         let all = by_data.map(|(account, _)| account.clone()).chain(by_session.map(|bound| bound.session.jid.to_bare()));
         let found: Vec<BareJid> = all.filter(|account| account != deleted).collect();
 
-        debug_assert!(
-            found.iter().all(|account| self.known_to(account).iter().any(|known| known.to_bare() == *deleted)),
-            "{deleted} is not listed as known"
-        );
+        debug_assert!(found.iter().all(|account| self.known_to(account).contains(deleted)), "{deleted} is not listed as known");
         found
     }
 
@@ -31,22 +28,22 @@ impl BoundSessions {
     }
 
     /// All addresses with which `account` may be [acquainted](Self::is_acquainted).
-    pub fn known_to(&self, account: &BareJid) -> Vec<&Jid> {
+    pub fn known_to(&self, account: &BareJid) -> Vec<BareJid> {
         let states = self.of(account).filter_map(|bound| bound.state.as_deref());
-        let mut known: Vec<&Jid> = states.flat_map(|state| &state.directed).collect();
+        let mut known: Vec<BareJid> = states.flat_map(|state| &state.directed).map(Jid::to_bare).collect();
 
         if let Some(data) = self.stored_data(account) {
-            known.extend(data.contacts.entries().iter().map(|(contact, _)| &**contact));
-            known.extend(data.requests.entries().iter().map(|(sender, _)| &**sender));
-            known.extend(data.subscribers.entries().iter().map(|((_, subscriber), _)| &**subscriber));
+            known.extend(data.contacts.to_map().entries().iter().map(|(contact, _)| contact.clone()));
+            known.extend(data.requests.entries().iter().map(|(sender, _)| sender.clone()));
+            known.extend(data.subscribers.entries().iter().map(|((_, subscriber), _)| subscriber.clone()));
         }
         known
     }
 }
 
 fn has_trace(data: &AccountData, deleted: &BareJid) -> bool {
-    data.own_subscription(deleted) != Subscription::default()
-        || data.contacts.get(deleted).is_some_and(|contact| !contact.groups.is_empty())
+    let is_kept = |contact: &Contact| contact.subscription != Subscription::default() || !contact.groups.is_empty();
+    (data.contacts.may_have(deleted) && data.contacts.get(deleted).is_some_and(is_kept))
         || data.requests.get(deleted).is_some()
         || data.subscribers.entries().iter().any(|((_, subscriber), _)| subscriber == deleted)
 }

@@ -64,7 +64,7 @@ impl Progress {
 impl AccountData {
     /// Whether a team has marked a contact or a bookmark.
     pub fn has_team_marks(&self) -> bool {
-        !self.team_bookmarks.entries().is_empty() || self.contacts.entries().iter().any(|(_, contact)| contact.team.is_some())
+        !self.team_bookmarks.entries().is_empty() || self.contacts.has_team_marks()
     }
 }
 

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 
 use conclave_xmpp::BareJid;
+use rpds::RedBlackTreeMapSync;
 
 use super::BoundSessions;
-use crate::features::roster::Contact;
-use crate::{AccountData, DataChange, SharedMap};
+use crate::{AccountData, DataChange, LazyRoster};
 
 impl BoundSessions {
     /// The data of an account; empty if it has stored nothing or does not exist.
@@ -29,9 +29,26 @@ impl BoundSessions {
         self.data.range::<BareJid, _>((start, Bound::Unbounded))
     }
 
-    /// Gives an account its stored roster.
-    pub fn restore_roster(&mut self, account: &BareJid, contacts: SharedMap<BareJid, Contact>) {
+    /// Gives an account its stored roster, or an equal one that takes less memory.
+    pub fn restore_roster(&mut self, account: &BareJid, contacts: LazyRoster) {
         self.change_data(account, |data| data.contacts = contacts);
+    }
+
+    /// Lets the accounts' data and the generations share the memory of those in `equal`.
+    pub fn share_memory_with(&mut self, equal: &BoundSessions) {
+        debug_assert_eq!(self.data.size(), equal.data.size(), "the data differ");
+        self.data = equal.data.clone();
+        self.generations = equal.generations.clone();
+    }
+
+    /// Takes `shared` for the generations if it is equal, and replaces it otherwise. All shards learn of each deletion, so the
+    /// replicas of a node need only one copy.
+    pub fn share_generations(&mut self, shared: &mut RedBlackTreeMapSync<BareJid, u64>) {
+        if self.generations.ptr_eq(shared) || self.generations == *shared {
+            self.generations = shared.clone();
+        } else {
+            *shared = self.generations.clone();
+        }
     }
 
     pub(crate) fn change_data(&mut self, account: &BareJid, change: impl FnOnce(&mut AccountData)) {

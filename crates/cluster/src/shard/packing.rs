@@ -135,5 +135,5 @@ fn records_of_room(room: &Room) -> usize {
 }
 
 fn records_of_account(data: &AccountData) -> usize {
-    1 + data.contacts.entries().len()
+    1 + data.contacts.len()
 }

@@ -57,6 +57,17 @@ impl Dirty {
         }
     }
 
+    pub(super) fn has_room(&self, jid: &BareJid) -> bool {
+        self.rooms.contains_key(jid)
+    }
+
+    /// Frees the old form of accounts that have only been encoded. If an account has changed, the next checkpoint does that.
+    pub(super) fn release_unchanged(&mut self, sessions: &BoundSessions) {
+        if self.accounts.is_empty() {
+            self.sessions.share_memory_with(sessions);
+        }
+    }
+
     /// Marks the changed affiliations of `room` for the next checkpoint. Call it after applying an entry to the room.
     pub(crate) fn reaffiliated(&mut self, room: &Room) {
         if room.is_absent() {

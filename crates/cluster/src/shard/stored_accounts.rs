@@ -2,7 +2,7 @@
 
 use conclave_accounts::files::FileStage;
 use conclave_accounts::outbox::{NODE_SHIFT, Outbox};
-use conclave_accounts::{AccountData, AccountStep, BoundSessions, DataChange, SessionChange, SharedMap};
+use conclave_accounts::{AccountData, AccountStep, BoundSessions, DataChange, LazyRoster, SessionChange};
 use conclave_xmpp::BareJid;
 use sha2::{Digest, Sha256};
 
@@ -32,7 +32,7 @@ pub fn records(all: &BoundSessions, packed: PackCursor) -> impl Iterator<Item = 
     let accounts: Vec<(BareJid, AccountData)> = all.all_data().map(|(account, data)| (account.clone(), data.clone())).collect();
     let data = accounts.into_iter().flat_map(move |(account, mut data)| {
         let contacts = std::mem::take(&mut data.contacts);
-        let roster = stored_roster::changes(&account, [&SharedMap::default(), &contacts], [packed.layout_of(&account); 2]);
+        let roster = stored_roster::changes(&account, [&LazyRoster::default(), &contacts], [packed.layout_of(&account); 2]);
 
         let others = AccountData::default().changes_to(&data).into_iter();
         others.map(move |change| data_record((account.clone(), change))).chain(roster)
@@ -110,7 +110,9 @@ pub(crate) fn read<'a>(
     records: impl Iterator<Item = (&'a [u8], &'a [u8])> + Clone,
     jids: &mut Interner<BareJid>,
 ) -> Decoded<()> {
-    let mut names = Interner::for_records(records.clone().filter(|(key, _)| key.starts_with(DATA)));
+    let mut names = Interner::for_records(
+        records.clone().filter(|(key, _)| key.starts_with(DATA) && part_of(key) != Some(stored_roster::PART)),
+    );
     let mut full_names = Interner::new(FULL_NAME_SLOTS);
     let mut run = AccountRun::default();
 
@@ -119,7 +121,7 @@ pub(crate) fn read<'a>(
             all.apply(&sessions::decode_vcard(value)?);
         }
         if part_of(key) == Some(stored_roster::PART) {
-            stored_roster::read(all, value, jids, &mut names, &mut full_names)?;
+            stored_roster::read(all, value)?;
             continue;
         }
         if !STEP_PREFIXES.iter().any(|prefix| key.starts_with(prefix)) {

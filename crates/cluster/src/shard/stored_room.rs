@@ -5,15 +5,17 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use conclave_muc::effect::GroupchatMessage;
 use conclave_muc::versions::Versions;
 use conclave_muc::{
-    Affiliate, Hat, LazyQueue, Moderated, Numbered, Occupant, PostId, QueueItem, Recent, Remembered, Room, RoomState,
-    SlowedSender, Subject, VCard,
+    Affiliate, Hat, LazyQueue, Moderated, Numbered, Occupant, PostId, Recent, Remembered, Room, RoomState, SlowedSender, Subject,
+    VCard,
 };
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Timestamp};
 use sha2::{Digest, Sha256};
 
 use crate::planted::{self, Bug};
+use crate::shard::block::Block;
 use crate::shard::interner::Interner;
 use crate::shard::packing::{Layout, StoredList};
 use crate::wire::{Undecodable, room};
@@ -414,13 +416,17 @@ impl<'a> Parts<'a> {
             return Ok((jid.clone(), Room::with_tombstone(jid, tombstone.into())));
         }
 
-        let moderated = match self.packed_moderations.map(<[u8]>::to_vec) {
-            Some(record) => LazyQueue::encoded(move || room::unpack_moderations(&record))?,
-            None => lazy_queue(&self.moderated, room::decode_moderated)?,
+        let moderated = match self.packed_moderations {
+            Some(record) => {
+                let block = Block::of([record]);
+                LazyQueue::encoded(move || {
+                    block.read(room::unpack_moderations).map(|lists| lists.into_iter().flatten().collect())
+                })?
+            }
+            None => lazy_moderations(Block::of(self.moderated.values()))?,
         };
 
         let (jid, head) = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the room header"))?)?;
-        let address = jid.clone();
         let state = RoomState {
             invitations: self.invitations,
             speakers: self.speakers,
@@ -429,7 +435,7 @@ impl<'a> Parts<'a> {
             affiliates: self.affiliates.into_iter().collect(),
             occupants: self.occupants.into_iter().collect(),
             subject: self.subject.map(|bytes| room::decode_subject(bytes, &jid)).transpose()?,
-            history: lazy_queue(&self.history, move |bytes| room::decode_message(bytes, &address))?,
+            history: lazy_history(Block::of(self.history.values()), jid.clone())?,
             vcard: self.vcard.map(Arc::new),
             versions: self.versions.map(Arc::new),
             hats: self.hats.into_iter().collect(),
@@ -439,18 +445,27 @@ impl<'a> Parts<'a> {
     }
 }
 
-/// Copies the values of `records` into one allocation, from which the queue decodes them.
-fn lazy_queue<T: QueueItem>(
-    records: &BTreeMap<&[u8], &[u8]>,
-    decode: impl Fn(&[u8]) -> Result<T, Undecodable> + Send + Sync + 'static,
-) -> Result<LazyQueue<T>, Undecodable> {
-    let values: Vec<&[u8]> = records.values().copied().collect();
-    let lengths: Box<[u32]> = values.iter().map(|value| value.len() as u32).collect();
-    let block = values.concat().into_boxed_slice();
+/// Encodes the room's history and moderation log, unless they have an item from after `idle_since`.
+pub(super) fn encode_idle_queues(room: &mut Room, idle_since: Timestamp) {
+    let jid = room.jid().clone();
+    let Some((history, moderated)) = room.queues_mut() else { return };
 
-    LazyQueue::encoded(move || {
-        let mut rest = &block[..];
-        let values = lengths.iter().filter_map(|length| rest.split_off(..*length as usize));
-        values.map(&decode).collect()
-    })
+    if history.is_decoded_and_idle_since(idle_since)
+        && let Ok(encoded) = lazy_history(Block::of(history.iter().map(|message| room::encode_message(message))), jid)
+    {
+        *history = encoded;
+    }
+    if moderated.is_decoded_and_idle_since(idle_since)
+        && let Ok(encoded) = lazy_moderations(Block::of(moderated.iter().map(|action| room::encode_moderated(action))))
+    {
+        *moderated = encoded;
+    }
+}
+
+fn lazy_history(block: Block, jid: BareJid) -> Result<LazyQueue<GroupchatMessage>, Undecodable> {
+    LazyQueue::encoded(move || block.read(|record| room::decode_message(record, &jid)))
+}
+
+fn lazy_moderations(block: Block) -> Result<LazyQueue<Moderated>, Undecodable> {
+    LazyQueue::encoded(move || block.read(room::decode_moderated))
 }

@@ -1,11 +1,10 @@
 //! A roster as records of the state store: one for the whole list, or one for each contact.
 
-use std::sync::Arc;
-
 use conclave_accounts::features::roster::Contact;
-use conclave_accounts::{BoundSessions, DataChange, FullName, SharedMap};
+use conclave_accounts::{BoundSessions, DataChange, LazyRoster, SharedMap};
 use conclave_xmpp::BareJid;
 
+use super::block::Block;
 use super::interner::Interner;
 use super::packing::{Layout, StoredList};
 use super::stored::RecordChange;
@@ -19,10 +18,11 @@ pub(super) const PART: &[u8] = b"/roster";
 type Roster = SharedMap<BareJid, Contact>;
 
 /// The records that differ between two versions of a roster, each in its layout.
-pub(super) fn changes(account: &BareJid, [before, after]: [&Roster; 2], [old, new]: [Layout; 2]) -> Vec<RecordChange> {
-    if old == new && std::ptr::eq(before.entries(), after.entries()) {
+pub(super) fn changes(account: &BareJid, [before, after]: [&LazyRoster; 2], [old, new]: [Layout; 2]) -> Vec<RecordChange> {
+    if old == new && before.is_clone_of(after) {
         return Vec::new();
     }
+    let [before, after] = &[before, after].map(LazyRoster::to_map);
 
     let pack = |contacts: &Roster| roster::pack(account, contacts.entries());
     let before = StoredList::new(Some(before), old, pack);
@@ -41,26 +41,35 @@ pub(super) fn changes(account: &BareJid, [before, after]: [&Roster; 2], [old, ne
 }
 
 /// Adds a packed roster to `all`.
-pub(super) fn read(
-    all: &mut BoundSessions,
-    record: &[u8],
-    jids: &mut Interner<BareJid>,
-    names: &mut Interner<Arc<str>>,
-    full_names: &mut Interner<FullName>,
-) -> Decoded<()> {
+pub(super) fn read(all: &mut BoundSessions, record: &[u8]) -> Decoded<()> {
+    let (account, contacts) = unpack(record)?;
+    all.restore_roster(&account, lazy(&contacts, record));
+    Ok(())
+}
+
+/// An equal roster that takes less memory; `None` if the roster is empty, or too long for one record.
+pub(super) fn encoded(account: &BareJid, contacts: &Roster) -> Option<LazyRoster> {
+    Some(lazy(contacts, &roster::pack(account, contacts.entries())?))
+}
+
+fn lazy(contacts: &Roster, record: &[u8]) -> LazyRoster {
+    let block = Block::of([record]);
+    LazyRoster::encoded(contacts, move || {
+        let mut rosters = block.read(unpack).expect("the record holds a roster that was decoded before");
+        rosters.pop().map(|(_, contacts)| contacts).unwrap_or_default()
+    })
+}
+
+fn unpack(record: &[u8]) -> Decoded<(BareJid, Roster)> {
     let StoredRoster { account, mut contacts } = roster::unpack(record)?;
 
     let mut groups = Interner::new(contacts.len());
     let mut marks = Interner::new(contacts.len());
-    for (jid, contact) in &mut contacts {
-        jids.intern(jid);
-        contact.name.iter_mut().for_each(|name| names.intern(name));
-        contact.full_name.iter_mut().for_each(|name| full_names.intern(name));
+    for (_, contact) in &mut contacts {
         groups.intern(&mut contact.groups);
         contact.team.iter_mut().for_each(|mark| marks.intern(mark));
     }
 
     let contacts = Roster::from_sorted(contacts).ok_or_else(|| Undecodable::lacks("a sorted roster"))?;
-    all.restore_roster(&account, contacts);
-    Ok(())
+    Ok((account, contacts))
 }

@@ -6,15 +6,16 @@ use std::sync::Arc;
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::features::teams::TeamMark;
-use conclave_accounts::{AccountStep, DataChange, FullName};
+use conclave_accounts::{AccountStep, DataChange, FullName, SessionChange};
 use conclave_cluster::Shard;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::with_archive;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
+use conclave_cluster::shard::idle_data::{IdlePass, SharedGenerations};
 use conclave_cluster::shard::packing::PackCursor;
 use conclave_muc::change::{Announcement, Destruction, Item, Moderation, WholeRoom};
-use conclave_muc::{Actor, Affiliation, Change, RoomConfig};
+use conclave_muc::{Actor, Affiliation, Change, Origin, RoomConfig};
 use conclave_xmpp::{BareJid, Feature, Fragment, Timestamp};
 use proptest::prelude::*;
 
@@ -68,6 +69,8 @@ enum Action {
     },
     Erase(usize),
     Pack(Option<BareJid>),
+    /// All rooms and accounts have been idle for long.
+    Idle,
     Checkpoint,
     Restart,
 }
@@ -76,6 +79,7 @@ enum Action {
 struct Stored {
     shard: Shard,
     records: Records,
+    generations: SharedGenerations,
 }
 
 impl Stored {
@@ -131,9 +135,27 @@ impl Stored {
             }
             Action::Erase(owner) => self.change_account(AccountStep::Erase(account(owner))),
             Action::Pack(up_to) => self.apply(ShardChange::Pack { up_to }),
+            Action::Idle => self.pass_at(Timestamp(u64::MAX), 1),
             Action::Checkpoint => _ = self.save_and_reload(),
             Action::Restart => self.shard = self.save_and_reload(),
         }
+    }
+
+    /// Begins a pass over the idle data.
+    fn pass_at(&mut self, time: Timestamp, ticks: usize) {
+        let mut pass = IdlePass::default();
+        pass.generations = self.generations.clone();
+        (0..ticks).for_each(|_| pass.tick(&mut self.shard, 0, time));
+    }
+
+    /// Whether the history, the moderation log and the roster are decoded.
+    fn decoded(&self, owner: usize) -> [bool; 3] {
+        let state = self.shard.room(&room(owner)).unwrap().state().unwrap();
+        [
+            state.history.is_decoded(),
+            state.moderated.is_decoded(),
+            self.shard.accounts().data(&account(owner)).contacts.is_decoded(),
+        ]
     }
 
     fn save_and_reload(&mut self) -> Shard {
@@ -179,6 +201,7 @@ fn action() -> impl Strategy<Value = Action> {
         2 => (0..OWNERS, any::<bool>()).prop_map(|(owner, leaves_tombstone)| Action::Destroy { owner, leaves_tombstone }),
         2 => (0..OWNERS).prop_map(Action::Erase),
         4 => prop::sample::select(Vec::from_iter(cursors)).prop_map(Action::Pack),
+        6 => Just(Action::Idle),
         6 => Just(Action::Checkpoint),
         3 => Just(Action::Restart),
     ]
@@ -229,6 +252,88 @@ fn packing_and_talk_leave_a_moderation_log_encoded() {
         assert!(!stored.shard.room(&room(0)).unwrap().state().unwrap().moderated.is_decoded());
         stored.shard = reloaded;
     }
+}
+
+#[test]
+fn idle_lists_are_encoded_again_without_a_write() {
+    const MANY: usize = 150;
+    let mut stored = filled(MANY, 3);
+    for owner in 0..MANY {
+        stored.set(owner, 4, Some(1));
+        stored.act(Action::Talk(owner));
+    }
+    stored.act(Action::Checkpoint);
+    let all_are = |stored: &Stored, expected| (0..MANY).all(|owner| stored.decoded(owner) == expected);
+
+    let said = entry(ShardChange::TeamRevision(0)).time;
+    stored.pass_at(said.plus(599_000), 5);
+    assert!(all_are(&stored, [true, true, false]), "only the accounts are idle");
+
+    stored.pass_at(said.plus(600_000), 4);
+    assert!(!all_are(&stored, [false; 3]), "a tick has visited more than a page");
+    stored.pass_at(said.plus(600_000), 5);
+    assert!(all_are(&stored, [false; 3]));
+    assert_eq!(stored.shard.changes().len(), 1, "a checkpoint has more than the header");
+    stored.save_and_reload();
+}
+
+#[test]
+fn visits_of_all_accounts_leave_rosters_encoded() {
+    let mut stored = filled(OWNERS, 3);
+    stored.act(Action::Pack(None));
+    stored.act(Action::Restart);
+    stored.change_account(AccountStep::Data(account(0), DataChange::Synced(Some(7))));
+    stored.act(Action::Checkpoint);
+
+    let accounts = stored.shard.accounts();
+    assert!(accounts.data(&account(0)).has_team_marks());
+    assert_eq!(accounts.known_to(&account(0)).len(), 3);
+    assert!(accounts.acquaintances(&account(7)).is_empty());
+    assert!(!stored.decoded(0)[2]);
+    assert_eq!(accounts.acquaintances(&account(1)), [account(0), account(2)]);
+}
+
+#[test]
+fn the_shards_of_a_node_share_the_names_of_deleted_accounts_once_they_agree() {
+    let delete = |stored: &mut Stored, number: usize| {
+        let change = SessionChange::Deleted { account: account(number), generation: number as u64 };
+        stored.apply(ShardChange::Session { origin: None, change });
+    };
+    let mut first = Stored::default();
+    let mut second = Stored { generations: first.generations.clone(), ..Stored::default() };
+
+    delete(&mut first, 1);
+    delete(&mut first, 2);
+    delete(&mut second, 1);
+    [&mut first, &mut second].into_iter().for_each(|stored| stored.act(Action::Idle));
+    assert_eq!([&first, &second].map(|stored| stored.shard.accounts().generations().size()), [2, 1]);
+
+    delete(&mut second, 2);
+    [&mut first, &mut second].into_iter().for_each(|stored| stored.act(Action::Idle));
+    assert!(first.shard.accounts().generations().ptr_eq(second.shard.accounts().generations()));
+    second.save_and_reload();
+}
+
+#[test]
+fn a_request_is_forgotten_when_it_is_old_and_all_edges_have_its_answer() {
+    let is_stored = |forgets_answered, acknowledged, age_ms| {
+        let mut stored = Stored::default();
+        let origin = Origin { session: session(), attachment: Default::default(), number: 1, floor: 1, iq: None, presence: None };
+        let request = entry(ShardChange::Account { origin: Some(origin), steps: Vec::new() });
+        let time = request.time.plus(age_ms);
+        let later = ShardEntry { time, acknowledged, forgets_answered, ..entry(ShardChange::TeamRevision(1)) };
+
+        for (index, entry) in (1..).zip([request, later]) {
+            stored.shard.apply(index, &ShardEntry { epoch: 0, number: index, resumes: true, ..entry });
+            stored.save_and_reload();
+        }
+        stored.records.keys().any(|key| key.starts_with(b"repeat/"))
+    };
+
+    assert!(!is_stored(true, 1, 600_000));
+    assert!(is_stored(true, 1, 599_000), "a client may resend it");
+    assert!(is_stored(true, 0, 86_400_000), "an edge may retry it after an outage");
+    assert!(is_stored(false, 1, 86_400_000), "an entry of an earlier level folds as before");
 }
 
 /// A home that starts from a restored backup. Its log commits at once.

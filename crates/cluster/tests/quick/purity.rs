@@ -35,7 +35,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("conclave-accounts", &["conclave-xmpp", "hex", "rpds", "sha2", "thiserror"]),
     (
         "conclave-cluster",
-        &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "hex", "prost", "rpds", "sha2", "thiserror"],
+        &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "hex", "lz4_flex", "prost", "rpds", "sha2", "thiserror"],
     ),
 ];
 

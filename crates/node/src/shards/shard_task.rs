@@ -123,6 +123,7 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
     replica.count_in(shared.replicas.ledger.clone());
     replica.count_rooms_in(shared.replicas.quota.clone(), shard);
     replica.count_writes_in(shared.replicas.unsaved.clone());
+    replica.share_generations_in(shared.replicas.generations.clone());
     replica.set_ring_bytes(shared.ring_bytes);
 
     let task = ShardTask {

@@ -2,6 +2,7 @@
 //! many, but never too few.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
 
 use conclave_muc::steps::counted;
 use conclave_xmpp::{BareJid, Jid};
@@ -27,10 +28,10 @@ struct Reference {
 
 impl NameIndex {
     /// `names_in` returns the addresses to which a room or account refers.
-    pub fn build<'a>(referrers: BTreeSet<BareJid>, names_in: impl Fn(&BareJid) -> Vec<&'a Jid>) -> NameIndex {
+    pub fn build<N: Deref<Target = Jid>>(referrers: BTreeSet<BareJid>, names_in: impl Fn(&BareJid) -> Vec<N>) -> NameIndex {
         let mut references = Vec::new();
         for (referrer, jid) in (0..).zip(counted(referrers.iter())) {
-            references.extend(names_in(jid).into_iter().map(|name| Reference { name: hash(name), referrer }));
+            references.extend(names_in(jid).into_iter().map(|name| Reference { name: hash(&name), referrer }));
         }
         references.sort_unstable();
         references.shrink_to_fit();
@@ -42,7 +43,11 @@ impl NameIndex {
         self.changed.insert(referrer);
     }
 
-    pub fn look_up<'a>(&mut self, account: &BareJid, names_in: impl Fn(&BareJid) -> Vec<&'a Jid>) -> BTreeSet<BareJid> {
+    pub fn look_up<N: Deref<Target = Jid>>(
+        &mut self,
+        account: &BareJid,
+        names_in: impl Fn(&BareJid) -> Vec<N>,
+    ) -> BTreeSet<BareJid> {
         while let Some(referrer) = self.changed.pop_first() {
             self.add(&referrer, names_in(&referrer));
         }
@@ -54,9 +59,9 @@ impl NameIndex {
         counted(referrers.chain(self.added.get(&name).into_iter().flatten())).cloned().collect()
     }
 
-    fn add(&mut self, referrer: &BareJid, names: Vec<&Jid>) {
+    fn add(&mut self, referrer: &BareJid, names: Vec<impl Deref<Target = Jid>>) {
         let position = self.referrers.binary_search(referrer);
-        for name in names.into_iter().map(hash) {
+        for name in names.iter().map(|name| hash(name)) {
             let is_known =
                 position.is_ok_and(|at| self.references.binary_search(&Reference { name, referrer: at as u32 }).is_ok());
             if !is_known {

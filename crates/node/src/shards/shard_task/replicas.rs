@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use conclave_cluster::home::JobResult;
 use conclave_cluster::ledger::Ledger;
 use conclave_cluster::room_quota::RoomQuota;
+use conclave_cluster::shard::idle_data::SharedGenerations;
 use conclave_cluster::unsaved::UnsavedWrites;
 use conclave_cluster::wholeness::AppliedHistory;
 use tokio::sync::mpsc;
@@ -24,6 +25,7 @@ pub struct Replicas {
     /// Counts the rooms, seats and affiliations of each account in these replicas, to enforce the limits per account.
     pub(crate) ledger: Arc<Ledger>,
     pub unsaved: Arc<UnsavedWrites>,
+    pub(crate) generations: SharedGenerations,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
