@@ -27,6 +27,7 @@ pub mod node;
 mod planted;
 #[cfg(debug_assertions)]
 pub mod planted;
+mod rare_events;
 pub mod seed;
 pub mod sessions;
 pub mod shards;

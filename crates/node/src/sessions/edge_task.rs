@@ -10,18 +10,20 @@ use std::time::Duration;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::Bounce;
-use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput};
+use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput, NewHome};
 use conclave_cluster::meta::Meta;
 use conclave_cluster::scores::ScoreVerdict;
 use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
 use conclave_cluster::{Incarnation, ShardMap};
 use conclave_raft::{Leader, LeaderWatch, RaftNode};
 use conclave_xmpp::Feature;
-use futures_util::future::OptionFuture;
+use futures_util::StreamExt as _;
+use futures_util::stream::{BoxStream, unfold};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 
+use crate::rare_events::RareEvents;
 use crate::sessions::homes::Homes;
 use crate::sessions::letters;
 use crate::sessions::resumption::JournalWriter;
@@ -90,7 +92,15 @@ pub fn start(shared: EdgeContext, shard: u16) -> mpsc::UnboundedSender<EdgeComma
     let me = *shared.me.borrow();
     let sessions = ShardSessions::new(shared.sessions.clone(), shard, ticks::wall_clock());
     let driver = EdgeDriver::new(shard, me, sessions, ticks::now());
-    let task = EdgeTask { shared, shard, driver, leader: None, waiting: BTreeMap::new(), streams: Streams::default() };
+    let task = EdgeTask {
+        shared,
+        shard,
+        driver,
+        watches_leader: false,
+        changes: RareEvents::new(),
+        waiting: BTreeMap::new(),
+        streams: Streams::default(),
+    };
     vital::spawn("the edge task of a shard", task.run(receiver));
     inbox
 }
@@ -99,17 +109,37 @@ struct EdgeTask {
     shared: EdgeContext,
     shard: u16,
     driver: EdgeDriver<ShardSessions>,
-    /// Watches who leads the shard; `None` if this node has no replica of it.
-    leader: Option<LeaderWatch>,
+    changes: RareEvents<Change>,
+    /// Whether `changes` tells who leads the shard. That needs a replica on this node.
+    watches_leader: bool,
     /// Requests without an answer, by the session's id and the request's number.
     waiting: BTreeMap<(u64, u64), Waiting>,
     streams: Streams,
 }
 
+enum Change {
+    /// `None` if this node's replica has stopped.
+    Leader(Option<Leader>),
+    Home(NewHome),
+    Me(Incarnation),
+}
+
+/// Ends after it has reported that the replica has stopped.
+fn leader_changes(watch: LeaderWatch) -> BoxStream<'static, Change> {
+    let changes = unfold(Some(watch), async |watch| {
+        let mut watch = watch?;
+        let leader = watch.changed().await;
+        Some((Change::Leader(leader), leader.map(|_| watch)))
+    });
+    changes.boxed()
+}
+
 impl EdgeTask {
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<EdgeCommand>) {
-        let (mut me, journal) = (self.shared.me.clone(), self.shared.journal.clone());
-        let mut announced = self.shared.replicas.announced.watch(self.shard);
+        let journal = self.shared.journal.clone();
+        self.changes.watch(self.shared.replicas.announced.watch(self.shard), |home| Change::Home(*home));
+        self.changes.watch(self.shared.me.clone(), |me| Change::Me(*me));
+
         let mut deadline = self.driver.deadline();
         let alarm = sleep_until(deadline.map_or_else(Instant::now, ticks::at));
         tokio::pin!(alarm);
@@ -129,17 +159,7 @@ impl EdgeTask {
                     }
                     None => return,
                 },
-                Some(leader) = OptionFuture::from(self.leader.as_mut().map(LeaderWatch::changed)) => {
-                    self.at_one_moment(&journal, |task| task.note_leader(leader));
-                }
-                Ok(()) = announced.changed() => {
-                    let home = *announced.borrow_and_update();
-                    self.at_one_moment(&journal, |task| task.driver.note_home(home, ticks::now()));
-                }
-                Ok(()) = me.changed() => {
-                    let me = *me.borrow_and_update();
-                    self.at_one_moment(&journal, |task| task.driver.note_me(me, ticks::now()));
-                }
+                Some(change) = self.changes.next() => self.at_one_moment(&journal, |task| task.note(change)),
                 () = &mut alarm, if deadline.is_some() => self.at_one_moment(&journal, EdgeTask::wake),
             }
             self.carry_out();
@@ -165,6 +185,14 @@ impl EdgeTask {
         step(self);
         self.carry_out();
         self.driver.position().inspect(|position| journal.set_position(self.shard, *position));
+    }
+
+    fn note(&mut self, change: Change) {
+        match change {
+            Change::Leader(leader) => self.note_leader(leader),
+            Change::Home(home) => self.driver.note_home(home, ticks::now()),
+            Change::Me(me) => self.driver.note_me(me, ticks::now()),
+        }
     }
 
     fn execute(&mut self, command: EdgeCommand) {
@@ -207,7 +235,7 @@ impl EdgeTask {
 
     fn note_leader(&mut self, leader: Option<Leader>) {
         if leader.is_none() {
-            self.leader = None;
+            self.watches_leader = false;
         }
         let leader = leader.and_then(|leader| match leader {
             Leader::Other(node) => u32::try_from(node.0).ok(),
@@ -218,13 +246,16 @@ impl EdgeTask {
     }
 
     fn wake(&mut self) {
-        if self.leader.is_none() && !self.driver.is_subscribed() {
-            let group = self.shared.raft.group(conclave_raft::GroupId(1 + u32::from(self.shard)));
-            self.leader = group.map(|group| group.leader());
-            if let Some(leader) = &self.leader {
-                self.note_leader(Some(leader.now()));
-            }
+        if !self.watches_leader
+            && !self.driver.is_subscribed()
+            && let Some(group) = self.shared.raft.group(conclave_raft::GroupId(1 + u32::from(self.shard)))
+        {
+            let watch = group.leader();
+            self.watches_leader = true;
+            self.note_leader(Some(watch.now()));
+            self.changes.add(leader_changes(watch));
         }
+
         let replicas = {
             let meta = self.shared.meta.borrow();
             self.driver.note_seat_repairs(meta.has(Feature::SeatRepairs));

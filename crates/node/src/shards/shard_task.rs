@@ -32,6 +32,7 @@ use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
 use crate::membership::Cluster;
+use crate::rare_events::RareEvents;
 use crate::shards::backend::Asker;
 use crate::shards::home_terms::{HomeTerms, backend_settings_of};
 use crate::shards::letters;
@@ -204,7 +205,11 @@ const TEND: Duration = Duration::from_secs(60 * 60);
 
 impl ShardTask {
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<ToShard>, mut applied: Applied) {
-        let (mut meta, mut me, mut terms) = (self.shared.lives.clone(), self.shared.me.clone(), self.shared.terms.clone());
+        let mut changes = RareEvents::new();
+        changes.watch(self.shared.lives.clone(), |_| Event::Meta);
+        changes.watch(self.shared.terms.clone(), |_| Event::Terms);
+        changes.watch(self.shared.me.clone(), |_| Event::Me);
+
         let mut leader = self.group.leader();
         let alarm = sleep_until(ticks::next(TICK));
         tokio::pin!(alarm);
@@ -218,9 +223,7 @@ impl ShardTask {
                 step = applied.next() => step.map_or(Event::Stopped, Event::Step),
                 change = leader.changed() => change.map_or(Event::Stopped, Event::Leader),
                 Some((round, passed)) = OptionFuture::from(self.barrier.as_mut()) => Event::Barrier(round, passed),
-                Ok(()) = meta.changed() => Event::Meta,
-                Ok(()) = terms.changed() => Event::Terms,
-                Ok(()) = me.changed() => Event::Me,
+                Some(change) = changes.next() => change,
                 word = inbox.recv() => word.map_or(Event::Stopped, Event::Word),
                 () = &mut alarm => Event::Tick,
             };

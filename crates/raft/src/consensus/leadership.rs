@@ -102,7 +102,7 @@ fn view(replica: &Replica) -> View {
             let other = server.current_leader.map(NodeId).filter(|leader| *leader != us);
             return View::Known(other.map_or(Leader::Nobody, Leader::Other));
         }
-        (server.vote, server.membership_config.voter_ids().all(|voter| voter == us.0))
+        (server.vote, server.membership_config.membership().get_joint_config().iter().flatten().all(|voter| *voter == us.0))
     };
     let acknowledged = {
         let metrics = replica.metrics.borrow_watched();
