@@ -271,10 +271,7 @@ impl Shard {
                 self.answer(Some(origin), noted, &mut frame);
             }
         }
-        if entry.forgets_answered {
-            // Time alone would not do: after a long outage, an edge retries the requests whose answers it has missed.
-            self.repeats.forget_up_to(entry.acknowledged.min(index - 1), index, self.time);
-        }
+        self.repeats.forget_answered(entry, index, self.time);
         self.review_lasting_requests();
         // Add the `Archived::Ended` records last. If the entry also has a message, the archive requires that message to come
         // first.

@@ -12,12 +12,24 @@ pub(super) struct Absent {
     until: BTreeMap<u32, Option<u64>>,
     /// When the adoption of each dead node's sessions counts as stalled, likewise.
     stalls_at: BTreeMap<u32, Option<u64>>,
+    /// Whether a node has been declared dead since the home's last entry. In a quiet shard, that outlasts the grace period.
+    is_unlogged: bool,
 }
 
 impl Absent {
     /// Records that a node was declared dead, and restarts its grace period.
     pub fn gone(&mut self, node: u32) {
         self.until.insert(node, None);
+        self.is_unlogged = true;
+    }
+
+    /// Whether the next entry must protect the earlier requests, because clients of a dead node may resend them.
+    pub fn protects_requests(&self) -> bool {
+        self.is_unlogged || !self.until.is_empty()
+    }
+
+    pub fn note_entry(&mut self) {
+        self.is_unlogged = false;
     }
 
     /// Records that a session moves away from an ended incarnation of `node`. Each session does so once, which bounds the wait.
@@ -63,6 +75,10 @@ mod tests {
         assert_eq!(absent.nodes().collect::<Vec<_>>(), [8], "it has been back meanwhile");
         absent.tick(2499, 500);
         assert_eq!(absent.nodes().count(), 0);
+
+        assert!(absent.protects_requests(), "the log has no entry since");
+        absent.note_entry();
+        assert!(!absent.protects_requests());
     }
 
     #[test]

@@ -35,8 +35,8 @@ pub struct ShardEntry {
     pub drops_events: bool,
     /// Whether rooms that end go to the trash, and a rewind of the time makes files younger. Since feature level 21.
     pub trashes: bool,
-    /// Whether the shard forgets old requests up to `acknowledged`. No edge retries those, because it has their answers. Since
-    /// feature level 21.
+    /// Whether the shard forgets old requests up to `acknowledged`. False after the end of a node, which protects all
+    /// earlier requests. Since feature level 21.
     pub forgets_answered: bool,
     /// The change that this entry makes to the shard.
     pub change: ShardChange,

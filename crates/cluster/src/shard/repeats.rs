@@ -2,18 +2,20 @@
 //! retries it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use conclave_muc::Origin;
 use conclave_xmpp::{FullJid, Session, Timestamp};
 
 use crate::planted::{self, Bug};
+use crate::shard::entry::ShardEntry;
 
 /// The maximum number of unanswered requests of one session. Only unanswered requests are retried. So the shard keeps the same
 /// count of request numbers per session to detect retries.
 pub const UNANSWERED_MAX: usize = 64;
 
-/// How long the shard keeps a session's request numbers while an edge may lack the answer. It is counted in log entries after the
-/// session's last entry. An edge retries within seconds, and a shard logs fewer entries than this in that time.
+/// How long the shard keeps a session's request numbers at most. It is counted in log entries after the session's last entry.
+/// An edge retries within seconds, and a shard logs fewer entries than this in that time.
 const REMEMBERED_ENTRIES: u64 = 100_000;
 
 /// The minimum time for which the shard keeps a session's request numbers, if sessions are resumable. A resuming client resends
@@ -30,6 +32,8 @@ pub struct Repeats {
     renewed: Vec<Session>,
     /// The ids of sessions that have expired from memory. Their records must still be deleted from the state store.
     forgotten: Vec<u64>,
+    /// The index since which all entries have had `forgets_answered`; `None` if the newest lacks it.
+    pub(crate) undisturbed_since: Option<u64>,
 }
 
 /// The logged requests of one session.
@@ -152,20 +156,33 @@ impl Repeats {
 
     fn forget(&mut self, index: u64, now: Timestamp) {
         if let Some(last) = index.checked_sub(REMEMBERED_ENTRIES) {
-            self.forget_up_to(last, index, now);
+            self.forget_among(0..=last, index, now);
         }
     }
 
-    /// Forgets the sessions that have had no entry after the index `last`, unless their clients may still resend a request.
-    /// `index` and `now` are those of the current entry.
-    pub(super) fn forget_up_to(&mut self, last: u64, index: u64, now: Timestamp) {
-        debug_assert!(last < index, "a renewed record would expire again at once");
+    /// Forgets old requests whose answers all edges have. Time alone would not do: an edge retries after any outage.
+    ///
+    /// Requests from before the end of a node wait for [`REMEMBERED_ENTRIES`]. That node may have died without acknowledging them,
+    /// and a sleeping phone resends them hours later.
+    pub(super) fn forget_answered(&mut self, entry: &ShardEntry, index: u64, now: Timestamp) {
+        if entry.forgets_answered {
+            let first = *self.undisturbed_since.get_or_insert(index);
+            self.forget_among(first..=entry.acknowledged.min(index - 1), index, now);
+        } else {
+            self.undisturbed_since = None;
+        }
+    }
+
+    /// Forgets the sessions whose newest entry is one of `entries`, unless their clients may still resend a request. `index` and
+    /// `now` are those of the current entry.
+    fn forget_among(&mut self, entries: RangeInclusive<u64>, index: u64, now: Timestamp) {
+        debug_assert!(!entries.contains(&index), "a renewed record would expire again at once");
         debug_assert_eq!(self.by_age.len(), self.sessions.len(), "each session has one age");
 
         let is_recent = |logged: &Logged| logged.time.0 > 0 && logged.time.plus(REMEMBERED_MS) > now;
-        while let Some((newest, session)) = self.by_age.first() {
+        while let Some((newest, session)) = self.by_age.range((*entries.start(), 0)..).next() {
             let is_needed = || self.sessions.get(session).is_some_and(is_recent) && !planted::is(Bug::RepeatsForgotten);
-            if *newest > last || is_needed() {
+            if !entries.contains(newest) || is_needed() {
                 return;
             }
             let session = *session;

@@ -29,6 +29,7 @@ pub fn encode_head(shard: &Shard) -> Vec<u8> {
         backend: events::encode_state(&shard.backend),
         team_revision: shard.team_revision,
         last_trashed: shard.trash.last_id,
+        undisturbed_since: shard.repeats.undisturbed_since,
     }
     .encode_to_vec()
 }
@@ -51,6 +52,7 @@ pub fn load_head(shard: &mut Shard, bytes: &[u8]) -> Result<(), Undecodable> {
     shard.backend = events::decode_state(&head.backend)?;
     shard.team_revision = head.team_revision;
     shard.trash.last_id = head.last_trashed;
+    shard.repeats.undisturbed_since = head.undisturbed_since;
     Ok(())
 }
 

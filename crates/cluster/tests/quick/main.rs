@@ -39,6 +39,7 @@ mod privileges;
 mod purity;
 mod reconciliation;
 mod released_log;
+mod request_expiry;
 mod resumed;
 mod room_quota;
 mod samples;

@@ -15,7 +15,7 @@ use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::shard::idle_data::{IdlePass, SharedGenerations};
 use conclave_cluster::shard::packing::PackCursor;
 use conclave_muc::change::{Announcement, Destruction, Item, Moderation, WholeRoom};
-use conclave_muc::{Actor, Affiliation, Change, Origin, RoomConfig};
+use conclave_muc::{Actor, Affiliation, Change, RoomConfig};
 use conclave_xmpp::{BareJid, Feature, Fragment, Timestamp};
 use proptest::prelude::*;
 
@@ -312,28 +312,6 @@ fn the_shards_of_a_node_share_the_names_of_deleted_accounts_once_they_agree() {
     [&mut first, &mut second].into_iter().for_each(|stored| stored.act(Action::Idle));
     assert!(first.shard.accounts().generations().ptr_eq(second.shard.accounts().generations()));
     second.save_and_reload();
-}
-
-#[test]
-fn a_request_is_forgotten_when_it_is_old_and_all_edges_have_its_answer() {
-    let is_stored = |forgets_answered, acknowledged, age_ms| {
-        let mut stored = Stored::default();
-        let origin = Origin { session: session(), attachment: Default::default(), number: 1, floor: 1, iq: None, presence: None };
-        let request = entry(ShardChange::Account { origin: Some(origin), steps: Vec::new() });
-        let time = request.time.plus(age_ms);
-        let later = ShardEntry { time, acknowledged, forgets_answered, ..entry(ShardChange::TeamRevision(1)) };
-
-        for (index, entry) in (1..).zip([request, later]) {
-            stored.shard.apply(index, &ShardEntry { epoch: 0, number: index, resumes: true, ..entry });
-            stored.save_and_reload();
-        }
-        stored.records.keys().any(|key| key.starts_with(b"repeat/"))
-    };
-
-    assert!(!is_stored(true, 1, 600_000));
-    assert!(is_stored(true, 1, 599_000), "a client may resend it");
-    assert!(is_stored(true, 0, 86_400_000), "an edge may retry it after an outage");
-    assert!(is_stored(false, 1, 86_400_000), "an entry of an earlier level folds as before");
 }
 
 /// A home that starts from a restored backup. Its log commits at once.
