@@ -1,11 +1,10 @@
 //! A roster that stays encoded while its account is offline.
 
 use std::fmt;
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::ops::{Deref, DerefMut};
 
-use conclave_xmpp::BareJid;
 use conclave_xmpp::lazy::Lazy;
+use conclave_xmpp::{BareJid, Jid};
 
 use crate::SharedMap;
 use crate::features::roster::Contact;
@@ -19,15 +18,15 @@ pub struct LazyRoster(Lazy<Contacts, Summary>);
 #[derive(Clone)]
 struct Summary {
     /// One for each contact.
-    fingerprints: Box<[u16]>,
+    fingerprints: Box<[u32]>,
     has_team_marks: bool,
 }
 
 impl LazyRoster {
     /// `decode` must always give `contacts`.
     pub fn encoded(contacts: &Contacts, decode: impl Fn() -> Contacts + Send + Sync + 'static) -> LazyRoster {
-        let fingerprints = contacts.entries().iter().map(|(jid, _)| fingerprint(jid)).collect();
-        LazyRoster(Lazy::encoded(Summary { fingerprints, has_team_marks: has_team_marks(contacts) }, decode))
+        let summary = Summary { fingerprints: fingerprints(contacts).into(), has_team_marks: has_team_marks(contacts) };
+        LazyRoster(Lazy::encoded(summary, decode))
     }
 
     /// The number of contacts.
@@ -56,6 +55,16 @@ impl LazyRoster {
         self.0.to_value()
     }
 
+    /// An equal roster whose use leaves this one encoded.
+    pub(crate) fn decoded_copy(&self) -> LazyRoster {
+        LazyRoster(self.to_map().into())
+    }
+
+    /// The [`fingerprint`] of each contact.
+    pub(crate) fn fingerprints(&self) -> Vec<u32> {
+        self.0.summary().map_or_else(|| fingerprints(self), |summary| summary.fingerprints.to_vec())
+    }
+
     /// False only if `jid` is no contact.
     pub(crate) fn may_have(&self, jid: &BareJid) -> bool {
         self.0.summary().is_none_or(|summary| summary.fingerprints.contains(&fingerprint(jid)))
@@ -70,8 +79,14 @@ fn has_team_marks(contacts: &Contacts) -> bool {
     contacts.entries().iter().any(|(_, contact)| contact.team.is_some())
 }
 
-fn fingerprint(jid: &BareJid) -> u16 {
-    BuildHasherDefault::<DefaultHasher>::default().hash_one(jid) as u16
+fn fingerprints(contacts: &Contacts) -> Vec<u32> {
+    contacts.entries().iter().map(|(jid, _)| fingerprint(jid)).collect()
+}
+
+/// FNV-1a of the localpart. The domain is left out, because it can have several spellings.
+pub fn fingerprint(jid: &Jid) -> u32 {
+    let bytes = jid.local().unwrap_or_default().bytes();
+    bytes.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }
 
 impl Deref for LazyRoster {

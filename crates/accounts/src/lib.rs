@@ -38,7 +38,7 @@ pub use data::{AccountData, DataChange, Profile};
 pub use decision::{AccountDirectory, Circumstances, Decision, disk_full};
 pub use features::vcard;
 pub use full_name::{FullName, is_forbidden_in_names};
-pub use lazy_roster::LazyRoster;
+pub use lazy_roster::{LazyRoster, fingerprint};
 pub use outbox::{Content, Envelope};
 pub use query::{AccountIq, Payloads, QueryOutcome};
 pub use remote::RemoteStanza;

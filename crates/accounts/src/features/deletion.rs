@@ -6,7 +6,7 @@ use conclave_xmpp::{BareJid, Jid, PresenceKind};
 use super::presence;
 use super::roster::{self, Contact};
 use super::subscription::{self, Subscription};
-use crate::{AccountData, BoundSession, BoundSessions, DataChange, Decision, Delivery};
+use crate::{AccountData, BoundSession, BoundSessions, DataChange, Decision, Delivery, fingerprint};
 
 impl BoundSessions {
     /// The accounts of this shard that have granted something to `deleted`, or expect something from it.
@@ -16,7 +16,10 @@ impl BoundSessions {
         let all = by_data.map(|(account, _)| account.clone()).chain(by_session.map(|bound| bound.session.jid.to_bare()));
         let found: Vec<BareJid> = all.filter(|account| account != deleted).collect();
 
-        debug_assert!(found.iter().all(|account| self.known_to(account).contains(deleted)), "{deleted} is not listed as known");
+        debug_assert!(
+            found.iter().all(|account| self.known_to(account).contains(&fingerprint(deleted))),
+            "{deleted} is not listed as known"
+        );
         found
     }
 
@@ -27,15 +30,15 @@ impl BoundSessions {
         account != deleted && (by_data || by_session)
     }
 
-    /// All addresses with which `account` may be [acquainted](Self::is_acquainted).
-    pub fn known_to(&self, account: &BareJid) -> Vec<BareJid> {
+    /// The [`fingerprint`] of each address with which `account` may be [acquainted](Self::is_acquainted).
+    pub fn known_to(&self, account: &BareJid) -> Vec<u32> {
         let states = self.of(account).filter_map(|bound| bound.state.as_deref());
-        let mut known: Vec<BareJid> = states.flat_map(|state| &state.directed).map(Jid::to_bare).collect();
+        let mut known: Vec<u32> = states.flat_map(|state| &state.directed).map(fingerprint).collect();
 
         if let Some(data) = self.stored_data(account) {
-            known.extend(data.contacts.to_map().entries().iter().map(|(contact, _)| contact.clone()));
-            known.extend(data.requests.entries().iter().map(|(sender, _)| sender.clone()));
-            known.extend(data.subscribers.entries().iter().map(|((_, subscriber), _)| subscriber.clone()));
+            known.extend(data.contacts.fingerprints());
+            known.extend(data.requests.entries().iter().map(|(sender, _)| fingerprint(sender)));
+            known.extend(data.subscribers.entries().iter().map(|((_, subscriber), _)| fingerprint(subscriber)));
         }
         known
     }

@@ -61,7 +61,9 @@ impl AccountData {
 }
 
 pub(super) fn apply(decision: &mut Decision, account: &BareJid, grants: &TeamGrants, progress: &mut Progress) {
-    let before = decision.data(account);
+    // A new home visits all members, and should not leave their rosters decoded.
+    let mut before = decision.data(account);
+    before.contacts = before.contacts.decoded_copy();
     let mut plan = RosterPlan { account, before: &before, size: None, changes: Vec::new(), progress };
 
     // Removals go first, because they make room.

@@ -2,10 +2,10 @@
 //! many, but never too few.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Deref;
 
+use conclave_accounts::fingerprint;
 use conclave_muc::steps::counted;
-use conclave_xmpp::{BareJid, Jid};
+use conclave_xmpp::BareJid;
 
 #[derive(Debug, Default)]
 pub(super) struct NameIndex {
@@ -27,11 +27,11 @@ struct Reference {
 }
 
 impl NameIndex {
-    /// `names_in` returns the addresses to which a room or account refers.
-    pub fn build<N: Deref<Target = Jid>>(referrers: BTreeSet<BareJid>, names_in: impl Fn(&BareJid) -> Vec<N>) -> NameIndex {
+    /// `names_in` returns the fingerprints of the addresses to which a room or account refers.
+    pub fn build(referrers: BTreeSet<BareJid>, names_in: impl Fn(&BareJid) -> Vec<u32>) -> NameIndex {
         let mut references = Vec::new();
         for (referrer, jid) in (0..).zip(counted(referrers.iter())) {
-            references.extend(names_in(jid).into_iter().map(|name| Reference { name: hash(&name), referrer }));
+            references.extend(names_in(jid).into_iter().map(|name| Reference { name, referrer }));
         }
         references.sort_unstable();
         references.shrink_to_fit();
@@ -43,25 +43,21 @@ impl NameIndex {
         self.changed.insert(referrer);
     }
 
-    pub fn look_up<N: Deref<Target = Jid>>(
-        &mut self,
-        account: &BareJid,
-        names_in: impl Fn(&BareJid) -> Vec<N>,
-    ) -> BTreeSet<BareJid> {
+    pub fn look_up(&mut self, account: &BareJid, names_in: impl Fn(&BareJid) -> Vec<u32>) -> BTreeSet<BareJid> {
         while let Some(referrer) = self.changed.pop_first() {
             self.add(&referrer, names_in(&referrer));
         }
 
-        let name = hash(account);
+        let name = fingerprint(account);
         let first = self.references.partition_point(|reference| reference.name < name);
         let references = self.references[first..].iter().take_while(|reference| reference.name == name);
         let referrers = references.map(|reference| &self.referrers[reference.referrer as usize]);
         counted(referrers.chain(self.added.get(&name).into_iter().flatten())).cloned().collect()
     }
 
-    fn add(&mut self, referrer: &BareJid, names: Vec<impl Deref<Target = Jid>>) {
+    fn add(&mut self, referrer: &BareJid, names: Vec<u32>) {
         let position = self.referrers.binary_search(referrer);
-        for name in names.iter().map(|name| hash(name)) {
+        for name in names {
             let is_known =
                 position.is_ok_and(|at| self.references.binary_search(&Reference { name, referrer: at as u32 }).is_ok());
             if !is_known {
@@ -69,10 +65,4 @@ impl NameIndex {
             }
         }
     }
-}
-
-/// FNV-1a of the localpart. The domain is left out, because it can have several spellings.
-fn hash(jid: &Jid) -> u32 {
-    let bytes = jid.local().unwrap_or_default().bytes();
-    bytes.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }

@@ -1,7 +1,7 @@
 //! Finds the rooms and accounts that have traces of a deleted account. A single deletion scans the shard. For a series, the home
 //! builds indexes and keeps them for a minute, so they cost an idle shard no memory.
 
-use conclave_accounts::AccountStep;
+use conclave_accounts::{AccountStep, fingerprint};
 use conclave_muc::steps::counted;
 use conclave_muc::{Change, Room};
 use conclave_xmpp::BareJid;
@@ -36,7 +36,8 @@ impl TraceSearch {
         let candidates: Vec<&Room> = if self.searches <= SCANS_MAX {
             counted(shard.rooms.values()).collect()
         } else {
-            let names_in = |room: &BareJid| shard.room(room).map(Room::known_accounts).unwrap_or_default();
+            let names_in =
+                |room: &BareJid| shard.room(room).into_iter().flat_map(Room::known_accounts).map(fingerprint).collect();
             let index = self.rooms.get_or_insert_with(|| NameIndex::build(shard.rooms.keys().cloned().collect(), names_in));
             index.look_up(deleted, names_in).iter().filter_map(|room| shard.room(room)).collect()
         };
