@@ -114,9 +114,7 @@ impl Layout {
 
 /// The resident memory of this process, without the program's file.
 pub fn anonymous_bytes() -> Option<u64> {
-    let status = fs::read_to_string("/proc/self/status").ok()?;
-    let kib = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?.split_whitespace().next()?;
-    kib.parse::<u64>().ok().map(|kib| kib * 1024)
+    super::metrics::process::status_bytes("RssAnon:")
 }
 
 pub fn register_gauges(metrics: &Metrics) {

@@ -5,7 +5,7 @@
 
 mod format;
 mod histogram;
-mod process;
+pub(super) mod process;
 mod reasons;
 mod samples;
 #[cfg(test)]

@@ -67,6 +67,11 @@ fn line(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?.parse().ok()
 }
 
+/// A size in `/proc/self/status`, in bytes.
+pub fn status_bytes(name: &str) -> Option<u64> {
+    Some(line(&fs::read_to_string("/proc/self/status").ok()?, name)? * 1024)
+}
+
 impl Collector for Process {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
@@ -80,7 +85,7 @@ impl Collector for Process {
             let started = ConstGauge::new(booted + stat.started);
             one("process_start_time", "Start time of the process since unix epoch in seconds.", Some(Unit::Seconds), &started)?;
         }
-        let resident = line(&read("/proc/self/status"), "VmRSS:").unwrap_or(0) * 1024;
+        let resident = status_bytes("VmRSS:").unwrap_or(0);
         // Do not count the descriptor that `read_dir` itself holds.
         let open = fs::read_dir("/proc/self/fd").map_or(0, |files| files.count().saturating_sub(1)) as u64;
         for (name, help, unit, value) in [
