@@ -1,6 +1,7 @@
 //! `cluster remove` beside small and hung disks, and with mistakes.
 
 use std::fs;
+use std::time::{Duration, Instant};
 
 use conclave_preload::Orders;
 use conclave_server::admin::cluster::ClusterStatus;
@@ -10,6 +11,9 @@ use crate::archive::{log_in, make_room, texts};
 use crate::common::CONCLAVE;
 use crate::common::files::{WITH_UPLOADS, web};
 use crate::faulty_disk::{self, nearly_full};
+
+/// A replica may lack entries of this age, and still count as whole.
+const APPLY_DELAY: Duration = Duration::from_millis(5500);
 
 fn is_moving(status: &ClusterStatus) -> bool {
     status.groups.iter().any(|group| group.shard.is_some() && group.is_moving())
@@ -24,6 +28,7 @@ fn a_removal_needs_space_and_can_be_cancelled_while_the_node_serves() {
     let small = cluster.admin(4);
     let mut owner = make_room(cluster.node(3));
     let slot = owner.upload(web(cluster.node(3)), b"picture");
+    let uploaded = Instant::now();
 
     for words in ["9", "9 --dry-run", "9 --cancel"] {
         small.fails(&format!("cluster remove {words}"), "there is no node 9");
@@ -36,6 +41,7 @@ fn a_removal_needs_space_and_can_be_cancelled_while_the_node_serves() {
     small.succeeds("cluster remove 3 --cancel", "is not being removed");
 
     // The receiver cannot fetch the upload, and then another program fills its disk.
+    std::thread::sleep(APPLY_DELAY.saturating_sub(uploaded.elapsed()));
     let drafts = cluster[4].data.join("files/drafts");
     fs::create_dir_all(cluster[4].data.join("files")).and_then(|()| fs::write(&drafts, "")).unwrap();
     small.succeeds("cluster remove 3", "is being removed");
