@@ -28,7 +28,7 @@ fn haproxy_names_its_clients_and_takes_them_through_a_drain_and_a_crash() {
     assert_eq!(state, "NOLB");
     assert_fails_over(&dev, &proxy, &mut occupant);
 
-    signal_the_holder(&dev, Signal::KILL);
+    kill_the_holder(&dev);
     assert_fails_over(&dev, &proxy, &mut occupant);
 }
 
@@ -53,7 +53,7 @@ fn nginx_names_its_clients_and_takes_them_through_a_drain_and_a_crash() {
     drain(&dev);
     assert_fails_over(&dev, &proxy, &mut occupant);
 
-    signal_the_holder(&dev, Signal::KILL);
+    kill_the_holder(&dev);
     assert_fails_over(&dev, &proxy, &mut occupant);
 }
 
@@ -104,6 +104,12 @@ fn drain(dev: &Dev) -> usize {
     let node = holder(dev);
     dev.on(node, &["cluster", "drain", "--self", "--when-safe", "--wait"]);
     node
+}
+
+/// Returns when the process has gone. Until then its port can accept a connection, which no proxy retries at another node.
+fn kill_the_holder(dev: &Dev) {
+    signal_the_holder(dev, Signal::KILL);
+    within(STEP_LIMIT, "the end of the node", || dev.said().contains("was killed").then_some(()));
 }
 
 /// Returns the id of the process.
