@@ -2,16 +2,20 @@
 
 use conclave_xmpp::{DataForm, Element, Field, FormError, FormKind, ns};
 
-use crate::config::{RoomConfig, fully_named, short_name};
+use super::RoomHead;
+use crate::config::{AllowPm, RoomConfig, fully_named, short_name};
 use crate::request::Service;
 
 /// The names of ejabberd, and ours.
-const RENAMED: [(&str, &str); 3] =
-    [("mam", "enablearchiving"), ("public_list", "showoccupants"), ("allow_user_invites", "allowinvites")];
+const RENAMED: [(&str, &str); 3] = [("mam", ARCHIVING), ("public_list", "showoccupants"), ("allow_user_invites", "allowinvites")];
+
+const ARCHIVING: &str = "enablearchiving";
+
+/// ejabberd's field for those whom a visitor may send private messages.
+const WHISPERS_OF_VISITORS: &str = "allow_private_messages_from_visitors";
 
 /// Fields of ejabberd or of a higher feature level, each with a value that loses nothing, because Conclave behaves like that anyway.
-const NEUTRAL: [(&str, &str); 10] = [
-    ("allow_private_messages_from_visitors", "anyone"),
+const NEUTRAL: [(&str, &str); 9] = [
     ("allow_query_users", "1"),
     ("allow_subscription", "0"),
     ("allow_visitor_nickchange", "1"),
@@ -48,10 +52,14 @@ pub(super) struct Translation {
 pub(super) fn translate(form: &Element, service: &Service) -> Result<Translation, FormError> {
     let mut fields = DataForm::parse(form)?.fields;
     for field in &mut fields {
-        let name = short_name(&field.var);
-        field.var = RENAMED.iter().find(|(theirs, _)| *theirs == name).map_or(name, |(_, ours)| ours).to_owned();
+        field.var = our_name(&field.var).to_owned();
         field.values.retain(|value| !value.is_empty());
     }
+
+    let restricts_visitors = |field: &Field| field.var == WHISPERS_OF_VISITORS && field.values.iter().any(|to| to != "anyone");
+    let may_visitors_whisper = !fields.iter().any(restricts_visitors);
+    fields.retain(|field| field.var != WHISPERS_OF_VISITORS);
+
     let mut take = |name| {
         let at = fields.iter().position(|field| field.var == name && field.boolean().is_ok())?;
         fields.remove(at).boolean().ok()
@@ -66,12 +74,43 @@ pub(super) fn translate(form: &Element, service: &Service) -> Result<Translation
     config.moderated &= all_have_voice != Some(true);
     config.persistent = true;
     if allows_pm == Some(false) {
-        config.allow_pm = crate::config::AllowPm::Nobody;
+        config.allow_pm = AllowPm::Nobody;
+    }
+    if !may_visitors_whisper && config.allow_pm == AllowPm::Anyone {
+        config.allow_pm = AllowPm::Participants;
     }
     if has_password == Some(true) && config.secret.is_none() {
         translation.dangers.push("the room needs a password, but the form has no usable one".to_owned());
     }
     Ok(translation)
+}
+
+fn our_name(var: &str) -> &str {
+    let name = short_name(var);
+    RENAMED.iter().find(|(theirs, _)| *theirs == name).map_or(name, |(_, ours)| ours)
+}
+
+fn is_about_archiving(field: &Element) -> bool {
+    field.attribute("var").is_some_and(|var| our_name(var) == ARCHIVING)
+}
+
+impl RoomHead {
+    /// Whether the form says if the room has an archive. A server without archives has no such field.
+    pub fn has_archiving_field(&self) -> bool {
+        self.form.children().any(is_about_archiving)
+    }
+
+    /// The same head, with a form that turns the archive off.
+    #[must_use]
+    pub fn without_archive(&self) -> RoomHead {
+        let others = self.form.children().filter(|field| !is_about_archiving(field)).cloned();
+        let off = Element::new("field", ns::DATA)
+            .with("var", &format!("muc#roomconfig_{ARCHIVING}"))
+            .with_child(Element::new("value", ns::DATA).with_text("0"));
+
+        let form = Element::new("x", ns::DATA).with_some("type", self.form.attribute("type"));
+        RoomHead { form: form.with_children(others).with_child(off), ..self.clone() }
+    }
 }
 
 impl Translation {

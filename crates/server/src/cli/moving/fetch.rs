@@ -14,15 +14,22 @@ use conclave_muc::moving::RoomHead;
 use conclave_xmpp::BareJid;
 use indicatif::ProgressBar;
 
-use self::archive::ArchiveCopy;
+use self::archive::{ArchiveCopy, OldArchive};
 use self::old_server::OldServer;
 use super::folder::{ROOMS, files_in, path_of};
 use super::report::{Fate, Kind, Remark, Report};
+use super::room_file::RoomWriter;
 use super::{Failure, progress};
 use crate::admin::call::CliError;
+use crate::cli::bulk::NodeDisk;
 
 const HELP: &str = "Needs no node. The password comes from --password-file, CONCLAVE_PASSWORD or a prompt. Run the command again \
 to continue after an interruption, or to add new messages. Exits with 1 if a room cannot be read; that room keeps its earlier file.";
+
+const NO_ARCHIVE: &str = "the old server offers no archive (XEP-0313) of the room, so it gets none here; `conclave room set ROOM \
+enablearchiving=1` turns it on";
+const LOST_ARCHIVE: &str = "the old server no longer offers an archive (XEP-0313) of the room. Its file keeps the earlier messages, \
+so it gets an archive here; `conclave room set ROOM enablearchiving=0` turns it off";
 
 #[derive(Args, Debug)]
 #[command(after_help = HELP)]
@@ -110,7 +117,15 @@ impl Fetch<'_> {
         head.subject = self.server.join(&head.jid, head::option(&head.form, "roomsecret").as_deref())?;
         let mut copy = ArchiveCopy::begin(self.folder, &head)?;
         let show = |count| self.bar.set_message(format!("fetching rooms ({count} messages of this one)"));
-        copy.extend(&mut self.server, self.report, show)?;
-        Ok(copy.keep(self.report)?)
+        if copy.extend(&mut self.server, show)? == OldArchive::Read {
+            return Ok(copy.keep(self.report)?);
+        }
+        if !copy.is_empty() {
+            self.report.note(Remark::Warning, &head.jid, LOST_ARCHIVE);
+            return Ok(copy.keep(self.report)?);
+        }
+
+        self.report.note(Remark::Warning, &head.jid, NO_ARCHIVE);
+        Ok(RoomWriter::create(self.folder, &head.without_archive(), &NodeDisk::usual())?.keep()?)
     }
 }

@@ -36,6 +36,11 @@ impl RoomReader {
         }
     }
 
+    /// Whether the file has no message. It tells that only before the first one is read.
+    pub fn is_empty(&self) -> bool {
+        self.first.is_none()
+    }
+
     /// Puts the present line before a text.
     pub fn here(&self, what: String) -> String {
         self.file.error(what).to_string()

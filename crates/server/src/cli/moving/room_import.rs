@@ -105,6 +105,12 @@ fn check_room<'a>(
         return Err(format!("the rooms of this cluster are at {}, and domains cannot be renamed", terms.service_domain).into());
     }
     let present = take_step(node, head, ImportStep::Check)?;
+    if reader.is_empty() && !head.has_archiving_field() {
+        let text = "the file does not say whether the room had an archive, and it gets one here; `conclave room set ROOM \
+                    enablearchiving=0` turns it off";
+        report.note(Remark::Warning, &head.jid, text);
+    }
+
     let messages = check_messages(&head.jid, reader, &present, terms, report)?;
     present.losses.iter().for_each(|loss| report.note(Remark::Loss, &head.jid, loss));
     for danger in &present.dangers {

@@ -11,7 +11,7 @@ use crate::admin::call::CliError;
 use crate::cli::bulk::NodeDisk;
 use crate::cli::moving::Failure;
 use crate::cli::moving::folder::{ROOMS, path_of};
-use crate::cli::moving::report::{Fate, Kind, Remark, Report};
+use crate::cli::moving::report::{Fate, Kind, Report};
 use crate::cli::moving::room_file::{RoomReader, RoomWriter};
 
 /// How many messages a query asks for. With file storage or Mnesia, the old server reads the whole archive for each page.
@@ -29,6 +29,13 @@ pub(super) struct ArchiveCopy<'a> {
     written: u64,
     /// How many of the written messages come from the earlier file.
     earlier: u64,
+}
+
+/// What the old server has of a room's messages.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OldArchive {
+    Read,
+    NotOffered,
 }
 
 impl<'a> ArchiveCopy<'a> {
@@ -51,26 +58,27 @@ impl<'a> ArchiveCopy<'a> {
     }
 
     /// Reads to the end of the archive. `show` gets the number of messages before each page.
-    pub fn extend(&mut self, server: &mut OldServer, report: &Report, show: impl Fn(u64)) -> Result<(), Failure> {
+    pub fn extend(&mut self, server: &mut OldServer, show: impl Fn(u64)) -> Result<OldArchive, Failure> {
         let mut written_at_expiry = None;
         loop {
             show(self.written);
             let after = self.after.clone();
             match server.search(self.room, self.query(), |result| self.push(result))? {
-                Ok(Some(fin)) if matches!(fin.attribute("complete"), Some("true" | "1")) => return Ok(()),
+                Ok(Some(fin)) if matches!(fin.attribute("complete"), Some("true" | "1")) => return Ok(OldArchive::Read),
                 // This is how ejabberd answers when its database fails.
                 Ok(_) if self.after == after => return Err("the pages of the archive stop before its end".to_owned().into()),
                 Ok(_) => {}
                 Err(error) if error.condition == Condition::ItemNotFound && written_at_expiry != Some(self.written) => {
                     (self.after, written_at_expiry) = (None, Some(self.written));
                 }
-                Err(error) if error.is_unsupported() && self.written == self.earlier => {
-                    report.note(Remark::Warning, self.room, "the old server offers no archive (XEP-0313) of the room");
-                    return Ok(());
-                }
+                Err(error) if error.is_unsupported() && self.written == self.earlier => return Ok(OldArchive::NotOffered),
                 Err(error) => return Err(error.failure("cannot read the archive")),
             }
         }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.written == 0
     }
 
     pub fn keep(self, report: &Report) -> Result<(), CliError> {
