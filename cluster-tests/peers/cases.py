@@ -9,6 +9,7 @@ from . import judge_test
 from .faults import FAULTS
 from .lab import Lab
 from .parts import (
+    absent,
     components,
     dev,
     excepted,
@@ -23,7 +24,7 @@ from .parts import (
 from .parts.bridge import pictures
 from .parts.losses import cases as losses
 from .parts.losses import judge_test as losses_judge_test
-from .parts.moving import move
+from .parts.moving import directory, move, rights
 from .parts.programs import senders
 from .servers import SERVERS
 from .sites import SETUPS
@@ -44,6 +45,9 @@ CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
     **{f"traffic/{fault}/{setup}": partial(traffic.run, setup, fault) for fault in FAULTS for setup in SETUPS},
     **{f"losses/{name}": case for name, case in losses.CASES.items()},
     **{f"moving/{server}": partial(move.run, server) for server in SERVERS},
+    **{f"moving/ldap/{server}": partial(directory.run, server) for server in SERVERS},
+    **{f"moving/rights/{server}": partial(rights.run, server) for server in SERVERS},
+    **{f"absent/{setup}": partial(absent.run, setup) for setup in SETUPS if setup.server == "prosody"},
     **{f"size/{server}": partial(size.run, server) for server in SERVERS},
     **{f"spam/{setup}": partial(spam.run, setup) for setup in SETUPS},
 }
@@ -51,5 +55,5 @@ if old := os.environ.get("CONCLAVE_OLD"):
     CASES["spam/upgrade"] = partial(spam.upgrade, Path(old).resolve())
 
 # What `.ci/run --full` has time for.
-SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "moving/ejabberd", "moving/prosody", "dev", "components"]
-SELECTION += ["haproxy", "judge", "spam/prosody-s2s", "spam/ejabberd-component", "programs", "s2s/remote-talk"]
+SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "moving", "dev", "components"]
+SELECTION += ["haproxy", "judge", "spam/prosody-s2s", "spam/ejabberd-component", "programs", "s2s/remote-talk", "absent"]

@@ -45,6 +45,8 @@ class Server:
     has_lists: bool = False
     # From servers and components. This is Prosody's default.
     stanza_bytes_max: int = 524_288
+    # Only Prosody.
+    has_push: bool = False
     # Only ejabberd.
     logs_xml: bool = False
     process: subprocess.Popen[bytes] = field(init=False)
@@ -75,7 +77,8 @@ class Server:
             lists=PUBSUB[self.name] if self.has_lists else "",
         )
         if self.name == "prosody":
-            return ["prosody", "-F", "--config", settings("prosody.cfg.lua", dialback=str(self.has_dialback).lower())]
+            path = settings("prosody.cfg.lua", dialback=str(self.has_dialback).lower(), push=str(self.has_push).lower())
+            return ["prosody", "-F", "--config", path]
         # The manual's advice for ejabberd's machine. It holds only in this network namespace.
         Path("/proc/sys/net/ipv4/tcp_retries2").write_text("5")
         dialback = "mod_s2s_dialback: {}" if self.has_dialback else ""

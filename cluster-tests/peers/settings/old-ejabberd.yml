@@ -2,13 +2,15 @@ hosts: [example.org]
 registration_timeout: infinity
 acme: {auto: false}
 certfiles: [/etc/ejabberd/peer.pem, /etc/ejabberd/peer.key]
-auth_password_format: scram
+$logins
 listen:
   - {port: 5222, module: ejabberd_c2s, starttls: true}
 # The settings of the manual end among the modules.
 $manual
+  mod_blocking: {}
   mod_disco: {}
   mod_mam: {}
+  mod_offline: {}
   mod_privacy: {}
   mod_private: {}
   mod_register: {}

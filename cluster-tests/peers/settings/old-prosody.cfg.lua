@@ -5,8 +5,8 @@ network_settings = { nagle = false }
 c2s_require_encryption = false
 allow_unencrypted_plain_auth = true
 allow_registration = true
-authentication = "internal_hashed"
-modules_enabled = { "saslauth", "tls", "disco", "register", "roster", "pep", "private", "bookmarks", "admin_shell" }
+$logins
+modules_enabled = { "saslauth", "tls", "disco", "register", "roster", "pep", "private", "bookmarks", "blocklist", "mam", "admin_shell" }
 $manual
 VirtualHost "example.org"
 

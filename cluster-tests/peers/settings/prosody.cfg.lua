@@ -27,6 +27,8 @@ modules_enabled = {
 modules_disabled = { "offline" }
 
 VirtualHost "site.example"
+modules_enabled = { $push and "cloud_notify" or nil }
+push_notification_with_body = true
 
 Component "rooms.site.example" "muc"
 muc_room_locking = false

@@ -8,6 +8,7 @@ use crate::BoundSession;
 use crate::blocklist::Blocklist;
 use crate::fast::TokenSlots;
 use crate::features::archive::Preferences;
+use crate::features::import::archive::ArchiveMark;
 use crate::features::last_activity::LastActivity;
 use crate::features::pending::Pending;
 use crate::features::pep::{Item, NodeConfig};
@@ -46,6 +47,8 @@ pub struct AccountData {
     pub team_bookmarks: SharedMap<BareJid, BookmarkOrigin>,
     /// The id of the account's archive, which is the log index of its first message.
     pub archive: Option<u64>,
+    /// `None` if the archive has no imported message. Since feature level 21.
+    pub imported: Option<Arc<ArchiveMark>>,
     /// Which messages the archive takes; `None` means all.
     pub preferences: Option<Arc<Preferences>>,
     /// The offline messages from before feature level 15. Maps the log index of each to its size in bytes.
@@ -81,6 +84,8 @@ pub enum DataChange {
     /// Since feature level 19.
     TeamBookmark(BareJid, Option<BookmarkOrigin>),
     Archive(Option<u64>),
+    /// Since feature level 21.
+    Imported(Option<Arc<ArchiveMark>>),
     Preferences(Option<Arc<Preferences>>),
     Offline(u64, Option<u32>),
     /// Since feature level 15.
@@ -116,6 +121,7 @@ impl AccountData {
             DataChange::Subscriber(key, jids) => self.subscribers.set(&key, jids),
             DataChange::TeamBookmark(room, origin) => self.team_bookmarks.set(&room, origin),
             DataChange::Archive(archive) => self.archive = archive,
+            DataChange::Imported(mark) => self.imported = mark,
             DataChange::Preferences(preferences) => self.preferences = preferences,
             DataChange::Offline(index, bytes) => self.offline.set(&index, bytes),
             DataChange::Pending(index, pending) => self.pending.set(&index, pending),
@@ -143,6 +149,7 @@ impl AccountData {
             subscribers,
             team_bookmarks,
             archive,
+            imported,
             preferences,
             offline,
             pending,
@@ -165,6 +172,7 @@ impl AccountData {
         all.extend(self.subscribers.changes_to(subscribers).map(|(key, jids)| DataChange::Subscriber(key, jids)));
         all.extend(self.team_bookmarks.changes_to(team_bookmarks).map(|(room, origin)| DataChange::TeamBookmark(room, origin)));
         all.extend(changed(&self.archive, archive).map(DataChange::Archive));
+        all.extend(changed(&self.imported, imported).map(DataChange::Imported));
         all.extend(changed(&self.preferences, preferences).map(DataChange::Preferences));
         all.extend(self.offline.changes_to(offline).map(|(index, bytes)| DataChange::Offline(index, bytes)));
         all.extend(self.pending.changes_to(pending).map(|(index, pending)| DataChange::Pending(index, pending)));

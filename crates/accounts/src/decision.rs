@@ -201,7 +201,16 @@ impl Decision {
 
     /// Refuses a user's stanza while the shard of `to` does not take its envelopes.
     pub(crate) fn check_outbox(&self, to: &Jid) -> Result<(), StanzaError> {
-        if self.state.outbox.with(self.at.directory.shard_of(&to.to_bare())).bytes < OUTBOX_BYTES_MAX {
+        self.check_outbox_below(to, OUTBOX_BYTES_MAX)
+    }
+
+    /// The same for a stanza that may be lost, and must not take the space of the others.
+    pub(crate) fn check_spare_outbox(&self, to: &Jid) -> Result<(), StanzaError> {
+        self.check_outbox_below(to, OUTBOX_BYTES_MAX / 4)
+    }
+
+    fn check_outbox_below(&self, to: &Jid, bytes_max: usize) -> Result<(), StanzaError> {
+        if self.state.outbox.with(self.at.directory.shard_of(&to.to_bare())).bytes < bytes_max {
             return Ok(());
         }
         Err(StanzaError::wait("the recipient's nodes are busy or cannot be reached; try again later"))

@@ -61,11 +61,17 @@ impl<'a> Payloads<'a> {
     pub fn of(&self, item: &Item) -> Fragment {
         match &item.payload {
             Payload::Inline(payload) => payload.clone(),
-            Payload::Value { .. } => (self.find)(item.serial).unwrap_or_else(|| {
-                self.missing.borrow_mut().push(item.serial);
-                Fragment::default()
-            }),
+            Payload::Value { .. } => self.value(item.serial).unwrap_or_default(),
         }
+    }
+
+    /// A value of the state store; `None` if it is missing.
+    pub(crate) fn value(&self, serial: Serial) -> Option<Fragment> {
+        let found = (self.find)(serial);
+        if found.is_none() {
+            self.missing.borrow_mut().push(serial);
+        }
+        found
     }
 
     /// The serials of the payloads that were needed but not found.

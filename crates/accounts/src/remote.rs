@@ -68,6 +68,19 @@ pub fn can_bounce(stanza: &Stanza) -> bool {
     }
 }
 
+/// Whether a room sends this to an absent member. Nobody waits for its error.
+pub fn is_offline_copy(stanza: &Stanza) -> bool {
+    let Stanza::Message(message) = stanza else { return false };
+    let is_to_account = message.head.to.as_ref().is_some_and(|to| to.resource().is_none() && to.local().is_some());
+    message.kind == MessageKind::Groupchat && is_to_account && message.has_offline_copy_id()
+}
+
+/// Whether the server of an absent member answers such a copy. Prosody does so even when it pushes.
+pub fn answers_offline_copy(RemoteStanza { from, stanza, .. }: &RemoteStanza) -> bool {
+    let Stanza::Message(message) = stanza else { return false };
+    message.kind == MessageKind::Error && from.resource().is_none() && message.has_offline_copy_id()
+}
+
 /// Whether a message belongs to the session's stay in a room. Other devices and the account's archive do not get it.
 pub fn is_of_room(message: &Message) -> bool {
     let of_room = message.payloads.iter().find(|payload| payload.is("x", ns::MUC_USER));
@@ -118,7 +131,7 @@ impl Decision {
         }
         check_size(&encoded)?;
         if self.at.directory.is_remote(to) {
-            self.check_outbox(to)?;
+            if is_offline_copy(stanza) { self.check_spare_outbox(to) } else { self.check_outbox(to) }?;
             self.post(from, [to.clone()], &Content::Stanza(encoded));
             return Ok(());
         }

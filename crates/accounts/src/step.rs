@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, StanzaName};
 
+use crate::features::import::archive::ImportedMessage;
 use crate::features::messages::FiledMessage;
 use crate::features::pending::PendingChange;
 use crate::features::remote_rooms::SeatChange;
@@ -48,6 +49,8 @@ pub enum AccountStep {
     Send(Vec<Session>, Delivery, Encoded),
     /// Archives, delivers and copies a message. An entry has at most one, because its index identifies the message.
     Message(Box<FiledMessage>),
+    /// Archives a message of another server. An entry with this step has no other message. Since feature level 21.
+    Import(BareJid, Box<ImportedMessage>),
     /// Changes an account's pending messages. Since feature level 15.
     Pending(BareJid, PendingChange),
     /// Puts an envelope for this shard into the outbox.
@@ -153,6 +156,7 @@ impl BoundSessions {
             AccountStep::Erase(account) => self.change_data(account, |data| *data = AccountData::default()),
             AccountStep::File(id, record) => self.files.set(*id, record.clone()),
             AccountStep::Message(filed) => filed.apply(self, index),
+            AccountStep::Import(account, imported) => self.change_data(account, |data| data.note_imported(imported, index)),
             AccountStep::Pending(account, change) => self.change_pending(account, change, index),
             AccountStep::Post(shard, envelope) => self.outbox.post(*shard, envelope.clone()),
             AccountStep::Heard(shard, number) => self.outbox.note_heard(*shard, *number),

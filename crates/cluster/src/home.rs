@@ -98,6 +98,8 @@ pub enum Notice {
     Bounce(Bounce),
     /// Deliver a room's letter to its receiver.
     Letter(Box<Letter>),
+    /// Send these copies to absent members at other servers, if the node has the time.
+    Copies(Box<conclave_muc::OfflineCopies>),
     /// Send this request to the home of a shard.
     Push(u16, PushRequest),
     /// Report to meta that this shard has removed a deleted account from all its rooms. The `u64` is the number that meta gave

@@ -19,6 +19,7 @@
 pub mod beat;
 pub mod clocks;
 pub mod copy_pace;
+pub mod copy_queue;
 pub mod delivery;
 pub mod edge;
 pub mod erasure;

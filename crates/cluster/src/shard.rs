@@ -15,7 +15,7 @@ pub(crate) mod resumption;
 pub mod ring;
 mod seen;
 pub mod stored;
-pub(crate) mod stored_accounts;
+pub mod stored_accounts;
 pub mod stored_files;
 pub mod stored_room;
 mod stored_roster;

@@ -1,5 +1,6 @@
 //! The speed and the memory of `conclave import`, and its result after kills.
 
+mod accounts;
 pub mod rooms;
 
 use std::fs;
@@ -13,29 +14,24 @@ use tempfile::TempDir;
 use tokio::process::Child;
 use tokio::time::{Instant, sleep};
 
+use self::accounts::write_accounts;
 use self::rooms::write_rooms;
 use crate::Result;
 use crate::cluster::{Clusters, MeasuredCluster};
 use crate::processes::Processes;
 
 const ROOMS: usize = 1000;
+const ACCOUNTS: usize = 1000;
 const SETTINGS: [(&str, &str); 1] = [("CONCLAVE_ARCHIVE_DAYS", "0")];
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 
 pub async fn measure(clusters: &Clusters, sizes: &[usize]) -> Result<()> {
     for (at, size) in sizes.iter().enumerate() {
+        measure_direct_messages(clusters, *size).await?;
+
         let (site, messages) = (tempfile::tempdir()?, size / ROOMS * ROOMS);
         write_rooms(site.path(), ROOMS, size / ROOMS)?;
-        let cluster = clusters.start_with(3, &SETTINGS).await?;
-        let (start, nodes) = (Instant::now(), cluster.processes());
-        let command_kib = finish(begin(&cluster, site.path())?).await?;
-        println!(
-            "{messages} messages: {:.0} a second; {:.0} µs of the nodes' CPU time each; peak memory {} MiB in the command, {} MiB in a node",
-            messages as f64 / start.elapsed().as_secs_f64(),
-            nodes.seconds()? * 1e6 / messages as f64,
-            command_kib / 1024,
-            nodes.peak()? / 3 / 1024
-        );
+        let cluster = timed_import(clusters, site.path(), messages, "room messages").await?;
         if at + 1 == sizes.len() {
             let undisturbed = export(cluster, messages).await?;
             let disturbed = export(with_kills(clusters, site.path()).await?, messages).await?;
@@ -51,6 +47,34 @@ pub async fn measure(clusters: &Clusters, sizes: &[usize]) -> Result<()> {
         }
     }
     Ok(())
+}
+
+async fn measure_direct_messages(clusters: &Clusters, size: usize) -> Result<()> {
+    let (site, messages) = (tempfile::tempdir()?, size / ACCOUNTS * ACCOUNTS);
+    write_accounts(site.path(), ACCOUNTS, size / ACCOUNTS)?;
+    let cluster = timed_import(clusters, site.path(), messages, "direct messages").await?;
+
+    let report = String::from_utf8(cluster.ask(&["import", "--dry-run", &site.path().to_string_lossy()]).await?)?;
+    if !report.contains(&format!("direct messages: {messages} unchanged")) {
+        return Err(format!("the accounts lack messages: {report}").into());
+    }
+    cluster.end().await
+}
+
+/// Imports into a new cluster, and prints the figures.
+async fn timed_import(clusters: &Clusters, site: &Path, messages: usize, what: &str) -> Result<MeasuredCluster> {
+    let cluster = clusters.start_with(3, &SETTINGS).await?;
+    let (start, nodes) = (Instant::now(), cluster.processes());
+    let command_kib = finish(begin(&cluster, site)?).await?;
+
+    println!(
+        "{messages} {what}: {:.0} a second; {:.0} µs of the nodes' CPU time each; peak memory {} MiB in the command, {} MiB in a node",
+        messages as f64 / start.elapsed().as_secs_f64(),
+        nodes.seconds()? * 1e6 / messages as f64,
+        command_kib / 1024,
+        nodes.peak()? / 3 / 1024
+    );
+    Ok(cluster)
 }
 
 async fn with_kills(clusters: &Clusters, site: &Path) -> Result<MeasuredCluster> {

@@ -115,7 +115,7 @@ enum What {
     /// The speed and the peak memory of `conclave import` on three nodes. The last size runs again, while the command and a home are
     /// killed, and must give the same export
     Import {
-        /// The numbers of messages in the 1,000 rooms, separated by commas
+        /// The numbers of messages in the 1,000 rooms, and in the archives of 1,000 accounts, separated by commas
         #[arg(long, value_delimiter = ',', value_name = "NUMBERS", default_value = "100000,1000000")]
         sizes: Vec<usize>,
     },

@@ -19,6 +19,8 @@ pub(crate) struct AffiliateIndex {
     pub team_bytes: usize,
     /// The accounts whose membership ends with that of their domain, ordered by domain. `None` only begins a search.
     domain_members: RedBlackTreeSetSync<(BareJid, Option<BareJid>)>,
+    /// The accounts that want copies of the talk while they have no seat.
+    pub wishes: RedBlackTreeSetSync<BareJid>,
     /// The timed bans, ordered by expiry.
     pub ban_ends: RedBlackTreeSetSync<(ClockTime, BareJid)>,
     /// The accounts and domains whose `Affiliate` record was changed by the last log entry.
@@ -36,6 +38,9 @@ impl AffiliateIndex {
         if affiliate.is_of_domain {
             self.domain_members.insert_mut(by_domain(jid));
         }
+        if affiliate.wants_copies {
+            self.wishes.insert_mut(jid.clone());
+        }
         if let Some(until) = affiliate.until {
             self.ban_ends.insert_mut((until.clock, jid.clone()));
         }
@@ -50,6 +55,9 @@ impl AffiliateIndex {
         }
         if affiliate.is_of_domain {
             self.domain_members.remove_mut(&by_domain(jid));
+        }
+        if affiliate.wants_copies {
+            self.wishes.remove_mut(jid);
         }
         if let Some(until) = affiliate.until {
             self.ban_ends.remove_mut(&(until.clock, jid.clone()));

@@ -67,12 +67,14 @@ pub struct Affiliate {
     pub is_of_team: bool,
     /// The mark of a membership that ends with that of the account's domain. Since feature level 20.
     pub is_of_domain: bool,
+    /// Whether the account wants copies of the talk while it has no seat. It needs a nick. Since feature level 21.
+    pub wants_copies: bool,
 }
 
 impl Affiliate {
     /// A record that has nothing but the affiliation.
     pub fn plain(affiliation: Affiliation) -> Affiliate {
-        Affiliate { affiliation, nick: None, reason: None, until: None, is_of_team: false, is_of_domain: false }
+        Affiliate { affiliation, nick: None, reason: None, until: None, is_of_team: false, is_of_domain: false, wants_copies: false }
     }
 
     /// For a loaded record. Nearly all are of members without a nick or a reason, and those share one allocation.

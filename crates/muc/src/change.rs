@@ -121,6 +121,8 @@ pub enum Change {
         affiliation: Affiliation,
         /// Whether the account is a member only through its domain. Since feature level 20.
         is_of_domain: bool,
+        /// See [`crate::Affiliate::wants_copies`].
+        wants_copies: bool,
     },
     /// §7.10: an admin or owner gives up its reserved nick. A member's unregistration is logged as [`Change::Moderate`] instead,
     /// because the member also loses its affiliation.

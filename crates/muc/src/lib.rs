@@ -83,6 +83,7 @@ pub use features::iq_relay::RelayedIq;
 pub use features::iq_relay::is_for_account;
 pub use features::nickname::assignable as assignable_nick;
 pub use features::occupant_avatar::mark_without_avatar;
+pub use features::offline_copies::OfflineCopies;
 pub use features::post_ids::PostId;
 pub use features::private_message::private_undelivered;
 pub use features::privilege::PrivilegeUse;

@@ -7,7 +7,8 @@ mod plan;
 use compact_str::CompactString;
 use conclave_xmpp::{BareJid, Element, Timestamp, ns, stanza_text};
 
-use crate::features::affiliation_change;
+use crate::affiliation::Affiliate;
+use crate::features::{affiliation_change, offline_copies};
 use crate::request::Service;
 use crate::room::Room;
 pub use message::ImportedMessage;
@@ -119,6 +120,10 @@ impl ImportMark {
     }
 }
 
+fn item_of(jid: &BareJid, affiliate: &Affiliate) -> Element {
+    affiliation_change::listed(jid, affiliate).with_children(affiliate.wants_copies.then(offline_copies::mark))
+}
+
 impl Room {
     /// The room without its archive, if it exists. The result does not depend on the settings of the service.
     pub fn head(&self) -> Option<RoomHead> {
@@ -128,7 +133,7 @@ impl Room {
         Some(RoomHead {
             jid: self.jid().clone(),
             form: form::without_labels(existing.config.form(&Service::default())),
-            items: own.map(|(jid, affiliate)| affiliation_change::listed(jid, affiliate)).collect(),
+            items: own.map(|(jid, affiliate)| item_of(jid, affiliate)).collect(),
             vcard: existing.vcard.as_ref().and_then(|vcard| stanza_text::element(vcard.content.as_str().as_bytes()).ok()),
             subject: existing
                 .subject

@@ -11,6 +11,7 @@ use rpds::RedBlackTreeMapSync;
 
 use crate::affiliation::Affiliation;
 use crate::archive::{Lookup, Query};
+use crate::affiliation::Affiliate;
 use crate::change::{Change, Entry};
 use crate::consent::Consultation;
 use crate::effect::GroupchatMessage;
@@ -297,8 +298,9 @@ impl Room {
             Change::Moderate(moderation) => audit::apply(self, moderation, entry),
             Change::Reaffirm(_) => Vec::new(),
             Change::Unmute(unmute) => timed::apply(self, unmute),
-            Change::Register { jid, nick, affiliation, is_of_domain } => {
-                register::apply(self, jid, nick, *affiliation, *is_of_domain)
+            &Change::Register { ref jid, ref nick, affiliation, is_of_domain, wants_copies } => {
+                let registered = Affiliate { nick: Some(nick.clone()), is_of_domain, wants_copies, ..Affiliate::plain(affiliation) };
+                register::apply(self, jid, registered)
             }
             Change::Unregister { jid } => register::apply_removal(self, jid),
             Change::Create(whole) => create::apply_whole(self, whole, entry),

@@ -52,6 +52,13 @@ pub enum ServiceRequest {
     },
     /// Take the subject from this `<message/>` of another server, or remove it.
     ImportSubject(Option<Element>),
+    /// Give a member the wish for copies of the talk, or take it away, as its file says. Since feature level 21.
+    ImportWish {
+        /// The member.
+        jid: String,
+        /// See [`crate::Affiliate::wants_copies`].
+        wants_copies: bool,
+    },
     /// Return the room's [`crate::moving::RoomHead`] and its [`crate::moving::ImportMark`].
     ReadHead,
     /// Return the first page of the archive, or the page after this stanza id.
@@ -212,6 +219,9 @@ impl ServiceRequest {
                 (IqKind::Set, import.with_children(results.iter().cloned()))
             }
             ServiceRequest::ImportSubject(stanza) => (IqKind::Set, own("import-subject").with_children(stanza.clone())),
+            ServiceRequest::ImportWish { jid, wants_copies } => {
+                (IqKind::Set, own("import-wish").with("jid", jid).with_children(wants_copies.then(crate::features::offline_copies::mark)))
+            }
             ServiceRequest::ReadHead => (IqKind::Get, own("head")),
             ServiceRequest::ReadArchive(after) => {
                 let text = |name, text: &str| Element::new(name, ns::RSM).with_text(text);

@@ -7,6 +7,7 @@ pub mod gateway_state;
 pub mod homes;
 pub mod hub;
 pub mod letters;
+pub mod offline_copies;
 pub mod outbound;
 pub mod pace;
 pub mod registration;

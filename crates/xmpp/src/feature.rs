@@ -291,6 +291,10 @@ features! {
     Leavers = 21,
     /// Shards forget answered requests after ten minutes.
     RequestExpiry = 21,
+    /// Imported personal archives and offline messages.
+    MessageImports = 21,
+    /// The wish of a remote member for copies of the talk during its absence.
+    OfflineCopies = 21,
 }
 
 impl Feature {

@@ -5,7 +5,15 @@ use crate::{Element, Message, ns};
 /// The XML of an encrypted message contains one of these. Searching for them is faster than parsing.
 pub const ENCRYPTION_HINTS: [&str; 2] = ["encrypt", "<openpgp"];
 
+/// Begins the id of each copy that a room sends to an absent member.
+pub const OFFLINE_COPY_ID: &str = "conclave-copy-";
+
 impl Message {
+    /// Whether this is a room's copy for an absent member, or the error that answers one.
+    pub fn has_offline_copy_id(&self) -> bool {
+        self.head.id.as_deref().is_some_and(|id| id.starts_with(OFFLINE_COPY_ID))
+    }
+
     /// Whether the message has a subject or a body, encrypted or not. Chat states, markers, receipts and reactions do not count.
     /// Clients send many of those, often automatically.
     pub fn is_talk(&self) -> bool {

@@ -7,7 +7,7 @@ from contextlib import closing
 from pathlib import Path
 
 from ... import certificates
-from ...cluster import FEW_SHARDS, OWN_ACCOUNTS, Cluster
+from ...cluster import FEW_SHARDS, OWN_ACCOUNTS, Cluster, Settings
 from ...lab import PASSWORD, Lab
 from ...network import PEER
 from ...tls_front import copy
@@ -65,13 +65,18 @@ async def stop_during_a_fetch(old: OldServer) -> None:
     assert files() == before
 
 
-async def run(name: str, lab: Lab) -> None:
+async def start(lab: Lab, old: OldServer, more: Settings) -> None:
     certificates.issue("conclave", [people.DOMAIN, people.SERVICE])
-    old, cluster = OldServer(name), Cluster(lab.conclave, OWN_ACCOUNTS | FEW_SHARDS | {"domain": people.DOMAIN})
+    cluster = Cluster(lab.conclave, OWN_ACCOUNTS | FEW_SHARDS | {"domain": people.DOMAIN} | more)
     await asyncio.gather(old.start(), cluster.form())
     Path("data/conclave").symlink_to(lab.conclave)
     os.environ["PATH"] = f"{Path.cwd()}/data:{os.environ['PATH']}"
     os.environ.update(CONCLAVE_DIR="data/node1", CONCLAVE_PASSWORD=PASSWORD, SSL_CERT_FILE=f"{Path.cwd()}/ca.pem")
+
+
+async def run(name: str, lab: Lab) -> None:
+    old = OldServer(name)
+    await start(lab, old, {})
 
     mira = await people.settle()
     first = sum(map(len, (await people.archives(mira)).values()))
@@ -84,6 +89,8 @@ async def run(name: str, lab: Lab) -> None:
 
     await people.go_on(mira)
     archives = await people.archives(mira)
+    # ejabberd exports no personal archives.
+    direct = await people.page(await people.log_in("zoë"), None) if name == "prosody" else []
     messages = f"messages: {sum(map(len, archives.values())) - first} new, {first} unchanged\n"
     await stop_during_a_fetch(old)
     await old.start()
@@ -92,8 +99,10 @@ async def run(name: str, lab: Lab) -> None:
     report = await manual.follow("Import")
     print(report, end="")
     expect(report, "accounts: 1 new, 4 unchanged\n", "rooms: 1 changed, 1 unchanged\n", messages)
+    expect(report, "offline messages: 2 written\n", "direct messages: 4 new" if direct else "direct messages stay behind")
 
     zoe = await people.log_in("zoë", has_moved=True)
     await people.find_their_data(zoe)
+    await people.find_their_messages(zoe, direct)
     await people.find_their_rooms(zoe)
     await people.find_the_archives(zoe, archives)

@@ -21,8 +21,14 @@ from . import manual
 from .people import DOMAIN
 
 
+OWN_PASSWORDS = {"prosody": 'authentication = "internal_hashed"', "ejabberd": "auth_password_format: scram"}
+
+# Debian has it for modules that are not part of Prosody.
+PROSODY_MODULES = Path("/usr/local/lib/prosody/modules")
+
+
 class OldServer:
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, logins: dict[str, str] = OWN_PASSWORDS) -> None:
         self.name = name
         # Only this case sees the mounts, so the machine's own files stay as they are.
         directories = [f"{parent}/{name}" for parent in ("/etc", "/var/lib", "/var/log")]
@@ -31,13 +37,15 @@ class OldServer:
         certificates.issue("peer", [DOMAIN])
         call("cp", "peer.pem", "peer.key", f"/etc/{name}")
         if name == "prosody":
-            settings, migrator = manual.blocks(name, "lua")
-            shutil.copy(write_settings("old-prosody.cfg.lua", manual=settings), "/etc/prosody/prosody.cfg.lua")
-            write("/etc/prosody/move.cfg.lua", migrator)
+            (settings,) = manual.blocks(name, "lua")
+            shutil.copy(write_settings("old-prosody.cfg.lua", manual=settings, logins=logins[name]), "/etc/prosody/prosody.cfg.lua")
+            PROSODY_MODULES.mkdir(parents=True, exist_ok=True)
+            call("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", PROSODY_MODULES)
             Path("/etc/prosody/certs").mkdir()
             self.command = ["setpriv", "--reuid=prosody", "--regid=prosody", "--clear-groups", "prosody", "-F"]
         else:
-            shutil.copy(write_settings("old-ejabberd.yml", manual=manual.blocks(name, "yaml")[0]), "/etc/ejabberd/ejabberd.yml")
+            (settings,) = manual.blocks(name, "yaml")
+            shutil.copy(write_settings("old-ejabberd.yml", manual=settings, logins=logins[name]), "/etc/ejabberd/ejabberd.yml")
             write("/etc/ejabberd/inetrc", "")
             # Schedulers that spin would take the CPU from the nodes.
             os.environ["ERL_OPTIONS"] = "+sbwt none +sbwtdcpu none +sbwtdio none"

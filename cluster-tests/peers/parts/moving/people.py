@@ -14,6 +14,8 @@ MUC = "http://jabber.org/protocol/muc"
 ROSTER = "<query xmlns='jabber:iq:roster'>{}</query>"
 BOOKMARKS = "<query xmlns='jabber:iq:private'><storage xmlns='storage:bookmarks'>{}</storage></query>"
 
+LETTERS = ["first letter", "second letter"]
+
 
 class Archived(NamedTuple):
     id: str
@@ -59,8 +61,8 @@ async def talk(client: Client, room: str, subject: str, count: int) -> None:
     await client.hear(f"{subject} <{count - 1}>\n庭")
 
 
-async def page(client: Client, room: str, cursor: str = "") -> list[Archived]:
-    """Leaves the stanzas unread."""
+async def page(client: Client, room: str | None, cursor: str = "") -> list[Archived]:
+    """Without a room, reads the account's archive. Leaves the stanzas unread."""
     client.unread.clear()
     limits = f"<set xmlns='http://jabber.org/protocol/rsm'><max>50</max>{cursor}</set>"
     await client.result("set", room, f"<query xmlns='urn:xmpp:mam:2'>{limits}</query>")
@@ -84,6 +86,13 @@ async def archives(client: Client) -> dict[str, list[Archived]]:
     return found
 
 
+async def write_letters(mira: Client, *texts: str) -> None:
+    """Zoë is not available, so they wait for her."""
+    for text in texts:
+        mira.say(f"zoë@{DOMAIN}", text, "chat")
+    await mira.result("get", None, ROSTER.format(""))
+
+
 async def settle() -> Client:
     """Fills the old server. Returns the owner of the rooms, who stays in them."""
     for account in "admin", "mira", "zoë", "noise":
@@ -94,6 +103,8 @@ async def settle() -> Client:
         client.send(f"<presence to='{other}@{DOMAIN}' type='{kind}'/>")
         await client.result("get", None, ROSTER.format(""))
     await zoe.result("set", None, BOOKMARKS.format(f"<conference jid='{KITCHEN}'><password>thyme</password></conference>"))
+    await zoe.result("set", None, f"<block xmlns='urn:xmpp:blocking'><item jid='noise@{DOMAIN}'/></block>")
+    await write_letters(mira, "read before the switch")
     for room in GARDEN, KITCHEN, BRIEF:
         await enter(mira, room)
         await configure(mira, room, persistentroom=int(room != BRIEF), publicroom=int(room == GARDEN), whois="moderators")
@@ -111,6 +122,13 @@ async def go_on(mira: Client) -> None:
     await affiliate(mira, GARDEN, "late", "outcast")
     await talk(mira, GARDEN, "Tomatoes in März", 300)
 
+    zoe = await log_in("zoë")
+    zoe.send("<presence/>")
+    await zoe.hear("read before the switch")
+    zoe.send("<presence type='unavailable'/>")
+    await zoe.result("get", None, ROSTER.format(""))
+    await write_letters(mira, *LETTERS)
+
 
 async def find_their_data(zoe: Client) -> None:
     (contact,) = (await zoe.result("get", None, ROSTER.format(""))).findall("*/{*}item")
@@ -118,6 +136,20 @@ async def find_their_data(zoe: Client) -> None:
     assert contact.findtext("{*}group") == "Gärtner", shown(contact)
     bookmarks = await zoe.result("get", None, BOOKMARKS.format(""))
     assert bookmarks.findtext(f".//{{*}}conference[@jid='{KITCHEN}']/{{*}}password") == "thyme", shown(bookmarks)
+
+
+async def find_their_messages(zoe: Client, old_archive: list[Archived]) -> None:
+    assert await page(zoe, None) == old_archive
+
+    noise, mira = [await log_in(account, has_moved=True) for account in ("noise", "mira")]
+    noise.say(f"zoë@{DOMAIN}", "blocked", "chat")
+    await noise.expect("a refusal", lambda got: got.get("type") == "error")
+
+    zoe.unread.clear()
+    zoe.send("<presence/>")
+    await write_letters(mira, "after the switch")
+    await zoe.hear("after the switch")
+    assert zoe.texts() == LETTERS
 
 
 async def find_their_rooms(zoe: Client) -> None:

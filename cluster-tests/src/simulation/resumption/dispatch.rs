@@ -40,6 +40,7 @@ impl Process {
                 // It only tells of a mention, so no sender waits for an error.
                 self.carry_letter(*letter, numbers::of_letter(self.id, self.next_number(), 0)).await;
             }
+            Dispatch::Notice(Notice::Copies(copies)) => unreachable!("no member wishes for copies, but a home sends {copies:?}"),
             Dispatch::Notice(Notice::Bounce(bounce)) => self.bounce(bounce),
             Dispatch::Notice(Notice::AbuseReported(_) | Notice::PrivilegeUsed(_)) => {}
             Dispatch::Notice(Notice::AskMeta(request)) => unreachable!("this meta has no groups, but a home asks {request:?}"),

@@ -6,9 +6,11 @@
 use std::fmt;
 
 use conclave_xmpp::archive::{AccountMessage, MessageSource, Retention, Wanted};
+use conclave_xmpp::delay::delay;
 use conclave_xmpp::ns::PIE;
-use conclave_xmpp::{BareJid, Element, ns};
+use conclave_xmpp::{BareJid, Element, Encoded, Jid, StanzaName, Timestamp, ns};
 
+use super::pending::Fallback;
 use super::pep::{self, NodeConfig};
 use super::reports::listing::ReportCursor;
 use super::{bookmarks, private_xml};
@@ -32,6 +34,8 @@ pub enum ExportCursor {
     Archive(u64),
     /// Only the reports of spam in the archive. They are no page of the document. Since feature level 20.
     Reports(ReportCursor),
+    /// Only the offline messages that the archive lacks. They fit after the first page. Since feature level 21.
+    Offline,
 }
 
 /// A piece of the document.
@@ -49,6 +53,7 @@ impl ExportCursor {
         match text {
             "contacts" => Some(ExportCursor::Contacts),
             "storage" => Some(ExportCursor::Storage),
+            "offline" => Some(ExportCursor::Offline),
             _ if text.starts_with("reports-") => ReportCursor::parse(text).map(ExportCursor::Reports),
             _ => text.strip_prefix("archive-")?.parse().ok().map(ExportCursor::Archive),
         }
@@ -60,6 +65,7 @@ impl fmt::Display for ExportCursor {
         match self {
             ExportCursor::Contacts => f.write_str("contacts"),
             ExportCursor::Storage => f.write_str("storage"),
+            ExportCursor::Offline => f.write_str("offline"),
             ExportCursor::Archive(after) => write!(f, "archive-{after}"),
             ExportCursor::Reports(cursor) => cursor.fmt(f),
         }
@@ -95,6 +101,24 @@ impl ExportPage {
         write_pep(&mut xml, data, payloads);
         new_line(&mut xml).push_str("<archive xmlns='urn:xmpp:pie:0#mam'>");
         ExportPage { xml, next: Some(ExportCursor::Archive(0)) }
+    }
+
+    /// The page [`ExportCursor::Offline`]. It is empty if no such message waits.
+    pub fn offline(data: &AccountData, payloads: &Payloads) -> ExportPage {
+        let mut xml = String::new();
+        for unarchived in data.pending.entries().iter().filter_map(|(_, pending)| pending.tracking.unarchived.as_deref()) {
+            if let Fallback::Wait { serial, to, time } = &unarchived.fallback
+                && let Some(stored) = payloads.value(*serial)
+            {
+                let stanza = Encoded { name: StanzaName::Message, rest: stored.as_str().to_owned().into() };
+                write_offline(new_line(&mut xml), &stanza, to, *time);
+            }
+        }
+
+        if !xml.is_empty() {
+            xml = format!("\n<offline-messages>{xml}\n</offline-messages>");
+        }
+        ExportPage { xml, next: None }
     }
 
     /// A page [`ExportCursor::Archive`].
@@ -183,6 +207,11 @@ fn subscriptions(data: &AccountData, node: &str) -> Option<Element> {
         Element::new("subscription", ns::PUBSUB_OWNER).with("jid", jid.as_str()).with("subscription", "subscribed")
     });
     (all.len() > 0).then(|| Element::new("subscriptions", ns::PUBSUB_OWNER).with("node", node).with_children(all))
+}
+
+/// Writes a child of `<offline-messages/>`.
+pub(super) fn write_offline(xml: &mut String, stanza: &Encoded, to: &Jid, time: Timestamp) {
+    stanza.with_child(&delay(to.domain(), time)).write_nested(xml, to.as_str());
 }
 
 fn write_message(xml: &mut String, message: &AccountMessage) {

@@ -3,7 +3,10 @@
 //! A node runs the account's own requests on an empty account, so all rules and limits apply. The account's home then stores
 //! the result, and sends no stanza.
 
+pub mod archive;
 pub mod login;
+pub mod messages;
+pub mod offline;
 mod plan;
 mod storage;
 mod unread;

@@ -9,7 +9,7 @@ use crate::inbound::undeliverable_message;
 use crate::outbound::check_size;
 use crate::planted::{self, Bug};
 use crate::sessions::goes_to_account;
-use crate::{AccountStep, BoundSession, BoundSessions, Decision, Delivery};
+use crate::{AccountData, AccountStep, BoundSession, BoundSessions, Decision, Delivery};
 
 /// What happens to a message at one account, which is its sender or its receiver.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -171,6 +171,9 @@ impl FiledMessage {
         let is_archived = self.salt.is_some();
         if is_archived && state.data(&self.account).archive.is_none() {
             state.change_data(&self.account, |data| data.archive = Some(index));
+        }
+        if is_archived && state.stored_data(&self.account).is_some_and(AccountData::is_importing) {
+            state.change_data(&self.account, AccountData::end_import);
         }
 
         if let Some(tracking) = &self.tracking {

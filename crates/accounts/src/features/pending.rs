@@ -52,6 +52,8 @@ pub struct Unarchived {
     pub bytes: u32,
     /// What happens if no holder takes it.
     pub fallback: Fallback,
+    /// Whether it comes from an account's file. Since feature level 21.
+    pub is_imported: bool,
 }
 
 /// Each combination has a limit of its own, so neither markers nor strangers take the place of a contact's text.
@@ -106,6 +108,8 @@ pub enum PendingChange {
     },
     /// Removes the oldest message that has no living holder, and cannot wait.
     GivenUp,
+    /// Removes the messages that came from an account's file. Since feature level 21.
+    DropImported,
 }
 
 /// A node's report that a client has taken all that its account has sent it up to a log index.
@@ -132,6 +136,10 @@ impl Tracking {
 }
 
 impl Pending {
+    pub(crate) fn is_imported(&self) -> bool {
+        self.tracking.unarchived.as_ref().is_some_and(|unarchived| unarchived.is_imported)
+    }
+
     fn is_archived(&self) -> bool {
         self.tracking.unarchived.is_none()
     }
@@ -246,6 +254,9 @@ impl BoundSessions {
             PendingChange::Resent { indexes, holders } => {
                 self.change_data(account, |data| data.note_resent(indexes, holders, index))
             }
+            PendingChange::DropImported => {
+                self.change_data(account, |data| data.pending.retain(|_, pending| !pending.is_imported()))
+            }
             PendingChange::GivenUp => {
                 let Some(&(first, _)) = self.oldest_undeliverable(account) else { return };
                 self.change_data(account, |data| data.pending.set(&first, None));
@@ -332,7 +343,7 @@ mod tests {
     #[test]
     fn many_unarchived_messages_do_not_undo_the_delivery_of_a_range() {
         let quota = Quota { is_talk: true, is_of_stranger: true };
-        let unarchived = Some(Arc::new(Unarchived { quota, bytes: 1, fallback: Fallback::Drop }));
+        let unarchived = Some(Arc::new(Unarchived { quota, bytes: 1, fallback: Fallback::Drop, is_imported: false }));
         let mut data = AccountData::default();
         [1, 2].into_iter().for_each(|index| data.track(index, &held_by(PHONE)));
         for index in (3..).take(PAIRS_MAX) {

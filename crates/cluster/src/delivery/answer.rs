@@ -3,6 +3,7 @@
 use conclave_accounts::BoundSession;
 use conclave_accounts::fast::TokenSlots;
 use conclave_accounts::features::export::ExportPage;
+use conclave_accounts::features::import::messages::ImportProgress;
 use conclave_accounts::files::FileRecord;
 use conclave_muc::{BackendSettings, Letter, Listing, RoomPage};
 use conclave_xmpp::backlog::Outgoing;
@@ -81,7 +82,7 @@ pub enum Verdict {
     FastTokens(Box<TokenSlots>, u64),
     /// The home has refused to change the account's data, or cannot answer now. The client may retry.
     Declined,
-    /// The import should begin only after a checkpoint. Only a request with `can_wait` gets this.
+    /// The import should begin only after a checkpoint. Only messages, and a request with `can_wait`, get this.
     Busy,
     /// Letters that the room sends because of the request. The requester's node must deliver them.
     Letters(Vec<Letter>),
@@ -104,6 +105,8 @@ pub enum Verdict {
     Unconfirmed(Vec<(u16, u64)>),
     /// A page of an account's export.
     Exported(ExportPage),
+    /// Which messages an account takes from its file, after the request.
+    ImportProgress(ImportProgress),
     /// A page of the shard's remote sessions.
     RemoteSessions(Box<RemotePage>),
     /// A page of the shard's feed.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::fast::TokenRequest;
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::import::ImportRequest;
+use conclave_accounts::features::import::messages::MessageImport;
 use conclave_accounts::features::offline::Untaken;
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::features::remote_rooms::Gap;
@@ -116,6 +117,8 @@ pub enum RequestKind {
     Unread(UnreadRequest),
     /// Lists, restores or erases rooms in the trash. Since feature level 21.
     Trash(Box<TrashRequest>),
+    /// Stores direct messages from an account's file. Since feature level 21.
+    ImportMessages(Box<MessageImport>),
 }
 
 /// One room of a list of conversations.
@@ -194,6 +197,7 @@ impl RequestKind {
             | RequestKind::Unconfirmed(_)
             | RequestKind::Export(..)
             | RequestKind::Import(_)
+            | RequestKind::ImportMessages(_)
             | RequestKind::RemoteSessions(_)
             | RequestKind::Gap(_)
             | RequestKind::Events(_)

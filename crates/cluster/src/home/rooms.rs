@@ -7,6 +7,7 @@ mod grace;
 mod histories;
 mod letters;
 mod member_wakes;
+mod offline_copies;
 pub(super) mod parked_sessions;
 mod privilege_uses;
 mod questions;
@@ -29,6 +30,7 @@ use super::scan::Scan;
 use crate::shard::entry::ShardChange;
 use grace::DetachedSeat;
 use member_wakes::MemberWakes;
+use offline_copies::CopyPauses;
 use privilege_uses::PrivilegeUses;
 use questions::RelayedIqs;
 use shared_whispers::SharedWhispers;
@@ -53,6 +55,7 @@ pub(super) struct Rooms {
     /// Finds the bans and mutes from before this activation.
     ending_scan: Scan,
     member_wakes: MemberWakes,
+    copy_pauses: CopyPauses,
     unseating: Unseating,
     privilege_uses: PrivilegeUses,
     trash: TrashUpkeep,
@@ -97,6 +100,7 @@ impl Rooms {
             let letters = letters::to_mentioned(home, commit);
             home.out.extend(letters);
             self.member_wakes.note_talk(home, commit.change);
+            self.copy_pauses.note_commit(home, commit);
         }
 
         for room in &commit.applied.rooms {
@@ -106,6 +110,7 @@ impl Rooms {
 
     pub fn tick(&mut self, home: &mut HomeContext, now: u64) {
         self.member_wakes.end_pauses(home);
+        self.copy_pauses.end_pauses(home);
         self.expire_seats(home, now);
         self.empty_trash(home);
     }
@@ -118,6 +123,7 @@ impl Rooms {
             endings,
             ending_scan,
             member_wakes,
+            copy_pauses,
             unseating,
             privilege_uses: _,
             trash: _,
@@ -133,6 +139,6 @@ impl Rooms {
         if !grace.is_empty() || ending_scan.is_running() || unseating.is_running() {
             return Some(NEXT_TICK);
         }
-        [endings.next(), member_wakes.next_deadline()].into_iter().flatten().min()
+        [endings.next(), member_wakes.next_deadline(), copy_pauses.next_deadline()].into_iter().flatten().min()
     }
 }

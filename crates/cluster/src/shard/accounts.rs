@@ -39,6 +39,10 @@ impl Shard {
                     filed.deliver(record.as_ref(), |to, delivery, stanza| self.send(to, delivery, stanza, frame));
                     applied.archived.extend(record.map(Box::new).map(Archived::OfAccount));
                 }
+                AccountStep::Import(account, imported) => {
+                    let record = imported.record(account, &self.sessions, index, time);
+                    applied.archived.extend(record.map(Box::new).map(Archived::ImportedOfAccount));
+                }
                 _ => {}
             }
         }
@@ -103,6 +107,7 @@ impl Shard {
             AccountStep::State(session, ..) | AccountStep::Seat(session, _) => _ = dirty.insert(session.jid.to_bare()),
             AccountStep::Message(filed) => _ = dirty.insert(filed.account.clone()),
             AccountStep::Data(account, _)
+            | AccountStep::Import(account, _)
             | AccountStep::Pending(account, _)
             | AccountStep::Trim(account, ..)
             | AccountStep::Sync(account)

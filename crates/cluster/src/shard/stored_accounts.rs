@@ -104,6 +104,19 @@ fn outbox_key(step: &AccountStep) -> Option<Vec<u8>> {
     }
 }
 
+/// Whether a record has data of `account`.
+pub fn is_of(account: &BareJid, key: &[u8]) -> bool {
+    owner_part(key).is_some_and(|owner| owner == data_key(account, b"") || owner == hashed_key(VCARD, account.as_str()))
+}
+
+/// Reads the data of one account from its records.
+pub fn read_one<'a>(account: &BareJid, records: impl Iterator<Item = (&'a [u8], &'a [u8])> + Clone) -> Decoded<AccountData> {
+    let mut all = BoundSessions::default();
+    let own = records.filter(|(key, _)| is_of(account, key));
+    read(&mut all, own.clone(), &mut Interner::for_records(own))?;
+    Ok(all.data(account))
+}
+
 /// Adds the records to `all`. Skips records of other kinds.
 pub(crate) fn read<'a>(
     all: &mut BoundSessions,

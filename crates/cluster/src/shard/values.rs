@@ -35,7 +35,8 @@ fn value_of(item: &Item) -> Option<Serial> {
     matches!(item.payload, Payload::Value { .. }).then_some(item.serial)
 }
 
-fn values_of(data: &AccountData) -> impl Iterator<Item = Serial> {
+/// The values that an account names.
+pub fn values_of(data: &AccountData) -> impl Iterator<Item = Serial> {
     let of_items = data.items.entries().iter().filter_map(|(_, item)| value_of(item));
     of_items.chain(data.pending.entries().iter().filter_map(|(_, pending)| pending.tracking.value()))
 }

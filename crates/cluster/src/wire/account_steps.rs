@@ -1,6 +1,7 @@
 //! The steps of decisions about accounts as bytes (`proto/account_steps.proto`). The generated types never leave `wire`.
 
 pub(super) mod fast_tokens;
+pub(super) mod imports;
 mod pending;
 mod records;
 pub(crate) mod roster;
@@ -88,6 +89,7 @@ fn encode_step(step: &AccountStep, stanzas: &mut Stanzas) -> proto::Step {
             let (from, to, stanza) = (from.to_string(), to.to_string(), stanzas.position(stanza));
             of(account, To::Message(proto::Filed { from, to, stanza, salt: *salt, waits: *waits, receivers, carbons, tracking }))
         }
+        AccountStep::Import(account, imported) => of(account, To::Import(imports::encode_imported(imported))),
         AccountStep::Pending(account, change) => of(account, To::Pending(pending::encode_change(change))),
         AccountStep::Post(shard, envelope) => with(shard, To::Post(encode_envelope(envelope, stanzas))),
         AccountStep::Heard(shard, number) => with(shard, To::Heard(*number)),
@@ -122,6 +124,7 @@ fn decode_step(step: proto::Step, stanzas: &[Encoded]) -> Decoded<AccountStep> {
             let (stanza, receivers, carbons) = (at(stanzas, stanza)?, all(receivers)?, all(carbons)?);
             AccountStep::Message(Box::new(FiledMessage { account, from, to, stanza, salt, waits, receivers, carbons, tracking }))
         }
+        From::Import(moved) => AccountStep::Import(account(), Box::new(imports::decode_imported(moved))),
         From::Pending(change) => AccountStep::Pending(account(), pending::decode_change(change)?),
         From::Post(envelope) => AccountStep::Post(shard, decode_envelope(envelope, stanzas)?),
         From::Heard(number) => AccountStep::Heard(shard, number),

@@ -63,17 +63,39 @@ pub fn decode(bytes: &[u8], room: &BareJid, archive: u64, index: u64) -> Decoded
     Ok(ArchivedMessage { archive, index, message: room::decode_message(&kept.message, room)?.into(), sender })
 }
 
-/// Encodes the body of a record in an account's archive.
-pub fn encode_of_account(message: &AccountMessage) -> Vec<u8> {
-    proto::AccountMessage { from: message.from.to_string(), to: message.to.to_string(), stanza: message.stanza.rest.to_vec() }
-        .encode_to_vec()
+/// The body of a record in an account's archive.
+pub struct AccountRecord {
+    /// The sender.
+    pub from: Jid,
+    /// The address that the sender gave.
+    pub to: Jid,
+    /// The message.
+    pub stanza: Encoded,
+    /// The stanza id that another server gave it. Any other id follows from the record's header.
+    pub imported_id: Option<String>,
 }
 
-/// Decodes the body of a record in an account's archive: the sender, the addressee and the message.
-pub fn decode_of_account(bytes: &[u8]) -> Decoded<(Jid, Jid, Encoded)> {
-    let proto::AccountMessage { from, to, stanza } = Message::decode(bytes).map_err(Undecodable::garbled)?;
+/// Encodes the body of a record in an account's archive.
+pub fn encode_of_account(message: &AccountMessage) -> Vec<u8> {
+    body_of(message).encode_to_vec()
+}
+
+/// The same for a message of another server.
+pub fn encode_imported_of_account(message: &AccountMessage) -> Vec<u8> {
+    proto::AccountMessage { imported_id: Some(message.stanza_id.clone()), ..body_of(message) }.encode_to_vec()
+}
+
+fn body_of(AccountMessage { from, to, stanza, .. }: &AccountMessage) -> proto::AccountMessage {
+    proto::AccountMessage { from: from.to_string(), to: to.to_string(), stanza: stanza.rest.to_vec(), imported_id: None }
+}
+
+/// Decodes the body of a record in an account's archive.
+pub fn decode_of_account(bytes: &[u8]) -> Decoded<AccountRecord> {
+    let proto::AccountMessage { from, to, stanza, imported_id } = Message::decode(bytes).map_err(Undecodable::garbled)?;
     if stanza.is_empty() {
         return Err(Undecodable::lacks("the message of an archive record"));
     }
-    Ok((Jid::from_stored(&from), Jid::from_stored(&to), Encoded { name: StanzaName::Message, rest: stanza.into() }))
+
+    let stanza = Encoded { name: StanzaName::Message, rest: stanza.into() };
+    Ok(AccountRecord { from: Jid::from_stored(&from), to: Jid::from_stored(&to), stanza, imported_id })
 }

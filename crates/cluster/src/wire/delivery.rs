@@ -4,6 +4,7 @@ mod accounts;
 mod answers;
 mod blocking;
 mod letters;
+mod message_imports;
 mod listings;
 mod parts;
 mod requests;

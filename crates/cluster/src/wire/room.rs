@@ -256,6 +256,7 @@ fn wire_affiliate(jid: &BareJid, affiliate: &Affiliate) -> proto::Affiliate {
         until: affiliate.until.map(wire_end),
         is_of_team: affiliate.is_of_team,
         is_of_domain: affiliate.is_of_domain,
+        wants_copies: affiliate.wants_copies,
     }
 }
 
@@ -285,6 +286,7 @@ fn read_affiliate(affiliate: proto::Affiliate) -> Decoded<(BareJid, Affiliate)> 
         until,
         is_of_team: affiliate.is_of_team,
         is_of_domain: affiliate.is_of_domain,
+        wants_copies: affiliate.wants_copies,
     };
     Ok((BareJid::from_stored(&affiliate.jid), record))
 }

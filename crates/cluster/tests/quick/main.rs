@@ -32,6 +32,7 @@ mod occupant_ids;
 mod order;
 mod overtaken;
 mod pace;
+mod offline_copies;
 mod packing;
 mod phones;
 mod posts;

@@ -2,13 +2,15 @@
 
 #![no_main]
 
+use std::ops::ControlFlow;
 use std::path::Path;
 
-use conclave_accounts::features::import::{AccountPlan, login};
+use conclave_accounts::features::import::offline::OfflineMessages;
+use conclave_accounts::features::import::{AccountPlan, archive, login};
 use conclave_fuzz::DECOY;
 use conclave_muc::Context;
 use conclave_muc::moving::{ImportPlan, ImportedMessage};
-use conclave_server::cli::moving::account_file::{self, AccountFile, Entry};
+use conclave_server::cli::moving::account_file::{self, AccountFile, Entry, MessageList};
 use conclave_server::cli::moving::account_table;
 use conclave_server::cli::moving::room_file::RoomReader;
 use conclave_server::sheet::invitees;
@@ -36,13 +38,23 @@ fn read_accounts(path: &Path) {
     for entry in account_file::entries(&file) {
         let Ok(Entry::User(user)) = entry else { continue };
         let Ok(jid) = BareJid::parse(&user.name) else { continue };
-        let user = stanza_text::element(user.xml.as_bytes()).expect("the node cannot read what the command sends");
+        let user = stanza_text::element(user.xml(None).as_bytes()).expect("the node cannot read what the command sends");
 
         let _ = login::read(&jid, &user, None, DECOY);
         let plan = AccountPlan::of(jid, &user, NOW, conclave_cluster::meta::FEATURE_LEVEL);
         plan.steps();
         plan.pages();
     }
+
+    let mut offline = OfflineMessages::default();
+    let _ = account_file::read_messages(&file, |message| {
+        let Ok(jid) = BareJid::parse(message.name) else { return ControlFlow::Continue(()) };
+        match message.list {
+            MessageList::Archive => _ = archive::ImportedMessage::of_result(&jid, message.element),
+            MessageList::Offline => _ = offline.push(&jid, message.element, NOW),
+        }
+        ControlFlow::Continue(())
+    });
 }
 
 fn read_room(path: &Path) -> Result<(), String> {

@@ -21,6 +21,8 @@ pub enum Archived {
     Imported(ArchivedMessage),
     /// A message is added to the archive of an account. A shard keeps these in the same files as those of its rooms.
     OfAccount(Box<AccountMessage>),
+    /// A message of another server is added to the archive of an account.
+    ImportedOfAccount(Box<AccountMessage>),
     /// A retracted message is wiped from the archive, and a placeholder replaces it.
     Retracted(Tombstone),
     /// An event is added to the shard's feed.
@@ -85,7 +87,7 @@ impl Archived {
             | Archived::Imported(ArchivedMessage { archive, .. })
             | Archived::Retracted(Tombstone { archive, .. })
             | Archived::Ended { archive, .. } => *archive,
-            Archived::OfAccount(message) => message.archive,
+            Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => message.archive,
             Archived::Event(_) => EVENTS_ARCHIVE,
         }
     }
@@ -97,7 +99,7 @@ impl Archived {
             | Archived::Imported(ArchivedMessage { index, .. })
             | Archived::Retracted(Tombstone { index, .. })
             | Archived::Ended { index, .. } => *index,
-            Archived::OfAccount(message) => message.index,
+            Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => message.index,
             Archived::Event(record) => record.index,
         }
     }
@@ -106,7 +108,7 @@ impl Archived {
     pub fn apply_to(self, messages: &mut Vec<ArchivedMessage>) {
         match self {
             Archived::Kept(kept) | Archived::Imported(kept) => messages.push(kept),
-            Archived::OfAccount(_) | Archived::Event(_) => {}
+            Archived::OfAccount(_) | Archived::ImportedOfAccount(_) | Archived::Event(_) => {}
             Archived::Retracted(Tombstone { archive, message, .. }) => {
                 let is_meant = |kept: &&mut ArchivedMessage| {
                     room_archive(kept.archive) == archive && kept.message.stanza_id == message.stanza_id

@@ -2,7 +2,7 @@
 
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::urgency::Urgency;
-use conclave_xmpp::{BareJid, StanzaName, StanzaWriter};
+use conclave_xmpp::{BareJid, Fragment, StanzaName, StanzaWriter};
 
 use crate::affiliation::Affiliation;
 use crate::change::Change;
@@ -12,19 +12,25 @@ use crate::room::{Room, RoomState};
 /// A larger room is no private group, and one message would cause too many pushes.
 const AFFILIATES_MAX: usize = 1000;
 
+/// The content of the message that a change adds to the room's history.
+pub(super) fn talk_of(change: &Change) -> Option<&Fragment> {
+    match change {
+        Change::Message(said) if said.historic => Some(&said.content),
+        Change::Announce(announcement) => Some(&announcement.content),
+        _ => None,
+    }
+}
+
+/// Whether that message has a text.
+pub(super) fn is_talk(change: &Change) -> bool {
+    let stanza = |content| Outgoing::Stanza(StanzaWriter::new(StanzaName::Message).fragment(content).finish());
+    talk_of(change).is_some_and(|content| Urgency::Message.is_of(&stanza(content)))
+}
+
 impl Room {
     /// Whether absent members must hear of this change.
     pub fn wakes_members(&self, change: &Change) -> bool {
-        if self.private_group().is_none() {
-            return false;
-        }
-
-        let content = match change {
-            Change::Message(said) if said.historic => &said.content,
-            Change::Announce(announcement) => &announcement.content,
-            _ => return false,
-        };
-        Urgency::Message.is_of(&Outgoing::Stanza(StanzaWriter::new(StanzaName::Message).fragment(content).finish()))
+        self.private_group().is_some() && is_talk(change)
     }
 
     /// The accounts that hear of talk. The home of each decides whether a phone of theirs is absent.

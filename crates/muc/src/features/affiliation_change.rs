@@ -61,14 +61,19 @@ pub(crate) fn is_no_news(existing: &RoomState, item: &Item) -> bool {
 
 /// Whether the room already has the record that `item` would store.
 pub(crate) fn is_stored(existing: &RoomState, item: &Item) -> bool {
-    let Some((jid, after)) = record(item) else { return false };
+    let Some((jid, after)) = record(existing, item) else { return false };
     existing.affiliates.get(jid).map_or(after.affiliation == Affiliation::None, |before| **before == after)
 }
 
 /// The record that an affiliation item stores, and whose it is.
-fn record(item: &Item) -> Option<(&BareJid, Affiliate)> {
+fn record<'a>(existing: &RoomState, item: &'a Item) -> Option<(&'a BareJid, Affiliate)> {
     let Item::Affiliation { ref jid, affiliation, ref nick, ref reason, until, is_of_team, .. } = *item else { return None };
-    Some((jid, Affiliate { affiliation, nick: nick.clone(), reason: reason.clone(), until, is_of_team, is_of_domain: false }))
+    // Only the member sets its wish, which ends with its nick or its membership.
+    let keeps_wish = |former: &Arc<Affiliate>| former.wants_copies && former.nick == *nick && affiliation >= Affiliation::Member;
+    let wants_copies = existing.affiliates.get(jid).is_some_and(keeps_wish);
+
+    let (nick, reason) = (nick.clone(), reason.clone());
+    Some((jid, Affiliate { affiliation, nick, reason, until, is_of_team, is_of_domain: false, wants_copies }))
 }
 
 fn check_ban(asker: &Asker, jid: &BareJid) -> Result<(), Refusal> {
@@ -228,7 +233,7 @@ pub(crate) fn listed(jid: &BareJid, affiliate: &Affiliate) -> Element {
 /// The new affiliation is stored before any presence is built. So even the presence of a removed occupant shows it.
 pub(crate) fn apply(room: &BareJid, existing: &mut RoomState, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
     let Item::Affiliation { affiliation, reason, evicted, roles, .. } = item else { return Vec::new() };
-    let Some((jid, affiliate)) = record(item) else { return Vec::new() };
+    let Some((jid, affiliate)) = record(existing, item) else { return Vec::new() };
     let mut effects = evicted.as_ref().map(|nick| evict(room, existing, nick)).unwrap_or_default();
     let former = existing.affiliates.get(jid).cloned();
     let revoked = domain_members::revoke(existing, jid, *affiliation);

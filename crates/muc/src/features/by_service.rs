@@ -7,7 +7,7 @@ use conclave_xmpp::{BareJid, Element, Feature, Iq, Nick, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::{
-    account_mute, affiliation_change, announcement, archive, create, idle, import, invitation, occupant_avatar, role_change,
+    account_mute, affiliation_change, announcement, archive, create, idle, import, invitation, occupant_avatar, offline_copies, role_change,
     service_retraction, teams,
 };
 use crate::refusal::Refusal;
@@ -40,6 +40,7 @@ pub(crate) fn decide(
         "head" => Ok(import::head(iq)),
         "import" => import::decide_messages(iq),
         "import-subject" => import::decide_subject(iq),
+        "import-wish" => offline_copies::decide_import(iq),
         "say" | "say-as" | "post" => announcement::decide(iq),
         "mute" => account_mute::decide_mute(iq),
         "unmute" => account_mute::decide_unmute(iq),

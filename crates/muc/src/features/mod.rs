@@ -105,6 +105,7 @@ pub(crate) mod message;
 pub(crate) mod nickname;
 pub(crate) mod non_groupchat;
 pub(crate) mod occupant_avatar;
+pub(crate) mod offline_copies;
 pub(crate) mod password;
 pub(crate) mod post_ids;
 pub(crate) mod presence;

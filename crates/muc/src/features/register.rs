@@ -6,7 +6,7 @@ use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Change, Moderation};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{Effect, Shown};
-use crate::features::{admin, affiliation_change, domain_members, nickname, presence};
+use crate::features::{admin, affiliation_change, domain_members, nickname, offline_copies, presence};
 use crate::refusal::Refusal;
 use crate::request::RoomIq;
 use crate::room::{Outcome, Room, RoomState};
@@ -32,15 +32,17 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         _ => {}
     }
     if iq.stanza.kind == IqKind::Get {
-        return Ok(iq.result(Some(&form(existing, &jid))));
+        return Ok(iq.result(Some(&form(iq, &jid))));
     }
     if query.child("remove", ns::REGISTER).is_some() {
         return Ok(Outcome::Log(removal(iq, jid)));
     }
-    let Some(nick) = submitted_nick(query)? else { return Ok(iq.result(None)) };
-    let nick = request.guard.assigned_nick().cloned().unwrap_or(nick);
+    let Some(submitted) = submitted_form(query)? else { return Ok(iq.result(None)) };
+    let nick = request.guard.assigned_nick().cloned().unwrap_or(nick_in(&submitted)?);
+    let wants_copies = offline_copies::wish_after(iq, &jid, &submitted)?;
+
     if nickname::own_reserved(existing, &jid) == Some(&nick) {
-        return Ok(iq.result(None));
+        return Ok(offline_copies::change_wish(existing, &jid, wants_copies).map_or_else(|| iq.result(None), Outcome::Log));
     }
     nickname::check_new(Some(existing), &jid, &nick)?;
     if !request.guard.lacks_join_verdict() {
@@ -53,7 +55,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
     let affiliation = existing.affiliation(&jid);
     let is_of_domain = domain_members::is_marked(existing, &jid, &iq.context.service);
-    Ok(Outcome::Log(Change::Register { jid, nick, affiliation, is_of_domain }))
+    Ok(Outcome::Log(Change::Register { jid, nick, affiliation, is_of_domain, wants_copies }))
 }
 
 /// The change that unregisters an account. A member loses its affiliation. Admins and owners keep theirs, and only give up the
@@ -67,31 +69,36 @@ fn removal(iq: &RoomIq, jid: BareJid) -> Change {
     Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: false })
 }
 
-fn form(existing: &RoomState, jid: &BareJid) -> Element {
-    let query = Element::new("query", ns::REGISTER);
-    match nickname::own_reserved(existing, jid) {
-        Some(nick) => {
-            let username = Element::new("username", ns::REGISTER).with_text(nick.as_str());
-            query.with_child(Element::new("registered", ns::REGISTER)).with_child(username)
-        }
-        None => {
-            let field = Field::multi(FieldKind::TextSingle, NICK_VAR, []).label("Nickname").required();
-            query.with_child(DataForm::new(FormKind::Form, ns::MUC_REGISTER).field(field).to_element())
-        }
+/// An app reads its wish for copies from the form, so a registered account gets one too if the room offers them.
+fn form(iq: &RoomIq, jid: &BareJid) -> Element {
+    let mut query = Element::new("query", ns::REGISTER);
+    let nick = nickname::own_reserved(iq.existing, jid).map(Nick::as_str);
+    if let Some(nick) = nick {
+        query.push(Element::new("registered", ns::REGISTER));
+        query.push(Element::new("username", ns::REGISTER).with_text(nick));
     }
+
+    let wish = offline_copies::field(iq, jid);
+    if nick.is_none() || wish.is_some() {
+        let nick = Field::multi(FieldKind::TextSingle, NICK_VAR, nick.map(str::to_owned)).label("Nickname").required();
+        let form = DataForm::new(FormKind::Form, ns::MUC_REGISTER).field(nick);
+        query.push(wish.into_iter().fold(form, DataForm::field).to_element());
+    }
+    query
 }
 
-/// The nick in a submitted form; `None` if the client cancels the form.
-fn submitted_nick(query: &Element) -> Result<Option<Nick>, Refusal> {
+/// `None` if the client cancels the form.
+fn submitted_form(query: &Element) -> Result<Option<DataForm>, Refusal> {
     let x = query.child("x", ns::DATA).ok_or_else(|| Refusal::bad_request("§7.10: the form is missing"))?;
     let form = DataForm::submitted(x, ns::MUC_REGISTER)?;
-    if form.kind == FormKind::Cancel {
-        return Ok(None);
-    }
+    Ok((form.kind != FormKind::Cancel).then_some(form))
+}
+
+fn nick_in(form: &DataForm) -> Result<Nick, Refusal> {
     let field = form.get(NICK_VAR)?.ok_or_else(|| FormError::new(NICK_VAR, "is required"))?;
     match field.value()? {
         "" => Err(FormError::new(NICK_VAR, "is required").into()),
-        nick => Nick::parse(nick).map(|nick| Some(nick.as_read())).map_err(nickname::refusal),
+        nick => Nick::parse(nick).map(|nick| nick.as_read()).map_err(nickname::refusal),
     }
 }
 
@@ -103,14 +110,14 @@ fn check_available(existing: &RoomState, jid: &BareJid, nick: &Nick) -> Result<(
     Ok(())
 }
 
-pub(crate) fn apply(room: &mut Room, jid: &BareJid, nick: &Nick, affiliation: Affiliation, is_of_domain: bool) -> Vec<Effect> {
+/// The account keeps the reason of its affiliation, and the mark of its group.
+pub(crate) fn apply(room: &mut Room, jid: &BareJid, registered: Affiliate) -> Vec<Effect> {
     let address = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     let former = existing.affiliates.get(jid).cloned();
     let reason = former.as_ref().and_then(|affiliate| affiliate.reason.clone());
     let is_of_team = existing.is_team_member(jid);
-    existing
-        .set_affiliate(jid, Affiliate { affiliation, nick: Some(nick.clone()), reason, until: None, is_of_team, is_of_domain });
+    existing.set_affiliate(jid, Affiliate { reason, is_of_team, ..registered });
     let occupants = existing.governed_by(jid);
     if occupants.is_empty() {
         return affiliation_change::show_absent(&address, existing, jid, former.as_deref());
@@ -125,6 +132,6 @@ pub(crate) fn apply_removal(room: &mut Room, jid: &BareJid) -> Vec<Effect> {
     let address = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     let Some(former) = existing.affiliates.get(jid).cloned() else { return Vec::new() };
-    existing.set_affiliate(jid, Affiliate { nick: None, ..Affiliate::clone(&former) });
+    existing.set_affiliate(jid, Affiliate { nick: None, wants_copies: false, ..Affiliate::clone(&former) });
     affiliation_change::show_absent(&address, existing, jid, Some(&former))
 }

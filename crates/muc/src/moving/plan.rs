@@ -9,6 +9,7 @@ use super::form::{Translation, translate};
 use super::{RoomHead, message};
 use crate::config::{FIELDS, RoomConfig};
 use crate::features::admin::ITEMS_MAX;
+use crate::features::offline_copies;
 use crate::service_request::{RoomOptions, ServiceRequest, affiliation_item};
 use crate::{Affiliation, Context, Entry, Outcome, Room};
 
@@ -41,6 +42,10 @@ impl ImportPlan {
         let mut trial = Trial { room: Room::absent(file.jid.clone()), context };
         trial.ask(&plan.creation())?;
         in_safe_order(file.items.iter()).into_iter().for_each(|item| plan.try_item(&mut trial, item));
+        for request in changed_wishes(&[], &file.items) {
+            plan.losses.extend(trial.ask(&request).err().map(|why| format!("a member's wish for messages during its absence: {why}")));
+        }
+
         let vcard = file.vcard.clone().map(|vcard| ("vCard", ServiceRequest::SetVCard(vcard)));
         for (what, request) in vcard.into_iter().chain([("subject", ServiceRequest::ImportSubject(file.subject.clone()))]) {
             plan.losses.extend(trial.ask(&request).err().map(|why| format!("the {what}: {why}")));
@@ -85,6 +90,8 @@ impl ImportPlan {
                 }
             }
         }
+        requests.extend(changed_wishes(&present.items, &target.items));
+
         let vcard = || ServiceRequest::SetVCard(target.vcard.clone().unwrap_or_else(|| Element::new("vCard", ns::VCARD)));
         requests.extend((present.vcard != target.vcard).then(vcard));
         requests.extend((old != new).then(|| ServiceRequest::ImportSubject(target.subject.clone())));
@@ -147,6 +154,26 @@ fn in_safe_order<'a>(items: impl Iterator<Item = &'a Element>) -> Vec<&'a Elemen
         [Affiliation::Owner, Affiliation::Outcast, Affiliation::Admin].map(|rank| rank_of(item) != Some(rank))
     });
     items
+}
+
+/// The requests that follow [`changed_items`]. A changed item may have lost its wish with its nick.
+fn changed_wishes(present: &[Element], target: &[Element]) -> Vec<ServiceRequest> {
+    let wishing: BTreeMap<_, _> =
+        present.iter().filter(|item| offline_copies::is_marked(item)).map(|item| (item.attribute("jid"), item)).collect();
+
+    let mut requests = Vec::new();
+    for item in target {
+        let jid = item.attribute("jid");
+        let wants_copies = offline_copies::is_marked(item);
+        let request = ServiceRequest::ImportWish { jid: jid.unwrap_or_default().to_owned(), wants_copies };
+        match wishing.get(&jid) {
+            // Ended wishes make room for new ones.
+            Some(_) if !wants_copies => requests.insert(0, request),
+            before if wants_copies && before != Some(&item) => requests.push(request),
+            _ => {}
+        }
+    }
+    requests
 }
 
 /// The items that turn one list into the other.

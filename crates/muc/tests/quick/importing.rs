@@ -52,6 +52,9 @@ fn a_form_is_translated_and_a_lost_protection_closes_the_room() {
         "roomsecret=x passwordprotectedroom=0",
         "muc#roomconfig_roomsecret=x membersonly=",
         "mam=0 public_list=1 allow_private_messages=0 allow_query_users=1",
+        "allow_private_messages_from_visitors=anyone",
+        "allow_private_messages_from_visitors=nobody",
+        "allow_private_messages_from_visitors=moderators allowpm=moderators",
         "allow_subscription=1 maxusers=5000 roomname=Hall",
         "publicroom=1 passwordprotectedroom=1",
         "publicroom=1 whois=none",
@@ -77,6 +80,12 @@ fn a_form_is_translated_and_a_lost_protection_closes_the_room() {
           "passwordprotectedroom=1 roomsecret=x" []
         mam=0 public_list=1 allow_private_messages=0 allow_query_users=1
           "allowpm=none enablearchiving=0 showoccupants=1" []
+        allow_private_messages_from_visitors=anyone
+          "" []
+        allow_private_messages_from_visitors=nobody
+          "allowpm=participants" []
+        allow_private_messages_from_visitors=moderators allowpm=moderators
+          "allowpm=moderators" []
         allow_subscription=1 maxusers=5000 roomname=Hall
           "roomname=Hall" ["the option allow_subscription has no equivalent", "the option maxusers must be an integer from 0 to 100"]
         publicroom=1 passwordprotectedroom=1

@@ -11,7 +11,7 @@ fn with_affiliates(count: usize) -> Stage {
     stage.play(&(admin("owner", "<item jid='ann@h' affiliation='member'/>") + &join("ann", "Ann")));
     for number in 2..count {
         let (jid, nick) = (BareJid::parse(&format!("m{number}@h")).unwrap(), Nick::parse(&format!("M{number}")).unwrap());
-        stage.happen(Change::Register { jid, nick, affiliation: Affiliation::Member, is_of_domain: false });
+        stage.happen(Change::Register { jid, nick, affiliation: Affiliation::Member, is_of_domain: false, wants_copies: false });
     }
     stage
 }

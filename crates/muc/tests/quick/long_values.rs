@@ -162,6 +162,7 @@ fn longer_values_that_a_room_already_has_stay_usable() {
         nick: Nick::parse(&nick).unwrap(),
         affiliation: Affiliation::Member,
         is_of_domain: false,
+        wants_copies: false,
     });
     say(&mut stage, "<subject>short</subject>");
     let mut state = stage.room.state().unwrap();

@@ -19,6 +19,7 @@ use std::time::{Duration, Instant};
 
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::ImportRequest;
+use conclave_accounts::features::import::messages::MessageImport;
 use conclave_cluster::ShardMap;
 use conclave_cluster::delivery::answer::{BoundAt, FoundRoom, RoomLine, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind, Search, WhichSessions};
@@ -349,6 +350,12 @@ impl Hub {
     pub async fn import(&self, request: &ImportRequest) -> Option<Verdict> {
         let verdict = self.ask_own(self.shard_of(&request.account), RequestKind::Import(Box::new(request.clone()))).await;
         verdict.ok().flatten()
+    }
+
+    /// The same for the account's direct messages.
+    pub async fn import_messages(&self, request: &MessageImport) -> Option<Verdict> {
+        let kind = RequestKind::ImportMessages(Box::new(request.clone()));
+        self.ask_own(self.shard_of(&request.account), kind).await.ok().flatten()
     }
 
     /// The rooms that match, sorted by JID. `Err` lists the shards that could not be searched: their homes are unreachable or too

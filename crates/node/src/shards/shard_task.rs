@@ -95,6 +95,7 @@ pub struct ShardContext {
     /// The queue of the task that returns undelivered user-to-user stanzas to their senders.
     pub bounces: mpsc::Sender<Bounce>,
     pub letters: mpsc::Sender<letters::Posted>,
+    pub offline_copies: mpsc::Sender<conclave_muc::OfflineCopies>,
     /// The queue needs no bound, because a home has one batch under way for each shard.
     pub envelopes: mpsc::UnboundedSender<Dispatch>,
     pub cleared: mpsc::Sender<Cleared>,

@@ -36,6 +36,7 @@ use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
+use conclave_accounts::features::export::ExportPage;
 use conclave_archive::SegmentAge;
 use conclave_archive::{ArchiveReader, Record};
 use conclave_cluster::Shard;
@@ -327,6 +328,11 @@ pub(super) fn answer_from(reader: ArchiveReader, query: &Query) -> Result<Vec<En
     }
 
     answer(query, &Source { archive: query.archive, ..feed_only })
+}
+
+/// The page of an account's export after a log index, without any retention.
+pub(super) fn export_from(reader: ArchiveReader, account: &conclave_xmpp::BareJid, archive: u64, after: u64) -> Result<ExportPage, Unreadable> {
+    ExportPage::archive(&Source { reader, owner: Account(account), archive }, after, Default::default())
 }
 
 /// A guard that aborts the process if the archive writer thread panics. Otherwise checkpoints would wait for it forever.

@@ -67,6 +67,8 @@ pub struct Metrics {
     pub remote_gap_notices: Counter,
     pub remote_repairs: Counter,
     pub remote_repairs_incomplete: Counter,
+    pub offline_copies: Counter,
+    pub offline_copies_dropped: Counter,
     pub remote_ghosts: Counter,
     pub remote_removals: Counter,
     pub messages_dropped: Counter,
@@ -264,6 +266,8 @@ impl Metrics {
                 "Repairs after which the user was told that messages may be missing",
                 &self.remote_repairs_incomplete,
             ),
+            ("offline_copies", "Copies of messages that rooms sent to absent members at other servers", &self.offline_copies),
+            ("offline_copies_dropped", "Such copies that were dropped, because too many waited", &self.offline_copies_dropped),
             ("remote_ghosts", "Remote sessions that ended because their server no longer had them", &self.remote_ghosts),
             ("remote_removals", "Seats that remote occupants lost with their session (status 333)", &self.remote_removals),
             (

@@ -23,6 +23,7 @@ pub mod invitation_preview;
 pub mod invitations;
 pub mod lockouts;
 pub mod logins;
+pub mod message_moves;
 pub mod messages;
 pub mod mutes;
 pub mod names;
@@ -170,6 +171,8 @@ protocol::requests! {
     "room_destroy": rooms::RoomDestroy => RoomChanged as "room_destroyed";
     "import_terms": room_moves::GetImportTerms => room_moves::ImportTerms as "import_terms";
     "import_account": account_moves::ImportAccount => account_moves::AccountImport as "account_import";
+    "import_direct_messages": message_moves::ImportDirectMessages => message_moves::DirectImport as "direct_import";
+    "look_up_name": account_moves::LookUpName => account_moves::NameLookedUp as "name_looked_up";
     "export_account": account_moves::ExportAccount => Exported as "exported", max LARGE_BYTES_MAX;
     "import_room": room_moves::ImportRoom => room_moves::RoomImport as "room_import";
     "import_messages": room_moves::ImportMessages => RoomChanged as "room_changed";

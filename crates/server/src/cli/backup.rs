@@ -73,15 +73,15 @@ pub enum BackupCommand {
         #[command(flatten)]
         node: WhichNode,
     },
-    /// Write some rooms of a backup, with their archives, to a folder that `conclave import` reads. Needs no node
+    /// Write some rooms or accounts of a backup, with their archives, to a folder that `conclave import` reads. Needs no node
     Extract {
         /// The backup file; - for standard input
         file: PathBuf,
         /// The output folder; created if it is missing
         folder: PathBuf,
-        /// garden or garden@conference.example.org
-        #[arg(required = true, value_name = "ROOM")]
-        rooms: Vec<String>,
+        /// A room, as garden or garden@conference.example.org. An account, as romeo@example.org
+        #[arg(required = true, value_name = "ADDRESS")]
+        addresses: Vec<String>,
     },
     /// Create a backup from the data directories of stopped nodes, after a majority of the nodes is permanently lost
     Salvage {
@@ -137,7 +137,7 @@ pub struct FileOptions {
 pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {
     match &asked.command {
         BackupCommand::Create(asked) => create::create(asked, out),
-        BackupCommand::Extract { file, folder, rooms } => extract::extract(file, folder, rooms, out),
+        BackupCommand::Extract { file, folder, addresses } => extract::run(file, folder, addresses, out),
         BackupCommand::Check { file, accept_loss } => check::check(file, *accept_loss, out),
         BackupCommand::Prune { retention, .. } if !retention.is_set() => Err(refused("give --keep or --keep-days".to_owned())),
         BackupCommand::Prune { file, retention, accept_loss } => {

@@ -6,14 +6,16 @@ mod account_survey;
 pub mod account_table;
 pub mod export;
 mod fetch;
-mod folder;
+pub(super) mod folder;
 pub mod import;
 mod include;
+mod message_import;
 pub(super) mod progress;
 pub(super) mod report;
 pub mod room_file;
 mod room_import;
 mod room_merge;
+mod sources;
 pub mod user_import;
 
 use std::sync::{Mutex, Once};

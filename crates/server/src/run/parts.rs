@@ -19,7 +19,7 @@ use conclave_node::sessions::resumption::standby::Standby;
 use conclave_node::sessions::session::binding;
 use conclave_node::sessions::session::table::SessionTable;
 use conclave_node::sessions::transfers::Transfers;
-use conclave_node::sessions::{edge_task, envelopes, letters};
+use conclave_node::sessions::{edge_task, envelopes, letters, offline_copies};
 use conclave_node::shards::backend::Asker;
 use conclave_node::shards::delivery::replica_end::DeliveryService;
 use conclave_node::shards::home_terms::HomeTerms;
@@ -146,6 +146,7 @@ pub(super) async fn start(
     let (cleared, deleted_accounts) = mpsc::channel(CLEARED_MAX);
     vital::spawn("the cleanup of deleted accounts", forget_deleted_accounts(cluster.clone(), deleted_accounts));
     let (letters, letters_sent) = mpsc::channel(LETTERS_MAX);
+    let (copies, copies_sent) = mpsc::channel(LETTERS_MAX);
     let (envelopes, dispatched) = mpsc::unbounded_channel();
     let number = cluster.me().borrow().node;
     let terms =
@@ -153,6 +154,7 @@ pub(super) async fn start(
     let shard_shared = shard_task::ShardContext {
         bounces: bounces.clone(),
         letters: letters.clone(),
+        offline_copies: copies,
         envelopes,
         cleared,
         replicas: replicas.clone(),
@@ -190,6 +192,7 @@ pub(super) async fn start(
         (letters, bounces, bounced),
     );
     vital::spawn("the delivery from rooms to accounts", letters::deliver(Arc::downgrade(&hub), letters_sent));
+    vital::spawn("the delivery to absent members", offline_copies::deliver(Arc::downgrade(&hub), copies_sent));
     vital::spawn("the delivery between accounts", envelopes::carry(Arc::downgrade(&hub), replicas.clone(), dispatched));
     health::count(&metrics, &cluster, &replicas);
     let scrubber = inventories.scrubber.clone();

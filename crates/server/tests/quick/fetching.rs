@@ -134,3 +134,19 @@ fn only_stanzas_of_the_room_are_taken() {
     fetch(dir.path(), scripted(rules), ROOM, &[]).success();
     assert_eq!([ids(dir.path()), between(&files(dir.path()), "<subject>", "<")], ["a", "Tomatoes"]);
 }
+
+#[test]
+fn a_room_of_a_server_without_archives_gets_none_unless_its_file_has_messages() {
+    const OFF: &str = "<field var='muc#roomconfig_enablearchiving'><value>0</value></field>";
+    let dir = tempfile::tempdir().unwrap();
+    let run = |rules| fetch(dir.path(), scripted(rules), ROOM, &[]).success();
+    let no_archive = || vec![(ns::MAM, error("iq", "service-unavailable"))];
+
+    assert!(run(no_archive()).contains("so it gets none here"));
+    assert!(files(dir.path()).contains(OFF));
+
+    run(vec![]);
+    assert!(run(no_archive()).contains("keeps the earlier messages"));
+    assert!(!files(dir.path()).contains(OFF));
+    assert_eq!(ids(dir.path()), "abc");
+}

@@ -36,6 +36,7 @@ mod long_values;
 mod many_rooms;
 mod monitoring;
 mod moving_accounts;
+mod moving_messages;
 mod moving_rooms;
 mod outside_logins;
 mod oversized;

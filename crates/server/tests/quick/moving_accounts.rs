@@ -5,6 +5,7 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use conclave_testkit::mock_directory::{MockDirectory, person};
 use expect_test::{expect, expect_file};
 use hmac::{Hmac, KeyInit, Mac};
 use sha1::{Digest, Sha1};
@@ -17,19 +18,19 @@ const SITE: &str = include_str!("moving_accounts/site.xml");
 const SHA_1: &str = "sasl_mechanisms = ['SCRAM-SHA-1', 'PLAIN']";
 
 /// Runs a command on a folder or file, which its output calls PATH.
-fn run(site: &Site, words: &str, path: &Path) -> String {
+pub fn run(site: &Site, words: &str, path: &Path) -> String {
     let path = path.to_str().unwrap();
     let (is_success, said) = CONCLAVE.run(&site.node.dir, &words.split(' ').chain([path]).collect::<Vec<_>>()).outcome();
     assert_eq!(is_success, !said.contains("conclave: "), "{said}");
     said.replace(path, "PATH")
 }
 
-fn put(folder: &Path, name: &str, content: impl AsRef<[u8]>) {
+pub fn put(folder: &Path, name: &str, content: impl AsRef<[u8]>) {
     fs::create_dir_all(folder.join("accounts")).unwrap();
     fs::write(folder.join("accounts").join(name), content).unwrap();
 }
 
-fn host(users: &str) -> String {
+pub fn host(users: &str) -> String {
     format!("<host xmlns='urn:xmpp:pie:0' xmlns:xi='http://www.w3.org/2001/XInclude' jid='localhost'>{users}</host>")
 }
 
@@ -219,4 +220,37 @@ fn includes_are_followed_and_each_field_is_converted_or_reported() {
     let stored = exported(&site, "export", &dir.path().join("out"));
     said.extend(stored.split_inclusive('\n').filter(|line| line.starts_with("<vCard") || line.contains("jabber:iq:roster")));
     expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick/moving_accounts/fields.txt")].assert_eq(&said);
+}
+
+#[test]
+fn a_directory_stays_in_charge_of_the_accounts_that_move_to_it() {
+    let (dir, directory) = (tempfile::tempdir().unwrap(), MockDirectory::start(person("romeo", "1")));
+    let site = Site::start(dir.path(), &directory.settings());
+    let roster = "<query xmlns='jabber:iq:roster'><item jid='friend@example.net'/></query>";
+    let users = ["romeo", "gone", "used", "root"].map(|name| format!("<user name='{name}' password='cached'>{roster}</user>"));
+    put(dir.path(), "site.xml", host(&users.concat()));
+
+    for (words, refusal) in [("import --dry-run", "--source password|ldap."), ("import --source token", "`token_issuer`")] {
+        assert!(run(&site, words, dir.path()).contains(refusal), "{words}");
+    }
+    assert_eq!(site.user("list").success(), "local@localhost\n");
+
+    // The operator makes the wrong choice first.
+    assert!(run(&site, "import --source password", dir.path()).ends_with("accounts: 4 new\n"));
+    let _used = site.session("used", "cached");
+    expect![[""]].assert_eq(&run(&site, "import --source ldap", dir.path()));
+
+    assert_eq!(["romeo", "gone"].map(|name| site.plain(name, "cached")), [REFUSED; 2]);
+    assert!(request(&mut site.session("romeo", "secret"), "get", "<query xmlns='jabber:iq:roster'/>").contains("friend@"));
+}
+
+#[test]
+fn an_export_without_accounts_is_reported() {
+    let dir = tempfile::tempdir().unwrap();
+    let site = Site::start(dir.path(), "");
+    ["accounts", "rooms"].into_iter().for_each(|part| fs::create_dir(dir.path().join(part)).unwrap());
+    let room = "<room xmlns='urn:conclave:room:1' jid='hall@conference.localhost'><x xmlns='jabber:x:data' type='form'/></room>";
+    fs::write(dir.path().join("rooms/hall.xml"), room).unwrap();
+
+    expect![[""]].assert_eq(&run(&site, "import", dir.path()));
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::RemoteStanza;
 use conclave_accounts::byte_rate::{self, Excess};
 use conclave_accounts::features::push::PushId;
-use conclave_accounts::remote::is_for_occupant;
+use conclave_accounts::remote::{answers_offline_copy, is_for_occupant};
 use conclave_cluster::gateway::bans::{self, Stopped};
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
 use conclave_cluster::gateway::{needs_seat, session_for};
@@ -56,7 +56,7 @@ impl Receiver for Reader {
             return self.refuse(&remote, &error, guard);
         }
 
-        if self.0.is_for_rooms(&remote) && self.0.intercept_probe(&remote) {
+        if self.0.is_for_rooms(&remote) && (answers_offline_copy(&remote) || self.0.intercept_probe(&remote)) {
             return;
         }
 

@@ -91,6 +91,11 @@ impl<R: BufRead> Document<R> {
         Ok(children)
     }
 
+    /// The line of the cursor, counted from 1.
+    pub fn line(&self) -> u64 {
+        self.reader.get_ref().line
+    }
+
     /// An error at the cursor.
     pub fn error(&self, what: impl Into<String>) -> DocumentError {
         let Counted { line, byte, .. } = *self.reader.get_ref();

@@ -82,7 +82,7 @@ impl ShardHoldings {
                 Archived::Kept(kept) | Archived::Imported(kept) => {
                     self.messages.insert(message(encode(kept)));
                 }
-                Archived::OfAccount(direct) => {
+                Archived::OfAccount(direct) | Archived::ImportedOfAccount(direct) => {
                     self.messages.insert(message(encode_of_account(direct)));
                 }
                 Archived::Retracted(tombstone) => self.messages.retain(|message| message.index != tombstone.of),

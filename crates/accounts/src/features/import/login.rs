@@ -8,7 +8,7 @@ use conclave_xmpp::{BareJid, Credentials, Element, ns};
 use crate::{Account, FullName, Source};
 
 /// The namespace of `<login/>`.
-pub(super) const NAMESPACE: &str = "urn:conclave:account:1";
+pub const NAMESPACE: &str = "urn:conclave:account:1";
 
 /// A subject has the URL of an issuer and an id. Every node keeps it in memory.
 const SUBJECT_BYTES_MAX: usize = 2048;

@@ -11,8 +11,8 @@ use crate::planted::{self, Bug};
 use crate::{AccountStep, BoundSessions, Content, Decision};
 
 /// The limits of each [`Quota`] of an offline account. The state store keeps these messages until the next login.
-const MESSAGES_MAX: usize = 500;
-const BYTES_MAX: usize = 1024 * 1024;
+pub(crate) const MESSAGES_MAX: usize = 500;
+pub(crate) const BYTES_MAX: usize = 1024 * 1024;
 /// The limits are this much higher while a session receives, so that a burst fits between two acknowledgements.
 const ONLINE_FACTOR: usize = 8;
 
@@ -36,7 +36,7 @@ impl Decision {
 
         let quota = self.quota(filed, message);
         let bytes = filed.stanza.rest.len() as u32;
-        let unarchived = Unarchived { quota, bytes, fallback: self.fallback(filed, message, quota) };
+        let unarchived = Unarchived { quota, bytes, fallback: self.fallback(filed, message, quota), is_imported: false };
         Tracking { holders, unarchived: Some(Arc::new(unarchived)) }
     }
 

@@ -2,6 +2,7 @@
 
 use conclave_accounts::AccountStep;
 use conclave_accounts::features::import::ImportRequest;
+use conclave_accounts::features::import::messages::{MessageBatch, MessageImport};
 use conclave_muc::Context;
 
 use super::Accounts;
@@ -26,6 +27,28 @@ impl Accounts {
         let bytes = groups.iter().map(Vec::as_slice).map(size::of_steps).sum();
         let logged = home.admit_write(asking, bytes, |home| self.log_import(home, groups));
         home.tell(asking, if logged == Ok(true) { Verdict::Done } else { Verdict::Declined });
+    }
+
+    /// These entries need no origin either. A retry skips the archived messages that are there, and replaces the offline ones.
+    pub fn import_messages(&mut self, home: &mut HomeContext, request: &MessageImport, asking: Asking<'_>, context: &Context) {
+        // Offline messages wait in the state store. Archived ones do not pass it.
+        let unsaved_bytes: usize = match &request.batch {
+            MessageBatch::Offline(messages) => messages.iter().map(|moved| size::RECORD_BYTES + moved.stanza.rest.len()).sum(),
+            MessageBatch::None | MessageBatch::Archive { .. } => 0,
+        };
+        if unsaved_bytes > 0 && !home.admit_import() {
+            return home.tell(asking, Verdict::Busy);
+        }
+
+        home.advance_time(context.now);
+        let Some(steps) = self.decision(home, context.disk_full).import_messages(request) else {
+            return home.tell(asking, Verdict::Declined);
+        };
+        let is_stored = steps.into_iter().all(|step| self.log_import(home, vec![vec![step]]));
+        home.count_bulk_write(unsaved_bytes);
+
+        let progress = home.speculative_accounts().import_progress(&request.account);
+        home.tell(asking, if is_stored { Verdict::ImportProgress(progress) } else { Verdict::Declined });
     }
 
     /// Returns false if an entry is too long.

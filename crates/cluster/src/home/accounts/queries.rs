@@ -252,6 +252,7 @@ impl Accounts {
                 let page = match *cursor {
                     ExportCursor::Contacts => ExportPage::contacts(account, &data),
                     ExportCursor::Storage => ExportPage::storage(&data, &payloads),
+                    ExportCursor::Offline => ExportPage::offline(&data, &payloads),
                     ExportCursor::Archive(at) => return self.read_archive(home, &open, account, ArchiveWanted::ExportAfter(at)),
                     ExportCursor::Reports(at) => return self.read_archive(home, &open, account, ArchiveWanted::Reports(at)),
                 };

@@ -28,7 +28,7 @@ impl Meta {
         if self.accounts().get(&jid).is_none() {
             self.check_free(&jid)?;
             // Otherwise a person who can choose a name at the source could become an admin.
-            if matches!(request, AccountRequest::Admit(..)) && (self.is_admin(&jid) || self.gets_reports(&jid)) {
+            if matches!(request, AccountRequest::Admit(..)) && self.gives_rights_to(&jid) {
                 return Err(AccountRefusal::Reserved(jid).into());
             }
         }
@@ -60,6 +60,11 @@ impl Meta {
         } else {
             Ok(())
         }
+    }
+
+    /// Whether a setting gives rights to whoever has this name.
+    pub fn gives_rights_to(&self, jid: &BareJid) -> bool {
+        self.is_admin(jid) || self.gets_reports(jid)
     }
 
     /// Whether the setting `admins` lists this JID.

@@ -56,6 +56,7 @@ fn of_account_data(data: AccountData) {
         roster_version: _,
         team_bookmarks: _,
         archive: _,
+        imported: _,
         preferences: _,
         offline: _,
         pending: _,

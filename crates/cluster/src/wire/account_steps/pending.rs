@@ -29,7 +29,7 @@ pub(super) fn decode_tracking(proto::Tracking { holders, unarchived }: proto::Tr
     Ok(Tracking { holders: holders.into(), unarchived: unarchived.map(Arc::new) })
 }
 
-fn encode_unarchived(Unarchived { quota, bytes, fallback }: &Unarchived) -> proto::Unarchived {
+fn encode_unarchived(Unarchived { quota, bytes, fallback, is_imported }: &Unarchived) -> proto::Unarchived {
     let fallback = match fallback {
         Fallback::Wait { serial, to, time } => {
             StoredFallback::Wait(proto::StoredMessage { serial: encode_serial(*serial), to: to.to_string(), time_ms: time.0 })
@@ -39,10 +39,11 @@ fn encode_unarchived(Unarchived { quota, bytes, fallback }: &Unarchived) -> prot
         }
         Fallback::Drop => StoredFallback::Drop(Nothing {}),
     };
-    proto::Unarchived { is_talk: quota.is_talk, is_of_stranger: quota.is_of_stranger, bytes: *bytes, fallback: Some(fallback) }
+    proto::Unarchived { is_talk: quota.is_talk, is_of_stranger: quota.is_of_stranger, bytes: *bytes, fallback: Some(fallback), is_imported: *is_imported }
 }
 
-fn decode_unarchived(proto::Unarchived { is_talk, is_of_stranger, bytes, fallback }: proto::Unarchived) -> Decoded<Unarchived> {
+fn decode_unarchived(stored: proto::Unarchived) -> Decoded<Unarchived> {
+    let proto::Unarchived { is_talk, is_of_stranger, bytes, fallback, is_imported } = stored;
     let fallback = match fallback.ok_or_else(|| Undecodable::lacks("the fallback of an unarchived message"))? {
         StoredFallback::Wait(proto::StoredMessage { serial, to, time_ms }) => {
             Fallback::Wait { serial: decode_serial(serial)?, to: Jid::from_stored(&to), time: Timestamp(time_ms) }
@@ -54,7 +55,7 @@ fn decode_unarchived(proto::Unarchived { is_talk, is_of_stranger, bytes, fallbac
         }
         StoredFallback::Drop(_) => Fallback::Drop,
     };
-    Ok(Unarchived { quota: Quota { is_talk, is_of_stranger }, bytes, fallback })
+    Ok(Unarchived { quota: Quota { is_talk, is_of_stranger }, bytes, fallback, is_imported })
 }
 
 pub(super) fn encode_change(change: &PendingChange) -> proto::PendingChange {
@@ -64,6 +65,7 @@ pub(super) fn encode_change(change: &PendingChange) -> proto::PendingChange {
             Change::Resent(proto::Resent { first: *indexes.start(), last: *indexes.end(), holders: holders.to_vec() })
         }
         PendingChange::GivenUp => Change::GivenUp(Nothing {}),
+        PendingChange::DropImported => Change::DropImported(Nothing {}),
     };
     proto::PendingChange { change: Some(change) }
 }
@@ -75,5 +77,6 @@ pub(super) fn decode_change(change: proto::PendingChange) -> Decoded<PendingChan
             PendingChange::Resent { indexes: first..=last, holders: holders.into() }
         }
         Change::GivenUp(_) => PendingChange::GivenUp,
+        Change::DropImported(_) => PendingChange::DropImported,
     })
 }

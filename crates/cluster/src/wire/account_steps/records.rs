@@ -14,7 +14,7 @@ use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Nick, StanzaName, Timestamp
 
 use super::proto::record::Value;
 use super::proto::{Kind, Nothing};
-use super::{fast_tokens, jids, pending, proto, texts};
+use super::{fast_tokens, imports, jids, pending, proto, texts};
 use crate::wire::{Decoded, Undecodable};
 
 /// The position of each value is its number in the stored format.
@@ -61,6 +61,7 @@ pub(super) fn encode_record(change: &DataChange) -> proto::Record {
             record(Kind::TeamBookmark, "", room.as_str(), origin.as_ref().map(encode_origin))
         }
         DataChange::Archive(archive) => single(Kind::Archive, archive.map(Value::Number)),
+        DataChange::Imported(mark) => single(Kind::Imported, mark.as_deref().map(imports::encode_mark).map(Value::ArchiveMark)),
         DataChange::Preferences(preferences) => single(Kind::Preferences, preferences.as_deref().map(encode_preferences)),
         DataChange::Offline(index, bytes) => {
             proto::Record { index: *index, ..single(Kind::Offline, bytes.map(|bytes| Value::Number(bytes.into()))) }
@@ -104,6 +105,7 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
         Kind::Subscriber => DataChange::Subscriber((node.into(), bare()), value.map(decode_subscribers).transpose()?),
         Kind::TeamBookmark => DataChange::TeamBookmark(bare(), value.map(decode_origin).transpose()?),
         Kind::Archive => DataChange::Archive(value!(Number)),
+        Kind::Imported => DataChange::Imported(value!(ArchiveMark).map(imports::decode_mark).map(Arc::new)),
         Kind::Preferences => DataChange::Preferences(value!(Preferences).map(decode_preferences).transpose()?),
         Kind::Offline => DataChange::Offline(index, value!(Number).map(|bytes| bytes as u32)),
         Kind::Pending => DataChange::Pending(index, value!(Pending).map(pending::decode).transpose()?),

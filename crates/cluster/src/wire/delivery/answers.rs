@@ -3,7 +3,7 @@
 use conclave_xmpp::{BareJid, Encoded, Fragment, FullJid, Nick, StanzaName, Timestamp};
 
 use super::blocking::{decode_addresses, encode_addresses};
-use super::{Decoded, accounts, card, letters, listings, proto, read_session, session, teams};
+use super::{message_imports, Decoded, accounts, card, letters, listings, proto, read_session, session, teams};
 use crate::delivery::answer::{Answer, BoundAt, FoundRoom, Replayed, RoomLine, Verdict};
 use crate::gateway::takeover::{RemotePage, RemoteSeat};
 use crate::wire::account_steps::fast_tokens;
@@ -41,6 +41,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::Events(page) => Some(To::Events(events::pages::encode_page(page).into())),
         Verdict::BackendSettings(settings) => Some(To::BackendSettings(events::encode_settings(settings).into())),
         Verdict::Trash(answer) => Some(To::Trash(trash::encode_answer(answer).into())),
+        Verdict::ImportProgress(progress) => Some(To::ImportProgress(message_imports::encode_progress(progress))),
         Verdict::Teams(progress) => Some(To::Teams(teams::encode_progress(progress))),
         Verdict::Missed => Some(To::Missed(proto::Nothing {})),
         Verdict::Moved => Some(To::Moved(proto::Nothing {})),
@@ -112,6 +113,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
             events::decode_settings(&settings).map(Box::new).map_or(Verdict::Unreadable, Verdict::BackendSettings)
         }
         Some(From::Trash(answer)) => trash::decode_answer(&answer).map(Box::new).map_or(Verdict::Unreadable, Verdict::Trash),
+        Some(From::ImportProgress(progress)) => Verdict::ImportProgress(message_imports::decode_progress(progress)),
         Some(From::Teams(progress)) => {
             teams::decode_progress(&progress).map(Box::new).map_or(Verdict::Unreadable, Verdict::Teams)
         }

@@ -4,7 +4,7 @@ use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::{BindOptions, RemoteStanza, SessionRequest};
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza};
 
-use super::{Decoded, accounts, card, decode_shard, full_jid, listings, proto, read_session, session, stanza, teams};
+use super::{message_imports, Decoded, accounts, card, decode_shard, full_jid, listings, proto, read_session, session, stanza, teams};
 use crate::delivery::request::{Request, RequestKind, Resume, Search, UnreadRequest, WhichSessions};
 use crate::delivery::room_list::WhichRooms;
 use crate::wire::sessions::to_priority;
@@ -52,6 +52,7 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
         RequestKind::Unconfirmed(only) => To::Unconfirmed(accounts::encode_last(only)),
         RequestKind::File(id, action) => To::File(file_records::encode_request(id, *action)),
         RequestKind::Import(request) => To::ImportAccount(accounts::encode_import(request)),
+        RequestKind::ImportMessages(request) => To::ImportMessages(message_imports::encode(request)),
         RequestKind::Export(account, page) => To::Export(proto::Export { account: account.to_string(), page: page.to_string() }),
         RequestKind::Remote(remote) => {
             To::Remote(remote.stanza.relayed_from(remote.from.as_str()).for_receiver(remote.to.as_str()).into())
@@ -158,6 +159,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::Unconfirmed(only) => RequestKind::Unconfirmed(accounts::decode_last(only)?),
         From::File(request) => file_records::decode_request(request)?,
         From::ImportAccount(request) => accounts::decode_import(request)?,
+        From::ImportMessages(request) => RequestKind::ImportMessages(Box::new(message_imports::decode(request))),
         From::Export(export) => {
             RequestKind::Export(BareJid::from_stored(&export.account), accounts::decode_cursor(&export.page)?)
         }

@@ -85,12 +85,13 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
         Change::Unmute(unmute) => {
             To::Unmute(proto::Unmute { jid: unmute.jid.to_string(), heard: unmute.heard.iter().map(Nick::to_string).collect() })
         }
-        Change::Register { jid, nick, affiliation, is_of_domain } => To::Register(proto::Registration {
+        Change::Register { jid, nick, affiliation, is_of_domain, wants_copies } => To::Register(proto::Registration {
             jid: jid.to_string(),
             nick: nick.to_string(),
             affiliation: encode_affiliation(*affiliation).into(),
             // A mark proves that the cluster has its level, even if this home has not heard of that yet.
             is_of_domain: *is_of_domain,
+            wants_copies: *wants_copies,
         }),
         Change::Unregister { jid } => To::Unregister(jid.to_string()),
         Change::Configure(configuration) => To::Configure(proto::Configuration {
@@ -185,6 +186,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
             nick: Nick::from_stored(&register.nick),
             affiliation: decode_affiliation(register.affiliation)?,
             is_of_domain: register.is_of_domain,
+            wants_copies: register.wants_copies,
         },
         From::Unregister(jid) => Change::Unregister { jid: BareJid::from_stored(&jid) },
         From::Configure(configuration) => Change::Configure(change::Configuration {

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use conclave_accounts::features::archive::{Archiving, Preferences};
+use conclave_accounts::features::import::archive::{ArchiveMark, ImportedMessage};
+use conclave_accounts::features::import::messages::MovedMessage;
 use conclave_accounts::features::last_activity::LastActivity;
 use conclave_accounts::features::messages::FiledMessage;
 use conclave_accounts::features::pending::{Fallback, Pending, PendingChange, Quota, Tracking, Unarchived};
@@ -117,6 +119,7 @@ fn record(d: &mut Dice) -> DataChange {
         5 => DataChange::Node(d.text(), d.flag().then_some(config)),
         6 => DataChange::Item((d.text(), d.text()), d.some(Dice::serial).map(|serial| Item { serial, time, payload })),
         7 => DataChange::Subscriber((d.text(), d.bare()), d.some(|d| d.list(Dice::jid).into())),
+        8 if d.flag() => DataChange::Imported(d.some(|d| ArchiveMark { last: d.text(), time, is_closed: d.flag() }.into())),
         8 => DataChange::Archive(d.some(Dice::number)),
         9 => DataChange::Preferences(
             d.some(|d| Preferences { default, always: d.list(Dice::jid), never: d.list(Dice::jid) }.into()),
@@ -134,7 +137,7 @@ fn tracking(d: &mut Dice) -> Tracking {
         _ => Fallback::Drop,
     };
     let quota = Quota { is_talk: d.flag(), is_of_stranger: d.flag() };
-    let unarchived = Unarchived { quota, bytes: d.number() as u32, fallback };
+    let unarchived = Unarchived { quota, bytes: d.number() as u32, fallback, is_imported: d.flag() };
     Tracking { holders: d.list(Dice::number).into(), unarchived: d.flag().then_some(unarchived.into()) }
 }
 
@@ -142,7 +145,7 @@ fn pending_change(d: &mut Dice) -> PendingChange {
     match d.below(3) {
         0 => PendingChange::Taken { session: d.number(), upto: d.number() },
         1 => PendingChange::Resent { indexes: d.number()..=d.number(), holders: d.list(Dice::number).into() },
-        _ => PendingChange::GivenUp,
+        _ => d.pick([PendingChange::GivenUp, PendingChange::DropImported]),
     }
 }
 
@@ -254,6 +257,10 @@ fn step(d: &mut Dice, stanzas: &[Encoded; 3]) -> AccountStep {
             FiledMessage { account, from, to, stanza, salt, waits: flag, receivers, carbons, tracking: d.some(tracking) }.into(),
         ),
         11 => AccountStep::Pending(account, pending_change(d)),
+        13 => {
+            let message = MovedMessage { time: Timestamp(d.number()), from, to, stanza: d.stanza(StanzaName::Message) };
+            AccountStep::Import(account, ImportedMessage { id: d.text(), message }.into())
+        }
         12 => AccountStep::Seat(d.session(), seat_change(d).into()),
         8 => {
             let variants = [AccountStep::Heard, AccountStep::Delivered];

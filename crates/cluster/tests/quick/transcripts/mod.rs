@@ -317,6 +317,7 @@ impl Play {
             ReplicaDriverOutput::Notice(Notice::Letter(letter)) => {
                 self.say(&format!("  node {node} has a letter for {:?}", letter.message.head.to))
             }
+            ReplicaDriverOutput::Notice(Notice::Copies(_)) => self.say(&format!("  node {node} has copies for absent members")),
             ReplicaDriverOutput::Notice(Notice::Push(to, _)) => self.say(&format!("  node {node} wakes members in shard {to}")),
             ReplicaDriverOutput::Job(Job::ReadFeed(_)) => self.say(&format!("  node {node} reads the feed")),
             ReplicaDriverOutput::Job(Job::ConfirmSettings { .. }) => self.say(&format!("  node {node} confirms the settings")),

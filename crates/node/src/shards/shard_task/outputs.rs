@@ -48,6 +48,11 @@ impl ShardTask {
         match notice {
             Notice::Bounce(bounce) => self.bounced.push_back(bounce),
             Notice::Letter(letter) => letters::post(&self.shared.letters, *letter),
+            Notice::Copies(copies) => {
+                if let Err(refused) = self.shared.offline_copies.try_send(*copies) {
+                    self.shared.metrics.offline_copies_dropped.inc_by(refused.into_inner().to.len() as u64);
+                }
+            }
             Notice::Push(to, request) => self.send_to_shard(to, Box::new(RequestKind::Push(request))),
             // If the queue is full, the home repeats the report later.
             Notice::Cleared(account, number) => _ = self.shared.cleared.try_send((account, number, self.shard)),

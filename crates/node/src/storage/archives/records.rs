@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use conclave_archive::{NOBODY, Record, imported_part};
-use conclave_cluster::wire::archive::{decode, encode, encode_of_account};
+use conclave_cluster::wire::archive::{decode, encode, encode_imported_of_account, encode_of_account};
 use conclave_cluster::wire::events::encode_event;
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone, room_archive};
 use conclave_muc::events::EVENTS_ARCHIVE;
@@ -34,6 +34,7 @@ pub(crate) fn records_of(archived: &[Archived]) -> Vec<Record> {
     let entries = archived.chunk_by(|one, next| one.index() == next.index());
     let first_part = |entry: &[Archived]| match entry {
         [Archived::Imported(kept), ..] => imported_part(kept.stanza_id()),
+        [Archived::ImportedOfAccount(message), ..] => imported_part(message.stanza_id()),
         _ => 0,
     };
     entries
@@ -48,6 +49,9 @@ fn record_of(change: &Archived) -> Record {
         Archived::Kept(kept) => message_record(kept.archive, kept, encode(kept)),
         Archived::Imported(kept) => Record { kind: 0, id_hash: 0, ..message_record(kept.archive, kept, encode(kept)) },
         Archived::OfAccount(message) => message_record(message.archive, &**message, encode_of_account(message)),
+        Archived::ImportedOfAccount(message) => {
+            Record { kind: 0, id_hash: 0, ..message_record(message.archive, &**message, encode_imported_of_account(message)) }
+        }
         Archived::Retracted(Tombstone { archive, of, message, .. }) => {
             let body = encode(&ArchivedMessage { archive: *archive, index: *of, message: message.clone(), sender: None });
             Record { time_ms: message.time.0, owner: tombstones_of(*of), body, ..wipe }

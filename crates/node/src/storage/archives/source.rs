@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use conclave_archive::{ArchiveReader, Damage, Record, RecordQuery, imported_part};
 use conclave_cluster::wire::Undecodable;
-use conclave_cluster::wire::archive::{decode, decode_of_account};
+use conclave_cluster::wire::archive::{AccountRecord, decode, decode_of_account};
 use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted, feed_only_archive};
 use conclave_muc::effect::GroupchatMessage;
 use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
@@ -48,14 +48,13 @@ impl Decode for Source<Account<'_>> {
     type Message = AccountMessage;
 
     fn read(&self, record: &Record) -> Result<AccountMessage, Unreadable> {
-        let (from, to, stanza) = decode_of_account(&record.body).map_err(Unreadable::Record)?;
-        let (account, archive, index) = (self.owner.0.clone(), self.archive, record.index);
+        let AccountRecord { from, to, stanza, imported_id } = decode_of_account(&record.body).map_err(Unreadable::Record)?;
         Ok(AccountMessage {
-            account,
-            archive,
-            index,
+            account: self.owner.0.clone(),
+            archive: self.archive,
+            index: record.index,
             time: Timestamp(record.time_ms),
-            stanza_id: stanza_id(record),
+            stanza_id: imported_id.unwrap_or_else(|| stanza_id(record)),
             from,
             to,
             stanza,

@@ -19,7 +19,7 @@ mod destination;
 mod files;
 mod reader;
 pub(super) mod replay;
-mod rooms;
+mod extract;
 mod salvage;
 #[cfg(test)]
 mod tests;
@@ -35,7 +35,7 @@ pub use conclave_archive::Record;
 pub use contents::{BackupHeader, Contents};
 pub use destination::Destination;
 pub use reader::{ArchiveChunk, BackupReader, BackupSection, FilePiece, GroupHeader};
-pub use rooms::{BackedUpRoom, read_meta, read_rooms};
+pub use extract::{BackedUpAccount, BackedUpRoom, Extract, extract, read_meta};
 pub use salvage::{Omissions, SalvageError, meta_in, salvage};
 pub use writer::Writer;
 

@@ -1,9 +1,10 @@
 //! The node's part of `conclave import` and `conclave export` for accounts. Every request may be repeated.
 
+use clap::ValueEnum;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::{AccountPlan, ImportRequest, login};
 use conclave_accounts::features::push::PushRequest;
-use conclave_accounts::{Account, AccountRefusal, FullName};
+use conclave_accounts::{Account, AccountRefusal, FullName, Source};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_node::accounts::AccountError;
@@ -17,7 +18,7 @@ use super::accounts::UserExport;
 use super::in_time;
 use super::room_moves::shortened;
 use crate::admin::room_actions::RETRY_PAUSE;
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Operation, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Operation, Query, Reason};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -38,6 +39,30 @@ pub struct AccountImport {
     pub mechanisms: Vec<(String, bool)>,
     pub losses: Vec<String>,
     pub warnings: Vec<String>,
+    /// The account's generation after the request. Null: it does not exist, or the node is too old to tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub generation: Option<u64>,
+}
+
+/// What verifies the logins of an account.
+#[derive(ValueEnum, Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
+#[serde(rename_all = "snake_case")]
+pub enum LoginSource {
+    Password,
+    Ldap,
+    Token,
+}
+
+/// Asks the LDAP directory for an account's name.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LookUpName {
+    pub name: String,
+}
+
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct NameLookedUp {
+    pub is_in_directory: bool,
 }
 
 /// Reads the first page of [`UserExport`], with the account's keys. The HTTP API does not have this request.
@@ -53,6 +78,32 @@ struct Planned {
     account: Account,
     full_name: Option<FullName>,
     plan: AccountPlan,
+}
+
+impl LoginSource {
+    /// As in the attribute `source` of `<login/>`, and in `conclave user source`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            LoginSource::Password => "password",
+            LoginSource::Ldap => "ldap",
+            LoginSource::Token => "token",
+        }
+    }
+
+    pub(super) fn all_of(node: &Node) -> Vec<LoginSource> {
+        let mut sources = vec![LoginSource::Password];
+        sources.extend(node.outside.has_ldap().then_some(LoginSource::Ldap));
+        sources.extend(node.outside.has_tokens().then_some(LoginSource::Token));
+        sources
+    }
+}
+
+impl Query for LookUpName {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<NameLookedUp> {
+        let node = context.node();
+        let found = node.outside.is_in_directory(&node.accounts.account(&self.name)?).await;
+        Ok(NameLookedUp { is_in_directory: found.map_err(|cause| AdminError::unavailable(cause.to_string()))? })
+    }
 }
 
 impl Operation for ImportAccount {
@@ -75,16 +126,26 @@ impl Operation for ImportAccount {
             let text = "the account is a console admin, which no file replaces; run `conclave user admin --revoke` first";
             return Err(AdminError::conflict(text));
         }
+        let is_new_source = present.as_ref().is_none_or(|present| present.source != account.source);
+        if is_new_source {
+            check_unbound_name(node, &jid, &account.source)?;
+        }
+
         let mut overwrites = false;
         if let Some(present) = present.as_ref().filter(|_| differs) {
             match check_unused(node, &jid, present).await {
                 Err(AdminError { reason: Reason::Exists, .. }) if replaces => overwrites = true,
+                Err(AdminError { reason: Reason::Exists, text, .. }) if is_new_source => {
+                    return Err(AdminError::conflict(format!("{text}, and `conclave user source` changes only how it logs in")));
+                }
                 checked => checked?,
             }
         }
+
+        let mut generation = present.as_ref().map(|present| present.generation);
         if differs && !dry_run {
             check_not_busy(node, &jid).await?;
-            store(node, &jid, &account, &plan, replaces).await?;
+            generation = Some(store(node, &jid, &account, &plan, replaces).await?);
             if present.is_some() && replaces {
                 // The clients have the old roster, and may belong to another person.
                 node.hub.tell_push(&jid, PushRequest::Revoke(jid.clone(), None)).await;
@@ -95,7 +156,7 @@ impl Operation for ImportAccount {
             }
         }
         // The user has chosen such a password and keeps it, unlike one that an exporter has written in the clear.
-        let is_guessable = dry_run && differs && has_name_as_password(&jid, &account).await;
+        let is_guessable = dry_run && differs && !account.source.is_outside() && has_name_as_password(&jid, &account).await;
         let service = node.hub.service();
         // A node with LDAP offers no SCRAM.
         let works = |mechanism| node.outside.has_ldap() || account.credentials.has_keys_for(mechanism);
@@ -111,6 +172,7 @@ impl Operation for ImportAccount {
             mechanisms: service.sasl_mechanisms.iter().map(|one| (one.as_str().to_owned(), works(*one))).collect(),
             losses: shortened(&Vec::from_iter(plan.losses)),
             warnings: warnings.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect(),
+            generation,
         })
     }
 }
@@ -165,6 +227,18 @@ async fn has_name_as_password(jid: &BareJid, account: &Account) -> bool {
     spawn_blocking(move || credentials.verify_plain(&name)).await.unwrap_or(false)
 }
 
+/// The first login claims an outside account without a subject. So whoever can choose a name at the source could become an admin.
+fn check_unbound_name(node: &Node, jid: &BareJid, source: &Source) -> Result<(), AdminError> {
+    let is_unbound = matches!(source, Source::Ldap(subject) | Source::Token(subject) if subject.is_empty());
+    if is_unbound && node.cluster.meta().borrow().gives_rights_to(jid) {
+        return Err(AdminError::invalid(
+            "`admins` or `reports_to` names the account; set its source with `conclave user source`, then import with \
+             --replace-accounts=NAME",
+        ));
+    }
+    Ok(())
+}
+
 async fn check_unused(node: &Node, jid: &BareJid, present: &Account) -> Result<(), AdminError> {
     let probe =
         ImportRequest { account: jid.clone(), generation: present.generation, replaces: false, can_wait: false, steps: None };
@@ -189,11 +263,12 @@ async fn check_not_busy(node: &Node, jid: &BareJid) -> Result<(), AdminError> {
     }
 }
 
-async fn store(node: &Node, jid: &BareJid, account: &Account, plan: &AccountPlan, replaces: bool) -> Result<(), AdminError> {
+/// Returns the account's generation.
+async fn store(node: &Node, jid: &BareJid, account: &Account, plan: &AccountPlan, replaces: bool) -> Result<u64, AdminError> {
     let generation = node.accounts.import(jid, account, replaces).await?;
     let request = ImportRequest { account: jid.clone(), generation, replaces, can_wait: false, steps: Some(plan.steps()) };
     if with_retries(|| node.hub.import(&request)).await? == Verdict::Done {
-        return Ok(());
+        return Ok(generation);
     }
     Err(AdminError::invalid("the data was not stored: a disk is full, or the account was used or deleted during the import"))
 }
@@ -204,7 +279,7 @@ async fn pages(node: &Node, jid: &BareJid) -> Result<[ExportPage; 2], AdminError
 }
 
 /// Repeats a request to a home during a failover.
-async fn with_retries<T, F: Future<Output = Option<T>>>(ask: impl Fn() -> F) -> Result<T, AdminError> {
+pub(super) async fn with_retries<T, F: Future<Output = Option<T>>>(ask: impl Fn() -> F) -> Result<T, AdminError> {
     in_time(async move {
         loop {
             if let Some(answer) = ask().await {

@@ -10,6 +10,7 @@ use conclave_xmpp::{BareJid, Condition, Element, Feature, Fragment, stanza_text}
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
+use super::account_moves::LoginSource;
 use super::in_time;
 use crate::admin::room_actions::{NotDone, ask_with_retries};
 use crate::admin::rooms::Rooms;
@@ -35,6 +36,12 @@ pub struct ImportTerms {
     pub archives_since: u64,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_trash: bool,
+    /// Whether the cluster takes personal archives and offline messages.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub takes_direct_messages: bool,
+    /// What can verify logins at this node. Null: the node is too old to tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sources: Option<Vec<LoginSource>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -115,6 +122,8 @@ impl Query for GetImportTerms {
             archive_days: service.archive_days,
             archives_since: service.archives_since(ticks::wall_clock()).unwrap_or_default().0,
             has_trash: service.has(Feature::Trash),
+            takes_direct_messages: service.has(Feature::MessageImports),
+            sources: Some(LoginSource::all_of(node)),
         })
     }
 }
@@ -220,7 +229,7 @@ async fn read_imported(node: &Node, room: &BareJid) -> Result<Option<(RoomHead, 
     Ok(Some((head, mark)))
 }
 
-fn parse(xml: &str) -> Result<Vec<Element>, AdminError> {
+pub(super) fn parse(xml: &str) -> Result<Vec<Element>, AdminError> {
     stanza_text::elements(xml.as_bytes()).map_err(|fault| AdminError::invalid(format!("invalid XML: {}", fault.0)))
 }
 

@@ -1,4 +1,4 @@
-//! `conclave backup extract`: writes single rooms of a backup as files for `conclave import`.
+//! `conclave backup extract`: writes single rooms and accounts of a backup as files for `conclave import`.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
@@ -6,20 +6,30 @@ use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use conclave_accounts::features::export::ExportCursor;
+use conclave_accounts::features::import::login;
 use conclave_config::Need;
-use conclave_node::storage::backup::{BackedUpRoom, BackupReader, read_rooms};
-use conclave_xmpp::BareJid;
+use conclave_node::storage::backup::{BackedUpAccount, BackedUpRoom, BackupReader, extract};
+use conclave_xmpp::{BareJid, Element, ns};
 use tempfile::TempDir;
 
 use super::{name_of, open, refused};
 use crate::admin::addresses::Domains;
 use crate::admin::call::CliError;
 use crate::cli::bulk::{Leftover, NodeDisk};
+use crate::cli::moving::folder::{ACCOUNTS, NewFile};
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};
 use crate::cli::moving::{Failure, room_file};
 use crate::terminal;
 
-pub(super) fn extract(file: &Path, folder: &Path, names: &[String], out: &mut impl Write) -> Result<(), CliError> {
+/// What a deletion removes outside an account's own data. The import repeats these in its report.
+const LEFT_OUT: [&str; 3] = [
+    "uploaded files",
+    "groups, affiliations with rooms, and admin rights; give them again",
+    "the other side of each subscription, if the account was deleted; its contacts must add it again",
+];
+
+pub(super) fn run(file: &Path, folder: &Path, names: &[String], out: &mut impl Write) -> Result<(), CliError> {
     let unreadable = |error| refused(format!("{} {error}", name_of(file)));
     let unwritable = |cause| refused(format!("cannot write {}: {}", folder.display(), Need::Visit.explain(folder, &cause)));
     let backup = open(file)?;
@@ -34,18 +44,56 @@ pub(super) fn extract(file: &Path, folder: &Path, names: &[String], out: &mut im
     let (head, reader) = BackupReader::open(backup).map_err(unreadable)?;
     let [accounts, rooms] = [&head.domain, &head.service_domain].map(|domain| BareJid::from_stored(domain));
     let domains = Domains { accounts, rooms, has_gateway: false };
-    let wanted: Result<BTreeSet<_>, _> = names.iter().map(|name| domains.room(name)).collect();
+    let address = |name: &String| match domains.any_room(name) {
+        Ok(jid) if jid.domain() == domains.accounts.domain() => domains.account(name),
+        _ => domains.room(name),
+    };
+    let wanted: Result<BTreeSet<_>, _> = names.iter().map(address).collect();
     let wanted = wanted.map_err(|error| refused(terminal::escaped(&error.text)))?;
 
-    let (found, report) = (read_rooms((head, reader), &wanted, scratch.path()).map_err(unreadable)?, Report::default());
+    let found = extract((head, reader), &wanted, scratch.path()).map_err(unreadable)?;
+    let report = Report::default();
     let ended = wanted.iter().try_for_each(|jid| {
-        let room = found.iter().find(|found| found.room.jid() == jid);
-        report.settle(Kind::Rooms, jid, write(room, folder, &disk, &report)).map(drop)
+        if jid.domain() == domains.accounts.domain() {
+            let account = found.accounts.iter().find(|found| found.jid == *jid);
+            return report.settle(Kind::Accounts, jid, write_account(account, folder, &disk, &report)).map(drop);
+        }
+
+        let room = found.rooms.iter().find(|found| found.room.jid() == jid);
+        report.settle(Kind::Rooms, jid, write_room(room, folder, &disk, &report)).map(drop)
     });
     report.print(ended, out)
 }
 
-fn write(found: Option<&BackedUpRoom>, folder: &Path, disk: &NodeDisk, report: &Report) -> Result<(), Failure> {
+/// Writes what `conclave export --personal-archives` would have written at the time of the backup.
+fn write_account(found: Option<&BackedUpAccount>, folder: &Path, disk: &NodeDisk, report: &Report) -> Result<(), Failure> {
+    let found = found.ok_or_else(|| "the backup has no such account".to_owned())?;
+    let mut file = NewFile::create(&folder.join(ACCOUNTS), &found.jid, disk)?;
+
+    let mut page = found.page(ExportCursor::Contacts)?;
+    page.xml.push_str(&login::write(&found.login, found.full_name.as_ref(), false));
+    for text in LEFT_OUT {
+        report.note(Remark::Loss, &found.jid, text);
+        Element::new("left-out", login::NAMESPACE).with_text(text).write(&mut page.xml, ns::PIE);
+    }
+    file.write(&page.xml)?;
+    file.write(&found.page(ExportCursor::Offline)?.xml)?;
+
+    while let Some(next) = page.next {
+        page = found.page(next)?;
+        file.write(&page.xml)?;
+    }
+    file.keep()?;
+
+    report.count(Kind::Accounts, Fate::Written, 1);
+    if !found.login.source.is_outside() {
+        report.note(Remark::Warning, &found.jid, "the file has the password of the backup's time");
+    }
+    found.lacks.iter().for_each(|lacks| report.note(Remark::Warning, &found.jid, format!("messages may be missing: {lacks}")));
+    Ok(())
+}
+
+fn write_room(found: Option<&BackedUpRoom>, folder: &Path, disk: &NodeDisk, report: &Report) -> Result<(), Failure> {
     let (found, head) =
         found.and_then(|found| Some((found, found.room.head()?))).ok_or_else(|| "the backup has no such room".to_owned())?;
     report.count(Kind::Messages, Fate::Written, room_file::write(folder, &head, disk, |after| Ok(found.page(after)?))?);

@@ -1,26 +1,41 @@
 //! Imports the files of accounts. Each is read three times: to see that it is complete, to check its accounts, and to send them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::Mutex;
 
 use conclave_node::locks::Locked;
 use conclave_xmpp::{BareJid, JidError, Mechanism};
 
+use super::account_survey::Survey;
 use super::account_file::{AccountFile, Entry, USER_BYTES_MAX, User, entries};
-use super::account_survey::{Survey, survey};
+use super::message_import::{Receiver, Receivers};
 use super::report::{Fate, Kind, Remark, Report};
+use super::sources::DirectoryCheck;
 use super::{Failure, ask, in_parallel, progress};
 use crate::admin::call::CliError;
-use crate::admin::operations::account_moves::{AccountImport, ImportAccount};
+use crate::admin::operations::account_moves::{AccountImport, ImportAccount, LoginSource};
+use crate::admin::operations::room_moves::ImportTerms;
 use crate::args::WhichNode;
+
+/// What the operator has chosen for the accounts.
+#[derive(Clone, Copy)]
+pub(super) struct Choices<'a> {
+    /// The names of `--replace-accounts`; none for all.
+    pub replaced: Option<&'a [String]>,
+    pub source: Option<LoginSource>,
+}
 
 /// The accounts that have passed the check.
 pub(super) struct CheckedAccounts<'a> {
     node: &'a WhichNode,
     report: &'a Report,
+    terms: &'a ImportTerms,
     replaced: BTreeSet<BareJid>,
-    files: Vec<AccountFile>,
+    source: Option<LoginSource>,
+    directory: DirectoryCheck,
+    files: &'a [AccountFile],
+    /// The accounts whose messages may follow.
+    receivers: Mutex<Receivers>,
     /// The new and the changed accounts.
     fates: Mutex<BTreeMap<String, Fate>>,
     /// The offered mechanisms, each with the number of accounts that lack its keys.
@@ -29,13 +44,14 @@ pub(super) struct CheckedAccounts<'a> {
 
 pub(super) fn check<'a>(
     node: &'a WhichNode,
-    domain: &str,
-    (files, replaced): (&[PathBuf], Option<&[String]>),
+    terms: &'a ImportTerms,
+    survey: &'a Survey,
+    Choices { replaced, source }: Choices,
     report: &'a Report,
 ) -> Result<CheckedAccounts<'a>, CliError> {
-    let Survey { files, names } = survey(files, report)?;
+    let domain = terms.domain.as_str();
     let mut copies = BTreeMap::<Option<BareJid>, u64>::new();
-    names.into_iter().for_each(|name| *copies.entry(account(&name, domain).ok()).or_default() += 1);
+    survey.names.iter().for_each(|name| *copies.entry(account(name, domain).ok()).or_default() += 1);
 
     let named = |name: &String| {
         let jid = account(&if name.contains('@') { name.clone() } else { format!("{name}@{domain}") }, domain).ok();
@@ -47,7 +63,18 @@ pub(super) fn check<'a>(
         Some([]) => copies.keys().flatten().cloned().collect(),
         names => names.into_iter().flatten().map(named).collect::<Result<_, _>>()?,
     };
-    let checked = CheckedAccounts { node, report, replaced, files, fates: Mutex::default(), mechanisms: Mutex::default() };
+    let checked = CheckedAccounts {
+        node,
+        report,
+        terms,
+        replaced,
+        source,
+        directory: DirectoryCheck::default(),
+        files: &survey.files,
+        receivers: Mutex::default(),
+        fates: Mutex::default(),
+        mechanisms: Mutex::default(),
+    };
     let bar = progress::bar("checking accounts", copies.values().sum());
     checked.for_each(|user| {
         bar.inc(1);
@@ -55,10 +82,10 @@ pub(super) fn check<'a>(
         if jid.domain() != domain {
             return Err(format!("the accounts of this cluster are at {domain}, and domains cannot be renamed").into());
         }
-        if copies.get(&Some(jid)) != Some(&1) {
+        if copies.get(&Some(jid.clone())) != Some(&1) {
             return Err("the files hold the account more than once; keep only the newest export".to_owned().into());
         }
-        checked.check(user)
+        checked.check(jid, user)
     })?;
     Ok(checked)
 }
@@ -89,17 +116,32 @@ impl CheckedAccounts<'_> {
         )))
     }
 
+    pub fn receivers(&self) -> Receivers {
+        self.receivers.locked().clone()
+    }
+
     pub fn import(&self) -> Result<(), CliError> {
         let bar = progress::bar("importing accounts", self.fates.locked().len() as u64);
         self.for_each(|user| {
             let Some(fate) = self.fates.locked().remove(&user.name) else { return Ok(()) };
             bar.inc(1);
-            self.send(user, false).map(|_| self.report.count(Kind::Accounts, fate, 1))
+
+            // An account that is refused now may be another person's, and must get no message.
+            let receiver = self.receivers.locked().remove(&user.name);
+            let generation = self.send(user, false)?.generation;
+            self.receivers.locked().extend(receiver.map(|receiver| (user.name.clone(), Receiver { generation, ..receiver })));
+            self.report.count(Kind::Accounts, fate, 1);
+            Ok(())
         })
     }
 
-    fn check(&self, user: &User) -> Result<(), Failure> {
-        let AccountImport { is_new, differs, mechanisms, losses, warnings } = self.send(user, true)?;
+    fn check(&self, jid: BareJid, user: &User) -> Result<(), Failure> {
+        let AccountImport { is_new, differs, mechanisms, losses, warnings, generation } = self.send(user, true)?;
+        if self.source == Some(LoginSource::Ldap) && !user.has_source {
+            self.directory.look_up(self.node, &user.name, self.report);
+        }
+        self.note_messages(jid, user, generation);
+
         losses.iter().chain(&user.losses).for_each(|loss| self.report.note(Remark::Loss, &user.name, loss));
         warnings.iter().for_each(|warning| self.report.note(Remark::Warning, &user.name, warning));
         for (name, has_keys) in mechanisms {
@@ -113,12 +155,28 @@ impl CheckedAccounts<'_> {
         Ok(())
     }
 
+    fn note_messages(&self, jid: BareJid, user: &User, generation: Option<u64>) {
+        if self.terms.takes_direct_messages {
+            // Other servers omit an empty list. Conclave omits it also if nobody asked for messages.
+            let ends_offline = generation.is_some() && (user.offline.is_some() || !user.has_source);
+            self.receivers.locked().insert(user.name.clone(), Receiver { jid, generation, ends_offline });
+            return;
+        }
+
+        for (count, what) in [(user.archived, "personal archives"), (user.offline, "offline messages")] {
+            if count > Some(0) {
+                self.report.note(Remark::Loss, &user.name, format!("{what}, which need `conclave cluster upgrade`"));
+            }
+        }
+    }
+
     fn send(&self, user: &User, dry_run: bool) -> Result<AccountImport, Failure> {
-        if user.xml.len() > USER_BYTES_MAX {
+        let xml = user.xml(self.source);
+        if xml.len() > USER_BYTES_MAX {
             return Err(format!("the account has more than {USER_BYTES_MAX} bytes without its messages").into());
         }
         let replaces = BareJid::parse(&user.name).is_ok_and(|jid| jid.spellings().any(|jid| self.replaced.contains(&jid)));
-        let request = ImportAccount { name: user.name.clone(), user: user.xml.clone(), replaces, dry_run };
+        let request = ImportAccount { name: user.name.clone(), user: xml, replaces, dry_run };
         ask(self.node, &request)
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
-use super::account_file::{AccountFile, Entry, entries};
+use super::account_file::{AccountFile, Entry, User, entries};
 use super::folder::files_in;
 use super::progress;
 use super::report::{Remark, Report};
@@ -15,6 +15,33 @@ pub(super) struct Survey {
     pub files: Vec<AccountFile>,
     /// The JIDs of their accounts, as the files spell them.
     pub names: Vec<String>,
+    /// Those of the files that have direct messages.
+    pub message_files: Vec<AccountFile>,
+    pub traits: Traits,
+}
+
+/// What the accounts of some files have.
+#[derive(Default, Clone, Copy)]
+pub(super) struct Traits {
+    /// The number of their archived and offline messages.
+    pub messages: u64,
+    /// Whether any has an `<archive/>`, even an empty one.
+    pub has_archive: bool,
+    /// Whether any does not say how it logs in.
+    pub lacks_source: bool,
+}
+
+impl Traits {
+    fn of(user: &User) -> Traits {
+        let messages = user.archived.unwrap_or(0) + user.offline.unwrap_or(0);
+        Traits { messages, has_archive: user.archived.is_some(), lacks_source: !user.has_source }
+    }
+
+    fn add(&mut self, other: Traits) {
+        self.messages += other.messages;
+        self.has_archive |= other.has_archive;
+        self.lacks_source |= other.lacks_source;
+    }
 }
 
 #[derive(Default)]
@@ -23,6 +50,7 @@ struct Contents {
     includes: Vec<AccountFile>,
     /// The files with parts of accounts.
     parts: Vec<PathBuf>,
+    traits: Traits,
 }
 
 /// `listed` has the entries of the folder. The report names every file below it that is not imported.
@@ -55,6 +83,8 @@ pub(super) fn survey(listed: &[PathBuf], report: &Report) -> Result<Survey, CliE
                 parts.extend(contents.parts);
                 waiting.extend(contents.includes);
                 survey.names.extend(contents.names);
+                survey.traits.add(contents.traits);
+                survey.message_files.extend((contents.traits.messages > 0).then(|| file.clone()));
                 survey.files.push(file);
             }
             Err(why) => drop(failures.insert(file.path, why)),
@@ -72,6 +102,7 @@ fn read(file: &AccountFile, report: &Report) -> Result<Contents, String> {
     for entry in entries(file) {
         match entry? {
             Entry::User(user) => {
+                contents.traits.add(Traits::of(&user));
                 contents.names.push(user.name);
                 contents.parts.extend(user.included);
             }

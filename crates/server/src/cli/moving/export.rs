@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use conclave_accounts::features::export::ExportPage;
+use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_muc::moving::{ArchivePage, RoomHead};
 use conclave_xmpp::{BareJid, Element, stanza_text};
 
@@ -15,7 +15,7 @@ use crate::admin::Exported;
 use crate::admin::call::CliError;
 use crate::admin::operations::account_moves::ExportAccount;
 use crate::admin::operations::accounts::{UserExport, UserList};
-use crate::admin::operations::room_moves::ExportRoom;
+use crate::admin::operations::room_moves::{ExportRoom, ImportTerms};
 use crate::admin::operations::rooms::RoomList;
 use crate::admin::operations::suspensions::UserLines;
 use crate::admin::operations::teams::GroupList;
@@ -26,6 +26,8 @@ use crate::cli::{ban, listing};
 const HELP: &str = "The files hold password keys and private messages. Rooms and accounts are read one after the other, so an \
 export is not a snapshot; `conclave backup create` makes one.";
 
+const WITHOUT_MESSAGES: &str = "personal archives and offline messages; --personal-archives writes them";
+
 #[derive(Args, Debug)]
 #[command(after_help = HELP)]
 pub struct ExportArgs {
@@ -34,7 +36,7 @@ pub struct ExportArgs {
     /// Write the password keys as this server needs them
     #[arg(long = "for", value_name = "SERVER")]
     reader: Option<Server>,
-    /// Also write the direct messages of each account, for another server; `conclave import` does not read them
+    /// Also write the direct messages of each account: its archive, and its offline messages
     #[arg(long)]
     personal_archives: bool,
     #[command(flatten)]
@@ -53,12 +55,12 @@ pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
             return Err(CliError::Refused(format!("{} has files already; name a new folder", dir.display())));
         }
     }
-    terms(&asked.node)?;
+    let terms = terms(&asked.node)?;
     let report = Report::default();
     note_groups_and_bans(&asked.node, &report)?;
 
     let disk = NodeDisk::of(&asked.node)?;
-    let ended = export_accounts(asked, &disk, &report).and_then(|()| export_rooms(asked, &disk, &report));
+    let ended = export_accounts(asked, &terms, &disk, &report).and_then(|()| export_rooms(asked, &disk, &report));
     report.print(ended, out)
 }
 
@@ -81,28 +83,37 @@ fn empty_if_unknown<T>(listed: Result<Vec<T>, CliError>) -> Result<Vec<T>, CliEr
     }
 }
 
-fn export_accounts(asked: &ExportArgs, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
+fn export_accounts(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
     let accounts = listing::all(&asked.node, |after| UserLines(UserList { after, prefix: None }))?;
     in_parallel(progress::bar("exporting accounts", accounts.len() as u64).wrap_iter(accounts.iter()), |line| {
         if line.suspended {
             report.note(Remark::Warning, &line.account, "the account is suspended, which other servers ignore");
         }
-        report.settle(Kind::Accounts, &line.account, export_account(asked, disk, &line.account, report)).map(drop)
+        report.settle(Kind::Accounts, &line.account, export_account(asked, terms, disk, &line.account, report)).map(drop)
     })
 }
 
-fn export_account(asked: &ExportArgs, disk: &NodeDisk, name: &str, report: &Report) -> Result<(), Failure> {
+fn export_account(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, name: &str, report: &Report) -> Result<(), Failure> {
     let mut file = NewFile::create(&asked.folder.join(ACCOUNTS), &BareJid::from_stored(name), disk)?;
     let first = ExportAccount { name: name.to_owned(), for_ejabberd: asked.reader == Some(Server::Ejabberd) };
     let mut page = ask(&asked.node, &first)?;
     file.write(&page.xml)?;
+
+    if terms.takes_direct_messages {
+        let offline = ask(&asked.node, &UserExport { name: name.to_owned(), page: Some(ExportCursor::Offline.to_string()) })?;
+        if asked.personal_archives {
+            file.write(&offline.xml)?;
+        } else if !offline.xml.is_empty() {
+            report.note(Remark::Loss, name, WITHOUT_MESSAGES);
+        }
+    }
 
     let end = ExportPage::last(String::new()).xml;
     let mut skips = false;
     while page.next.is_some() {
         page = ask(&asked.node, &UserExport { name: name.to_owned(), page: page.next })?;
         if skips && page.xml != end {
-            report.note(Remark::Loss, name, "personal archives and offline messages; --personal-archives writes them");
+            report.note(Remark::Loss, name, WITHOUT_MESSAGES);
             file.write(&end)?;
             break;
         }

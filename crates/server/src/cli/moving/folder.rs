@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 use crate::admin::call::CliError;
 use crate::cli::bulk::{NodeDisk, PartFile};
 
-pub(super) const ACCOUNTS: &str = "accounts";
+pub(in crate::cli) const ACCOUNTS: &str = "accounts";
 pub(super) const ROOMS: &str = "rooms";
 
 pub(super) type XmlFile = Document<BufReader<File>>;
@@ -52,7 +52,7 @@ pub(super) fn open(path: &Path) -> Result<XmlFile, String> {
 }
 
 /// A file that gets its name when it is complete. Until then, an earlier file of that name stays.
-pub(super) struct NewFile {
+pub(in crate::cli) struct NewFile {
     file: PartFile,
     path: PathBuf,
 }

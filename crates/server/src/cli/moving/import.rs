@@ -1,21 +1,27 @@
 //! `conclave import`. It checks all files before it writes anything; a dry run ends there.
 
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 
+use super::account_import::Choices;
+use super::account_survey::{Survey, survey};
 use super::fetch::{self, FetchArgs};
 use super::folder::{ACCOUNTS, ROOMS, files_in, unlisted};
-use super::report::Report;
+use super::report::{Remark, Report};
 use super::room_merge::RoomMerger;
-use super::{account_import, room_import, terms};
+use super::{account_import, message_import, room_import, sources, terms};
 use crate::admin::call::CliError;
+use crate::admin::operations::account_moves::LoginSource;
 use crate::args::WhichNode;
 
-const HELP: &str = "FOLDER/accounts has files of XEP-0227, from prosody-migrator or `ejabberdctl export_piefxis`. FOLDER/rooms \
+const HELP: &str = "FOLDER/accounts has files of XEP-0227, from `prosodyctl mod_conclave_export` or `ejabberdctl export_piefxis`. FOLDER/rooms \
 has the files of `conclave import fetch`. Run the command again to continue after an interruption, or to bring over what has \
 changed. Exits with 1 if anything is refused.";
+
+/// Prosody's migrator leaves out blocklists, offline messages, and all accounts without a stored password.
+const PROSODY_MODULE: &str = include_str!("../../../../../deploy/prosody/mod_conclave_export.lua");
 
 #[derive(Args, Debug)]
 #[command(after_help = HELP, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -32,6 +38,10 @@ pub struct ImportArgs {
     /// With =NAME,NAME only of these
     #[arg(long, value_name = "NAMES", num_args = 0..=1, require_equals = true, value_delimiter = ',')]
     replace_accounts: Option<Vec<String>>,
+    /// How the accounts log in, unless their files say so. Needed if the node has LDAP or an issuer of tokens. With ldap or
+    /// token, the passwords of the files are dropped
+    #[arg(long, value_name = "SOURCE")]
+    source: Option<LoginSource>,
     /// Also give rooms that are in use here the older messages of their files. Each is closed, destroyed, and imported
     /// with all messages. It keeps its options and affiliations, so its present readers can read the older messages
     #[arg(long)]
@@ -44,12 +54,17 @@ pub struct ImportArgs {
 enum ImportCommand {
     /// Read the rooms and archives of another server over XMPP, into a folder that `import` reads
     Fetch(FetchArgs),
+    /// Print mod_conclave_export.lua, with which Prosody exports its accounts. Needs no node
+    ProsodyModule,
 }
 
 pub fn run(asked: &ImportArgs, out: &mut impl Write) -> Result<(), CliError> {
-    if let Some(ImportCommand::Fetch(asked)) = &asked.command {
-        return fetch::run(asked, out);
+    match &asked.command {
+        Some(ImportCommand::Fetch(asked)) => return fetch::run(asked, out),
+        Some(ImportCommand::ProsodyModule) => return out.write_all(PROSODY_MODULE.as_bytes()).map_err(CliError::Output),
+        None => {}
     }
+
     let report = Report::default();
     let ended = import(asked, &asked.folder.clone().unwrap_or_default(), &report);
     if asked.dry_run {
@@ -58,7 +73,7 @@ pub fn run(asked: &ImportArgs, out: &mut impl Write) -> Result<(), CliError> {
     report.print(ended, out)
 }
 
-fn import(asked: &ImportArgs, folder: &std::path::Path, report: &Report) -> Result<(), CliError> {
+fn import(asked: &ImportArgs, folder: &Path, report: &Report) -> Result<(), CliError> {
     std::fs::read_dir(folder).map_err(|cause| unlisted(folder, &cause))?;
     let (account_files, mut room_files) = (files_in(&folder.join(ACCOUNTS))?, files_in(&folder.join(ROOMS))?);
     if account_files.is_empty() && room_files.is_empty() {
@@ -67,22 +82,46 @@ fn import(asked: &ImportArgs, folder: &std::path::Path, report: &Report) -> Resu
             folder.display()
         )));
     }
-    let terms = terms(&asked.node)?;
-    let accounts =
-        account_import::check(&asked.node, &terms.domain, (&account_files, asked.replace_accounts.as_deref()), report)?;
+
+    let node = &asked.node;
+    let terms = terms(node)?;
+    let survey = survey(&account_files, report)?;
+    if let Some(sources) = &terms.sources {
+        sources::check_choice(asked.source, sources, survey.traits.lacks_source)?;
+    }
+    note_missing_data(&folder.join(ACCOUNTS), &survey, account_files.is_empty(), report);
+
+    let choices = Choices { replaced: asked.replace_accounts.as_deref(), source: asked.source };
+    let accounts = account_import::check(node, &terms, &survey, choices, report)?;
+    let messages = message_import::check(node, &terms, &survey, &accounts.receivers(), report)?;
     if asked.merge {
-        room_files = RoomMerger::new(&asked.node, &terms, folder, report)?.merge_used_rooms(room_files, asked.dry_run)?;
+        room_files = RoomMerger::new(node, &terms, folder, report)?.merge_used_rooms(room_files, asked.dry_run)?;
     }
 
-    let rooms = room_import::check(&asked.node, &terms, &room_files, report)?;
+    let rooms = room_import::check(node, &terms, &room_files, report)?;
+    rooms.check_space(&terms, messages.bytes())?;
     if asked.dry_run {
         accounts.count();
+        messages.count();
         rooms.count();
         return accounts.check_mechanisms();
     }
+
     accounts.check_mechanisms()?;
-    accounts
-        .import()
-        .and_then(|()| rooms.import())
-        .map_err(|cause| CliError::Refused(format!("{cause}\nThe import has stopped. Run it again to continue")))
+    let imported = accounts.import().and_then(|()| messages.import(&accounts.receivers())).and_then(|()| rooms.import());
+    imported.map_err(|cause| CliError::Refused(format!("{cause}\nThe import has stopped. Run it again to continue")))
+}
+
+/// Names what an exporter has left out without a word.
+fn note_missing_data(dir: &Path, survey: &Survey, is_empty: bool, report: &Report) {
+    let text = if is_empty && dir.is_dir() {
+        "the folder has no account. prosody-migrator writes none that logs in by LDAP; export with the module of `conclave import \
+         prosody-module`"
+    } else if survey.traits.lacks_source && !survey.traits.has_archive {
+        "no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared \
+         rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`"
+    } else {
+        return;
+    };
+    report.note(Remark::Warning, dir.display(), text);
 }

@@ -15,9 +15,24 @@ use crate::terminal;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(in crate::cli) enum Kind {
     Accounts,
+    DirectMessages,
+    OfflineMessages,
     Rooms,
     Messages,
     Invitations,
+}
+
+impl Kind {
+    fn label(self) -> &'static str {
+        match self {
+            Kind::Accounts => "accounts",
+            Kind::DirectMessages => "direct messages",
+            Kind::OfflineMessages => "offline messages",
+            Kind::Rooms => "rooms",
+            Kind::Messages => "messages",
+            Kind::Invitations => "invitations",
+        }
+    }
 }
 
 /// What has become of one item.
@@ -92,7 +107,7 @@ impl Report {
         }
         for (kind, fates) in self.counts.locked().iter() {
             let fates: Vec<String> = fates.iter().map(|(fate, count)| format!("{count} {fate:?}")).collect();
-            lines.push(format!("{kind:?}: {}", fates.join(", ")).to_lowercase());
+            lines.push(format!("{}: {}", kind.label(), fates.join(", ")).to_lowercase());
         }
         let printed = lines.iter().try_for_each(|line| out.write_all(terminal::line(line).as_bytes()));
         ended.and(printed.map_err(CliError::Output))?;

@@ -19,13 +19,13 @@ use crate::admin::operations::room_moves::{ImportMessages, ImportRoom, ImportSte
 use crate::args::WhichNode;
 
 /// A batch is sent when it has this size. The nodes parse a batch as a whole, into several times its size.
-const BATCH_BYTES: usize = 48 * 1024;
+pub(super) const BATCH_BYTES: usize = 48 * 1024;
 
 /// About what the archive stores for a message besides its content: ids, addresses, the record's header and its index row.
 pub(super) const RECORD_BYTES: u64 = 256;
 
 /// A message's time counts as wrong if it is off by more than this. Less can come from a wrong time zone.
-const CLOCK_ERROR_MS_MAX: u64 = 24 * 60 * 60 * 1000;
+pub(super) const CLOCK_ERROR_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
 /// The rooms that have passed the check.
 pub(super) struct CheckedRooms<'a> {
@@ -53,7 +53,7 @@ struct NewMessages {
     bytes: u64,
 }
 
-/// Fails if the rooms together exceed a limit of the service.
+/// Fails if the rooms together exceed `rooms_max`.
 pub(super) fn check<'a>(
     node: &'a WhichNode,
     terms: &ImportTerms,
@@ -78,11 +78,6 @@ pub(super) fn check<'a>(
     let rooms: Vec<_> = single.into_iter().flatten().collect();
     let new = rooms.iter().filter(|room| room.fate == Fate::New).count() as u64;
     check_limit("rooms_max", new, terms.rooms_left)?;
-    check_limit(
-        "archive_bytes_max",
-        rooms.iter().map(|room| room.messages.bytes).sum(),
-        terms.archive_bytes_left.unwrap_or(u64::MAX),
-    )?;
     Ok(CheckedRooms { node, report, rooms })
 }
 
@@ -90,7 +85,7 @@ pub(super) fn check_limit(setting: &str, needed: u64, left: u64) -> Result<(), C
     match needed.saturating_sub(left) {
         0 => Ok(()),
         excess => Err(CliError::Refused(format!(
-            "nothing was imported, because the rooms would exceed `{setting}` by {excess}; raise it with `conclave settings set`"
+            "nothing was imported, because the files would exceed `{setting}` by {excess}; raise it with `conclave settings set`"
         ))),
     }
 }
@@ -169,12 +164,7 @@ fn check_messages(
     report.count(Kind::Messages, Fate::Skipped, expired);
     report.count(Kind::Messages, Fate::Unchanged, ids.len() as u64 - expired - new.count);
     if expired > 0 {
-        let text = format!(
-            "messages older than {} days are skipped, and no later run adds them. To keep them, raise `archive_days` before the \
-             first import; 0 keeps all",
-            terms.archive_days
-        );
-        report.note(Remark::Warning, format!("{room}: {expired}"), text);
+        report.note(Remark::Warning, format!("{room}: {expired}"), expiry_warning(terms));
     }
     if !is_after_last {
         report.note(
@@ -184,6 +174,14 @@ fn check_messages(
         );
     }
     Ok(new)
+}
+
+pub(super) fn expiry_warning(terms: &ImportTerms) -> String {
+    format!(
+        "messages older than {} days are skipped, and no later run adds them. To keep them, raise `archive_days` before the first \
+         import; 0 keeps all",
+        terms.archive_days
+    )
 }
 
 pub(super) fn check_message(room: &BareJid, result: &Element, ids: &mut HashSet<Box<str>>) -> Result<ImportedMessage, String> {
@@ -206,6 +204,12 @@ pub(super) fn take_step(node: &WhichNode, head: &RoomHead, step: ImportStep) -> 
 }
 
 impl CheckedRooms<'_> {
+    /// Fails unless the archives take the rooms' messages, and `other_bytes` too.
+    pub fn check_space(&self, terms: &ImportTerms, other_bytes: u64) -> Result<(), CliError> {
+        let bytes: u64 = self.rooms.iter().map(|room| room.messages.bytes).sum();
+        check_limit("archive_bytes_max", bytes + other_bytes, terms.archive_bytes_left.unwrap_or(u64::MAX))
+    }
+
     /// Counts what [`CheckedRooms::import`] would do.
     pub fn count(&self) {
         for room in &self.rooms {

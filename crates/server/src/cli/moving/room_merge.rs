@@ -230,6 +230,7 @@ impl<'a> RoomMerger<'a> {
     fn import(&self, room: &BareJid, is_dry_run: bool) -> Result<(), Failure> {
         let union = [self.path(room, Stage::Union)];
         let checked = room_import::check(self.node, self.terms, &union, self.report)?;
+        checked.check_space(self.terms, 0)?;
         if is_dry_run {
             checked.count();
             return Ok(());

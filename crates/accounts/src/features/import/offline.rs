@@ -1,0 +1,106 @@
+//! The offline messages of an account's file (XEP-0227). They wait outside the archive, which has its own copies.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use conclave_xmpp::{BareJid, Element, Stanza, Timestamp, ns};
+
+use super::messages::{MovedMessage, direct_message, stamp_of};
+use crate::features::export;
+use crate::features::messages::FiledMessage;
+use crate::features::pending::rules::{BYTES_MAX, MESSAGES_MAX};
+use crate::features::pending::{Fallback, PendingChange, Quota, Tracking, Unarchived};
+use crate::{AccountStep, Decision};
+
+/// The offline messages of one account, as far as they fit into offline storage.
+#[derive(Default)]
+pub struct OfflineMessages {
+    kept: VecDeque<Kept>,
+    bytes: usize,
+    /// How many messages did not fit.
+    pub excess: u64,
+}
+
+struct Kept {
+    message: MovedMessage,
+    is_talk: bool,
+}
+
+impl OfflineMessages {
+    /// Adds the next child of `<offline-messages/>`. Above a limit, the oldest message without a text goes, or else the oldest.
+    pub fn push(&mut self, account: &BareJid, element: Element, now: Timestamp) -> Result<(), String> {
+        let mut message = direct_message(element)?;
+        if message.head.from.is_none() {
+            return Err("a message has no sender".to_owned());
+        }
+
+        // The old server has added the last delay, and the delivery adds one with the same stamp.
+        let delay = message.payloads.iter().rposition(|payload| payload.is("delay", ns::DELAY));
+        let stamp = delay.and_then(|at| stamp_of(&message.payloads.remove(at)));
+        let is_talk = message.is_talk();
+        let message = MovedMessage::of(account, message, stamp.unwrap_or(now).min(now))?;
+        if message.to.to_bare() != *account {
+            return Err("a message belongs to another account".to_owned());
+        }
+
+        self.bytes += message.stanza.rest.len();
+        self.kept.push_back(Kept { message, is_talk });
+        while self.kept.len() > MESSAGES_MAX || self.bytes > BYTES_MAX {
+            let least = self.kept.iter().position(|kept| !kept.is_talk).unwrap_or(0);
+            self.bytes -= self.kept.remove(least).map_or(0, |kept| kept.message.stanza.rest.len());
+            self.excess += 1;
+        }
+        Ok(())
+    }
+
+    /// The messages, oldest first.
+    pub fn into_messages(self) -> Vec<MovedMessage> {
+        self.kept.into_iter().map(|kept| kept.message).collect()
+    }
+}
+
+impl MovedMessage {
+    /// Writes a child of `<offline-messages/>`.
+    pub fn write_offline(&self, xml: &mut String) {
+        export::write_offline(xml, &self.stanza, &self.to, self.time);
+    }
+}
+
+impl Decision {
+    /// The user may have read the earlier messages at the old server since, so a file replaces them. Those that arrived here stay.
+    pub(super) fn replace_offline(&mut self, account: &BareJid, messages: &[MovedMessage]) -> Option<Vec<AccountStep>> {
+        if self.state.is_in_use(account) || messages.len() > MESSAGES_MAX {
+            return None;
+        }
+
+        let has_earlier = self.data(account).pending.entries().iter().any(|(_, pending)| pending.is_imported());
+        let mut steps = Vec::from_iter(has_earlier.then(|| AccountStep::Pending(account.clone(), PendingChange::DropImported)));
+        for message in messages {
+            steps.push(AccountStep::Message(Box::new(self.waiting(account, message.clone()))));
+        }
+        Some(steps)
+    }
+
+    fn waiting(&mut self, account: &BareJid, MovedMessage { time, from, to, stanza }: MovedMessage) -> FiledMessage {
+        let parsed = Stanza::from_text(&stanza.for_receiver(to.as_str()));
+        let is_talk = matches!(parsed, Ok(Stanza::Message(message)) if message.is_talk());
+        let unarchived = Unarchived {
+            quota: Quota { is_talk, is_of_stranger: self.is_stranger(account, &from) },
+            bytes: stanza.rest.len() as u32,
+            fallback: Fallback::Wait { serial: self.serial(), to: to.clone(), time },
+            is_imported: true,
+        };
+
+        FiledMessage {
+            account: account.clone(),
+            from,
+            to,
+            stanza,
+            salt: None,
+            waits: true,
+            receivers: Vec::new(),
+            carbons: Vec::new(),
+            tracking: Some(Tracking { holders: Arc::default(), unarchived: Some(Arc::new(unarchived)) }),
+        }
+    }
+}

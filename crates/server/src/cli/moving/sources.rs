@@ -1,0 +1,56 @@
+//! `--source`: how the accounts of another server's files log in. A name tells nothing: a local `romeo` and the directory's
+//! `romeo` can be two people.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::report::{Remark, Report};
+use super::{Failure, ask};
+use crate::admin::call::CliError;
+use crate::admin::operations::account_moves::{LoginSource, LookUpName};
+use crate::args::WhichNode;
+
+/// Fails unless `chosen` suits a node with these `sources`. `is_needed` says whether any account's file names no source.
+pub(super) fn check_choice(chosen: Option<LoginSource>, sources: &[LoginSource], is_needed: bool) -> Result<(), CliError> {
+    let why = match chosen {
+        Some(source) if sources.contains(&source) => return Ok(()),
+        Some(LoginSource::Token) => "--source token needs the setting `token_issuer`".to_owned(),
+        Some(_) => "--source ldap needs the setting `ldap_urls`".to_owned(),
+        None if !is_needed || sources == [LoginSource::Password] => return Ok(()),
+        None => format!(
+            "the files do not say how their accounts log in. Choose with --source {}. With `password`, the accounts keep the \
+             passwords of the files, also after their removal from a directory. The other sources drop them. If the old server has \
+             both kinds of accounts, import two folders",
+            sources.iter().map(|source| source.as_str()).collect::<Vec<_>>().join("|")
+        ),
+    };
+    Err(CliError::Refused(format!("nothing was imported, because {why}")))
+}
+
+/// Finds the accounts whose names the LDAP directory lacks.
+#[derive(Default)]
+pub(super) struct DirectoryCheck {
+    /// Each further lookup could wait for a timeout.
+    has_failed: AtomicBool,
+}
+
+impl DirectoryCheck {
+    pub fn look_up(&self, node: &WhichNode, name: &str, report: &Report) {
+        if self.has_failed.load(Ordering::Relaxed) {
+            return;
+        }
+
+        let cause = match ask(node, &LookUpName { name: name.to_owned() }) {
+            Ok(found) if found.is_in_directory => return,
+            Ok(_) => {
+                let text = "the directory lacks the name, and its next holder would get the account's data; delete or suspend \
+                            the account after the import";
+                return report.note(Remark::Warning, name, text);
+            }
+            Err(Failure::Refused(text)) => text,
+            Err(Failure::Fatal(error)) => error.to_string(),
+        };
+
+        self.has_failed.store(true, Ordering::Relaxed);
+        report.note(Remark::Warning, cause, "the names were not checked against the directory; repeat the dry run when it answers");
+    }
+}
