@@ -12,6 +12,7 @@ from .parts import (
     absent,
     components,
     dev,
+    domains,
     excepted,
     federation,
     interrupted,
@@ -48,6 +49,9 @@ CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
     **{f"moving/ldap/{server}": partial(directory.run, server) for server in SERVERS},
     **{f"moving/rights/{server}": partial(rights.run, server) for server in SERVERS},
     **{f"absent/{setup}": partial(absent.run, setup) for setup in SETUPS if setup.server == "prosody"},
+    **{f"domains/apart/{server}": partial(domains.apart, server) for server in SERVERS},
+    **{f"domains/spec/{server}": partial(domains.scenarios, server) for server in SERVERS},
+    "domains/validated": domains.validated,
     **{f"size/{server}": partial(size.run, server) for server in SERVERS},
     **{f"spam/{setup}": partial(spam.run, setup) for setup in SETUPS},
 }
@@ -57,3 +61,4 @@ if old := os.environ.get("CONCLAVE_OLD"):
 # What `.ci/run --full` has time for.
 SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "moving", "dev", "components"]
 SELECTION += ["haproxy", "judge", "spam/prosody-s2s", "spam/ejabberd-component", "programs", "s2s/remote-talk", "absent"]
+SELECTION += ["domains/apart", "domains/validated"]

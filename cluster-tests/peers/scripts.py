@@ -86,7 +86,7 @@ class Player:
 
     async def await_empty_rooms(self, scripts: list[Path]) -> None:
         for room in {room for script in scripts for room in rooms(script)}:
-            await until(f"all to leave {room}", partial(self.site.cluster.is_empty, room))
+            await until(f"all to leave {room}", partial(self.site.cluster.is_empty, f"{room}@{self.site.cluster.service}"))
 
     def conclude(self) -> None:
         print(f"{sum(self.verdicts)} of {len(self.verdicts)} scenarios passed")

@@ -18,6 +18,7 @@ ACCOUNTS = ("user", "user2", "user3", "admin")
 # As in `settings/`.
 DOMAIN = "site.example"
 OWN_ROOMS = "rooms.site.example"
+HALLS = "halls.site.example"
 CROWD = "crowd.example"
 LISTS = "lists.example"
 
@@ -47,6 +48,7 @@ class Server:
     stanza_bytes_max: int = 524_288
     # Only Prosody.
     has_push: bool = False
+    validates_senders: bool = True
     # Only ejabberd.
     logs_xml: bool = False
     process: subprocess.Popen[bytes] = field(init=False)
@@ -77,7 +79,8 @@ class Server:
             lists=PUBSUB[self.name] if self.has_lists else "",
         )
         if self.name == "prosody":
-            path = settings("prosody.cfg.lua", dialback=str(self.has_dialback).lower(), push=str(self.has_push).lower())
+            switches = {"dialback": self.has_dialback, "push": self.has_push, "validates_senders": self.validates_senders}
+            path = settings("prosody.cfg.lua", **{name: str(is_on).lower() for name, is_on in switches.items()})
             return ["prosody", "-F", "--config", path]
         # The manual's advice for ejabberd's machine. It holds only in this network namespace.
         Path("/proc/sys/net/ipv4/tcp_retries2").write_text("5")

@@ -7,6 +7,7 @@
 module:set_global()
 
 local config = require "core.configmanager"
+local modules = require "core.modulemanager"
 local storage = require "core.storagemanager"
 local datetime = require "util.datetime"
 local hashes = require "util.hashes"
@@ -140,6 +141,16 @@ local function privacy_list(blocked)
 	return query
 end
 
+---The rule for an account that has chosen none. Conclave must not begin to record what Prosody did not.
+---@param host string
+---@return string|boolean|nil
+local function default_policy(host)
+	if not modules.get_modules_for_host(host):contains("mam") or config.get(host, "mam_smart_enable") then
+		return false
+	end
+	return config.get(host, "default_archive_policy")
+end
+
 ---XEP-0441. The key `false` has the rule for all other addresses.
 ---@param account Account
 ---@return Stanza?
@@ -147,7 +158,7 @@ local function archive_preferences(account)
 	local rules = record(account, archive_store(account.host) .. "_prefs") or {}
 	local default = rules[false]
 	if default == nil then
-		default = config.get(account.host, "default_archive_policy")
+		default = default_policy(account.host)
 	end
 	if default == nil and next(rules) == nil then
 		return nil

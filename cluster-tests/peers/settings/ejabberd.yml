@@ -17,6 +17,7 @@ listen:
     global_routes: false
     hosts:
       conference.site.example: {password: "$secret"}
+      halls.site.example: {password: "$secret"}
       crowd.example: {password: "$secret"}
 shaper_rules:
   max_user_sessions: 1000

@@ -39,6 +39,11 @@ storage_archive_item_limit = 100000
 Component "conference.site.example"
 component_secret = "$secret"
 component_conflict_resolve = "kick_old"
+validate_from_addresses = $validates_senders
+
+Component "halls.site.example"
+component_secret = "$secret"
+component_conflict_resolve = "kick_old"
 
 Component "crowd.example"
 component_secret = "$secret"

@@ -46,7 +46,9 @@ impl Store {
             let archive = change.archive();
             self.feed.apply(&change);
             match change {
-                Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => self.account_archives.entry(archive).or_default().push(*message),
+                Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => {
+                    self.account_archives.entry(archive).or_default().push(*message)
+                }
                 Archived::Event(_) => {}
                 Archived::Ended { .. } => {
                     self.archives.retain(|id, _| !both_archives(archive).contains(id));

@@ -94,7 +94,8 @@ mod tests {
         queue.push(copies("large@c", &["a@h", "b@h", "c@h", "d@h"]), 0);
         queue.push(copies("small@c", &["x@h", "y@h"]), 1);
 
-        let receivers = [0, 1, WAIT_MS_MAX - 1, WAIT_MS_MAX, WAIT_MS_MAX].map(|now| queue.pop(now).map(|copy| copy.to.to_string()));
+        let receivers =
+            [0, 1, WAIT_MS_MAX - 1, WAIT_MS_MAX, WAIT_MS_MAX].map(|now| queue.pop(now).map(|copy| copy.to.to_string()));
         assert_eq!(receivers.map(Option::unwrap_or_default), ["a@h", "x@h", "b@h", "y@h", ""]);
         assert_eq!(queue.take_dropped(), 2);
     }

@@ -47,7 +47,7 @@ pub fn domain_session(remote: &Jid, local: &Jid) -> FullJid {
 pub fn session_for(RemoteStanza { from, to, stanza }: &RemoteStanza, domains: &OwnDomains) -> Result<FullJid, StanzaError> {
     let refusal = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).text(text));
     match from.to_full() {
-        _ if to.domain() != domains.rooms.as_str() => Ok(domain_session(from, &domains.accounts)),
+        _ if !domains.is_rooms(to) => Ok(domain_session(from, &domains.accounts)),
         Some(full) if is_own(&full) || full != address_of(&full, domains) => {
             refusal("your resource is reserved here; bind another one")
         }
@@ -81,7 +81,10 @@ pub fn address_of(session: &FullJid, domains: &OwnDomains) -> Jid {
 /// The domain of ours with which a remote session exchanges stanzas.
 pub fn local_domain_of<'a>(session: &FullJid, domains: &'a OwnDomains) -> &'a BareJid {
     let is_for_accounts = session.local().is_none() && session.resource() == Some(domains.accounts.as_str());
-    if is_for_accounts { &domains.accounts } else { &domains.rooms }
+    if is_for_accounts {
+        return &domains.accounts;
+    }
+    session.resource().and_then(|resource| domains.room_domain(resource)).unwrap_or(&domains.rooms)
 }
 
 /// A prepared domain is a prepared resource too.

@@ -30,7 +30,8 @@ pub use push_services::ExcludedPushService;
 pub use remote::{RemoteDestination, route_component, route_remote};
 
 /// What routing needs to know about the server. The functions are lazy, because each costs a lock or a system
-/// call. Routing a stanza to a room calls none of them.
+/// call. Routing a stanza to a room of the first domain calls none of them.
+#[derive(Clone, Copy)]
 pub struct RoutingContext<'a> {
     /// The XMPP domain of the local accounts.
     pub domain: &'a BareJid,
@@ -87,7 +88,22 @@ pub enum Destination {
 }
 
 /// Routes one stanza. `sender` is the authenticated session of a local client or of a remote user.
-pub fn route(sender: &FullJid, mut stanza: Stanza, context: &RoutingContext) -> Destination {
+pub fn route(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Destination {
+    match further_room_domain(&stanza, context) {
+        Some(domain) => route_within(sender, stanza, &RoutingContext { service_domain: &domain, ..*context }),
+        None => route_within(sender, stanza, context),
+    }
+}
+
+/// The domain of `more_service_domains` to which a stanza goes.
+fn further_room_domain(stanza: &Stanza, context: &RoutingContext) -> Option<BareJid> {
+    let usual = [context.domain, context.service_domain];
+    let to = stanza.head().to.as_ref().filter(|to| usual.iter().all(|domain| domain.as_str() != to.domain()))?;
+    (context.service)().domains.room_domain(to.domain()).cloned()
+}
+
+/// Routes a stanza as if `context` had the only domain of rooms.
+fn route_within(sender: &FullJid, mut stanza: Stanza, context: &RoutingContext) -> Destination {
     addresses::respell(&mut stanza, context);
     if let Err(error) = addresses::check_recipient(&stanza, context.service) {
         return Destination::Reply(stanza.error_reply(&error));
@@ -189,6 +205,7 @@ fn to_service(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Des
             ServiceReply::Now(answer) => Destination::Reply(answer),
             ServiceReply::Rooms(mut query) => {
                 query.hidden = HiddenRooms::for_asker(sender, &service);
+                query.domain = (!service.domains.more_rooms.is_empty()).then(|| context.service_domain.clone());
                 Destination::RoomList(query, stanza)
             }
         },

@@ -14,9 +14,9 @@ impl Settings {
         let mut found = of_limits(&self.limits, &terms.limits);
         let defaults = terms.room_defaults.words().join(" ");
         found.extend(check_in_cluster("room_defaults", &defaults, &service, FEATURE_LEVEL).err());
-        found.extend(
-            service.get("site_domains").and_then(|text| check_in_cluster("site_domains", text, &service, FEATURE_LEVEL).err()),
-        );
+        for key in ["site_domains", "more_service_domains"] {
+            found.extend(service.get(key).and_then(|text| check_in_cluster(key, text, &service, FEATURE_LEVEL).err()));
+        }
         let has_gateway = self.has_gateway(terms.accounts);
         for admin in terms
             .admins

@@ -59,10 +59,17 @@ impl Settings {
 }
 
 impl ServiceTerms {
+    /// The `more_service_domains` that apply. A settings file can have given a new cluster others.
+    pub fn more_room_domains(&self, node: &Settings) -> Vec<BareJid> {
+        let is_new = |domain: &&BareJid| !domain.is_same(&node.domain) && !domain.is_same(&node.service_domain);
+        self.more_service_domains.iter().filter(|_| self.accounts == AccountsAt::Host).filter(is_new).cloned().collect()
+    }
+
     /// `s2s_allow` and `s2s_deny`. They spare the site's domains, and those of the node's `components`.
     pub fn domain_lists(&self, node: &Settings, components: &[BareJid]) -> DomainLists {
         let mut own = vec![node.domain.clone(), node.service_domain.clone()];
         own.extend_from_slice(&self.site_domains);
+        own.extend(self.more_room_domains(node));
         if self.accounts == AccountsAt::Here {
             own.extend_from_slice(components);
         }

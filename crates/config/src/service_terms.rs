@@ -19,6 +19,9 @@ pub fn service_keys() -> impl Iterator<Item = &'static str> {
 /// The key of the setting for the number of shards. That number never changes after the cluster is created.
 const SHARDS: &str = "shards";
 
+/// The key of the list that only grows.
+pub const MORE_SERVICE_DOMAINS: &str = "more_service_domains";
+
 impl Settings {
     /// This node's own values for the cluster-wide settings, by key.
     pub fn of_the_service(&self) -> ServiceSettings {
@@ -99,6 +102,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         ("ban_lists", lists) if !lists.is_empty() => Some(Feature::BanLists),
         ("acme_names", names) if !names.is_empty() => Some(Feature::AcmeNames),
         ("site_domains", domains) if !domains.is_empty() => Some(Feature::SiteOnlyRooms),
+        (MORE_SERVICE_DOMAINS, domains) if !domains.is_empty() => Some(Feature::MoreRoomDomains),
         ("site_only_rooms", "true") => Some(Feature::SiteOnlyRooms),
         ("undo_hours", hours) if hours != "0" => Some(Feature::Trash),
         ("guests", "true") => Some(Feature::Guests),
@@ -116,18 +120,39 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
 
     match name {
         "room_defaults" => check_room_defaults(text, service, feature_level),
-        "site_domains" => check_site_domains(text, service),
+        "site_domains" => check_apart(name, text, MORE_SERVICE_DOMAINS, service),
+        MORE_SERVICE_DOMAINS => check_more_service_domains(text, service),
+        "accounts" if text == "here" && listed(MORE_SERVICE_DOMAINS, service).next().is_some() => Err(format!(
+            "`accounts` must stay host, because only a host serves `{MORE_SERVICE_DOMAINS}`; move out with `conclave export`"
+        )),
         _ => Ok(()),
     }
 }
 
-fn check_site_domains(text: &str, service: &ServiceSettings) -> Result<(), String> {
-    for key in ["domain", "service_domain"] {
-        if let Some(own) = service.get(key).filter(|own| text.split_whitespace().any(|listed| is_same_domain(listed, own))) {
-            return Err(format!("`site_domains` must not have {own}, which is the cluster's `{key}`"));
+fn listed<'a>(key: &str, service: &'a ServiceSettings) -> impl Iterator<Item = &'a str> + use<'a> {
+    service.get(key).into_iter().flat_map(|text| text.split_whitespace())
+}
+
+/// Refuses a list of domains that has one of the cluster's own, or one of the list `other`.
+fn check_apart(name: &str, text: &str, other: &str, service: &ServiceSettings) -> Result<(), String> {
+    for key in ["domain", "service_domain", other] {
+        if let Some(own) = listed(key, service).find(|own| text.split_whitespace().any(|new| is_same_domain(new, own))) {
+            let place = if key == other { "in" } else { "the cluster's" };
+            return Err(format!("`{name}` must not have {own}, which is {place} `{key}`"));
         }
     }
     Ok(())
+}
+
+fn check_more_service_domains(text: &str, service: &ServiceSettings) -> Result<(), String> {
+    // Meta cannot know that no shard has a room there.
+    if let Some(missing) = listed(MORE_SERVICE_DOMAINS, service).find(|old| !text.split_whitespace().any(|new| new == *old)) {
+        return Err(format!("`{MORE_SERVICE_DOMAINS}` must keep {missing}, because rooms may exist there; list all domains"));
+    }
+    if !text.is_empty() && service.get("accounts").is_none_or(|accounts| accounts != "host") {
+        return Err(format!("`{MORE_SERVICE_DOMAINS}` needs a host, but `accounts` is here"));
+    }
+    check_apart(MORE_SERVICE_DOMAINS, text, "site_domains", service)
 }
 
 fn check_room_defaults(text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
@@ -146,5 +171,40 @@ fn value(key: &Key, text: &str) -> Value {
     match key.parser.kind {
         Kind::List => Value::List(text.split_whitespace().map(|word| Value::Text(word.to_owned())).collect()),
         _ => Value::Words(text.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_further_domains_of_rooms_only_grow_and_stay_apart_from_the_others() {
+        let cluster =
+            [("domain", "h"), ("service_domain", "c"), ("accounts", "host"), ("site_domains", "s"), (MORE_SERVICE_DOMAINS, "bü")];
+        let service: ServiceSettings = cluster.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
+        let level = Feature::MoreRoomDomains.level();
+        let set = |name, text, service, level| check(name, text).and_then(|text| check_in_cluster(name, &text, service, level));
+
+        assert_eq!(set(MORE_SERVICE_DOMAINS, "new bü", &service, level), Ok(()));
+        for (name, text, refusal) in [
+            (MORE_SERVICE_DOMAINS, "", "must keep bü"),
+            (MORE_SERVICE_DOMAINS, "new", "must keep bü"),
+            (MORE_SERVICE_DOMAINS, "bü h", "the cluster's `domain`"),
+            (MORE_SERVICE_DOMAINS, "bü C", "the cluster's `service_domain`"),
+            (MORE_SERVICE_DOMAINS, "bü s", "in `site_domains`"),
+            (MORE_SERVICE_DOMAINS, "bü xn--b-eha", "listed twice"),
+            (MORE_SERVICE_DOMAINS, "bü *.new", "not one domain"),
+            (MORE_SERVICE_DOMAINS, "bü room@new", "not a domain"),
+            ("site_domains", "xn--b-eha", "in `more_service_domains`"),
+            ("accounts", "here", "must stay host"),
+        ] {
+            let refused = set(name, text, &service, level);
+            assert!(refused.as_ref().is_err_and(|why| why.contains(refusal)), "{name} = {text}: {refused:?}");
+        }
+
+        let without_host = ServiceSettings::from([("accounts".to_owned(), "here".to_owned())]);
+        assert!(set(MORE_SERVICE_DOMAINS, "new", &without_host, level).is_err_and(|why| why.contains("needs a host")));
+        assert!(set(MORE_SERVICE_DOMAINS, "bü new", &service, level - 1).is_err_and(|why| why.contains("feature level")));
     }
 }

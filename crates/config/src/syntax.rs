@@ -17,6 +17,9 @@ const NAME_BYTES_MAX: usize = 253;
 /// The most `site_domains`. A room compares a remote sender with each of them.
 const SITE_DOMAINS_MAX: usize = 64;
 
+/// The most `more_service_domains`. Each needs a stream, and a ping before the first stream can carry anything.
+const MORE_SERVICE_DOMAINS_MAX: usize = 16;
+
 pub(super) fn domain(text: &str) -> Parsed<BareJid> {
     let jid = BareJid::parse(text).map_err(|cause| cause.to_string())?;
     if jid.local().is_some() { Err("this is an account, not a domain".to_owned()) } else { Ok(jid) }
@@ -31,7 +34,15 @@ pub(super) fn exact_domain(text: &str) -> Parsed<BareJid> {
 }
 
 pub(super) fn site_domains(texts: &[String]) -> Parsed<Vec<BareJid>> {
-    if texts.len() > SITE_DOMAINS_MAX {
+    distinct_domains(texts, SITE_DOMAINS_MAX)
+}
+
+pub(super) fn more_service_domains(texts: &[String]) -> Parsed<Vec<BareJid>> {
+    distinct_domains(texts, MORE_SERVICE_DOMAINS_MAX)
+}
+
+fn distinct_domains(texts: &[String], max: usize) -> Parsed<Vec<BareJid>> {
+    if texts.len() > max {
         return Err(format!("the list has {} domains", texts.len()));
     }
 

@@ -31,8 +31,9 @@ use crate::parser::{
 };
 use crate::proxy_protocol::ProxiedListener;
 use crate::syntax::{
-    account_or_empty, acme_names, address, domain, exact_domain, host_and_port, ldap_url, log_filter, mechanisms, network,
-    one_address, origin, parent_domain, room_defaults, seed, site_domains, web_chat, web_url, websocket_url, word,
+    account_or_empty, acme_names, address, domain, exact_domain, host_and_port, ldap_url, log_filter, mechanisms,
+    more_service_domains, network, one_address, origin, parent_domain, room_defaults, seed, site_domains, web_chat, web_url,
+    websocket_url, word,
 };
 use crate::{
     AccountsAt, AdminsInRooms, BackendUnreachable, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network,
@@ -141,7 +142,13 @@ settings! {
     /// private network. Applies only while `accounts` is host [default: none]
     pub host: Vec<String> = vec![],
         list(seed, "a list of hosts with ports, such as \"xmpp.example.org:5347\""), Node, Components;
-    /// The file with the secret that `host` expects of the component `service_domain`. The node rereads it for every connection
+    /// Further domains of rooms, each a component of the host. They share admins, settings, limits and events with
+    /// `service_domain`. No domain can be removed again, and `accounts` then stays host [default: none]
+    pub more_service_domains: Vec<BareJid> = vec![],
+        whole_list(more_service_domains, |domains| domains.iter().map(ToString::to_string).collect(),
+            "a list of up to 16 domains, such as \"conference.example.net\""),
+        Service, Components;
+    /// The file with the secret that `host` expects of the components of the rooms. The node rereads it for every connection
     /// [default: none]
     pub host_secret_file: Option<PathBuf> = None,
         optional(path("a file with the component's secret in one line")), Node, Components;

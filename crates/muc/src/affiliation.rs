@@ -74,7 +74,15 @@ pub struct Affiliate {
 impl Affiliate {
     /// A record that has nothing but the affiliation.
     pub fn plain(affiliation: Affiliation) -> Affiliate {
-        Affiliate { affiliation, nick: None, reason: None, until: None, is_of_team: false, is_of_domain: false, wants_copies: false }
+        Affiliate {
+            affiliation,
+            nick: None,
+            reason: None,
+            until: None,
+            is_of_team: false,
+            is_of_domain: false,
+            wants_copies: false,
+        }
     }
 
     /// For a loaded record. Nearly all are of members without a nick or a reason, and those share one allocation.

@@ -51,7 +51,7 @@ pub(crate) fn read(search: &Element, x: &Element) -> Result<Option<RoomQuery>, S
         return Err(conflict(&["sinname", "sindescription", "sinaddr"], text));
     }
     let page = page_asked(search.child("set", ns::RSM))?;
-    let query = RoomQuery { words, places, order: order(&form)?, page, hidden: HiddenRooms::None };
+    let query = RoomQuery { words, places, order: order(&form)?, page, hidden: HiddenRooms::None, domain: None };
     Ok(wants_rooms(&form)?.then_some(query))
 }
 

@@ -47,13 +47,14 @@ impl Directory {
         }
     }
 
-    /// The page of rooms that `query` asks for. Only a keyword search, or a stranger's query, scans all rooms.
+    /// The page of rooms that `query` asks for. A keyword search scans all rooms, as does a query of a stranger or for one of
+    /// several domains.
     pub fn page(&self, query: &RoomQuery) -> RoomPage {
         let all = match query.order {
             RoomOrder::Address => &self.by_address,
             RoomOrder::Occupants => &self.by_occupants,
         };
-        if query.words.is_empty() && query.hidden == HiddenRooms::None {
+        if query.words.is_empty() && query.hidden == HiddenRooms::None && query.domain.is_none() {
             return query.cut(all);
         }
         query.cut(&all.iter().filter(|room| query.finds(room)).cloned().collect::<Vec<_>>())

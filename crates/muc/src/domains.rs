@@ -10,8 +10,10 @@ use crate::request::Service;
 pub struct OwnDomains {
     /// The domain of the site's accounts.
     pub accounts: BareJid,
-    /// The domain of the rooms.
+    /// The domain of the rooms. Short names mean it, and the gateway has its own session there.
     pub rooms: BareJid,
+    /// Further domains of rooms. Only a cluster behind a host has any. Since feature level 21.
+    pub more_rooms: Vec<BareJid>,
     /// False if a host keeps the accounts. Their addresses are then remote.
     pub has_accounts: bool,
     /// Whether this node has the settings for a gateway to other domains.
@@ -20,7 +22,8 @@ pub struct OwnDomains {
 
 impl Default for OwnDomains {
     fn default() -> OwnDomains {
-        OwnDomains { accounts: BareJid::from_stored(""), rooms: BareJid::from_stored(""), has_accounts: true, has_gateway: false }
+        let none = || BareJid::from_stored("");
+        OwnDomains { accounts: none(), rooms: none(), more_rooms: Vec::new(), has_accounts: true, has_gateway: false }
     }
 }
 
@@ -30,9 +33,24 @@ impl OwnDomains {
         self.is_foreign(jid) || (!self.has_accounts && jid.domain() == self.accounts.as_str())
     }
 
-    /// Whether `jid` is at neither domain. The accounts of a host are remote, but not foreign.
+    /// All domains of rooms, beginning with [`OwnDomains::rooms`].
+    pub fn of_rooms(&self) -> impl Iterator<Item = &BareJid> {
+        [&self.rooms].into_iter().chain(&self.more_rooms)
+    }
+
+    /// The domain of rooms that has exactly this name.
+    pub fn room_domain(&self, domain: &str) -> Option<&BareJid> {
+        self.of_rooms().find(|ours| ours.as_str() == domain)
+    }
+
+    /// Whether `jid` is at a domain of our rooms.
+    pub fn is_rooms(&self, jid: &Jid) -> bool {
+        self.room_domain(jid.domain()).is_some()
+    }
+
+    /// Whether `jid` is at none of the domains. The accounts of a host are remote, but not foreign.
     pub fn is_foreign(&self, jid: &Jid) -> bool {
-        !self.rooms.as_str().is_empty() && jid.domain() != self.rooms.as_str() && jid.domain() != self.accounts.as_str()
+        !self.rooms.as_str().is_empty() && !self.is_rooms(jid) && jid.domain() != self.accounts.as_str()
     }
 }
 
@@ -45,7 +63,7 @@ impl Service {
     /// Parses an address that a request names. One at our domains gets our spelling.
     pub(crate) fn address(&self, text: &str) -> Result<Jid, JidError> {
         let jid = Jid::parse_at(text, self.feature_level)?;
-        let jid = jid.spelt_like([self.domains.accounts.as_str(), self.domains.rooms.as_str()]);
+        let jid = jid.spelt_like(self.domains.of_rooms().chain([&self.domains.accounts]).map(|ours| ours.as_str()));
 
         if self.domains.has_accounts && jid.domain() == self.domains.accounts.as_str() {
             jid.check_strict()?;

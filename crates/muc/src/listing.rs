@@ -84,6 +84,8 @@ pub struct RoomQuery {
     pub page: PageRequest,
     /// The rooms that the client must not see.
     pub hidden: HiddenRooms,
+    /// The domain whose rooms are meant; `None` if the service has only one. Since feature level 21.
+    pub domain: Option<BareJid>,
 }
 
 /// The parts of a room that a search looks at.
@@ -163,7 +165,7 @@ impl RoomQuery {
     /// The query for a page of all public rooms, sorted by JID.
     pub fn all(page: PageRequest) -> RoomQuery {
         let places = WordPlaces { name: false, description: false, address: false };
-        RoomQuery { words: Vec::new(), places, order: RoomOrder::Address, page, hidden: HiddenRooms::None }
+        RoomQuery { words: Vec::new(), places, order: RoomOrder::Address, page, hidden: HiddenRooms::None, domain: None }
     }
 
     /// Filters and sorts `rooms`, and returns the requested page.
@@ -226,7 +228,7 @@ impl RoomQuery {
     }
 
     pub(crate) fn finds(&self, room: &Listing) -> bool {
-        if self.hidden.has(room) {
+        if self.hidden.has(room) || self.domain.as_ref().is_some_and(|domain| domain.as_str() != room.jid.domain()) {
             return false;
         }
         if self.words.is_empty() {

@@ -9,9 +9,9 @@ use conclave_xmpp::{
 };
 use rpds::RedBlackTreeMapSync;
 
+use crate::affiliation::Affiliate;
 use crate::affiliation::Affiliation;
 use crate::archive::{Lookup, Query};
-use crate::affiliation::Affiliate;
 use crate::change::{Change, Entry};
 use crate::consent::Consultation;
 use crate::effect::GroupchatMessage;
@@ -299,7 +299,8 @@ impl Room {
             Change::Reaffirm(_) => Vec::new(),
             Change::Unmute(unmute) => timed::apply(self, unmute),
             &Change::Register { ref jid, ref nick, affiliation, is_of_domain, wants_copies } => {
-                let registered = Affiliate { nick: Some(nick.clone()), is_of_domain, wants_copies, ..Affiliate::plain(affiliation) };
+                let registered =
+                    Affiliate { nick: Some(nick.clone()), is_of_domain, wants_copies, ..Affiliate::plain(affiliation) };
                 register::apply(self, jid, registered)
             }
             Change::Unregister { jid } => register::apply_removal(self, jid),

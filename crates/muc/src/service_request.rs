@@ -219,9 +219,10 @@ impl ServiceRequest {
                 (IqKind::Set, import.with_children(results.iter().cloned()))
             }
             ServiceRequest::ImportSubject(stanza) => (IqKind::Set, own("import-subject").with_children(stanza.clone())),
-            ServiceRequest::ImportWish { jid, wants_copies } => {
-                (IqKind::Set, own("import-wish").with("jid", jid).with_children(wants_copies.then(crate::features::offline_copies::mark)))
-            }
+            ServiceRequest::ImportWish { jid, wants_copies } => (
+                IqKind::Set,
+                own("import-wish").with("jid", jid).with_children(wants_copies.then(crate::features::offline_copies::mark)),
+            ),
             ServiceRequest::ReadHead => (IqKind::Get, own("head")),
             ServiceRequest::ReadArchive(after) => {
                 let text = |name, text: &str| Element::new(name, ns::RSM).with_text(text);

@@ -9,6 +9,7 @@
 mod addresses;
 mod ban_lists;
 mod election;
+mod further_streams;
 mod gaps;
 mod link;
 mod reader;
@@ -72,8 +73,10 @@ pub fn start(node: &Arc<Node>, transport: Arc<Transport>) {
 
 /// Why a node ceases to be the gateway.
 enum End {
-    /// It has lost the session, or the settings have changed.
+    /// It has lost the session, or the setting `accounts` has changed.
     Lost,
+    /// There is a new domain of rooms. The node closes its streams in order, so that the other domains lose nothing.
+    NewDomain,
     /// It drains or stops.
     Leaving,
     /// These nodes have a higher score.
@@ -140,7 +143,9 @@ impl Gateway {
 
         let end = tokio::select! {
             () = self.keep_lease() => End::Lost,
-            () = self.work() => End::Lost,
+            () = self.work() => {
+                if self.hub.service().domains.has_accounts == self.domains.has_accounts { End::NewDomain } else { End::Lost }
+            }
             _ = self.own.ended() => End::Lost,
             () = self.hub.gateway.leaving.cancelled() => End::Leaving,
             successors = election::await_step_down(&self.node, step_downs) => {
@@ -151,7 +156,7 @@ impl Gateway {
 
         match end {
             End::Lost => self.lease.locked().revoke(),
-            End::Leaving | End::Gray { .. } => tokio::select! {
+            End::NewDomain | End::Leaving | End::Gray { .. } => tokio::select! {
                 () = self.close_streams() => {}
                 // The last stanzas are routed only under a lease.
                 () = self.keep_lease() => {}
@@ -172,14 +177,16 @@ impl Gateway {
             End::Leaving => return self.leave(own).await,
             // If no successor moves the session, the election takes it back.
             End::Gray { successors } => _ = self.hand_over(own, &successors).await,
+            End::NewDomain => _ = self.hand_over(own, &[]).await,
         }
         self.session_tasks.wait().await;
     }
 
-    /// Returns when the setting `accounts` changes.
+    /// Returns when the setting `accounts` or `more_service_domains` changes.
     async fn work(self: &Arc<Self>) {
         // The streams open after the listing, so that status 333 cannot follow a client's new join.
         tokio::join!(self.renew_lease(), self.inherit_sessions(Round::First), self.report_inherited_gap());
+        self.start_further_streams();
 
         tokio::select! {
             _ = async { tokio::join!(self.follow_lease(), self.finish_takeover(), self.relay()) } => {}

@@ -20,15 +20,17 @@ pub fn handshake(stream_id: &str, secret: &str) -> String {
 /// We are a component of the host.
 pub struct ToHost {
     domain: BareJid,
+    /// All domains of our rooms. Prosody returns an error on the stream that has written, whichever domain it is for.
+    ours: Vec<BareJid>,
     secret: String,
 }
 
 impl ToHost {
-    /// Begins a stream on which we serve `domain`.
-    pub fn begin(domain: BareJid, secret: String, limits: PeerLimits) -> Machine<ToHost> {
+    /// Begins a stream on which we serve `domain`, which is one of `ours`.
+    pub fn begin(domain: BareJid, ours: Vec<BareJid>, secret: String, limits: PeerLimits) -> Machine<ToHost> {
         let mut wire = Wire::new(ns::COMPONENT, limits);
         wire.send_header(&[("to", domain.as_str())]);
-        Machine { role: ToHost { domain, secret }, wire }
+        Machine { role: ToHost { domain, ours, secret }, wire }
     }
 }
 
@@ -50,15 +52,15 @@ impl Role for ToHost {
     }
 
     fn domains(&self) -> Vec<&str> {
-        vec![self.domain.as_str()]
+        self.ours.iter().map(|domain| domain.as_str()).collect()
     }
 
     /// Never ends the stream, because all users of the host share it.
     fn judge(&self, from: &str, to: &str) -> Result<Verdict, End> {
-        Ok(match self.domain.as_str() {
-            ours if from == ours => Verdict::Drop("its sender is at the domain of the rooms"),
-            ours if to != ours => Verdict::Drop("its recipient is not at the domain of the rooms"),
-            _ => Verdict::Take,
+        Ok(match [from, to].map(|domain| self.ours.iter().any(|ours| ours.as_str() == domain)) {
+            [true, _] => Verdict::Drop("its sender is at the domain of the rooms"),
+            [_, false] => Verdict::Drop("its recipient is not at the domain of the rooms"),
+            [false, true] => Verdict::Take,
         })
     }
 }

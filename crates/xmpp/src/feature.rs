@@ -295,6 +295,8 @@ features! {
     MessageImports = 21,
     /// The wish of a remote member for copies of the talk during its absence.
     OfflineCopies = 21,
+    /// `more_service_domains`.
+    MoreRoomDomains = 21,
 }
 
 impl Feature {

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from ... import certificates, network
 from ...lab import PASSWORD, Lab, call, listening, spawn, until, write
-from ...network import PEER, STARTTLS, address
+from ...network import PEER, address
 from ...stream import name
 from ...xmpp import Client
 from . import manual, people
@@ -67,7 +67,7 @@ async def logs_in(account: str, password: str) -> bool:
 
 async def run(server: str, lab: Lab) -> None:
     await start_directory()
-    network.serve_names(network.records([HOST], STARTTLS, [PEER]))
+    network.serve_names([f"--host-record={HOST},{PEER}"])
     (plain,) = manual.blocks(SECTION, "yaml")
     old = OldServer(server, LOGINS | {"ejabberd": LOGINS["ejabberd"] + plain})
     await start(lab, old, {"ldap_urls": [f"ldap://{HOST}:{PORT}"], "ldap_base": BASE, "ldap_ca_file": "ca.pem", "admins": []})

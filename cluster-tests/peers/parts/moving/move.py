@@ -99,7 +99,11 @@ async def run(name: str, lab: Lab) -> None:
     report = await manual.follow("Import")
     print(report, end="")
     expect(report, "accounts: 1 new, 4 unchanged\n", "rooms: 1 changed, 1 unchanged\n", messages)
-    expect(report, "offline messages: 2 written\n", "direct messages: 4 new" if direct else "direct messages stay behind")
+    if direct:
+        # Prosody also tells its absent admin of each of the five registrations.
+        expect(report, "offline messages: 7 written\n", "direct messages: 5 new, 6 unchanged\n")
+    else:
+        expect(report, "offline messages: 2 written\n", "direct messages stay behind")
 
     zoe = await people.log_in("zoë", has_moved=True)
     await people.find_their_data(zoe)

@@ -43,6 +43,7 @@ impl Play {
         let domains = OwnDomains {
             accounts: BareJid::from_stored("example.org"),
             rooms: BareJid::from_stored(super::ROOMS),
+            more_rooms: Vec::new(),
             has_accounts: true,
             has_gateway: true,
         };

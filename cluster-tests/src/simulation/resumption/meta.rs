@@ -77,6 +77,7 @@ impl Meta {
         let domains = OwnDomains {
             accounts: BareJid::from_stored(SERVER),
             rooms: BareJid::from_stored("rooms.example.org"),
+            more_rooms: Vec::new(),
             has_accounts: true,
             // Push needs the setting. No node becomes the gateway, so pushes stay in the outbox.
             has_gateway: true,

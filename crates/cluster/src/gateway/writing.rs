@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use conclave_accounts::RemoteStanza;
 use conclave_xmpp::backlog::{Amount, Backlog, Outgoing};
-use conclave_xmpp::{Condition, Head, Iq, IqKind, Jid, Stanza, StanzaError, StanzaName};
+use conclave_xmpp::{BareJid, Condition, Element, Head, Iq, IqKind, Jid, Stanza, StanzaError, StanzaName, ns, stanza_text};
 
 /// A batch is full at this size, so that one session's history does not delay the talk of the others.
 const BATCH_BYTES: usize = 16 * 1024;
@@ -117,4 +117,28 @@ fn too_long(from: Jid, to: &Jid, reply: Iq, max: usize) -> Vec<u8> {
     let text = format!("the reply exceeds the {max} bytes that your server takes");
     let error = request.error_reply(&StanzaError::new(Condition::ResourceConstraint).text(text));
     error.map(|error| error.for_receiver(to.as_str())).filter(|error| error.len() <= max).unwrap_or_default()
+}
+
+/// Removes from a sequence of `stanzas` those whose senders are at these domains. Returns whether that leaves a gap. The end of a
+/// seat leaves none, because each gap ends with one.
+pub fn drop_senders(stanzas: &mut Vec<u8>, domains: &[BareJid]) -> bool {
+    if domains.is_empty() {
+        return false;
+    }
+
+    let Ok(all) = stanza_text::elements(stanzas) else { return false };
+    let is_refused = |stanza: &Element| {
+        let from = Jid::from_stored(stanza.attribute("from").unwrap_or_default());
+        domains.iter().any(|domain| domain.as_str() == from.domain())
+    };
+    if !all.iter().any(is_refused) {
+        return false;
+    }
+
+    let mut kept = String::new();
+    all.iter().filter(|stanza| !is_refused(stanza)).for_each(|stanza| stanza.write(&mut kept, ns::CLIENT));
+    *stanzas = kept.into_bytes();
+
+    let ends_seat = |stanza: &Element| stanza.name() == "presence" && stanza.attribute("type") == Some("unavailable");
+    all.iter().any(|stanza| is_refused(stanza) && !ends_seat(stanza))
 }

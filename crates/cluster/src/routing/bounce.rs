@@ -6,7 +6,7 @@ mod remote;
 
 use conclave_accounts::RemoteStanza;
 use conclave_accounts::features::offline::Untaken;
-use conclave_muc::Service;
+use conclave_muc::{OwnDomains, Service};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{
     BareJid, Condition, Encoded, FullJid, Iq, IqKind, Jid, Message, MessageKind, Session, Stanza, StanzaError, StanzaName,
@@ -40,7 +40,7 @@ pub fn request_to_user(service: &Service, from: &Jid, to: Jid, stanza: Stanza) -
 ///
 /// Each error becomes a request that bypasses the session's limit on unanswered requests. To bound their number, only the newest
 /// `UNANSWERED_MAX` messages bounce.
-pub fn whispers(session: &Session, rooms: &BareJid, unread: Vec<Outgoing>) -> Vec<(BareJid, Stanza)> {
+pub fn whispers(session: &Session, domains: &OwnDomains, unread: Vec<Outgoing>) -> Vec<(BareJid, Stanza)> {
     let error = |outgoing| {
         let Outgoing::Stanza(stanza @ Encoded { name: StanzaName::Message, .. }) = outgoing else { return None };
         // Recognise groupchat messages by their opening tag, and skip them. They make up nearly all unread messages, and parsing
@@ -51,7 +51,7 @@ pub fn whispers(session: &Session, rooms: &BareJid, unread: Vec<Outgoing>) -> Ve
         matches!(&stanza, Stanza::Message(message) if message.is_talk()).then_some(())?;
         let (sender, Stanza::Message(mut error)) = bounced(stanza, Undelivered::Gone)? else { return None };
         (error.head.from, error.head.to) = (Some(session.jid.clone().into()), Some(sender.clone().into()));
-        Some((sender.to_bare(), Stanza::Message(error))).filter(|_| sender.domain() == rooms.domain())
+        Some((sender.to_bare(), Stanza::Message(error))).filter(|_| domains.is_rooms(&sender))
     };
     let mut errors: Vec<_> = unread.into_iter().rev().filter_map(error).take(UNANSWERED_MAX).collect();
     errors.reverse();
@@ -67,7 +67,12 @@ pub fn way_back(context: &BounceContext, session: Session, text: &[u8], why: Und
     if matches!(&stanza, Stanza::Message(message) if message.is_only_chat_state()) {
         return None;
     }
+
+    // A room's bounce goes back in the name of its own domain.
     let domains = &context.service.domains;
+    let room_domain = stanza.head().from.as_ref().and_then(|from| domains.room_domain(from.domain()));
+    let context = &BounceContext { service_domain: room_domain.unwrap_or(context.service_domain), ..*context };
+
     let remote_receiver = stanza.head().to.as_ref().filter(|to| domains.is_remote(to));
     let receiver = remote_receiver.unwrap_or(&session.jid);
     if let Some(WayBack { from, at, kind }) = invitations::to_inviter(&stanza, receiver, context.service_domain, why) {

@@ -103,6 +103,7 @@ fn room_query(place: PageAnchor) -> RoomQuery {
         order: RoomOrder::Occupants,
         page,
         hidden: conclave_muc::HiddenRooms::SiteOnly { by_default: false },
+        domain: Some(bare("c")),
     }
 }
 

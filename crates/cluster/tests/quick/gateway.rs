@@ -50,8 +50,8 @@ fn nothing_above_the_peers_limit_is_written() {
 
 #[test]
 fn each_sender_has_one_session_for_each_of_our_domains() {
-    let domains =
-        OwnDomains { accounts: BareJid::from_stored("here"), rooms: BareJid::from_stored("rooms"), ..OwnDomains::default() };
+    let [accounts, rooms, more] = ["here", "rooms", "more"].map(BareJid::from_stored);
+    let domains = OwnDomains { accounts, rooms, more_rooms: vec![more], ..OwnDomains::default() };
     for (from, to, expected) in [
         ("ann@far/r", "hall@rooms", Some("ann@far/r for ann@far/r")),
         ("ann@far/here", "hall@rooms", Some("ann@far/here for ann@far/here")),
@@ -59,6 +59,9 @@ fn each_sender_has_one_session_for_each_of_our_domains() {
         ("far", "rooms", Some("far/rooms for far")),
         ("den@far/rooms", "bob@here/r", Some("far/here for far")),
         ("ann@far/rooms", "hall@rooms", None),
+        ("ann@far/r", "hall@more", Some("ann@far/r for ann@far/r")),
+        ("ann@far", "hall@more", Some("ann@far/more for ann@far")),
+        ("ann@far/more", "hall@rooms", None),
         ("far/here", "hall@rooms", None),
         ("far/gateway", "hall@rooms", None),
     ] {
@@ -66,6 +69,24 @@ fn each_sender_has_one_session_for_each_of_our_domains() {
         let session = session_for(&remote, &domains).ok().map(|jid| format!("{jid} for {}", address_of(&jid, &domains)));
         assert_eq!(session.as_deref(), expected, "{from} to {to}");
     }
+}
+
+#[test]
+fn only_the_stanzas_of_a_refused_domain_are_dropped() {
+    let stanzas = |senders: &[&str]| {
+        let stanza = |from| format!("<message from='{from}' to='ann@far'><body> from='r@more' </body></message>");
+        senders.iter().map(stanza).collect::<String>().into_bytes()
+    };
+
+    let mut batch = stanzas(&["r@rooms/more", "r@more/Ann", "more", "rooms"]);
+    for has_any in [true, false] {
+        assert_eq!(conclave_cluster::gateway::writing::drop_senders(&mut batch, &[BareJid::from_stored("more")]), has_any);
+        assert_eq!(String::from_utf8_lossy(&batch), String::from_utf8_lossy(&stanzas(&["r@rooms/more", "rooms"])));
+    }
+
+    let mut batch = b"<presence from='r@more/Ann' to='ann@far' type='unavailable'/>".to_vec();
+    assert!(!conclave_cluster::gateway::writing::drop_senders(&mut batch, &[BareJid::from_stored("more")]));
+    assert!(batch.is_empty());
 }
 
 #[test]

@@ -18,7 +18,10 @@ const PAUSE_MS: u64 = 5000;
 /// The accounts are a host's unless `has_accounts`.
 fn directory(has_accounts: bool) -> Directory {
     let [accounts, rooms] = ["h", "c"].map(BareJid::from_stored);
-    Directory { domains: OwnDomains { accounts, rooms, has_accounts, has_gateway: true }, ..Directory::default() }
+    Directory {
+        domains: OwnDomains { accounts, rooms, more_rooms: Vec::new(), has_accounts, has_gateway: true },
+        ..Directory::default()
+    }
 }
 
 /// Ann is in her private group. Bob and Cat are absent members.
@@ -126,7 +129,8 @@ fn what_changes_during_a_pause_decides_the_next_copy() {
 fn only_texts_that_may_be_stored_are_copied() {
     let empty = Element::new("message", ns::CLIENT).with("to", "r@c").with("type", "groupchat");
     let hint = |name| Element::new(name, ns::HINTS);
-    let messages = [say("x").with_child(hint("no-store")), say("x").with_child(hint("no-permanent-store")), empty.with_child(hint("store"))];
+    let messages =
+        [say("x").with_child(hint("no-store")), say("x").with_child(hint("no-permanent-store")), empty.with_child(hint("store"))];
 
     let mut bench = wished();
     assert_eq!(messages.map(|message| talk(&mut bench, message)).concat(), [""; 0]);
@@ -140,7 +144,9 @@ fn only_the_member_sets_its_wish_which_ends_with_its_nick_or_its_membership() {
     assert!(register(&mut bench, "bob", Some("yes")).contains("bad-request"));
     assert_eq!(shown_wish(&mut bench).as_deref(), Some("1"));
 
-    for items in [vec![item("bob@h", "member").with("nick", "")], vec![item("bob@h", "none"), item("bob@h", "member").with("nick", "bob")]] {
+    for items in
+        [vec![item("bob@h", "member").with("nick", "")], vec![item("bob@h", "none"), item("bob@h", "member").with("nick", "bob")]]
+    {
         register(&mut bench, "bob", Some("true"));
         bench.ask_each("ann", items.into_iter().map(|item| admin([item])));
         assert_eq!(shown_wish(&mut bench).as_deref(), Some("0"));

@@ -14,7 +14,7 @@ fn woken(outputs: Vec<String>) -> String {
 #[test]
 fn a_private_group_announces_its_talk_to_the_other_members_twice_a_minute() {
     let (mut bench, [accounts, rooms]) = (Bench::new(), ["h", "c"].map(BareJid::from_stored));
-    let domains = OwnDomains { accounts, rooms, has_accounts: true, has_gateway: true };
+    let domains = OwnDomains { accounts, rooms, more_rooms: Vec::new(), has_accounts: true, has_gateway: true };
     bench.replica.note_directory(Directory { domains, ..Directory::default() });
     bench.ask_each(
         "ann",
@@ -40,7 +40,7 @@ fn a_private_group_announces_its_talk_to_the_other_members_twice_a_minute() {
 /// A site without push. Ann owns the room, Bob is a member with a seat, and Cat one without.
 fn private_group(mut bench: Bench, has_activity_notices: bool) -> Bench {
     let [accounts, rooms] = ["h", "c"].map(BareJid::from_stored);
-    let domains = OwnDomains { accounts, rooms, has_accounts: true, has_gateway: false };
+    let domains = OwnDomains { accounts, rooms, more_rooms: Vec::new(), has_accounts: true, has_gateway: false };
     bench.replica.note_directory(Directory { domains, has_activity_notices, ..Directory::default() });
 
     let members = admin([item("bob@h", "member"), item("cat@h", "member")]);

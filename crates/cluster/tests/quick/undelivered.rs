@@ -113,8 +113,8 @@ fn he_rejoins(bench: &mut Bench) {
 /// Bob's former session bounces Ann's message. Returns the errors that the home sends then.
 fn his_former_session_bounces(bench: &mut Bench) -> Vec<String> {
     let unread = Stanza::from_element(message("bob@h/1")).unwrap().relayed_from("r@c/Ann");
-    let service = BareJid::parse("c").unwrap();
-    let (room, error) = bounce::whispers(&session("bob"), &service, vec![Outgoing::Stanza(unread)]).remove(0);
+    let domains = conclave_muc::OwnDomains { rooms: BareJid::parse("c").unwrap(), ..Default::default() };
+    let (room, error) = bounce::whispers(&session("bob"), &domains, vec![Outgoing::Stanza(unread)]).remove(0);
 
     let mut sent = bench.put_by(THERE, session("bob"), RequestKind::Room(room, error.into()));
     sent.extend(bench.commit_all());

@@ -7,8 +7,8 @@ use conclave_xmpp::{BareJid, Element, Feature, Iq, Nick, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::{
-    account_mute, affiliation_change, announcement, archive, create, idle, import, invitation, occupant_avatar, offline_copies, role_change,
-    service_retraction, teams,
+    account_mute, affiliation_change, announcement, archive, create, idle, import, invitation, occupant_avatar, offline_copies,
+    role_change, service_retraction, teams,
 };
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};

@@ -138,7 +138,12 @@ impl Room {
     }
 
     /// The copies of `message` for the members that have the wish, may read it now, and have no seat. `None` without any.
-    pub fn offline_copies(&self, message: &Arc<GroupchatMessage>, author: &BareJid, terms: AbsenceTerms) -> Option<OfflineCopies> {
+    pub fn offline_copies(
+        &self,
+        message: &Arc<GroupchatMessage>,
+        author: &BareJid,
+        terms: AbsenceTerms,
+    ) -> Option<OfflineCopies> {
         let existing = self.existing.as_deref()?;
         let gets_copy = |member: &&BareJid| {
             !member.is_same(author) && existing.governed_by(member).is_empty() && terms.lets_read(existing, member)

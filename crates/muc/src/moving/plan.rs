@@ -43,7 +43,8 @@ impl ImportPlan {
         trial.ask(&plan.creation())?;
         in_safe_order(file.items.iter()).into_iter().for_each(|item| plan.try_item(&mut trial, item));
         for request in changed_wishes(&[], &file.items) {
-            plan.losses.extend(trial.ask(&request).err().map(|why| format!("a member's wish for messages during its absence: {why}")));
+            plan.losses
+                .extend(trial.ask(&request).err().map(|why| format!("a member's wish for messages during its absence: {why}")));
         }
 
         let vcard = file.vcard.clone().map(|vcard| ("vCard", ServiceRequest::SetVCard(vcard)));

@@ -42,7 +42,13 @@ fn a_nick_that_reads_as_one_or_two_dots_is_neither_taken_nor_reserved() {
 fn an_old_reservation_of_dots_stays_but_its_member_joins_under_another_nick() {
     let mut stage = Stage::opened();
     let jid = BareJid::from_stored("bob@h");
-    stage.happen(Change::Register { jid, nick: Nick::from_stored(".."), affiliation: Affiliation::Member, is_of_domain: false, wants_copies: false });
+    stage.happen(Change::Register {
+        jid,
+        nick: Nick::from_stored(".."),
+        affiliation: Affiliation::Member,
+        is_of_domain: false,
+        wants_copies: false,
+    });
     assert!(!stage.play(&configure(&[("muc#roomconfig_reservednick", "1")])).contains("<error"));
 
     assert!(!stage.play(&reserve("..")).contains("<error"));

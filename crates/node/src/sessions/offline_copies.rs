@@ -49,7 +49,8 @@ pub async fn deliver(hub: Weak<Hub>, mut posted: mpsc::Receiver<OfflineCopies>) 
         };
 
         tasks::spawn(async move {
-            let counter = if is_sent(&hub, copy).await { &hub.metrics.offline_copies } else { &hub.metrics.offline_copies_dropped };
+            let counter =
+                if is_sent(&hub, copy).await { &hub.metrics.offline_copies } else { &hub.metrics.offline_copies_dropped };
             counter.inc();
             drop(permit);
         });

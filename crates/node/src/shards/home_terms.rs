@@ -121,6 +121,8 @@ impl HomeTerms {
         }
 
         let sanctions = Sanctions { domains: terms.domain_lists(own, &inputs.components), ..inputs.sanctions.clone() };
+        let more_rooms =
+            if Feature::MoreRoomDomains.exists_at(feature_level) { terms.more_room_domains(own) } else { Vec::new() };
         let uploads = upload_terms(&terms, inputs);
         let web_url = if Feature::WebLinks.exists_at(feature_level) { terms.web_url.clone() } else { String::new() };
         let links_to_own_chat = terms.web_chat.is_empty() && !web_url.is_empty() && own.web_chat_dir.is_some();
@@ -134,6 +136,7 @@ impl HomeTerms {
             domains: OwnDomains {
                 accounts: own.domain.clone(),
                 rooms: own.service_domain.clone(),
+                more_rooms,
                 has_accounts: terms.accounts == AccountsAt::Here || !Feature::Gateway.exists_at(feature_level),
                 has_gateway: own.has_gateway(terms.accounts),
             },

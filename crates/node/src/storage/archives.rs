@@ -331,7 +331,12 @@ pub(super) fn answer_from(reader: ArchiveReader, query: &Query) -> Result<Vec<En
 }
 
 /// The page of an account's export after a log index, without any retention.
-pub(super) fn export_from(reader: ArchiveReader, account: &conclave_xmpp::BareJid, archive: u64, after: u64) -> Result<ExportPage, Unreadable> {
+pub(super) fn export_from(
+    reader: ArchiveReader,
+    account: &conclave_xmpp::BareJid,
+    archive: u64,
+    after: u64,
+) -> Result<ExportPage, Unreadable> {
     ExportPage::archive(&Source { reader, owner: Account(account), archive }, after, Default::default())
 }
 

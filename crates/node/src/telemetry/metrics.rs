@@ -267,7 +267,11 @@ impl Metrics {
                 &self.remote_repairs_incomplete,
             ),
             ("offline_copies", "Copies of messages that rooms sent to absent members at other servers", &self.offline_copies),
-            ("offline_copies_dropped", "Such copies that were dropped, because too many waited", &self.offline_copies_dropped),
+            (
+                "offline_copies_dropped",
+                "Copies for absent members that were dropped, because too many waited",
+                &self.offline_copies_dropped,
+            ),
             ("remote_ghosts", "Remote sessions that ended because their server no longer had them", &self.remote_ghosts),
             ("remote_removals", "Seats that remote occupants lost with their session (status 333)", &self.remote_removals),
             (

@@ -5,11 +5,13 @@ use conclave_xmpp::{BareJid, Jid};
 
 use super::AdminError;
 
-/// The server's two XMPP domains: one for accounts and one for rooms.
+/// The server's XMPP domains.
 #[derive(Clone, Debug)]
 pub struct Domains {
     pub accounts: BareJid,
+    /// The domain that a short name of a room means.
     pub rooms: BareJid,
+    pub more_rooms: Vec<BareJid>,
     /// Whether the users of other domains can be reached.
     pub has_gateway: bool,
 }
@@ -26,17 +28,18 @@ impl Domains {
     /// Parses the address of a room of this service.
     pub fn room(&self, text: &str) -> Result<BareJid, AdminError> {
         let jid = self.any_room(text)?;
-        if jid.local().is_some() && jid.domain() == self.rooms.domain() {
+        if jid.local().is_some() && self.is_rooms(jid.domain()) {
             Ok(jid)
         } else {
-            Err(AdminError::invalid(format!("{jid} is not a room of this server, whose room domain is {}", self.rooms)))
+            let domains = Vec::from_iter(self.of_rooms()).join(" or ");
+            Err(AdminError::invalid(format!("{jid} is not a room of this server, whose room domain is {domains}")))
         }
     }
 
     /// Parses the JID of an account on any server, where no domain can be meant. A name without `@` is a local account, unless it
     /// is a domain of this server.
     pub fn person(&self, text: &str) -> Result<BareJid, AdminError> {
-        let is_name = !text.contains(['@', ':']) && text != self.accounts.as_str() && text != self.rooms.as_str();
+        let is_name = !text.contains(['@', ':']) && text != self.accounts.as_str() && !self.is_rooms(text);
         if is_name { self.parse(&format!("{text}@{}", self.accounts), text) } else { self.parse(text, text) }
     }
 
@@ -73,13 +76,21 @@ impl Domains {
     }
 
     fn respelt(&self, jid: &BareJid) -> BareJid {
-        jid.spelt_like([self.accounts.as_str(), self.rooms.as_str()]).to_bare()
+        jid.spelt_like(self.of_rooms().chain([self.accounts.as_str()])).to_bare()
+    }
+
+    fn of_rooms(&self) -> impl Iterator<Item = &str> {
+        [&self.rooms].into_iter().chain(&self.more_rooms).map(|domain| domain.as_str())
+    }
+
+    fn is_rooms(&self, domain: &str) -> bool {
+        self.of_rooms().any(|ours| ours == domain)
     }
 
     /// Parses the address of an account of this server, or of one that the gateway can reach.
     pub fn account(&self, text: &str) -> Result<BareJid, AdminError> {
         let jid = self.person(text)?;
-        let is_reachable = self.has_gateway && jid.domain() != self.rooms.domain();
+        let is_reachable = self.has_gateway && !self.is_rooms(jid.domain());
         if jid.local().is_some() && (jid.domain() == self.accounts.domain() || is_reachable) {
             Ok(jid)
         } else {
@@ -107,6 +118,7 @@ mod tests {
         Domains {
             accounts: BareJid::parse("localhost").unwrap(),
             rooms: BareJid::parse("rooms.localhost").unwrap(),
+            more_rooms: Vec::new(),
             has_gateway: false,
         }
     }

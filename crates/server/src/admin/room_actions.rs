@@ -79,8 +79,13 @@ pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Re
 /// Returns the payloads of all stanzas of the response.
 pub(super) async fn ask_once(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Vec<Element>, NotDone> {
     let ask = |stanza| RequestKind::Room(room.clone(), Arc::new(stanza));
-    let answer = exchange(hub, &hub.service_domain, room, request.stanza_with_id(room, COMMAND_ID), ask).await?;
+    let answer = exchange(hub, &service_of(room), room, request.stanza_with_id(room, COMMAND_ID), ask).await?;
     payloads(&answer, room)
+}
+
+/// A room knows the service by its own domain.
+fn service_of(room: &BareJid) -> BareJid {
+    BareJid::from_stored(room.domain())
 }
 
 /// Slows a command down to the speed of the state store. A busy home has changed nothing, so any request may be repeated.
@@ -100,7 +105,7 @@ pub async fn ask_with_retries(hub: &Arc<Hub>, room: &BareJid, request: &ServiceR
     let deadline = Instant::now() + RETRIES_MAX;
     loop {
         let kind = RequestKind::Room(room.clone(), request.stanza_with_id(room, IMPORT_ID).into());
-        let answer = ask_as(hub, &hub.service_domain, hub.shard_of(room), kind).await;
+        let answer = ask_as(hub, &service_of(room), hub.shard_of(room), kind).await;
         match payloads(&answer.map_err(|cause| NotDone::Unknown(cause.to_string()))?, room) {
             // Checkpoints can take longer than the command waits for a response, so the command retries.
             Err(why) if why.is_busy() => return Err(why),

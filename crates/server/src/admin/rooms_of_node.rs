@@ -19,6 +19,7 @@ impl Rooms for Node {
         Domains {
             accounts: self.settings.domain.clone(),
             rooms: self.settings.service_domain.clone(),
+            more_rooms: self.hub.service().domains.more_rooms.clone(),
             has_gateway: self.hub.service().has_gateway(),
         }
     }

@@ -1,6 +1,9 @@
 //! `conclave settings`: lists and changes the cluster-wide settings.
 
+use std::io::{self, IsTerminal};
+
 use clap::Subcommand;
+use conclave_config::MORE_SERVICE_DOMAINS;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::remote_settings::CompareAndSet;
@@ -43,6 +46,10 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<SettingsCommand>) -> Result<Str
         }
         SettingsCommand::Set { key, values, old, now } => {
             let value = values.join(" ");
+            if key == MORE_SERVICE_DOMAINS && io::stdin().is_terminal() {
+                confirm_lasting(key, &value)?;
+            }
+
             let SettingChanged { from, to, warning } = match old.clone() {
                 Some(old) => obtain(node, &CompareAndSet { key: key.clone(), value, old, now: *now })?,
                 None => obtain(node, &SetSetting { key: key.clone(), value, now: *now })?,
@@ -58,4 +65,13 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<SettingsCommand>) -> Result<Str
             }
         }
     })
+}
+
+/// A mistyped domain would stay for ever.
+fn confirm_lasting(key: &str, value: &str) -> Result<(), CliError> {
+    eprint!("No domain can be removed from `{key}` again, and the accounts must then stay at the host. Set {value:?}? [y/N] ");
+
+    let mut answer = String::new();
+    let is_confirmed = io::stdin().read_line(&mut answer).is_ok() && matches!(answer.trim(), "y" | "Y" | "yes");
+    if is_confirmed { Ok(()) } else { Err(CliError::Refused("nothing was changed".to_owned())) }
 }

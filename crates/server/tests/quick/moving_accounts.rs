@@ -74,10 +74,12 @@ fn accounts_keep_their_passwords_and_data_through_two_moves() {
     let dry = run(&site, "import --dry-run", folder);
     expect![[r#"
         dry run: nothing was changed
+        warning: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
+          PATH/accounts
         warning: the account is suspended
           cy@localhost
-        left out: offline messages
-          bob@localhost
+        left out: offline messages, because a message has no sender
+          bob@localhost, line 46
         left out: privacy rules other than blocks
           bob@localhost
         left out: the bookmark of @: the address is invalid
@@ -89,6 +91,7 @@ fn accounts_keep_their_passwords_and_data_through_two_moves() {
         left out: the value of pubsub#access_model in the PEP node diary
           ann@localhost
         accounts: 3 new
+        offline messages: 1 skipped
     "#]]
     .assert_eq(&dry);
     assert_eq!(site.user("list").success(), "");
@@ -97,7 +100,7 @@ fn accounts_keep_their_passwords_and_data_through_two_moves() {
         assert_eq!([site.plain(name, "pencil"), site.plain(name, "pen")], [name, REFUSED]);
         assert_eq!(scram(&site, name, "pencil"), Ok(()));
     }
-    assert!(run(&site, "import", folder).ends_with("accounts: 3 unchanged\n"));
+    assert!(run(&site, "import", folder).ends_with("accounts: 3 unchanged\noffline messages: 1 skipped\n"));
     let first = exported(&site, "export", &folder.join("first"));
     expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick/moving_accounts/exported.txt")]
         .assert_eq(&first.replace(&large_text(), "LARGE"));
@@ -131,6 +134,8 @@ fn only_unused_imported_accounts_follow_their_files() {
         site.user(words).success();
     }
     expect![[r#"
+        warning: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
+          PATH/accounts
         warning: the account is suspended
           idle@localhost
         refused: the account exists, differs from its file, and is in use here; --replace-accounts overwrites it
@@ -225,6 +230,7 @@ fn includes_are_followed_and_each_field_is_converted_or_reported() {
 #[test]
 fn a_directory_stays_in_charge_of_the_accounts_that_move_to_it() {
     let (dir, directory) = (tempfile::tempdir().unwrap(), MockDirectory::start(person("romeo", "1")));
+    directory.state().matches_names = true;
     let site = Site::start(dir.path(), &directory.settings());
     let roster = "<query xmlns='jabber:iq:roster'><item jid='friend@example.net'/></query>";
     let users = ["romeo", "gone", "used", "root"].map(|name| format!("<user name='{name}' password='cached'>{roster}</user>"));
@@ -238,7 +244,18 @@ fn a_directory_stays_in_charge_of_the_accounts_that_move_to_it() {
     // The operator makes the wrong choice first.
     assert!(run(&site, "import --source password", dir.path()).ends_with("accounts: 4 new\n"));
     let _used = site.session("used", "cached");
-    expect![[""]].assert_eq(&run(&site, "import --source ldap", dir.path()));
+    expect![[r#"
+        warning: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
+          PATH/accounts
+        warning: the directory lacks the name, and its next holder would get the account's data; delete or suspend the account after the import
+          gone@localhost
+        refused: `admins` or `reports_to` names the account; set its source with `conclave user source`, then import with --replace-accounts=NAME
+          root@localhost (PATH/accounts/site.xml)
+        refused: the account exists, differs from its file, and is in use here; --replace-accounts overwrites it, and `conclave user source` changes only how it logs in
+          used@localhost (PATH/accounts/site.xml)
+        accounts: 2 changed, 2 refused
+        conclave: not everything was accepted; see the lines that begin with "refused"
+    "#]].assert_eq(&run(&site, "import --source ldap", dir.path()));
 
     assert_eq!(["romeo", "gone"].map(|name| site.plain(name, "cached")), [REFUSED; 2]);
     assert!(request(&mut site.session("romeo", "secret"), "get", "<query xmlns='jabber:iq:roster'/>").contains("friend@"));
@@ -252,5 +269,11 @@ fn an_export_without_accounts_is_reported() {
     let room = "<room xmlns='urn:conclave:room:1' jid='hall@conference.localhost'><x xmlns='jabber:x:data' type='form'/></room>";
     fs::write(dir.path().join("rooms/hall.xml"), room).unwrap();
 
-    expect![[""]].assert_eq(&run(&site, "import", dir.path()));
+    expect![[r#"
+        warning: the file does not say whether the room had an archive, and it gets one here; `conclave room set ROOM enablearchiving=0` turns it off
+          hall@conference.localhost
+        warning: the folder has no account. prosody-migrator writes none that logs in by LDAP; export with the module of `conclave import prosody-module`
+          PATH/accounts
+        rooms: 1 new
+    "#]].assert_eq(&run(&site, "import", dir.path()));
 }

@@ -4,6 +4,7 @@ use std::fs;
 use std::ops::Range;
 use std::path::Path;
 
+use conclave_testkit::Execute;
 use conclave_xmpp::{Timestamp, ns};
 use expect_test::expect;
 
@@ -12,8 +13,14 @@ use crate::common::outside::Site;
 use crate::common::{CONCLAVE, RawClient, between};
 use crate::moving_accounts::{host, put, run};
 
-const KEEP_ALL: &str = "archive_days = 0\npassword_iterations = 4096";
 const IN_2020: u64 = 1_577_836_800_000;
+
+/// A site whose archives never expire.
+fn lasting_site(dir: &Path) -> Site {
+    let site = Site::start(dir, "password_iterations = 4096");
+    CONCLAVE.at(&site.node.dir, &["settings", "set", "archive_days", "0"]).execute().success();
+    site
+}
 
 fn message(attributes: &str, content: &str) -> String {
     format!("<message xmlns='jabber:client' {attributes}>{content}</message>")
@@ -28,12 +35,18 @@ fn delay(time: u64) -> String {
 }
 
 fn result(id: &str, time: u64, message: &str) -> String {
-    format!("\n<result xmlns='{}' id='{id}'><forwarded xmlns='{}'>{}{message}</forwarded></result>", ns::MAM, ns::FORWARD, delay(time))
+    format!(
+        "\n<result xmlns='{}' id='{id}'><forwarded xmlns='{}'>{}{message}</forwarded></result>",
+        ns::MAM,
+        ns::FORWARD,
+        delay(time)
+    )
 }
 
 /// Ten messages share each second.
 fn results(numbers: Range<u64>) -> String {
-    let numbered = |number| result(&format!("old-{number}"), IN_2020 + number / 10 * 1000, &from_tybalt(&format!("<body>{number}</body>")));
+    let numbered =
+        |number| result(&format!("old-{number}"), IN_2020 + number / 10 * 1000, &from_tybalt(&format!("<body>{number}</body>")));
     numbers.map(numbered).collect()
 }
 
@@ -57,14 +70,17 @@ fn page(client: &mut RawClient, limits: &str) -> String {
 
 /// Becomes available, and returns what arrives before the client's own message, which cannot overtake an offline one.
 fn offline_messages(client: &mut RawClient) -> String {
-    let marker = format!("<message to='ann@localhost' type='chat'><subject>marker</subject><no-permanent-store xmlns='{}'/></message>", ns::HINTS);
+    let marker = format!(
+        "<message to='ann@localhost' type='chat'><subject>marker</subject><no-permanent-store xmlns='{}'/></message>",
+        ns::HINTS
+    );
     client.ask(&format!("<presence/>{marker}"), "marker")
 }
 
 #[test]
 fn an_archive_keeps_its_ids_and_times_and_a_second_run_adds_what_is_new() {
     let dir = tempfile::tempdir().unwrap();
-    let site = Site::start(dir.path(), KEEP_ALL);
+    let site = lasting_site(dir.path());
     let import = |words, numbers| {
         put_ann(dir.path(), &results(numbers), "");
         run(&site, words, dir.path())
@@ -84,13 +100,19 @@ fn an_archive_keeps_its_ids_and_times_and_a_second_run_adds_what_is_new() {
     ann.send("<message type='chat' to='local@localhost'><body>live</body></message>");
     assert_eq!(bodies(&page(&mut ann, "<after>old-298</after>")), ["299", "live"]);
     assert_eq!(import("import", 0..300), "accounts: 1 unchanged\ndirect messages: 300 unchanged\n");
-    expect![[""]].assert_eq(&import("import", 0..302));
+    expect![[r#"
+        left out: archived messages, because the account has sent or received a later one here
+          ann@localhost: 2
+        accounts: 1 unchanged
+        direct messages: 300 unchanged, 2 skipped
+    "#]]
+    .assert_eq(&import("import", 0..302));
 }
 
 #[test]
 fn offline_messages_follow_the_newest_file_and_arrive_once() {
     let dir = tempfile::tempdir().unwrap();
-    let site = Site::start(dir.path(), KEEP_ALL);
+    let site = lasting_site(dir.path());
     let import = |texts: &[&str]| {
         put_ann(dir.path(), "", &texts.iter().copied().map(letter).collect::<String>());
         run(&site, "import", dir.path())
@@ -111,7 +133,13 @@ fn offline_messages_follow_the_newest_file_and_arrive_once() {
     let got = offline_messages(&mut site.session("ann", "secret"));
     assert_eq!(bodies(&got), ["three", "four"]);
     assert_eq!([got.matches("<delay").count(), got.matches("2020-01-01T00:00:00").count()], [2, 2], "{got}");
-    expect![[""]].assert_eq(&import(&["three", "four"]));
+    expect![[r#"
+        left out: offline messages, because the account has been online here, and may have got them already
+          ann@localhost: 2
+        accounts: 1 unchanged
+        offline messages: 2 skipped
+    "#]]
+    .assert_eq(&import(&["three", "four"]));
 }
 
 #[test]
@@ -141,7 +169,35 @@ fn a_bad_message_is_named_and_costs_no_other() {
     let receipts = from_tybalt("<received xmlns='urn:xmpp:receipts' id='1'/>").repeat(600);
     let offline = format!("{}\n{}\n{receipts}{}", letter("oldest"), bad.join("\n"), letter("newest"));
     put_ann(dir.path(), &archive.concat(), &offline);
-    expect![[""]].assert_eq(&run(&site, "import", dir.path()));
+    expect![[r#"
+        warning: messages older than 90 days are skipped, and no later run adds them. To keep them, raise `archive_days` before the first import; 0 keeps all
+          ann@localhost: 1
+        left out: offline messages above the limits of offline storage: first those without a text, then the oldest of the sender with the most
+          ann@localhost: 102
+        left out: offline messages, because a message belongs to another account
+          ann@localhost, line 3
+          ann@localhost, line 5
+        left out: offline messages, because a message has no sender
+          ann@localhost, line 4
+        left out: offline messages, because a message has the type error or groupchat
+          ann@localhost, line 6
+        left out: offline messages, because a stanza is no message, or has an invalid address
+          ann@localhost, line 7
+        refused: a message belongs to another account
+          ann@localhost, line 14
+        refused: a result has no message
+          ann@localhost, line 15
+        refused: an earlier message has the same id
+          ann@localhost, line 12
+        refused: an element of the archive is no <result/> with an id
+          ann@localhost, line 16
+        refused: the time of a message is in the future
+          ann@localhost, line 13
+        accounts: 1 new
+        direct messages: 2 new, 1 skipped, 5 refused
+        offline messages: 500 written, 107 skipped
+        conclave: not everything was accepted; see the lines that begin with "refused"
+    "#]].assert_eq(&run(&site, "import", dir.path()));
 
     let mut ann = site.session("ann", "secret");
     assert_eq!(bodies(&page(&mut ann, "")), ["text", "sent"]);
@@ -151,7 +207,7 @@ fn a_bad_message_is_named_and_costs_no_other() {
 #[test]
 fn an_account_of_another_person_gets_no_message() {
     let dir = tempfile::tempdir().unwrap();
-    let site = Site::start(dir.path(), KEEP_ALL);
+    let site = lasting_site(dir.path());
     site.user("add ann").success();
     put_ann(dir.path(), &results(0..1), &letter("private"));
     assert!(run(&site, "import", dir.path()).contains("accounts: 1 refused\nconclave: "));
@@ -163,7 +219,7 @@ fn an_account_of_another_person_gets_no_message() {
 #[test]
 fn a_deleted_account_gets_its_data_and_messages_back_from_a_backup() {
     let dir = tempfile::tempdir().unwrap();
-    let site = Site::start(dir.path(), KEEP_ALL);
+    let site = lasting_site(dir.path());
     put_ann(dir.path(), &results(0..2), &letter("waiting"));
     run(&site, "import", dir.path());
 
@@ -182,7 +238,18 @@ fn a_deleted_account_gets_its_data_and_messages_back_from_a_backup() {
     let extract = |name| CONCLAVE.command(&["backup", "extract"]).args([&backup, &rescued]).arg(name).output().unwrap();
     assert!(String::from_utf8_lossy(&extract("nobody@localhost").stdout).contains("the backup has no such account"));
     assert!(extract("Ann@localhost").status.success());
-    expect![[""]].assert_eq(&run(&site, "import", &rescued));
+    expect![[r#"
+        left out: groups, affiliations with rooms, and admin rights; give them again
+          ann@localhost
+        left out: the other side of each subscription, if the account was deleted; its contacts must add it again
+          ann@localhost
+        left out: uploaded files
+          ann@localhost
+        accounts: 1 new
+        direct messages: 3 new
+        offline messages: 1 written
+    "#]]
+    .assert_eq(&run(&site, "import", &rescued));
 
     let mut ann = site.session("ann", "secret");
     assert_eq!(page(&mut ann, ""), before);

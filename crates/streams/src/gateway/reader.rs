@@ -150,7 +150,7 @@ impl Gateway {
     }
 
     fn is_for_rooms(&self, remote: &RemoteStanza) -> bool {
-        remote.to.domain() == self.domains.rooms.as_str()
+        self.domains.is_rooms(&remote.to)
     }
 
     /// An address pays for what goes to rooms or into an archive, and its domain for everything.

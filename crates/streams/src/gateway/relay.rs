@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use conclave_accounts::RemoteStanza;
 use conclave_accounts::features::remote_rooms::is_leave_after_gap;
-use conclave_accounts::remote::can_bounce;
+use conclave_accounts::remote::{can_bounce, is_offline_copy};
 use conclave_cluster::edge::{Bounce, PATIENCE_MS, Undelivered};
 use conclave_cluster::gateway::writing::KEEP_ALL;
 use conclave_cluster::gateway::{bans, domain_session};
@@ -27,6 +27,9 @@ const BATCH_STANZAS: usize = 256;
 
 /// How many of the streams that are being opened one account may cause. Each costs lookups and sockets for up to a minute.
 const OPENING_PER_ACCOUNT_MAX: usize = 200;
+
+/// Copies for absent members are dropped above this length of a server's queue, so that they crowd out no invitation or push.
+const QUEUE_BYTES_FOR_COPIES: usize = 128 * 1024;
 
 /// The links that each sender has caused, while their first attempt lasts.
 type Opening = HashMap<BareJid, Vec<Weak<Link>>>;
@@ -98,6 +101,10 @@ impl Gateway {
         let address = addresses.admit(self, jid).map_err(|_| Undelivered::Crowded)?;
         if is_new {
             links.push(Arc::downgrade(&address.link));
+        }
+        if is_offline_copy(stanza) && address.queued_bytes() > QUEUE_BYTES_FOR_COPIES {
+            self.hub.metrics.offline_copies_dropped.inc();
+            return Err(Undelivered::Crowded);
         }
         if kind == RemoteKind::Component && is_leave_after_gap(stanza) {
             // The client's new join must wait for the component to reconnect.

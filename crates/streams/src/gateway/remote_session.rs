@@ -212,7 +212,7 @@ impl RemoteSession {
 
     /// Whether the stanza will be acknowledged, and an error from an account would have to survive this node.
     fn needs_mirror(&self, Inbound { remote, guard, .. }: &Inbound) -> bool {
-        guard.is_some() && remote.to.domain() != self.gateway.domains.rooms.as_str() && can_bounce(&remote.stanza)
+        guard.is_some() && !self.gateway.domains.is_rooms(&remote.to) && can_bounce(&remote.stanza)
     }
 
     fn refuse(&self, sender: &Jid, stanza: &Stanza, error: &StanzaError, guard: AckGuard) {
@@ -232,7 +232,7 @@ impl RemoteSession {
 
         session.requests.routed = guard.as_ref().map(Arc::downgrade).unwrap_or_default();
 
-        if remote.to.domain() != self.gateway.domains.rooms.as_str() {
+        if !self.gateway.domains.is_rooms(&remote.to) {
             let is_query = matches!(remote.stanza, Stanza::Iq(_)) && remote.to.resource().is_none();
             if is_query && !session.handle().outbound().has_room_for_queries() {
                 let error = StanzaError::wait("your server reads too slowly (`outbound_queue_*_max`); try again later");

@@ -25,7 +25,7 @@ const IDLE_MS: u64 = 60_000;
 const QUEUE_BYTES_MAX: usize = 512 * 1024 * 1024;
 
 impl Gateway {
-    /// Returns when the setting `accounts` changes.
+    /// Returns when the setting `accounts` or `more_service_domains` changes.
     pub(super) async fn upkeep(&self) {
         let mut ticks = ticks::every(EVERY);
         let mut excess = HashMap::new();
@@ -100,7 +100,8 @@ impl Gateway {
         metrics.unconfirmed_age_seconds.set(oldest.map_or(0, |oldest| ticks::now().saturating_sub(oldest) / 1000) as i64);
 
         let role = &self.hub.gateway;
-        let warnings = links.values().filter_map(|link| link.warning()).collect();
+        let mut warnings: Vec<_> = links.values().filter_map(|link| link.warning()).collect();
+        warnings.extend(self.streams.borrow().iter().flat_map(|streams| streams.further_failures()));
         *role.status.locked() = Some(GatewayStatus { is_taking_over, warnings });
         *role.components.locked() = self.transport.components();
     }

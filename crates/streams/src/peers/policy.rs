@@ -13,6 +13,7 @@ use super::RemoteKind;
 pub(super) struct Policy {
     terms: ServiceTerms,
     pub lists: DomainLists,
+    pub more_rooms: Vec<BareJid>,
     ours: [BareJid; 2],
     has_s2s: bool,
     push_only: Vec<BareJid>,
@@ -27,7 +28,8 @@ impl Policy {
 
         let ours = [&settings.domain, &settings.service_domain].map(|domain| domain.to_bare_with_a_labels());
         let push_only = settings.s2s_push_only.iter().map(|domain| domain.to_bare_with_a_labels()).collect();
-        Policy { terms, lists, ours, has_s2s: settings.has_s2s(), push_only, secrets }
+        let more_rooms = terms.more_room_domains(settings);
+        Policy { terms, lists, more_rooms, ours, has_s2s: settings.has_s2s(), push_only, secrets }
     }
 
     /// Takes the new content of `components_file`.

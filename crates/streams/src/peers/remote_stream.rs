@@ -7,8 +7,8 @@ use std::task::{Context, Poll, Waker};
 
 use conclave_node::locks::Locked;
 use conclave_node::tasks;
-use conclave_xmpp::StreamError;
 use conclave_xmpp::peer::{self, End, Event, Role};
+use conclave_xmpp::{BareJid, StreamError};
 use tokio::io::{AsyncWrite, AsyncWriteExt, WriteHalf};
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
@@ -31,6 +31,8 @@ pub struct RemoteStream {
     pub acks: Option<watch::Receiver<PeerAcks>>,
     /// Cancelled when the node that forwards the connection stops.
     pub leaving: CancellationToken,
+    /// Our domains for whose stanzas the host would end the stream.
+    pub refused_senders: Vec<BareJid>,
 }
 
 /// What a server has sent of XEP-0198.
@@ -71,6 +73,7 @@ impl RemoteStream {
             stanza_bytes_max,
             acks: connection.machine.counted().map(|_| acks.subscribe()),
             leaving: CancellationToken::new(),
+            refused_senders: Vec::new(),
         };
 
         let reading = async move {
@@ -133,8 +136,13 @@ impl RemoteStream {
         let _ = timeout(if is_orderly { LAST_READ_MAX } else { CLOSE_MAX }, closing).await;
     }
 
+    /// Returns when the remote has sent an element since the last call.
+    pub async fn heard(&self) {
+        self.heard.notified().await;
+    }
+
     async fn await_pause(&self) {
-        while timeout(PAUSE, self.heard.notified()).await.is_ok() {}
+        while timeout(PAUSE, self.heard()).await.is_ok() {}
     }
 
     fn poll<T>(

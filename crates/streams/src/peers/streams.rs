@@ -1,10 +1,13 @@
 //! All connections with remotes, for as long as this node is the gateway.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use conclave_node::locks::Locked;
 use conclave_node::tasks;
+use conclave_xmpp::BareJid;
 use conclave_xmpp::peer::{Event, Role};
+use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -15,6 +18,9 @@ use super::ends::{Direction, EndReport};
 use super::quotas::Quotas;
 use super::{AckGuard, Listener, Receiver, RemoteKind, RemoteStream, Route, Transport, components, from_server, host, to_server};
 
+const REFUSED_SENDER: &str = "the host does not let the stream of `service_domain` send for it. In Prosody, set \
+    validate_from_addresses = false on that component. In ejabberd, list both among the hosts of one listener";
+
 pub struct Streams {
     pub(super) transport: Arc<Transport>,
     pub(super) gate: Arc<Gate>,
@@ -24,6 +30,10 @@ pub struct Streams {
     from_servers: TaskTracker,
     /// Why the last attempt to reach the host failed, if it did.
     pub(super) host_failure: Mutex<Option<String>>,
+    /// The further domains of rooms that the first stream to the host cannot carry; `None` before that stream has opened.
+    refused_domains: watch::Sender<Option<Vec<BareJid>>>,
+    /// Why the last attempt to open the stream of a further domain failed.
+    further_failures: Mutex<BTreeMap<BareJid, String>>,
 }
 
 /// The way from the readers to the receiver, until the streams are aborted.
@@ -64,6 +74,8 @@ impl Streams {
             quotas,
             from_servers: TaskTracker::new(),
             host_failure: Mutex::default(),
+            refused_domains: watch::Sender::new(None),
+            further_failures: Mutex::default(),
         }
     }
 
@@ -72,6 +84,36 @@ impl Streams {
     pub async fn connect(&self, route: &Route) -> Result<RemoteStream, String> {
         let connected = self.closing.run_until_cancelled(Box::pin(self.open(route))).await;
         connected.unwrap_or_else(|| Err("this node is no longer the gateway".to_owned()))
+    }
+
+    /// Makes one attempt to open the stream on which the host sends the stanzas for a further domain of rooms.
+    pub async fn connect_further(&self, domain: &BareJid) -> Result<RemoteStream, String> {
+        let connected = host::connect(&self.transport, domain).await;
+        match &connected {
+            Ok(_) => self.further_failures.locked().remove(domain),
+            Err(cause) => self.further_failures.locked().insert(domain.clone(), cause.clone()),
+        };
+
+        let route = Route { local: domain.clone(), remote: self.transport.settings.domain.clone() };
+        Ok(self.start(connected?, &route, RemoteKind::Host, Box::new(())))
+    }
+
+    /// Returns once the first stream has shown that it carries the stanzas of `domain`, or with `false` that it does not.
+    pub async fn until_carried(&self, domain: &BareJid, is_carried: bool) {
+        let is_so =
+            |refused: &Option<Vec<BareJid>>| refused.as_ref().is_some_and(|refused| refused.contains(domain) != is_carried);
+        // This fails only without a sender, which `self` has.
+        let _ = self.refused_domains.subscribe().wait_for(is_so).await;
+    }
+
+    /// One sentence for each further domain whose rooms the host's users cannot reach.
+    pub fn further_failures(&self) -> Vec<String> {
+        let mut causes = self.further_failures.locked().clone();
+        causes.extend(self.refused_domains.borrow().iter().flatten().map(|domain| (domain.clone(), REFUSED_SENDER.to_owned())));
+        causes
+            .iter()
+            .map(|(domain, cause)| format!("the users of the host cannot reach the rooms at {domain}: {cause}"))
+            .collect()
     }
 
     /// Drops all connections. Nothing more reaches the receiver, except for a call that another thread is just making.
@@ -109,9 +151,14 @@ impl Streams {
         let remote = &route.remote;
         match self.transport.kind_of(remote.as_str()) {
             Some(kind @ RemoteKind::Host) => {
-                let connected = host::connect(&self.transport).await;
+                let connected = host::connect_first(&self.transport, &self.gate).await;
                 *self.host_failure.locked() = connected.as_ref().err().cloned();
-                Ok(self.start(connected?, route, kind, Box::new(())))
+
+                let host::FirstStream { connection, refused } = connected?;
+                self.refused_domains.send_replace(Some(refused.clone()));
+                let mut stream = self.start(connection, route, kind, Box::new(()));
+                stream.refused_senders = refused;
+                Ok(stream)
             }
             Some(kind @ RemoteKind::Server) => {
                 let permits = self.quotas.outgoing(&route.remote)?;

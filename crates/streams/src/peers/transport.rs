@@ -120,8 +120,11 @@ impl Transport {
     /// Fails if this node is the gateway, and its last attempt to reach the host has failed. The gateway keeps trying, and a
     /// connection of a probe would displace its stream.
     pub fn probe_host(&self) -> Result<(), String> {
-        let failure = self.streams().and_then(|streams| streams.host_failure.locked().clone());
-        failure.map_or(Ok(()), |cause| Err(format!("the users of the host cannot reach the rooms: {cause}")))
+        let Some(streams) = self.streams() else { return Ok(()) };
+        if let Some(cause) = streams.host_failure.locked().clone() {
+            return Err(format!("the users of the host cannot reach the rooms: {cause}"));
+        }
+        streams.further_failures().into_iter().next().map_or(Ok(()), Err)
     }
 
     /// The domains of the components, connected or not.
@@ -151,6 +154,10 @@ impl Transport {
 
     pub(super) fn domains(&self) -> [BareJid; 2] {
         [self.settings.domain.clone(), self.settings.service_domain.clone()]
+    }
+
+    pub(super) fn more_room_domains(&self) -> Vec<BareJid> {
+        self.policy.borrow().more_rooms.clone()
     }
 
     pub(super) fn limits(&self) -> PeerLimits {

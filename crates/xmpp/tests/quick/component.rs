@@ -7,7 +7,7 @@ use conclave_xmpp::component::{FromComponent, ToHost, handshake};
 use super::*;
 
 fn to_host() -> Machine<ToHost> {
-    after(ToHost::begin(jid("rooms"), "c".to_owned(), LIMITS), "")
+    after(ToHost::begin(jid("rooms"), vec![jid("rooms"), jid("halls")], "c".to_owned(), LIMITS), "")
 }
 
 fn listening() -> Machine<FromComponent> {
@@ -44,7 +44,9 @@ fn the_host_speaks_for_all_but_the_rooms_and_no_stanza_ends_its_stream() {
         &[
             ("<message from='Ann@us/a' to='r@rooms'/>", "Stanza ann@us/a r@rooms"),
             ("<message from='far' to='rooms'/>", "Stanza far rooms"),
+            ("<message from='far' to='r@halls'/>", "Stanza far r@halls"),
             ("<message from='rooms' to='r@rooms'/>", "Dropped…"),
+            ("<message from='halls' to='r@rooms'/>", "Dropped…"),
             ("<message from='r@ROOMS./a' to='r@rooms'/>", "Dropped…"),
             ("<message from='far' to='ann@us'/>", "Dropped…"),
             ("<message to='r@rooms'/>", "Dropped…"),

@@ -37,6 +37,12 @@ pub struct ArchiveMark {
 }
 
 impl ImportedMessage {
+    /// Whether a `<result/>` has an error or a room's message. Some servers archive those, but Conclave does not.
+    pub fn is_of_other_kind(result: &Element) -> bool {
+        let stanzas = result.child("forwarded", ns::FORWARD).into_iter().flat_map(Element::children);
+        stanzas.filter_map(|stanza| stanza.attribute("type")).any(|kind| matches!(kind, "error" | "groupchat"))
+    }
+
     /// Reads a `<result/>` of XEP-0313.
     pub fn of_result(account: &BareJid, result: Element) -> Result<ImportedMessage, String> {
         let id = result.attribute("id").filter(|id| !id.is_empty() && result.is("result", ns::MAM));
@@ -89,7 +95,12 @@ impl AccountData {
 
 impl Decision {
     /// Appends the messages that follow the archive's last one. A retry therefore adds just those that a failover has lost.
-    pub(super) fn append_to_archive(&self, account: &BareJid, after: &str, batch: &[ImportedMessage]) -> Option<Vec<AccountStep>> {
+    pub(super) fn append_to_archive(
+        &self,
+        account: &BareJid,
+        after: &str,
+        batch: &[ImportedMessage],
+    ) -> Option<Vec<AccountStep>> {
         let mark = self.data(account).archive_mark();
         let mut ids = [after].into_iter().chain(batch.iter().map(|imported| &*imported.id));
         let new = &batch[ids.position(|id| id == &*mark.last)?..];

@@ -41,6 +41,7 @@ pub fn full_name(user: &Element) -> Result<Option<FullName>, String> {
 
 /// What `present` becomes by the import of `user`. No import ends a suspension, or gives a password to an outside account.
 /// `fresh` must have a random secret. If the file has no usable password, that of `present` stays, and the loss is returned too.
+/// The attribute `chosen` says that the admin has declared the file's account to be one with a password.
 pub fn read(jid: &BareJid, user: &Element, present: Option<&Account>, fresh: Decoy) -> Result<(Account, Option<String>), String> {
     let attribute = |name| user.child("login", NAMESPACE)?.attribute(name);
     let mut account = present.cloned().unwrap_or_else(|| Account::new(fresh.credentials(jid), 0, Source::Password));
@@ -54,6 +55,11 @@ pub fn read(jid: &BareJid, user: &Element, present: Option<&Account>, fresh: Dec
         (Some("token"), subject) => Source::Token(subject.to_owned()),
         (Some(other), _) => return Err(format!("the source \"{other:.40}\" is not password, ldap or token")),
     };
+    if attribute("chosen").is_some() && account.source.is_outside() {
+        let why =
+            "the account here logs in by LDAP or by tokens, so it may belong to another person than the file with its password";
+        return Err(why.to_owned());
+    }
     if source.is_outside() && !source.admits(&account.source) {
         (account.credentials, account.source) = (fresh.credentials(jid).into(), source);
     } else if !account.source.is_outside() {

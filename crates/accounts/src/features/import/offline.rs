@@ -1,6 +1,7 @@
 //! The offline messages of an account's file (XEP-0227). They wait outside the archive, which has its own copies.
 
-use std::collections::VecDeque;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Element, Stanza, Timestamp, ns};
@@ -27,7 +28,7 @@ struct Kept {
 }
 
 impl OfflineMessages {
-    /// Adds the next child of `<offline-messages/>`. Above a limit, the oldest message without a text goes, or else the oldest.
+    /// Adds the next child of `<offline-messages/>`.
     pub fn push(&mut self, account: &BareJid, element: Element, now: Timestamp) -> Result<(), String> {
         let mut message = direct_message(element)?;
         if message.head.from.is_none() {
@@ -46,11 +47,20 @@ impl OfflineMessages {
         self.bytes += message.stanza.rest.len();
         self.kept.push_back(Kept { message, is_talk });
         while self.kept.len() > MESSAGES_MAX || self.bytes > BYTES_MAX {
-            let least = self.kept.iter().position(|kept| !kept.is_talk).unwrap_or(0);
+            let least = self.kept.iter().position(|kept| !kept.is_talk).unwrap_or_else(|| self.oldest_of_busiest_sender());
             self.bytes -= self.kept.remove(least).map_or(0, |kept| kept.message.stanza.rest.len());
             self.excess += 1;
         }
         Ok(())
+    }
+
+    /// One sender's flood must not displace the messages of the others.
+    fn oldest_of_busiest_sender(&self) -> usize {
+        let senders: Vec<BareJid> = self.kept.iter().map(|kept| kept.message.from.to_bare()).collect();
+        let mut counts = BTreeMap::<_, usize>::new();
+        senders.iter().for_each(|sender| *counts.entry(sender).or_default() += 1);
+
+        (0..senders.len()).min_by_key(|at| Reverse(counts[&senders[*at]])).unwrap_or(0)
     }
 
     /// The messages, oldest first.

@@ -52,6 +52,12 @@ impl Rooms {
             return home.done(asking);
         }
 
+        // The sender's node has heard of a new domain before this one.
+        if !context.service.domains.has_accounts && context.service.domains.is_foreign(room) {
+            let error = StanzaError::wait("the room's domain is new, and not all nodes know it yet; try again");
+            return home.refuse(room, stanza, asking, &error);
+        }
+
         let Ok(verdict) = verdict.transpose() else {
             return refuse_without_verdict(home, room, stanza, asking, &consultations::unanswered());
         };

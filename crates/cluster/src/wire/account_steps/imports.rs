@@ -7,7 +7,13 @@ use conclave_xmpp::{Encoded, Jid, StanzaName, Timestamp};
 use super::proto;
 
 pub fn encode_moved(MovedMessage { time, from, to, stanza }: &MovedMessage) -> proto::MovedMessage {
-    proto::MovedMessage { id: String::new(), time_ms: time.0, from: from.to_string(), to: to.to_string(), message: stanza.rest.clone() }
+    proto::MovedMessage {
+        id: String::new(),
+        time_ms: time.0,
+        from: from.to_string(),
+        to: to.to_string(),
+        message: stanza.rest.clone(),
+    }
 }
 
 pub fn decode_moved(moved: proto::MovedMessage) -> MovedMessage {

@@ -39,7 +39,13 @@ fn encode_unarchived(Unarchived { quota, bytes, fallback, is_imported }: &Unarch
         }
         Fallback::Drop => StoredFallback::Drop(Nothing {}),
     };
-    proto::Unarchived { is_talk: quota.is_talk, is_of_stranger: quota.is_of_stranger, bytes: *bytes, fallback: Some(fallback), is_imported: *is_imported }
+    proto::Unarchived {
+        is_talk: quota.is_talk,
+        is_of_stranger: quota.is_of_stranger,
+        bytes: *bytes,
+        fallback: Some(fallback),
+        is_imported: *is_imported,
+    }
 }
 
 fn decode_unarchived(stored: proto::Unarchived) -> Decoded<Unarchived> {

@@ -3,7 +3,7 @@
 use conclave_xmpp::{BareJid, Encoded, Fragment, FullJid, Nick, StanzaName, Timestamp};
 
 use super::blocking::{decode_addresses, encode_addresses};
-use super::{message_imports, Decoded, accounts, card, letters, listings, proto, read_session, session, teams};
+use super::{Decoded, accounts, card, letters, listings, message_imports, proto, read_session, session, teams};
 use crate::delivery::answer::{Answer, BoundAt, FoundRoom, Replayed, RoomLine, Verdict};
 use crate::gateway::takeover::{RemotePage, RemoteSeat};
 use crate::wire::account_steps::fast_tokens;

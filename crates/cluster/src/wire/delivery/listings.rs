@@ -59,6 +59,7 @@ pub(super) fn encode_query(query: &RoomQuery) -> proto::RoomQuery {
         most_occupants_first: query.order == RoomOrder::Occupants,
         max: u32::try_from(query.page.max).unwrap_or(u32::MAX),
         place: Some(place),
+        domain: query.domain.as_ref().map(BareJid::to_string),
         site_only_by_default: match query.hidden {
             HiddenRooms::None => None,
             HiddenRooms::SiteOnly { by_default } => Some(by_default),
@@ -80,6 +81,7 @@ pub(super) fn decode_query(query: proto::RoomQuery) -> Decoded<RoomQuery> {
         order: if query.most_occupants_first { RoomOrder::Occupants } else { RoomOrder::Address },
         page: PageRequest { place, max: query.max as usize },
         hidden: query.site_only_by_default.map_or(HiddenRooms::None, |by_default| HiddenRooms::SiteOnly { by_default }),
+        domain: query.domain.as_deref().map(BareJid::from_stored),
     })
 }
 

@@ -5,7 +5,9 @@ use conclave_xmpp::BareJid;
 
 use super::proto::import_messages::List;
 use super::proto::{self, Nothing};
-use crate::wire::account_steps::imports::{decode_imported, decode_mark, decode_moved, encode_imported, encode_mark, encode_moved};
+use crate::wire::account_steps::imports::{
+    decode_imported, decode_mark, decode_moved, encode_imported, encode_mark, encode_moved,
+};
 
 pub(super) fn encode(MessageImport { account, generation, batch }: &MessageImport) -> proto::ImportMessages {
     let (list, messages) = match batch {

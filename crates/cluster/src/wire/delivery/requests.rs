@@ -4,7 +4,9 @@ use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::{BindOptions, RemoteStanza, SessionRequest};
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza};
 
-use super::{message_imports, Decoded, accounts, card, decode_shard, full_jid, listings, proto, read_session, session, stanza, teams};
+use super::{
+    Decoded, accounts, card, decode_shard, full_jid, listings, message_imports, proto, read_session, session, stanza, teams,
+};
 use crate::delivery::request::{Request, RequestKind, Resume, Search, UnreadRequest, WhichSessions};
 use crate::delivery::room_list::WhichRooms;
 use crate::wire::sessions::to_priority;

@@ -58,7 +58,12 @@ fn send(world: &mut World, batch: MessageBatch) {
 fn archive(world: &mut World, after: &str, messages: &[(&str, u64)]) {
     let read = |(id, second): &(&str, u64)| {
         let delay = format!("<delay xmlns='{}' stamp='{}'/>", ns::DELAY, Timestamp(second * 1000));
-        let xml = format!("<result xmlns='{}' id='{id}'><forwarded xmlns='{}'>{delay}{}</forwarded></result>", ns::MAM, ns::FORWARD, from_cat(id));
+        let xml = format!(
+            "<result xmlns='{}' id='{id}'><forwarded xmlns='{}'>{delay}{}</forwarded></result>",
+            ns::MAM,
+            ns::FORWARD,
+            from_cat(id)
+        );
         ImportedMessage::of_result(&account("bob"), stanza_text::element(xml.as_bytes()).unwrap()).unwrap()
     };
     send(world, MessageBatch::Archive { after: after.to_owned(), messages: messages.iter().map(read).collect() });
@@ -90,7 +95,8 @@ fn an_archive_has_each_imported_message_once_whenever_its_home_crashes() {
         archive(world, "a", &[("b", 1), ("c", 3), ("d", 3)]);
         world.settle();
 
-        let stored: Vec<_> = world.archive("bob").iter().map(|message| format!("{} {}", message.stanza_id, message.time.0)).collect();
+        let stored: Vec<_> =
+            world.archive("bob").iter().map(|message| format!("{} {}", message.stanza_id, message.time.0)).collect();
         assert_eq!(stored, ["a 2000", "b 2000", "c 3000", "d 3000"]);
         assert_eq!(world.data("bob").pending.entries(), [], "an archived message waits for a client");
     });
@@ -125,8 +131,9 @@ fn a_second_file_replaces_the_imported_offline_messages_whenever_the_home_crashe
         assert_eq!(bodies(&world.read("bob/2")), ["live", "unread", "new"]);
 
         // The account is in use now.
+        let before = world.data("bob").pending.clone();
         offline(world, &["unread", "new"]);
         world.settle();
-        assert_eq!(world.data("bob").pending.entries(), []);
+        assert_eq!(world.data("bob").pending.entries(), before.entries());
     });
 }

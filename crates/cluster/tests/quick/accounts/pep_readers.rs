@@ -115,7 +115,8 @@ fn remote_events_after(world: &mut World, stanza: &str) -> Vec<String> {
 fn a_remote_contact_gets_events_at_all_devices_and_last_items_only_as_configured() {
     let mut world = with_open_node();
     let [accounts, rooms] = ["o", "rooms"].map(BareJid::from_stored);
-    Arc::make_mut(&mut world.context.service).domains = OwnDomains { accounts, rooms, has_accounts: true, has_gateway: true };
+    Arc::make_mut(&mut world.context.service).domains =
+        OwnDomains { accounts, rooms, more_rooms: Vec::new(), has_accounts: true, has_gateway: true };
     world.crash(0);
     world.ask("ann/1", &configure("n", &[("send_last_published_item", "on_sub")]));
     world.ask("ann/1", "<presence to='eve@far' type='subscribed'/>");

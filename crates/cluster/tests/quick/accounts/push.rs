@@ -23,7 +23,8 @@ impl World {
         let mut world = World::with(&["ann/1", "ann/2", "bob/1"]);
         has(&world.ask("ann/1", &enable("n")), "cannot reach push services");
         let [accounts, rooms] = ["o", "rooms"].map(BareJid::from_stored);
-        Arc::make_mut(&mut world.context.service).domains = OwnDomains { accounts, rooms, has_accounts: true, has_gateway: true };
+        Arc::make_mut(&mut world.context.service).domains =
+            OwnDomains { accounts, rooms, more_rooms: Vec::new(), has_accounts: true, has_gateway: true };
         world.crash(0);
         has(&world.ask("ann/1", &enable("n")), "type='result'");
         world

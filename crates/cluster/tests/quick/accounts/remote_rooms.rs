@@ -29,6 +29,7 @@ pub(super) fn federating() -> World {
     let domains = OwnDomains {
         accounts: BareJid::from_stored("o"),
         rooms: BareJid::from_stored("rooms"),
+        more_rooms: Vec::new(),
         has_accounts: true,
         has_gateway: true,
     };

@@ -13,7 +13,8 @@ use super::world::{World, account};
 fn federated() -> World {
     let mut world = World::with(&["ann/1", "bob/1", "cat/1"]);
     let [accounts, rooms] = ["o", "rooms"].map(BareJid::from_stored);
-    Arc::make_mut(&mut world.context.service).domains = OwnDomains { accounts, rooms, has_accounts: true, has_gateway: true };
+    Arc::make_mut(&mut world.context.service).domains =
+        OwnDomains { accounts, rooms, more_rooms: Vec::new(), has_accounts: true, has_gateway: true };
     world.crash(0);
     world.read_all();
     world

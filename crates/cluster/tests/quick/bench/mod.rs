@@ -252,7 +252,13 @@ impl Bench {
                 HomeOutput::Job(Job::Count(asked)) => self.counts.push_back(asked),
                 HomeOutput::Notice(Notice::Letter(letter)) => delivered.push(format!("letter: {}", told(&letter))),
                 HomeOutput::Notice(Notice::Copies(copies)) => {
-                    let text = copies.message.payloads.iter().find(|payload| payload.name() == "body").map(Element::text).unwrap_or_default();
+                    let text = copies
+                        .message
+                        .payloads
+                        .iter()
+                        .find(|payload| payload.name() == "body")
+                        .map(Element::text)
+                        .unwrap_or_default();
                     delivered.extend(copies.to.iter().map(|to| format!("copy to {to} from {}: {text}", copies.from)));
                 }
                 HomeOutput::Notice(Notice::Push(_, request)) => {

@@ -197,7 +197,13 @@ pub fn changes() -> Vec<Change> {
             is_noted: false,
         }),
         Change::Moderate(moderation.clone()),
-        Change::Register { jid: bare("a@h"), nick: nick("A"), affiliation: Affiliation::Member, is_of_domain: false, wants_copies: false },
+        Change::Register {
+            jid: bare("a@h"),
+            nick: nick("A"),
+            affiliation: Affiliation::Member,
+            is_of_domain: false,
+            wants_copies: false,
+        },
         Change::Unregister { jid: bare("a@h") },
         configure(config(), vec![nick("A"), nick("B")]),
         allow(AllowPm::Anyone),
@@ -396,5 +402,11 @@ pub fn assigned_joins() -> [Change; 2] {
 
 /// No home decides it below feature level 20.
 pub fn registration_through_domain() -> Change {
-    Change::Register { jid: bare("a@h"), nick: nick("A"), affiliation: Affiliation::Member, is_of_domain: true, wants_copies: true }
+    Change::Register {
+        jid: bare("a@h"),
+        nick: nick("A"),
+        affiliation: Affiliation::Member,
+        is_of_domain: true,
+        wants_copies: true,
+    }
 }

@@ -280,7 +280,7 @@ impl Requests {
 
     /// Returns the private messages among `unread` to the occupants who sent them, as errors.
     pub(super) fn bounce_whispers(&self, unread: Vec<Outgoing>) {
-        for (room, error) in bounce::whispers(&self.handle.session, &self.hub.service_domain, unread) {
+        for (room, error) in bounce::whispers(&self.handle.session, &self.hub.service().domains, unread) {
             drop(self.hub.ask(&self.handle, self.hub.shard_of(&room), RequestKind::Room(room, error.into()), Turn::default()));
         }
     }

@@ -104,7 +104,9 @@ pub(super) fn of_changes(archived: &[Archived]) -> Vec<Named> {
         Archived::Kept(kept) | Archived::Imported(kept) => {
             Some((room_archive(kept.archive), Some(Owner::Room(kept.message.room.clone()))))
         }
-        Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => Some((message.archive, Some(Owner::Account(message.account.clone())))),
+        Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => {
+            Some((message.archive, Some(Owner::Account(message.account.clone()))))
+        }
         Archived::Ended { archive, .. } => Some((*archive, None)),
         Archived::Retracted(_) | Archived::Event(_) => None,
     };

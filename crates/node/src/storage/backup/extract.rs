@@ -64,6 +64,8 @@ struct WantedShard {
     rooms: Vec<BareJid>,
     accounts: Vec<BareJid>,
     records: Vec<(Bytes, Bytes)>,
+    /// The keys of the wanted accounts' values. `None` before the first value, which follows the accounts' own records.
+    value_keys: Option<BTreeSet<Vec<u8>>>,
 }
 
 /// Reads a whole backup. A shard's archive precedes its state, which says whose the messages are. So the archives of the wanted
@@ -86,6 +88,8 @@ pub fn extract(
         if jid.domain() == head.domain { shard.accounts.push(jid.clone()) } else { shard.rooms.push(jid.clone()) }
     }
 
+    let damaged = |group| move |cause: Undecodable| BackupError::Damaged { place: name_of(group), reason: cause.to_string() };
+    let needs_meta = shards.values().any(|shard| !shard.accounts.is_empty());
     let mut meta = Vec::new();
     while let Some(section) = reader.next_section()? {
         match section {
@@ -98,9 +102,9 @@ pub fn extract(
                 for pair in reader.pairs() {
                     let pair = pair?;
                     match shards.get_mut(&header.group) {
-                        Some(shard) if shard.wants(&pair.0) => shard.records.push(pair),
-                        None if header.group == META => meta.push(pair),
-                        _ => {}
+                        Some(shard) => shard.offer(pair).map_err(damaged(header.group))?,
+                        None if header.group == META && needs_meta => meta.push(pair),
+                        None => {}
                     }
                 }
             }
@@ -109,7 +113,6 @@ pub fn extract(
     }
     reader.close()?;
 
-    let damaged = |group| move |cause: Undecodable| BackupError::Damaged { place: name_of(group), reason: cause.to_string() };
     let context = Context::outside_a_cluster(Default::default(), Timestamp(head.time.saturating_mul(1000)));
     let meta = Meta::read(&meta).map_err(damaged(META))?;
 
@@ -127,14 +130,38 @@ pub fn extract(
 impl WantedShard {
     fn create(dir: &Path) -> io::Result<WantedShard> {
         let archive = Archive::open(dir)?;
-        Ok(WantedShard { archive, lacks: Vec::new(), rooms: Vec::new(), accounts: Vec::new(), records: Vec::new() })
+        Ok(WantedShard {
+            archive,
+            lacks: Vec::new(),
+            rooms: Vec::new(),
+            accounts: Vec::new(),
+            records: Vec::new(),
+            value_keys: None,
+        })
     }
 
-    /// A key tells neither the address of a room in the trash, nor the account of a value.
-    fn wants(&self, key: &[u8]) -> bool {
+    /// Keeps the record if it is wanted. A key does not tell the address of a room in the trash.
+    fn offer(&mut self, (key, value): (Bytes, Bytes)) -> Result<(), Undecodable> {
         let is_of_room = |room| key.starts_with(stored_trash::PREFIX) || key.starts_with(&stored_room::prefix(room));
-        let is_of_account = |account| key.starts_with(values::PREFIX) || stored_accounts::is_of(account, key);
-        self.rooms.iter().any(is_of_room) || self.accounts.iter().any(is_of_account)
+        let is_wanted = if key.starts_with(values::PREFIX) {
+            self.value_keys()?.contains(&key[..])
+        } else {
+            self.rooms.iter().any(is_of_room) || self.accounts.iter().any(|account| stored_accounts::is_of(account, &key))
+        };
+
+        if is_wanted {
+            self.records.push((key, value));
+        }
+        Ok(())
+    }
+
+    fn value_keys(&mut self) -> Result<&BTreeSet<Vec<u8>>, Undecodable> {
+        let mut keys = BTreeSet::new();
+        for account in self.accounts.iter().filter(|_| self.value_keys.is_none()) {
+            let data = stored_accounts::read_one(account, self.records())?;
+            keys.extend(values::values_of(&data).map(values::key));
+        }
+        Ok(self.value_keys.get_or_insert(keys))
     }
 
     fn records(&self) -> impl Iterator<Item = (&[u8], &[u8])> + Clone {

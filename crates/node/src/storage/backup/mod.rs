@@ -16,10 +16,10 @@ mod checksums;
 mod collection;
 mod contents;
 mod destination;
+mod extract;
 mod files;
 mod reader;
 pub(super) mod replay;
-mod extract;
 mod salvage;
 #[cfg(test)]
 mod tests;
@@ -34,8 +34,8 @@ pub use collection::{Collected, KEEPALIVE_INTERVAL, collect};
 pub use conclave_archive::Record;
 pub use contents::{BackupHeader, Contents};
 pub use destination::Destination;
-pub use reader::{ArchiveChunk, BackupReader, BackupSection, FilePiece, GroupHeader};
 pub use extract::{BackedUpAccount, BackedUpRoom, Extract, extract, read_meta};
+pub use reader::{ArchiveChunk, BackupReader, BackupSection, FilePiece, GroupHeader};
 pub use salvage::{Omissions, SalvageError, meta_in, salvage};
 pub use writer::Writer;
 

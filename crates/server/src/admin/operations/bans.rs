@@ -127,9 +127,10 @@ impl Query for ListBans {
 
 fn parse(node: &Node, text: &str) -> Result<BareJid, AdminError> {
     let jid = Jid::parse_lenient(text).map_err(|cause| AdminError::invalid(cause.to_string()))?;
-    let bare = jid.spelt_like([node.hub.domain.as_str(), node.hub.service_domain.as_str()]).to_bare();
+    let domains = &node.hub.service().domains;
+    let bare = jid.spelt_like(domains.of_rooms().chain([&domains.accounts]).map(|ours| ours.as_str())).to_bare();
 
-    let why = if bare.domain() == node.hub.service_domain.as_str() {
+    let why = if domains.is_rooms(&bare) {
         format!("{jid} is at this server's rooms; `conclave room occupants` shows the real address behind a nick")
     } else if jid.resource().is_some() {
         format!("{jid} has a resource, but a ban covers all devices; name {bare}")

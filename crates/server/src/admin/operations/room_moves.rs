@@ -28,6 +28,8 @@ pub const ROOM_IN_USE: &str = "the room exists and is in use here. To add the fi
 pub struct ImportTerms {
     pub domain: String,
     pub service_domain: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub more_service_domains: Vec<String>,
     pub rooms_left: u64,
     /// How many bytes of messages fit below `archive_bytes_max`, judged by this node. Null: there is no limit.
     pub archive_bytes_left: Option<u64>,
@@ -100,6 +102,12 @@ pub struct ExportRoom {
 #[derive(Serialize, Deserialize)]
 pub struct GetImportTerms {}
 
+impl ImportTerms {
+    pub fn room_domains(&self) -> impl Iterator<Item = &str> {
+        [&self.service_domain].into_iter().chain(&self.more_service_domains).map(String::as_str)
+    }
+}
+
 impl Query for GetImportTerms {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<ImportTerms> {
         let node = context.node();
@@ -117,6 +125,7 @@ impl Query for GetImportTerms {
         Ok(ImportTerms {
             domain: node.settings.domain.to_string(),
             service_domain: node.settings.service_domain.to_string(),
+            more_service_domains: service.domains.more_rooms.iter().map(BareJid::to_string).collect(),
             rooms_left: limits.rooms_max.saturating_sub(rooms.len()) as u64,
             archive_bytes_left: (limits.archive_bytes_max > 0).then_some(left_here * nodes / replicas as u64),
             archive_days: service.archive_days,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use conclave_cluster::erasure::Limit;
 use conclave_cluster::meta::{MetaDone, MetaRequest, REPLICAS_MAX, SHARD_REPLICAS};
-use conclave_config::{check_in_cluster, check_service_setting, service_keys};
+use conclave_config::{MORE_SERVICE_DOMAINS, check_in_cluster, check_service_setting, service_keys};
 use conclave_muc::BackendSettings;
 use conclave_node::Node;
 use conclave_node::storage::erasure::LISTED_LIMITS;
@@ -101,7 +101,10 @@ impl SetSetting {
         let warning = warning(node, &key, &to).await;
         let is_shard_state =
             BackendSettings::KEYS.contains(&key.as_str()) && Feature::EventFeed.exists_at(meta.topology().feature_level());
-        let request = match old {
+        // Two admins who each add a domain must not remove the other's.
+        let checked =
+            (key == MORE_SERVICE_DOMAINS && !to.is_empty()).then(|| meta.service().get(&key).cloned().unwrap_or_default());
+        let request = match old.or(checked) {
             Some(old) => MetaRequest::CompareAndSet { key, old, value: to.clone() },
             None => MetaRequest::Set { key, value: to.clone() },
         };

@@ -43,12 +43,9 @@ pub(super) fn run(file: &Path, folder: &Path, names: &[String], out: &mut impl W
     let backup = disk.meter(backup, File::open(folder).map_err(unwritable)?);
     let (head, reader) = BackupReader::open(backup).map_err(unreadable)?;
     let [accounts, rooms] = [&head.domain, &head.service_domain].map(|domain| BareJid::from_stored(domain));
-    let domains = Domains { accounts, rooms, has_gateway: false };
-    let address = |name: &String| match domains.any_room(name) {
-        Ok(jid) if jid.domain() == domains.accounts.domain() => domains.account(name),
-        _ => domains.room(name),
-    };
-    let wanted: Result<BTreeSet<_>, _> = names.iter().map(address).collect();
+    let domains = Domains { accounts, rooms, more_rooms: Vec::new(), has_gateway: false };
+    // The head of a backup does not name the further domains of rooms.
+    let wanted: Result<BTreeSet<_>, _> = names.iter().map(|name| domains.any_room(name)).collect();
     let wanted = wanted.map_err(|error| refused(terminal::escaped(&error.text)))?;
 
     let found = extract((head, reader), &wanted, scratch.path()).map_err(unreadable)?;

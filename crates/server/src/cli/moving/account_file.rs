@@ -128,7 +128,9 @@ impl AccountReader {
             match (element.name(), element.namespace(), host) {
                 ("server-data", ns::PIE, _) if self.depth == 0 => {}
                 ("host", ns::PIE, _) if self.host.is_none() => self.host = Some(attribute("jid")),
-                ("user", ns::PIE, Some(host)) => return self.user(format!("{}@{host}", attribute("name")), &element, visitor).map(Some),
+                ("user", ns::PIE, Some(host)) => {
+                    return self.user(format!("{}@{host}", attribute("name")), &element, visitor).map(Some);
+                }
                 ("user", ..) => {
                     return Err(self.file.error(format!("<user/> must be inside a <host/> of {}, or included by one", ns::PIE)));
                 }
@@ -173,15 +175,16 @@ impl User {
     pub fn xml(&self, source: Option<LoginSource>) -> String {
         let mut xml = String::new();
         let start = Element::new("user", ns::PIE);
-        match source.filter(|source| *source != LoginSource::Password && !self.has_source) {
-            Some(outside) => {
-                start.write_start(&mut xml, ns::CLIENT);
-                Element::new("login", login::NAMESPACE).with("source", outside.as_str()).write(&mut xml, ns::PIE);
-            }
-            None => {
-                start.with_some("password", self.password.as_deref()).write_start(&mut xml, ns::CLIENT);
-                xml.push_str(&self.keys);
-            }
+        let chosen = source.filter(|_| !self.has_source);
+        let keeps_password = chosen.is_none_or(|source| source == LoginSource::Password);
+
+        start.with_some("password", self.password.as_deref().filter(|_| keeps_password)).write_start(&mut xml, ns::CLIENT);
+        if keeps_password {
+            xml.push_str(&self.keys);
+        }
+        if let Some(source) = chosen {
+            let login = Element::new("login", login::NAMESPACE).with("source", source.as_str());
+            login.with_some("chosen", keeps_password.then_some("true")).write(&mut xml, ns::PIE);
         }
         xml + &self.data + "</user>"
     }
@@ -203,7 +206,9 @@ impl User {
             "archive" => *self.archived.get_or_insert(0) += self.pass_messages(MessageList::Archive, file, visitor)?,
             "offline-messages" => *self.offline.get_or_insert(0) += self.pass_messages(MessageList::Offline, file, visitor)?,
             // `conclave backup extract` names what it cannot write.
-            "left-out" if child.namespace() == login::NAMESPACE => self.losses.push(format!("{:.400}", file.complete(child)?.text())),
+            "left-out" if child.namespace() == login::NAMESPACE => {
+                self.losses.push(format!("{:.400}", file.complete(child)?.text()))
+            }
             _ if AccountPlan::reads(&child) && self.keys.len() + self.data.len() <= USER_BYTES_MAX => {
                 self.has_source |= child.is("login", login::NAMESPACE);
                 let xml = if child.is("scram-credentials", ns::PIE_SCRAM) { &mut self.keys } else { &mut self.data };

@@ -6,8 +6,8 @@ use std::sync::Mutex;
 use conclave_node::locks::Locked;
 use conclave_xmpp::{BareJid, JidError, Mechanism};
 
-use super::account_survey::Survey;
 use super::account_file::{AccountFile, Entry, USER_BYTES_MAX, User, entries};
+use super::account_survey::Survey;
 use super::message_import::{Receiver, Receivers};
 use super::report::{Fate, Kind, Remark, Report};
 use super::sources::DirectoryCheck;

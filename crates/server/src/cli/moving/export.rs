@@ -102,7 +102,9 @@ fn export_account(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, name
     if terms.takes_direct_messages {
         let offline = ask(&asked.node, &UserExport { name: name.to_owned(), page: Some(ExportCursor::Offline.to_string()) })?;
         if asked.personal_archives {
-            file.write(&offline.xml)?;
+            // An empty list makes an import remove the messages of an earlier export, which the user has read since.
+            let is_needed = offline.xml.is_empty() && asked.reader.is_none();
+            file.write(if is_needed { "\n<offline-messages/>" } else { &offline.xml })?;
         } else if !offline.xml.is_empty() {
             report.note(Remark::Loss, name, WITHOUT_MESSAGES);
         }

@@ -73,7 +73,8 @@ pub(super) fn check<'a>(
     let checked = CheckedMessages { node, terms, report, files, now: ticks::wall_clock(), new: Mutex::default() };
 
     let bar = progress::bar("checking direct messages", survey.traits.messages);
-    checked.pass(Some(&bar), |name| receivers.get(name).map(|receiver| MailboxCheck::begin(&checked, name, receiver)).transpose())?;
+    checked
+        .pass(Some(&bar), |name| receivers.get(name).map(|receiver| MailboxCheck::begin(&checked, name, receiver)).transpose())?;
     Ok(checked)
 }
 

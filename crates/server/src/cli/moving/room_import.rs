@@ -64,7 +64,7 @@ pub(super) fn check<'a>(
     in_parallel(bar.wrap_iter(files.iter()), |path| {
         let opened = RoomReader::open(path).map_err(Failure::from);
         let Some((mut head, reader)) = report.settle(Kind::Rooms, path.display(), opened)? else { return Ok(()) };
-        head.jid = head.jid.spelt_like([terms.service_domain.as_str()]).to_bare();
+        head.jid = head.jid.spelt_like(terms.room_domains()).to_bare();
         let name = format!("{} ({})", head.jid, path.display());
         let checked = report.settle(Kind::Rooms, name, check_room(node, terms, (path, &head, reader), report))?;
         by_jid.locked().entry(head.jid).or_default().extend(checked);
@@ -96,8 +96,9 @@ fn check_room<'a>(
     (path, head, reader): (&'a Path, &RoomHead, RoomReader),
     report: &Report,
 ) -> Result<CheckedRoom<'a>, Failure> {
-    if head.jid.domain() != terms.service_domain {
-        return Err(format!("the rooms of this cluster are at {}, and domains cannot be renamed", terms.service_domain).into());
+    if terms.room_domains().all(|ours| ours != head.jid.domain()) {
+        let domains = Vec::from_iter(terms.room_domains()).join(" and ");
+        return Err(format!("the rooms of this cluster are at {domains}, and domains cannot be renamed").into());
     }
     let present = take_step(node, head, ImportStep::Check)?;
     if reader.is_empty() && !head.has_archiving_field() {

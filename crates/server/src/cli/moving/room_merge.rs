@@ -109,7 +109,7 @@ impl<'a> RoomMerger<'a> {
     /// `None` if the room does not exist here. The ordinary import also says what is wrong with a file or its address.
     fn room_to_merge(&self, file: &Path) -> Result<Option<BareJid>, CliError> {
         let Ok((head, _)) = RoomReader::open(file) else { return Ok(None) };
-        let room = head.jid.spelt_like([self.terms.service_domain.as_str()]).to_bare();
+        let room = head.jid.spelt_like(self.terms.room_domains()).to_bare();
 
         match self.exists(&room) {
             Ok(exists) => Ok((exists || self.path(&room, Stage::Union).exists()).then_some(room)),

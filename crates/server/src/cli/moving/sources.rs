@@ -51,6 +51,10 @@ impl DirectoryCheck {
         };
 
         self.has_failed.store(true, Ordering::Relaxed);
-        report.note(Remark::Warning, cause, "the names were not checked against the directory; repeat the dry run when it answers");
+        report.note(
+            Remark::Warning,
+            cause,
+            "the names were not checked against the directory; repeat the dry run when it answers",
+        );
     }
 }

@@ -53,6 +53,7 @@ impl Rooms for House {
         Domains {
             accounts: BareJid::parse("localhost").unwrap(),
             rooms: BareJid::parse("conference.localhost").unwrap(),
+            more_rooms: Vec::new(),
             has_gateway: false,
         }
     }

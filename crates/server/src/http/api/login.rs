@@ -79,6 +79,9 @@ struct LoginShown {
     domain: String,
     /// The domain of the rooms
     rooms_domain: String,
+    /// The further domains of rooms, if there are any
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    more_rooms_domains: Vec<String>,
 }
 
 impl LoginCall {
@@ -166,6 +169,7 @@ fn show(node: &Node, bearer: &Bearer) -> Reply {
         expires: bearer.token.until.0,
         domain: node.settings.domain.to_string(),
         rooms_domain: node.settings.service_domain.to_string(),
+        more_rooms_domains: node.hub.service().domains.more_rooms.iter().map(ToString::to_string).collect(),
     }))
 }
 

@@ -2,7 +2,15 @@
 
 import { get, storeToken } from "./api.js";
 
-/** @typedef {{ name: string, account?: string | null, may: string[], domain: string, rooms_domain: string }} Session */
+/**
+ * @typedef {object} Session
+ * @property {string} name
+ * @property {string | null} [account]
+ * @property {string[]} may
+ * @property {string} domain
+ * @property {string} rooms_domain
+ * @property {string[]} [more_rooms_domains]
+ */
 
 /** @type {Session} */
 const NOBODY = { name: "", may: [], domain: "", rooms_domain: "" };
@@ -46,5 +54,10 @@ export function roomJid(name) {
  * @param {string} jid
  */
 export function isAtRoom(jid) {
-  return jid.split("/")[0].toLowerCase().endsWith(`@${session.rooms_domain}`);
+  return roomDomains().some((domain) => jid.split("/")[0].toLowerCase().endsWith(`@${domain}`));
+}
+
+/** The first is the one that a short name means. */
+export function roomDomains() {
+  return [session.rooms_domain, ...(session.more_rooms_domains ?? [])];
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use conclave_cluster::edge::{Bounce, Undelivered};
 use conclave_cluster::gateway::confirmations::{BreakCause, KnownLimit};
-use conclave_cluster::gateway::writing::{next_bytes, write_batch};
+use conclave_cluster::gateway::writing::{drop_senders, next_bytes, write_batch};
 use conclave_node::locks::Locked;
 use conclave_node::ticks;
 use conclave_xmpp::peer::End;
@@ -208,7 +208,8 @@ impl Writer<'_> {
 
     async fn fill(&mut self) {
         if self.buffer.len() < BUFFER_BYTES {
-            let replies = std::mem::take(&mut self.task.link.state.locked().replies);
+            let mut replies = std::mem::take(&mut self.task.link.state.locked().replies);
+            drop_senders(&mut replies.bytes, &self.stream.refused_senders);
             self.append(&replies.bytes);
             self.task.confirmations.wrote_others(replies.guards.len());
             self.guards.extend(replies.guards);
@@ -237,8 +238,9 @@ impl Writer<'_> {
             outlet.is_ready.store(false, Ordering::SeqCst);
             outlet.taken.notify_one();
 
+            let has_lost = drop_senders(&mut batch, &self.stream.refused_senders);
             self.append(&batch);
-            if taken.has_gap {
+            if taken.has_gap || has_lost {
                 self.task.confirmations.wrote_others(taken.written.stanzas);
                 outlet.end();
                 continue;

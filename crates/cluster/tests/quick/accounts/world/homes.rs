@@ -57,7 +57,9 @@ impl Group {
         }
         for change in self.replica.take_archived() {
             match change {
-                Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => drop(self.archives.insert(message.index, *message)),
+                Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => {
+                    drop(self.archives.insert(message.index, *message))
+                }
                 Archived::Ended { archive, .. } => self.archives.retain(|_, message| message.archive != archive),
                 other => panic!("there are no rooms: {other:?}"),
             }

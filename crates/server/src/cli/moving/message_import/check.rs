@@ -37,6 +37,7 @@ pub(super) struct MailboxCheck<'a> {
     time: u64,
     is_after_last: bool,
     expired: u64,
+    of_other_kinds: u64,
     new: NewMessages,
     offline: OfflineMessages,
 }
@@ -53,6 +54,7 @@ impl<'a> MailboxCheck<'a> {
             is_after_last: present.last.is_empty(),
             present,
             expired: 0,
+            of_other_kinds: 0,
             new: NewMessages::default(),
             offline: OfflineMessages::default(),
         })
@@ -83,7 +85,14 @@ impl<'a> MailboxCheck<'a> {
 
     fn report_archive(&mut self) {
         let report = self.all.report;
-        report.count(Kind::DirectMessages, Fate::Unchanged, self.new.known as u64 - self.expired);
+        let known = self.new.known as u64 - self.expired;
+        report.count(Kind::DirectMessages, Fate::Unchanged, known);
+        if known > 0 && !self.is_after_last {
+            let text = "the file lacks the last message of an earlier import, so its messages up to that time count as imported";
+            report.note(Remark::Warning, format!("{}: {known}", self.name), text);
+        }
+
+        self.leave_out(Kind::DirectMessages, self.of_other_kinds, "errors and messages of rooms in personal archives");
         report.count(Kind::DirectMessages, Fate::Skipped, self.expired);
         if self.expired > 0 {
             report.note(Remark::Warning, format!("{}: {}", self.name, self.expired), expiry_warning(self.all.terms));
@@ -104,7 +113,8 @@ impl<'a> MailboxCheck<'a> {
             return self.leave_out(Kind::OfflineMessages, kept + excess, text);
         }
 
-        let text = "the oldest offline messages, which exceed the limits of offline storage; those without a text go first";
+        let text = "offline messages above the limits of offline storage: first those without a text, then the oldest of the \
+                    sender with the most";
         self.leave_out(Kind::OfflineMessages, excess, text);
         self.new.offline = kept;
     }
@@ -116,6 +126,7 @@ impl Mailbox for MailboxCheck<'_> {
         let report = self.all.report;
 
         match message.list {
+            MessageList::Archive if ImportedMessage::is_of_other_kind(&message.element) => self.of_other_kinds += 1,
             MessageList::Archive => match self.all.read_result(&self.account, message.element, &mut self.ids) {
                 Ok(imported) => self.count(&imported),
                 Err(why) => report.refuse(Kind::DirectMessages, place, why),

@@ -1,6 +1,6 @@
 // The page "Cluster": what it survives now, and what needs attention.
 
-import { session } from "../session.js";
+import { roomDomains, session } from "../session.js";
 import { el } from "../ui/dom.js";
 import { duration, number, prose, sentence } from "../ui/format.js";
 import { empty, heading, small } from "../ui/widgets.js";
@@ -15,7 +15,7 @@ import { shardMap } from "./shards.js";
 /** @import { Figures, Status } from "./monitor.js" */
 
 export function clusterPage() {
-  return [heading("Cluster", `Serves ${session.domain}, with rooms at ${session.rooms_domain}.`), liveView(draw)];
+  return [heading("Cluster", `Serves ${session.domain}, with rooms at ${roomDomains().join(", ")}.`), liveView(draw)];
 }
 
 function draw() {

@@ -2,7 +2,7 @@
 
 import { call, getPage, path, query } from "../api.js";
 import { ban, mute, reasonField, roomLink, unmute } from "../pages/room_actions.js";
-import { accountJid, may, session } from "../session.js";
+import { accountJid, may, roomDomains } from "../session.js";
 import { ask } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
 import { searchBox, text } from "../ui/fields.js";
@@ -101,7 +101,7 @@ function log(room) {
     cells: (entry) => [
       entry.jid,
       [change(entry), entry.until ? ` until ${dateTime(entry.until)}` : null, entry.reason && small(entry.reason)],
-      entry.by === session.rooms_domain ? "The service" : entry.by,
+      roomDomains().includes(entry.by) ? "The service" : entry.by,
       dateTime(entry.time),
     ],
     whenEmpty: () => empty("Nothing yet", "Kicks, mutes, bans and other changes of roles and affiliations appear here."),

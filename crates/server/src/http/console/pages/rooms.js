@@ -1,7 +1,7 @@
 // The page "Rooms": all rooms.
 
 import { call, getPage } from "../api.js";
-import { accountJid, session } from "../session.js";
+import { accountJid, roomDomains } from "../session.js";
 import { ask } from "../ui/dialog.js";
 import { field, input, optional, searchBox, select, text } from "../ui/fields.js";
 import { localPart, number } from "../ui/format.js";
@@ -13,7 +13,7 @@ const PUBLIC_ROOM = { persistentroom: ["1"], membersonly: ["0"], publicroom: ["1
 
 export function roomsPage() {
   const action = button("New room", newRoom, { kind: "primary" });
-  return [heading("Rooms", `The rooms at ${session.rooms_domain}.`, action), roomDirectory("rooms")];
+  return [heading("Rooms", `The rooms at ${roomDomains().join(", ")}.`, action), roomDirectory("rooms")];
 }
 
 /** @param {string} section Where the links lead. */

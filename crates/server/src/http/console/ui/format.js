@@ -1,5 +1,6 @@
 // Numbers, times and the server's texts, for people.
 
+import { session } from "../session.js";
 import { el } from "./dom.js";
 
 const TIME_UNITS = [
@@ -37,9 +38,13 @@ export function dateTime(time) {
   return date.toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
 }
 
-/** @param {string} jid */
+/**
+ * A room at a further domain keeps its whole address, because the short name means a namesake.
+ * @param {string} jid
+ */
 export function localPart(jid) {
-  return jid.split("@")[0];
+  const [name, domain] = jid.split("@");
+  return session.more_rooms_domains?.includes(domain) ? jid : name;
 }
 
 /**
