@@ -127,7 +127,13 @@ impl Planner<'_> {
         }
 
         learners.iter().filter(|node| self.topology.runs(**node)).for_each(|node| self.count_copy(*node, shard, at));
-        let stage = if has_majority { MoveStage::Begun } else { MoveStage::Blocked(Obstacle::NoMajority) };
+        let stage = if !has_majority {
+            MoveStage::Blocked(Obstacle::NoMajority)
+        } else if learners.iter().any(|node| !self.topology.runs(*node)) {
+            MoveStage::Blocked(Obstacle::NoNode)
+        } else {
+            MoveStage::Begun
+        };
         self.list(shard, at.voters.clone(), at.target.clone(), self.reason_of_begun(at), stage);
     }
 
