@@ -4,6 +4,11 @@
 --
 -- It reads through Prosody's own storage modules, and changes nothing. Prosody may keep running.
 
+---@class Module
+---@field set_global fun(self: Module)
+---@field command fun(arguments: string[]): integer
+local module = module --[[@as Module]]
+
 module:set_global()
 
 local config = require "core.configmanager"
@@ -234,7 +239,7 @@ end
 ---@return integer status
 function module.command(arguments)
 	local host, folder = arguments[1], arguments[2]
-	if not (folder and prosody.hosts[host]) then
+	if not (folder and prosody.hosts[host]) or config.get(host, "component_module") then
 		io.stderr:write("usage: prosodyctl mod_conclave_export VIRTUAL_HOST FOLDER\n")
 		return 2
 	end

@@ -101,7 +101,8 @@ async def validated(lab: Lab) -> None:
     await user.join(room, "User")
 
     async def names_the_option() -> bool:
-        return all(word in str(await cluster.status()) for word in (HALLS, "validate_from_addresses"))
+        status = str(await cluster.status())
+        return all(word in status for word in (HALLS, "validate_from_addresses"))
 
     await until("a warning", names_the_option)
     assert not await user.pings(HALLS, PING_SECONDS_MAX)

@@ -20,7 +20,6 @@ from ...network import PEER
 from . import manual
 from .people import DOMAIN
 
-
 OWN_PASSWORDS = {"prosody": 'authentication = "internal_hashed"', "ejabberd": "auth_password_format: scram"}
 
 # Debian has it for modules that are not part of Prosody.

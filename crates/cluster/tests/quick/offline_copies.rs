@@ -106,7 +106,8 @@ fn what_changes_during_a_pause_decides_the_next_copy() {
         bench.run(|replica, out| replica.note_backend_settings(settings, out));
         bench.commit_all().concat()
     };
-    let changes: [(&str, fn(&mut Bench) -> String); 8] = [
+    type Act = fn(&mut Bench) -> String;
+    let changes: [(&str, Act); 8] = [
         ("a retraction", retraction),
         ("a ban", |bench| ask(bench, "ann", admin([item("bob@h", "outcast")]))),
         ("a removal", |bench| ask(bench, "ann", admin([item("bob@h", "none")]))),

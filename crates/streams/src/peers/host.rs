@@ -107,7 +107,7 @@ fn advice(end: &End) -> Option<&'static str> {
         StreamCondition::NotAuthorized => {
             "check that the host has a component of this name, with the secret in `host_secret_file`"
         }
-        StreamCondition::HostUnknown => "add a component of this name to the host's settings, or correct `service_domain`",
+        StreamCondition::HostUnknown => "add a component of this name to the host's settings, as each domain of rooms needs one",
         StreamCondition::Conflict => "it still has another connection. In Prosody, set component_conflict_resolve = \"kick_old\"",
         _ => return None,
     })

@@ -24,7 +24,7 @@ async fn connected() -> [(Site, RemoteStream); 2] {
 async fn a_refusal_of_the_host_says_what_to_check() {
     ignore_stalls();
     sites(&format!("{BOT} another")).await.1.fails("a.example", "`host_secret_file`").await;
-    sites("other.example open sesame").await.1.fails("a.example", "`service_domain`").await;
+    sites("other.example open sesame").await.1.fails("a.example", "add a component of this name").await;
 }
 
 #[tokio::test]
