@@ -36,8 +36,14 @@ impl WebChat {
         let websocket_url = settings.websocket.url.clone();
         let html = page::html(settings.domain.as_str(), settings.service_domain.as_str(), websocket_url.as_deref());
         assets.insert(String::new(), Asset::new("text/html; charset=utf-8", html.into()));
-        assets.insert("conclave.js".to_owned(), Asset::new(JAVASCRIPT, include_str!("web_chat/conclave.js").into()));
-        assets.insert("conclave-nicks.js".to_owned(), Asset::new(JAVASCRIPT, include_str!("web_chat/conclave-nicks.js").into()));
+        for (name, media_type, text) in [
+            ("conclave.css", "text/css; charset=utf-8", include_str!("web_chat/conclave.css")),
+            ("conclave.js", JAVASCRIPT, include_str!("web_chat/conclave.js")),
+            ("conclave-nicks.js", JAVASCRIPT, include_str!("web_chat/conclave-nicks.js")),
+            ("conclave-reading.js", JAVASCRIPT, include_str!("web_chat/conclave-reading.js")),
+        ] {
+            assets.insert(name.to_owned(), Asset::new(media_type, text.into()));
+        }
 
         Ok(Some(WebChat { assets, websocket_url }))
     }

@@ -5,6 +5,7 @@ mod lists;
 mod logins;
 mod names;
 mod omemo;
+mod reading;
 mod tab;
 
 use std::process::Command;

@@ -2,6 +2,7 @@
 // The types are in converse.d.ts. The slow tests `web_chat::` and `onboarding::` show each fault.
 
 import { fallBackToLoginName, followBookmarkedNicks } from "./conclave-nicks.js";
+import { foldRemovals, markWhatIsRead, nameAbsentMembers } from "./conclave-reading.js";
 
 /** After this silence Converse pings the node. Only so does it notice a machine that has lost power. */
 const PING_SECONDS = 20;
@@ -470,6 +471,9 @@ const PATCHES = [
   keepLoginOutOfForm,
   forgetLoginWithSession,
   preparePasswords,
+  markWhatIsRead,
+  nameAbsentMembers,
+  foldRemovals,
 ];
 
 converse.plugins.add("conclave", {

@@ -3,7 +3,10 @@
 declare const converse: {
   initialize(settings: object): Promise<void>;
   plugins: { add(name: string, plugin: object): void };
-  env: { Strophe: Record<"getBareJidFromJid" | "getResourceFromJid", (jid?: string | null) => string | null> };
+  env: {
+    Strophe: Record<"getBareJidFromJid" | "getResourceFromJid", (jid?: string | null) => string | null>;
+    $iq(attributes: object): Builder;
+  };
   ROOMSTATUS: Record<"ENTERED" | "DISCONNECTED", number>;
 };
 
@@ -14,7 +17,7 @@ interface Client {
   session: Session;
   state: {
     chatboxes: Collection<Chat>;
-    roster: Collection<Model<{ jid: string; subscription?: string; requesting?: boolean }>>;
+    roster: Collection<Model<{ jid: string; nickname?: string; subscription?: string; requesting?: boolean }>>;
     bookmarks?: Collection<Model<Bookmark>> & { fetchBookmarksFromServer(): void };
     /** The SCRAM keys that a trusted device stores. */
     login_info?: Model;
@@ -100,6 +103,9 @@ interface Chat extends Model {
   handleErrorMessageStanza(stanza: Element): Promise<void>;
   /** Whether a query to the archive may start or end at this message. */
   isChatMessage(message: Message): boolean;
+  getDisplayName(): string;
+  /** Whether it is behind another chat, scrolled up, or in a tab in the background. The list of contacts lacks it. */
+  isHidden?(): boolean;
 
   occupants?: Occupants;
   session?: Model<{ connection_status: number }>;
@@ -118,4 +124,18 @@ interface Occupants extends Collection<Chat> {
 
 interface Message extends Model {
   isRetracted(): boolean;
+}
+
+/** The element that shows the messages of a chat. */
+interface MessageHistory extends HTMLElement {
+  messages: Message[];
+  renderMessage(message: Message): unknown;
+}
+
+/** Builds a stanza. `c` adds a child and enters it, and `t` adds text. */
+interface Builder {
+  c(name: string, attributes?: object): Builder;
+  t(text: string): Builder;
+  up(): Builder;
+  tree(): Element;
 }
