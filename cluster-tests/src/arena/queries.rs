@@ -39,7 +39,7 @@ pub(super) fn room(dir: &Path, room: &str) -> Result<RoomShown, String> {
 
 /// The bare JIDs of all accounts that the node knows.
 pub(super) fn accounts(dir: &Path) -> Result<Vec<String>, String> {
-    ask(dir, &UserList { after: None, prefix: None }).map(|page| page.rows)
+    ask(dir, &UserList { after: None, prefix: None, or_name: None }).map(|page| page.rows)
 }
 
 /// Asks for what `conclave cluster drain --when-safe --wait` asks for. Fails until the node is drained.

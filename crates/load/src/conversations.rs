@@ -1,17 +1,18 @@
 //! The list of 200 conversations, on three nodes with the default limits. Two accounts take turns: the archives of one are ten
-//! times as long.
+//! times as long. Then many accounts ask at once.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use conclave_xmpp::ns;
+use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep};
 
 use crate::Result;
 use crate::client::LoadClient;
 use crate::cluster::{Clusters, MeasuredCluster, QUIET};
 use crate::figures::Distribution;
-use crate::import::rooms::write_rooms;
+use crate::import::rooms::write_marked_rooms;
 
 const ROOMS: usize = 200;
 
@@ -20,8 +21,14 @@ const MARKERS: &str = "urn:xmpp:mds:displayed:0";
 /// A count stops at this many unread messages.
 const COUNT_MAX: usize = 100;
 
-/// The unread messages of each room, in each case.
-const UNREAD: [usize; 3] = [COUNT_MAX, 5, 0];
+/// The unread messages of each room, in each case. The first is the measure of the others.
+const UNREAD: [usize; 3] = [0, 5, COUNT_MAX];
+
+/// How many other occupants mark each message as displayed.
+const MARKERS_EACH: usize = 2;
+
+/// How many accounts ask at once, as when a team begins its day.
+const CROWD: usize = 30;
 
 /// Even the short archives are longer than a count reads, so both accounts get the same counts.
 const SHORT: Reader = Reader { account: "user2", rooms: ROOMS..2 * ROOMS, messages: 120 };
@@ -52,6 +59,7 @@ pub async fn measure(clusters: &Clusters, rounds: usize) -> Result<()> {
     let cluster = clusters.start_with_limits(3, &[("CONCLAVE_ARCHIVE_DAYS", "0")]).await?;
     fill(&cluster).await?;
 
+    let mut read_cpu_seconds = None;
     for unread in UNREAD {
         SHORT.mark(&cluster, unread).await?;
         LONG.mark(&cluster, unread).await?;
@@ -71,15 +79,45 @@ pub async fn measure(clusters: &Clusters, rounds: usize) -> Result<()> {
         long.print(&LONG);
         let time = long.times().median() / short.times().median();
         println!("  long to short: {time:.2} of the time, {:.2} of the CPU time", long.cpu_seconds / short.cpu_seconds);
+        println!(
+            "  short to read rooms: {:.2} of the CPU time",
+            short.cpu_seconds / *read_cpu_seconds.get_or_insert(short.cpu_seconds)
+        );
     }
+
+    list_at_once(&cluster).await?;
     cluster.end().await
+}
+
+/// These accounts have no markers, so each count goes up to its limit.
+async fn list_at_once(cluster: &MeasuredCluster) -> Result<()> {
+    let mut clients = Vec::new();
+    for number in 0..CROWD {
+        let account = format!("crowd{number}");
+        cluster.command(&["user", "add", &account]).env("CONCLAVE_PASSWORD", "password").output().await?;
+        clients.push(LoadClient::bind_as(cluster.nodes[number % cluster.nodes.len()].c2s, &account, 0).await?);
+    }
+
+    let rooms: String = SHORT.rooms.map(|room| format!("<room jid='{}'/>", address(room))).collect();
+    let request = format!("<iq type='get' id='list'><conversations xmlns='{}'>{rooms}</conversations></iq>", ns::UNREAD);
+
+    let start = Instant::now();
+    let answers = try_join_all(clients.iter_mut().map(|client| client.request(&request, "type='result'"))).await?;
+    let counted = answers.concat().matches(&format!("count='{COUNT_MAX}'")).count();
+    println!(
+        "{CROWD} such lists at once: {:.1?}; {} of {} rows have no count",
+        start.elapsed(),
+        CROWD * ROOMS - counted,
+        CROWD * ROOMS
+    );
+    Ok(())
 }
 
 async fn fill(cluster: &MeasuredCluster) -> Result<()> {
     let site = tempfile::tempdir()?;
     // The long archives replace the first half of the short ones.
-    write_rooms(site.path(), SHORT.rooms.end, SHORT.messages)?;
-    write_rooms(site.path(), LONG.rooms.end, LONG.messages)?;
+    write_marked_rooms(site.path(), SHORT.rooms.end, SHORT.messages, MARKERS_EACH)?;
+    write_marked_rooms(site.path(), LONG.rooms.end, LONG.messages, MARKERS_EACH)?;
     cluster.ask(&["import", &site.path().to_string_lossy()]).await?;
 
     for reader in [SHORT, LONG] {

@@ -5,11 +5,11 @@ mod feed_only;
 mod kept;
 mod revisions;
 mod search;
+mod with_history;
 
 use std::sync::Arc;
 
-use conclave_xmpp::archive::unread::ScannedMessage;
-use conclave_xmpp::archive::{self, ArchiveQuery};
+use conclave_xmpp::archive::{self, ArchiveQuery, ScannedMessage};
 pub use conclave_xmpp::archive::{
     ArchiveRequest, Extent, InMemory, MessagePage, MessageSource, PagePosition, Retention, Selection, Wanted,
 };
@@ -23,6 +23,7 @@ pub use feed_only::{both_archives, feed_only_archive, room_archive};
 pub use kept::{Archived, ArchivedMessage, Sender, Tombstone};
 pub use revisions::{Lookup, Revision, look_up};
 pub use search::{MessageSearch, SearchPage};
+use with_history::WithHistory;
 
 /// The maximum number of messages to scan in one search, for example when filtering by sender. Scanning 10,000 takes some tens of
 /// milliseconds.
@@ -50,6 +51,8 @@ pub struct Query {
     /// The log index of the one message that the service requests by its id. That message may be feed-only: nobody can guess the
     /// id, and a backend must be able to fetch what a truncated event omits.
     pub fetched: Option<u64>,
+    /// Messages of the room's history that the query sees too, oldest first.
+    pub history: Vec<ArchivedMessage>,
 }
 
 /// The reply to a query: the matching messages followed by the IQ result, or a single error stanza.
@@ -57,10 +60,17 @@ pub struct Query {
 /// # Errors
 /// Fails if the source cannot be read. The caller must then send no part of the reply.
 pub fn answer<S: MessageSource<Record = ArchivedMessage>>(query: &Query, all: &S) -> Result<Vec<Encoded>, S::Damage> {
-    archive::answer(query, &query.asked, query.retention, all)
+    if query.history.is_empty() {
+        return archive::answer(query, &query.asked, query.retention, all);
+    }
+    archive::answer(query, &query.asked, query.retention, &WithHistory { archive: all, history: &query.history })
 }
 
 impl Query {
+    fn is_of_service(&self) -> bool {
+        self.iq.head.from.as_ref().is_some_and(|asker| asker.to_bare().as_str() == self.room.domain())
+    }
+
     /// Whether it asks for an unread count.
     pub fn is_count(&self) -> bool {
         matches!(self.asked, ArchiveRequest::Unread { .. })
@@ -102,13 +112,14 @@ impl ArchiveQuery for Query {
         let nick = message.nick.as_ref().map(Nick::as_str);
 
         ScannedMessage {
+            conversation: "",
             // An imported message may lack the occupant id.
             sender: message.occupant_id.as_deref().or(nick).unwrap_or_default(),
             nick,
             is_own: message.occupant_id.as_ref() == Some(&self.asker),
             is_groupchat: true,
-            client_id: message.id.as_deref().map(str::to_owned),
-            payloads: kept.payloads(),
+            client_id: message.id.as_deref().map(Into::into),
+            content: message.content.as_str(),
         }
     }
 
@@ -127,7 +138,7 @@ fn wanted_sender<'a>(query: &Query, selection: &'a Selection) -> Option<&'a Jid>
 }
 
 /// Whether the message passes the `with` filter. An occupant JID matches by nick. Any other JID matches the sender's account or
-/// session, but only if the requester may see the sender's real JID.
+/// session, but only if the requester may see the sender's real JID. For the service, a domain matches all its accounts.
 fn is_of(query: &Query, selection: &Selection, kept: &ArchivedMessage) -> bool {
     let Some(with) = wanted_sender(query, selection) else { return true };
     if with.to_bare() == query.room {
@@ -135,6 +146,9 @@ fn is_of(query: &Query, selection: &Selection, kept: &ArchivedMessage) -> bool {
     }
     shown(query, kept).is_some_and(|sender| match with.to_full().zip(sender.session.as_ref()) {
         Some((with, session)) => with.is_same(session),
+        None if with.local().is_none() && query.is_of_service() => {
+            BareJid::from_stored(sender.jid.domain()).is_same(&with.to_bare())
+        }
         None => sender.jid.is_same(&with.to_bare()),
     })
 }
@@ -159,8 +173,8 @@ fn write_message(query: &Query, kept: &ArchivedMessage, out: &mut String) {
     message.occupant_id.iter().for_each(|id| occupant_id(id).write(out, ns::CLIENT));
     if let Some(sender) = shown(query, kept) {
         // An import must not reveal the senders from the time when the room was anonymous.
-        let is_export = query.iq.head.from.as_ref().is_some_and(|asker| asker.to_bare().as_str() == query.room.domain());
-        let anonymous = (is_export && query.is_non_anonymous && !sender.shown).then(|| Element::new("anonymous", moving::NS));
+        let anonymous =
+            (query.is_of_service() && query.is_non_anonymous && !sender.shown).then(|| Element::new("anonymous", moving::NS));
         sender.to_element().with_children(anonymous).write(out, ns::CLIENT);
     }
     out.push_str("</message>");

@@ -287,6 +287,8 @@ pub struct Said {
     pub names_session: bool,
     /// Whether a message that is not `historic` is stored for its event. Since feature level 20.
     pub feed_only: bool,
+    /// Whether the stanza id of a message that is not `historic` names the previous line. Since feature level 21.
+    pub unstored_id: bool,
 }
 
 /// A moderator retracts a message.

@@ -5,6 +5,7 @@
 //! | 1 | The log index (16). It locates the message without a lookup table, and makes a room's ids sortable |
 //! | 2, 3 | The index (16), and a keyed hash of index and time (8) |
 //! | 4 | The index (16), and three keyed hashes: of index and time (4), of the sender (6), of all digits before (6, the *seal*) |
+//! | 21 | In a line that is not archived, the end of the previous line's id replaces the hash of index and time |
 //!
 //! From an id of level 4 alone, the room can verify that it issued the id and who sent the message. It need not read the archive.
 
@@ -43,6 +44,17 @@ impl RoomState {
         }
         let hashed = [(&*time, SENDER_AT), (sender.unwrap_or_default(), SEAL_AT), ("", DIGITS)];
         hashed.into_iter().fold(place, |id, (with, length)| extended(key, id, with, length)).into()
+    }
+
+    /// The stanza id for a line that is not archived. A client may mark it as read, and a count then stops at the previous line.
+    pub(crate) fn unstored_id(&self, entry: &Entry, sender: &str) -> Option<CompactString> {
+        let previous = &self.history.iter().last()?.stanza_id;
+        let end = previous.get(previous.len().checked_sub(SENDER_AT - SALT_AT)?..)?;
+        end.bytes().all(|digit| digit.is_ascii_hexdigit()).then_some(())?;
+
+        let salted = filled(String::with_capacity(DIGITS), &entry.index.to_be_bytes(), SALT_AT) + end;
+        let signed = extended(self.hash_key(), salted, sender, SEAL_AT);
+        Some(extended(self.hash_key(), signed, "", DIGITS).into())
     }
 
     /// Whether the id ends in a valid keyed hash, which proves that this room issued it. Ids from before feature level 4 never

@@ -57,6 +57,9 @@ pub const LINE_BYTES_MAX: usize = 64 * 1024;
 /// The size limit of a request whose name begins with `import_`. It can hold all affiliations of a room, or all data of an account.
 pub const IMPORT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// The size limit of a request with a spreadsheet of people. A row of a directory's export has up to 500 bytes.
+pub const SHEET_BYTES_MAX: usize = 512 * 1024;
+
 /// The size limit of a response on the admin socket, large enough for the status of a cluster with 1024 shards.
 pub const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 

@@ -33,7 +33,7 @@ pub(crate) struct Sheet(String);
 pub(crate) struct Header {
     pub line: usize,
     pub cells: StringRecord,
-    /// The letters and digits of each cell, in lower case.
+    /// The letters and digits of each cell, in lower case, without the remarks of Google Workspace.
     pub headings: Vec<String>,
     delimiter: u8,
 }
@@ -108,7 +108,7 @@ impl Sheet {
 impl Header {
     fn read(line: usize, text: &str, delimiter: u8) -> Header {
         let cells = Record::first_of(text, delimiter).cells;
-        let headings = cells.iter().map(|cell| cell.replace(|one: char| !one.is_alphanumeric(), "").to_lowercase()).collect();
+        let headings = cells.iter().map(heading).collect();
         Header { line, cells, headings, delimiter }
     }
 
@@ -134,6 +134,12 @@ impl Record<'_> {
     pub fn text(&self, column: usize) -> Option<&str> {
         self.cells.get(column).map(str::trim).filter(|text| !text.is_empty())
     }
+}
+
+/// Google Workspace writes "Email Address [Required]".
+fn heading(cell: &str) -> String {
+    let words = ["[Required]", "[READ ONLY]"].iter().find_map(|remark| cell.trim_end().strip_suffix(remark)).unwrap_or(cell);
+    words.replace(|one: char| !one.is_alphanumeric(), "").to_lowercase()
 }
 
 /// Reads and decodes a file, or standard input for `-`.

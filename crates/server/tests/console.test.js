@@ -141,7 +141,7 @@ test("a sheet may be UTF-8 or UTF-16, but neither a workbook nor too long", asyn
   }
 
   await assert.rejects(readSheet(new Blob(["PK\x03\x04"])), /workbook/);
-  await assert.rejects(readSheet(new Blob([Buffer.from("\ufeff" + "a".repeat(70_000), "utf16le")])), /64 KiB/);
+  await assert.rejects(readSheet(new Blob([Buffer.from("\ufeff" + "a".repeat(600_000), "utf16le")])), /512 KiB/);
 });
 
 test("no cell in the file of links begins a formula", () => {

@@ -2,8 +2,11 @@
 //! reads messages from a [`MessageSource`].
 
 mod account_message;
+mod folding;
+mod later_edits;
 mod page;
 mod request;
+mod scanned;
 mod search;
 mod source;
 mod ties;
@@ -15,12 +18,13 @@ use crate::{
     BareJid, Condition, Element, Encoded, Fragment, Iq, Stamp, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp, ns,
 };
 pub use account_message::AccountMessage;
+pub use folding::searchable;
 use page::Found;
 pub use request::{ArchiveRequest, InvalidQuery, PagePosition, SEARCH_FIELDS, Selection, form, search_offer};
-pub use search::{Words, contains_phrase, searchable};
+pub use scanned::ScannedMessage;
+pub use search::{Words, contains_phrase};
 use source::Retained;
 pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted, scan};
-use unread::ScannedMessage;
 
 /// Every stanza id begins with its log index, in this many hexadecimal digits.
 const PLACE_DIGITS: usize = 16;
@@ -55,7 +59,7 @@ pub trait ArchiveQuery {
     fn hides(&self, _record: &Self::Record) -> bool {
         false
     }
-    /// What an unread count needs to know of a message.
+    /// What a count or a search needs to know of a message.
     fn scanned<'a>(&self, record: &'a Self::Record) -> ScannedMessage<'a>;
     /// Writes the `<message/>` inside `<forwarded/>`.
     fn write(&self, record: &Self::Record, out: &mut String);
@@ -209,7 +213,7 @@ fn by_ids<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     for (place, id) in ids {
         let kept = place.map(|place| source.at(*place)).transpose()?.flatten();
         let Some(kept) = kept.filter(|kept| !query.hides(kept)) else { return Ok(Err(unknown(id))) };
-        if wanted.takes(&kept) && query.matches(selection, &kept) {
+        if wanted.takes(&kept) && found.takes(&kept, source.all)? {
             count += 1;
             has_all = has_all && found.add(&kept, ties::stamp(&kept, source.all)?);
         }

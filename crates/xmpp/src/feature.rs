@@ -297,6 +297,10 @@ features! {
     OfflineCopies = 21,
     /// `more_service_domains`.
     MoreRoomDomains = 21,
+    /// The stanza id of an unarchived line names the previous line.
+    UnstoredIds = 21,
+    /// Closed reports, and the purge of a whole server.
+    SpamCleanup = 21,
 }
 
 impl Feature {

@@ -3,24 +3,31 @@
 
 use std::borrow::Cow;
 
+use crate::content::Payload;
 use crate::{Element, Fragment, ns, stanza_text};
 
 /// An element as it was written, in the content of a stanza.
+#[derive(Clone, Copy)]
 pub(crate) struct RawElement<'a> {
     pub xml: &'a str,
     /// The start tag, without its angle brackets and the slash of an empty element.
     tag: &'a str,
+    name: &'a str,
+    namespace: &'a str,
     content: &'a str,
 }
 
 impl<'a> RawElement<'a> {
-    pub fn name(&self) -> &'a str {
-        self.tag.split_once(' ').map_or(self.tag, |(name, _)| name)
+    pub fn attribute(&self, name: &str) -> Option<Cow<'a, str>> {
+        attribute(self.tag, name)
     }
 
-    pub fn namespace(&self) -> &'a str {
-        let declared = self.tag[self.name().len()..].strip_prefix(" xmlns='");
-        declared.and_then(|declared| declared.split('\'').next()).unwrap_or(ns::CLIENT)
+    pub fn is_empty(&self) -> bool {
+        self.content.is_empty()
+    }
+
+    pub fn children(&self) -> impl Iterator<Item = RawElement<'a>> + use<'a> {
+        elements(self.content)
     }
 
     /// The same as [`Element::text`].
@@ -33,6 +40,37 @@ impl<'a> RawElement<'a> {
 
     pub fn parse(&self) -> Option<Element> {
         stanza_text::element(self.xml.as_bytes()).ok()
+    }
+}
+
+impl Payload for RawElement<'_> {
+    fn name(&self) -> &str {
+        self.name
+    }
+
+    fn namespace(&self) -> &str {
+        self.namespace
+    }
+
+    fn has_id(&self) -> bool {
+        self.attribute("id").is_some()
+    }
+
+    fn has_child(&self, name: &str, namespace: &str) -> bool {
+        // The writer omits the namespace of the parent.
+        let declared = if namespace == self.namespace { ns::CLIENT } else { namespace };
+        self.children().any(|child| child.is(name, declared))
+    }
+}
+
+/// `tag` has the attributes of a start tag.
+pub(crate) fn attribute<'a>(tag: &'a str, name: &str) -> Option<Cow<'a, str>> {
+    let mut parts = tag.split('\'');
+    loop {
+        let (key, value) = parts.next().zip(parts.next())?;
+        if key.strip_suffix('=').and_then(|key| key.strip_suffix(name)).is_some_and(|before| before.ends_with(' ')) {
+            return quick_xml::escape::unescape(value).ok();
+        }
     }
 }
 
@@ -63,7 +101,11 @@ fn first_element(xml: &str) -> Option<RawElement<'_>> {
 
         if depth == 0 {
             let tag = xml[1..content_start - 1].trim_end_matches('/');
-            return Some(RawElement { xml: &xml[..end], tag, content: xml.get(content_start..start).unwrap_or_default() });
+            let (name, attributes) = tag.split_once(' ').unwrap_or((tag, ""));
+            let declared = attributes.strip_prefix("xmlns='").and_then(|declared| declared.split('\'').next());
+
+            let content = xml.get(content_start..start).unwrap_or_default();
+            return Some(RawElement { xml: &xml[..end], tag, name, namespace: declared.unwrap_or(ns::CLIENT), content });
         }
     }
 }
@@ -74,7 +116,7 @@ pub(crate) fn find<'a>(content: &'a str, name: &str, namespace: &str) -> Option<
     if !content.contains(namespace) {
         return None;
     }
-    elements(content).find(|element| element.name() == name && element.namespace() == namespace).map(|element| element.tag)
+    elements(content).find(|element| element.is(name, namespace)).map(|element| element.tag)
 }
 
 impl Fragment {
@@ -102,8 +144,10 @@ mod tests {
         #[test]
         fn a_raw_element_has_the_name_and_the_text_of_the_written_one(written in prop::collection::vec(any_element(), 0..5)) {
             let content = format!("{}</message>", Fragment::of(&written).as_str());
-            let found = elements(&content).map(|raw| (raw.name(), raw.namespace(), raw.text().into_owned()));
-            let expected = written.iter().map(|element| (element.name(), element.namespace(), element.text()));
+            let found = elements(&content).map(|raw| (raw.name, raw.namespace, raw.text(), raw.attribute("id")));
+            let expected = written.iter().map(|element| {
+                (element.name(), element.namespace(), element.text().into(), element.attribute("id").map(Cow::from))
+            });
             prop_assert_eq!(Vec::from_iter(found), Vec::from_iter(expected));
         }
 

@@ -1,5 +1,6 @@
 //! Distinguishes messages that users read from those that only carry metadata.
 
+use crate::content::is_ciphertext;
 use crate::{Element, Message, ns};
 
 /// The XML of an encrypted message contains one of these. Searching for them is faster than parsing.
@@ -28,18 +29,6 @@ impl Message {
 
 pub(crate) fn is_text(payload: &Element) -> bool {
     matches!((payload.name(), payload.namespace()), ("body" | "subject", ns::CLIENT)) || is_ciphertext(payload)
-}
-
-/// No scheme requires a fallback body, or the element of XEP-0380.
-pub(crate) fn is_ciphertext(payload: &Element) -> bool {
-    match (payload.name(), payload.namespace()) {
-        // XEP-0384: a message without a payload only maintains the keys.
-        ("encrypted", omemo @ ("eu.siacs.conversations.axolotl" | "urn:xmpp:omemo:1" | "urn:xmpp:omemo:2")) => {
-            payload.child("payload", omemo).is_some()
-        }
-        ("encryption", ns::ENCRYPTION) | ("openpgp", "urn:xmpp:openpgp:0") | ("x", "jabber:x:encrypted") => true,
-        _ => false,
-    }
 }
 
 #[cfg(test)]

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::archive::unread::ScannedMessage;
+use conclave_xmpp::archive::ScannedMessage;
 use conclave_xmpp::archive::{self, AccountMessage, ArchiveQuery, ArchiveRequest, Selection};
 use conclave_xmpp::{BareJid, Element, Iq, Jid, Limit, Message, StanzaError, ns};
 
-use super::{AccountFeature, bad_request, check_name, direct_chats, messages, parse_jid};
+use super::{AccountFeature, bad_request, check_name, messages, parse_jid};
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, DataChange, Decision, QueryOutcome};
 
@@ -169,7 +169,7 @@ impl ArchiveQuery for OwnArchiveQuery<'_> {
     }
 
     fn scanned<'a>(&self, message: &'a AccountMessage) -> ScannedMessage<'a> {
-        direct_chats::scanned(message)
+        message.scanned()
     }
 
     fn write(&self, message: &AccountMessage, out: &mut String) {

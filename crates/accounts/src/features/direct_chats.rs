@@ -1,11 +1,13 @@
-//! Lists an account's direct chats with their unread counts, from one scan of its archive.
+//! Lists an account's direct chats with their unread counts, from a scan of its archive. Each page scans from the newest record,
+//! so that it knows the later markers and retractions.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use conclave_xmpp::archive::unread::{PREVIEW_CHARS, ScanLimit, ScannedMessage, UnreadCount, scan_back};
+use conclave_xmpp::archive::unread::{ScanLimit, UnreadCount, scan_back};
 use conclave_xmpp::archive::{AccountMessage, MessageSource, Retention, Wanted};
-use conclave_xmpp::{BareJid, Element, Encoded, Feature, Iq, StanzaError, ns, stanza_text};
+use conclave_xmpp::{BareJid, Element, Encoded, Feature, Iq, StanzaError, ns};
 
 use super::conversations::PAGE_BYTES_MAX;
 use super::{AccountFeature, bad_request, bookmarks, check_name, conversations, unavailable};
@@ -17,16 +19,13 @@ pub(super) const FEATURE: AccountFeature = AccountFeature { get: Some(get), ..Ac
 /// Weeks of a busy person's chats, and some tens of milliseconds.
 const SCAN: ScanLimit = ScanLimit { records: 10_000, bytes: 16 * 1024 * 1024 };
 
-/// The most bytes of a `<chat/>` without its JID: the markup, and a preview in which each character is escaped.
-const CHAT_BYTES: usize = 160 + 6 * PREVIEW_CHARS;
-
 /// An account's request for one page of its direct chats.
 #[derive(Clone, PartialEq, Debug)]
 pub struct DirectChats {
     iq: Iq,
     /// The read markers and the blocklist at the time of the request.
     data: AccountData,
-    /// The cursor: the page has the records before this log index.
+    /// The cursor: the page has the chats whose last message precedes this log index.
     before: Option<u64>,
 }
 
@@ -63,78 +62,94 @@ impl DirectChats {
         source: &S,
         retention: Retention,
     ) -> Result<Encoded, S::Damage> {
-        let range = Wanted { after: source.extent(retention)?.after, before: self.before, ..Wanted::default() };
-        let mut page = Page { asked: self, chats: BTreeMap::new(), bytes: 0, next: None };
-        let stop = scan_back(source, range, SCAN, |record| {
-            page.add(record);
-            ControlFlow::Continue(())
-        })?;
+        let retained = Wanted { after: source.extent(retention)?.after, ..Wanted::default() };
+        let mut scan = ChatScan { asked: self, chats: BTreeMap::new(), has_gap: false };
+        let mut stop = scan.read(source, retained)?;
 
-        let next = page.next.or(stop).map(|index| index.to_string());
-        let mut list = Element::new("conversations", ns::UNREAD).with_some("next", next.as_deref());
-        for (peer, count) in page.chats.into_iter().filter(|(_, count)| count.has_message()) {
-            list.push(count.fill(Element::new("chat", ns::UNREAD).with("jid", peer.as_str()), stop.is_none()));
+        // The cursor may lead beyond the reach of one scan. The second goes on from there, and the third jumps to the cursor.
+        for may_jump in [false, true] {
+            let Some((reached, cursor)) = stop.zip(self.before).filter(|(reached, cursor)| cursor <= reached) else { break };
+            let before = if may_jump { cursor } else { reached };
+            if before < reached {
+                scan.note_gap();
+            }
+            stop = scan.read(source, Wanted { before: Some(before), ..retained })?;
         }
-        Ok(self.iq.result(Some(&list)))
+        Ok(self.iq.result(Some(&scan.into_page(stop))))
     }
 }
 
-/// A page under construction. Once it is full, the scan goes on for the chats that it has.
-struct Page<'a> {
+struct ChatScan<'a> {
     asked: &'a DirectChats,
     chats: BTreeMap<BareJid, UnreadCount>,
-    bytes: usize,
-    /// The cursor that leads to the first chat which did not fit.
-    next: Option<u64>,
+    /// Whether it has skipped records.
+    has_gap: bool,
 }
 
-impl Page<'_> {
+struct Row {
+    /// The log index of the chat's last message.
+    index: u64,
+    peer: BareJid,
+    count: UnreadCount,
+}
+
+impl ChatScan<'_> {
+    /// Returns the log index at which it has stopped, if older records are left.
+    fn read<S: MessageSource<Record = AccountMessage>>(&mut self, source: &S, range: Wanted) -> Result<Option<u64>, S::Damage> {
+        scan_back(source, range, SCAN, |record| {
+            self.add(record);
+            ControlFlow::Continue(())
+        })
+    }
+
+    fn note_gap(&mut self) {
+        self.has_gap = true;
+        self.chats.values_mut().for_each(UnreadCount::note_gap);
+    }
+
     fn add(&mut self, record: &AccountMessage) {
-        let peer = if is_sent(record) { &record.to } else { &record.from };
-        if self.asked.data.blocks(&record.account, peer) {
+        // The private messages of all occupants would form one chat with their room.
+        if self.asked.data.blocks(&record.account, record.peer()) || record.is_of_room() {
             return;
         }
-        let Some(count) = self.chat_with(peer.to_bare(), record.index).filter(|count| !count.is_done()) else { return };
 
-        // The private messages of all occupants would form one chat with their room.
-        let message = scanned(record);
-        if !message.payloads.iter().any(|payload| payload.is("x", ns::MUC_USER)) {
-            count.add(record, &message);
+        let count = self.chat_with(record.peer().to_bare());
+        if !count.is_done() {
+            count.add(record, &record.scanned());
         }
     }
 
-    /// `None` if the chat is new, and the page is full.
-    fn chat_with(&mut self, peer: BareJid, index: u64) -> Option<&mut UnreadCount> {
+    fn chat_with(&mut self, peer: BareJid) -> &mut UnreadCount {
         let listed = peer.spellings().find(|spelling| self.chats.contains_key(spelling));
-        if let Some(listed) = listed {
-            return self.chats.get_mut(&listed);
-        }
-
-        self.bytes += CHAT_BYTES + peer.as_str().len();
-        if self.bytes > PAGE_BYTES_MAX {
-            self.next = self.next.or(Some(index + 1));
-            return None;
-        }
-
-        let count = UnreadCount::new(self.asked.data.read_marker(&peer), self.asked.before.is_some());
-        Some(self.chats.entry(peer).or_insert(count))
+        self.chats.entry(listed.unwrap_or(peer)).or_insert_with_key(|peer| {
+            let mut count = UnreadCount::new(self.asked.data.read_marker(peer));
+            if self.has_gap {
+                count.note_gap();
+            }
+            count
+        })
     }
-}
 
-fn is_sent(record: &AccountMessage) -> bool {
-    record.from.to_bare() == record.account
-}
+    /// The newest chats after the cursor, as many as fit, sorted by address.
+    fn into_page(self, stop: Option<u64>) -> Element {
+        let rows = self.chats.into_iter().filter_map(|(peer, count)| Some(Row { index: count.last_index()?, peer, count }));
+        let mut rows: Vec<Row> = rows.filter(|row| self.asked.before.is_none_or(|before| row.index < before)).collect();
+        rows.sort_unstable_by_key(|row| Reverse(row.index));
 
-pub(super) fn scanned(record: &AccountMessage) -> ScannedMessage<'static> {
-    let stanza = stanza_text::element(&record.stanza.for_receiver(record.to.as_str())).ok();
-    let is_own = is_sent(record);
+        let mut page = BTreeMap::new();
+        let mut written = String::new();
+        let mut next = stop;
+        for Row { index, peer, count } in rows {
+            let chat = count.fill(Element::new("chat", ns::UNREAD).with("jid", peer.as_str()), stop.is_none());
+            chat.write(&mut written, ns::UNREAD);
+            if written.len() > PAGE_BYTES_MAX {
+                next = Some(index + 1);
+                break;
+            }
+            page.insert(peer, chat);
+        }
 
-    ScannedMessage {
-        sender: if is_own { "account" } else { "peer" },
-        nick: None,
-        is_own,
-        is_groupchat: false,
-        client_id: stanza.as_ref().and_then(|stanza| stanza.attribute("id")).map(str::to_owned),
-        payloads: stanza.into_iter().flat_map(Element::into_children).collect(),
+        let next = next.map(|index| index.to_string());
+        Element::new("conversations", ns::UNREAD).with_some("next", next.as_deref()).with_children(page.into_values())
     }
 }

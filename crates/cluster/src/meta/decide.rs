@@ -53,6 +53,9 @@ impl Meta {
             MetaRequest::Console(request) => return self.decide_console(request),
             MetaRequest::EditBanList(edit) => return self.edit_ban_list(edit),
             MetaRequest::Acme(next) => return self.decide_acme(next),
+            MetaRequest::CloseReports(address, until) => {
+                return self.check_level(Feature::SpamCleanup).and_then(|()| self.closed_reports.decide(address, *until));
+            }
             MetaRequest::Ban(jid, ban) => {
                 return self.check_level(Feature::Bans).and_then(|()| self.bans.decide(jid, ban.as_ref()));
             }

@@ -16,6 +16,7 @@ mod acme;
 mod audit;
 mod ban_lists;
 mod bans;
+mod closed_reports;
 pub mod decide;
 mod formation;
 mod liveness;
@@ -37,7 +38,7 @@ mod unix_seconds;
 use std::sync::Arc;
 
 use conclave_accounts::AccountChange;
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::{BareJid, Feature, Jid, Timestamp};
 
 use access::Access;
 use accounts::AccountTables;
@@ -56,6 +57,7 @@ pub use acme::{
 pub use audit::{ActorKind, AuditOutcome, AuditRow, AuditTrail};
 pub use ban_lists::{BanListCopy, BanListEdit, BanListSource};
 pub use bans::{Ban, Bans};
+pub use closed_reports::ClosedReports;
 pub use conclave_accounts::FullName;
 pub use formation::{FormationStep, Forming, Newcomer, SeedReply};
 pub use liveness::{DeathCause, Liveness, LivenessLimits};
@@ -83,6 +85,7 @@ pub struct Meta {
     teams: Teams,
     access: Access,
     bans: Bans,
+    closed_reports: ClosedReports,
     ban_lists: BanListCopies,
     audit_trail: AuditTrail,
     acme: Arc<Acme>,
@@ -135,6 +138,8 @@ pub enum MetaChange {
     Acme(Arc<Acme>),
     /// Bans a remote address; `None` lifts its ban. Since feature level 20.
     Ban(BareJid, Option<Ban>),
+    /// The reports about an address are closed up to this time; `None` opens them. Since feature level 21.
+    ClosedReports(Jid, Option<Timestamp>),
     /// Sets the row of the audit trail with this number; `None` evicts it. Since feature level 20.
     AuditRow(u64, Option<AuditRow>),
     /// Changes a shared ban list. Since feature level 20.
@@ -162,6 +167,11 @@ impl Meta {
     /// The groups of accounts.
     pub fn teams(&self) -> &Teams {
         &self.teams
+    }
+
+    /// The reports of spam that a moderator has dealt with.
+    pub fn closed_reports(&self) -> &ClosedReports {
+        &self.closed_reports
     }
 
     /// The bans of remote addresses.
@@ -204,6 +214,7 @@ impl Meta {
             MetaChange::ConsoleLogin(digest, login) => self.access.set_console_login(digest, login.as_ref()),
             MetaChange::Invitation(digest, invitation) => self.access.set_invitation(digest, invitation.as_ref()),
             MetaChange::Ban(jid, ban) => self.bans.set(jid, ban.as_ref()),
+            MetaChange::ClosedReports(address, until) => self.closed_reports.set(address, *until),
             MetaChange::BanList(edit) => self.ban_lists.edit(edit),
             MetaChange::BanListGone(list) => self.ban_lists.remove(list),
             MetaChange::AuditRow(number, Some(row)) => self.audit_trail.put(*number, row),
@@ -212,13 +223,13 @@ impl Meta {
         }
     }
 
-    fn parts(&self) -> [&dyn Part; 9] {
-        let Meta { topology, service, account_tables, teams, access, bans, ban_lists, audit_trail, acme } = self;
-        [topology, service, account_tables, teams, access, bans, ban_lists, audit_trail, acme]
+    fn parts(&self) -> [&dyn Part; 10] {
+        let Meta { topology, service, account_tables, teams, access, bans, closed_reports, ban_lists, audit_trail, acme } = self;
+        [topology, service, account_tables, teams, access, bans, closed_reports, ban_lists, audit_trail, acme]
     }
 
-    fn parts_mut(&mut self) -> [&mut dyn Part; 9] {
-        let Meta { topology, service, account_tables, teams, access, bans, ban_lists, audit_trail, acme } = self;
-        [topology, service, account_tables, teams, access, bans, ban_lists, audit_trail, acme]
+    fn parts_mut(&mut self) -> [&mut dyn Part; 10] {
+        let Meta { topology, service, account_tables, teams, access, bans, closed_reports, ban_lists, audit_trail, acme } = self;
+        [topology, service, account_tables, teams, access, bans, closed_reports, ban_lists, audit_trail, acme]
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Jid};
 
 use super::{Acme, MetaChange, NewCluster, ServiceSettings, TeamId, TopologyHead};
 use crate::shard::stored::StoredPair;
@@ -39,6 +39,7 @@ pub(crate) struct MetaHead {
 #[derive(Debug, Default)]
 pub(super) struct ChangedKeys {
     pub addresses: BTreeSet<BareJid>,
+    pub reported: BTreeSet<Jid>,
     pub teams: BTreeSet<TeamId>,
     pub audit_rows: BTreeSet<u64>,
     pub ban_lists: BTreeSet<Arc<str>>,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Jid, Timestamp};
 
 use super::{
     AccountInvitation, Acme, ApiToken, AuditRow, Authority, Ban, BanListEdit, ConsoleRequest, Deletion, FirstLogin,
@@ -206,6 +206,8 @@ pub enum MetaRequest {
     Acme(Arc<Acme>),
     /// Bans a remote address; `None` lifts its ban.
     Ban(BareJid, Option<Ban>),
+    /// Closes the reports about an address up to this time; `None` opens them again.
+    CloseReports(Jid, Option<Timestamp>),
     /// A backup of the cluster was made.
     BackedUp {
         /// When the backup was made.

@@ -81,6 +81,7 @@ impl StoredMeta {
             MetaChange::Team(TeamChange::Create(Team { id, .. }) | TeamChange::Edit(id, _) | TeamChange::Delete(id)) => {
                 self.changed.teams.insert(*id);
             }
+            MetaChange::ClosedReports(address, _) => _ = self.changed.reported.insert(address.clone()),
             MetaChange::AuditRow(number, _) => _ = self.changed.audit_rows.insert(*number),
             MetaChange::BanList(BanListEdit { list, .. }) | MetaChange::BanListGone(list) => {
                 self.changed.ban_lists.insert(list.as_str().into());

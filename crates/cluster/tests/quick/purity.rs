@@ -17,6 +17,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "compact_str",
             "hex",
             "hmac",
+            "icu_casemap",
+            "icu_properties",
             "idna",
             "jid",
             "jiff",

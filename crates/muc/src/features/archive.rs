@@ -1,15 +1,18 @@
 //! XEP-0313, the archive: which messages it stores, and who may read it.
 
+use std::sync::Arc;
+
 use conclave_xmpp::archive::{form, searchable};
 use conclave_xmpp::content::ContentKind;
-use conclave_xmpp::{Feature, Head, Iq, ns};
+use conclave_xmpp::{Condition, Feature, Head, Iq, Jid, ns};
 
 use crate::affiliation::Affiliation;
-use crate::archive::{self, ArchiveRequest, Archived, ArchivedMessage, InMemory, Query, Sender, place_of};
+use crate::archive::{self, ArchiveRequest, Archived, ArchivedMessage, InMemory, Query, Selection, Sender, place_of};
 use crate::change::{Change, Entry};
-use crate::effect::{Audience, Effect, What};
+use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::access::{self, Viewer};
 use crate::features::{announcement, retention, retraction};
+use crate::message_view::is_tombstone;
 use crate::moving::ImportedMessage;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
@@ -45,21 +48,27 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 
     if payload.namespace() == ns::UNREAD {
         context.check_level(Feature::UnreadCounts)?;
-        return Ok(read(iq, ArchiveRequest::parse_unread(iq.stanza.kind, payload)?, None));
+        // The old archive would pass an old count off as the present one.
+        if !existing.config.archiving {
+            return Err(Refusal::service_unavailable("this room no longer archives its messages"));
+        }
+
+        let asked = ArchiveRequest::parse_unread(iq.stanza.kind, payload)?;
+        return Ok(read(query(iq, asked), iq));
     }
 
     let Some(asked) = ArchiveRequest::parse(iq.stanza.kind, payload, |id| existing.has_sealed(id))? else {
         return Ok(iq.result(Some(&form(iq.context.service.feature_level))));
     };
-    Ok(read(iq, asked, None))
+    Ok(read(query(iq, asked), iq))
 }
 
-/// Decides the service's [`archive::MessageSearch`]. A room without an archive answers with an empty page.
+/// Decides the service's [`archive::MessageSearch`]. A search by sender also finds messages that only the history has.
 pub(super) fn decide_search(iq: &RoomIq) -> Result<Outcome, Refusal> {
     iq.context.check_level(Feature::MessageCalls)?;
 
-    let query = iq.payload.child("query", ns::MAM);
-    let asked = query.map(|query| ArchiveRequest::parse(iq.stanza.kind, query, |id| iq.existing.has_sealed(id))).transpose()?;
+    let payload = iq.payload.child("query", ns::MAM);
+    let asked = payload.map(|query| ArchiveRequest::parse(iq.stanza.kind, query, |id| iq.existing.has_sealed(id))).transpose()?;
     let Some(ArchiveRequest::Messages(mut selection)) = asked.flatten() else {
         return Err(Refusal::bad_request("a search must be an IQ set with a query"));
     };
@@ -69,16 +78,40 @@ pub(super) fn decide_search(iq: &RoomIq) -> Result<Outcome, Refusal> {
     selection.content_kind = content_kind.transpose().map_err(Refusal::bad_request)?;
 
     let fetched = selection.ids.first().and_then(|id| place_of(id));
-    Ok(read(iq, ArchiveRequest::Messages(selection), fetched))
+    let history = history_of_sender(iq.existing, &selection)?;
+    Ok(read(Query { fetched, history, ..query(iq, ArchiveRequest::Messages(selection)) }, iq))
 }
 
-/// Answers an authorized request, or has the home's node read the archive for it.
-fn read(iq: &RoomIq, asked: ArchiveRequest, fetched: Option<u64>) -> Outcome {
+/// The messages that the sender in `with` has in the history. That knows senders only by their occupant ids.
+fn history_of_sender(existing: &RoomState, selection: &Selection) -> Result<Vec<ArchivedMessage>, Refusal> {
+    let Some(jid) = selection.with.as_ref().map(Jid::to_bare) else { return Ok(Vec::new()) };
+    let mut lines = existing.history.iter().filter(|message| message.occupant_id.is_some() && !is_tombstone(&message.content));
+
+    if jid.local().is_none() {
+        let is_blind =
+            !existing.config.archiving && lines.any(|line| selection.since.is_none_or(|since| line.time >= since.time));
+        let text = "the room has no archive, and its history does not say from which server a message is; purge each address";
+        return if is_blind { Err(Refusal::new(Condition::NotAcceptable, text)) } else { Ok(Vec::new()) };
+    }
+
+    // The deletion of an account changes the occupant id of its name.
+    let first_ids = jid.spellings().map(|spelling| existing.occupant_id_of(spelling.as_str()));
+    let ids = Vec::from_iter(first_ids.chain([existing.occupant_id(&jid)]));
+    let sender = Sender { jid, session: None, affiliation: Affiliation::None, role: Role::None, shown: false };
+    let kept = |message: &Arc<GroupchatMessage>| {
+        let index = place_of(&message.stanza_id).filter(|_| existing.has_sealed(&message.stanza_id))?;
+        Some(ArchivedMessage { archive: 0, index, message: message.clone(), sender: Some(sender.clone()) })
+    };
+    Ok(lines.filter(|message| message.occupant_id.as_ref().is_some_and(|id| ids.contains(id))).filter_map(kept).collect())
+}
+
+/// The query for an authorized request.
+fn query(iq: &RoomIq, asked: ArchiveRequest) -> Query {
     let RoomIq { room, existing, request, context, .. } = *iq;
     let jid = request.session.jid.to_bare();
     let is_admin = existing.authority(&jid, &context.service) >= Affiliation::Admin;
     let is_moderator = room.occupant_of(&request.session).is_some_and(|(_, occupant)| occupant.role == Role::Moderator);
-    let query = Query {
+    Query {
         room: room.jid().clone(),
         archive: existing.archive.unwrap_or_default(),
         iq: Iq {
@@ -91,8 +124,14 @@ fn read(iq: &RoomIq, asked: ArchiveRequest, fetched: Option<u64>) -> Outcome {
         is_non_anonymous: existing.config.non_anonymous,
         retention: retention::in_force(&existing.config, context),
         asked,
-        fetched,
-    };
+        fetched: None,
+        history: Vec::new(),
+    }
+}
+
+/// Answers a query, or has the home's node read the archive for it.
+fn read(query: Query, iq: &RoomIq) -> Outcome {
+    let RoomIq { existing, request, .. } = *iq;
     if existing.archive.is_some() {
         return Outcome::Archive(Box::new(query));
     }

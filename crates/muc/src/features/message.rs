@@ -90,6 +90,7 @@ pub(crate) fn said(existing: &RoomState, occupant: &Occupant, stanza: &MessageSt
         skips_history: is_signal(stanza) || stanza.is_only_chat_state(),
         names_session: true,
         feed_only: false,
+        unstored_id: stanza.is_talk() && !is_historic(stanza),
         slowed: None,
     }
 }
@@ -158,12 +159,16 @@ pub(crate) fn apply(room: &mut Room, said: &Said, entry: &Entry) -> Vec<Effect> 
 pub(crate) fn record(room: &Room, said: &Said, entry: &Entry) -> Option<Arc<GroupchatMessage>> {
     let existing = room.existing.as_deref()?;
     let occupant = existing.occupants.get(&said.nick)?;
+
+    let unstored_id = (said.unstored_id && !said.historic).then(|| existing.unstored_id(entry, &occupant.id)).flatten();
+    let stanza_id = unstored_id.unwrap_or_else(|| existing.stanza_id(entry, said.keyed_id, Some(&occupant.id)));
+
     Some(Arc::new(GroupchatMessage {
         room: room.jid().clone(),
         nick: Some(said.nick.clone()),
         occupant_id: Some(occupant.id.clone()),
         id: said.id.clone(),
-        stanza_id: existing.stanza_id(entry, said.keyed_id, Some(&occupant.id)),
+        stanza_id,
         lang: said.lang.clone(),
         content: said.content.clone(),
         time: entry.time,

@@ -38,7 +38,7 @@ pub(crate) fn decide(existing: &RoomState, occupant: &Occupant, stanza: &Message
         Role::Participant if existing.config.change_subject => {}
         _ => return Err(Refusal::forbidden("§8.1: you may not change the subject of this room")),
     }
-    let said = Said { historic: false, ..said };
+    let said = Said { historic: false, unstored_id: false, ..said };
     let texts = || stanza.payloads.iter().filter(|payload| payload.is("subject", ns::CLIENT)).map(Element::text);
     // An unchanged subject is exempt from the length limit. A room may still have a longer subject from an older server version,
     // and bots resend the current subject.

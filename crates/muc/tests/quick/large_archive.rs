@@ -112,6 +112,7 @@ fn a_query_reads_few_messages_if_they_are_long() {
             asker: "ann".into(),
             sees_jids: false,
             fetched: None,
+            history: Vec::new(),
             is_non_anonymous: false,
             retention: Retention::default(),
             asked: ArchiveRequest::Messages(Box::new(Selection { with: Jid::parse(with).ok(), max, ..Selection::default() })),

@@ -73,8 +73,8 @@ proptest! {
         let mut expected = pages(&mut stage, "", 250, false).concat();
         prop_assert_eq!(expected.len(), bodies.len());
         expected.retain(|body| {
-            let text = body.replace("&lt;", "<").replace("&amp;", "&").to_lowercase();
-            wanted.to_lowercase().split(' ').all(|word| text.contains(word))
+            let text = body.replace("&lt;", "<").replace("&amp;", "&").to_lowercase().replace('ä', "a");
+            wanted.to_lowercase().replace('ä', "a").split(' ').all(|word| text.contains(word))
         });
 
         for is_backward in [false, true] {

@@ -204,3 +204,17 @@ fn only_the_service_of_an_upgraded_cluster_may_ask() {
         assert!(stage.serve(&request).contains("conclave cluster upgrade"), "{request:?}");
     }
 }
+
+#[test]
+fn a_domain_as_the_sender_selects_all_its_users_unless_only_the_history_has_them() {
+    let of = |domain| MessageSearch { sender: Some(BareJid::from_stored(domain)), ..all() };
+    let (mut stage, ids) = talked();
+    assert_eq!(["h", "far"].map(|domain| find(&mut stage, &of(domain)).messages.len()), [ids.len(), 0]);
+
+    stage.play(&configure(&[("muc#roomconfig_enablearchiving", "0")]));
+    stage.play("bob: <message to='r@c' type='groupchat'><body>unarchived</body></message>");
+    assert!(stage.answers_to_service(&ServiceRequest::Search(Box::new(of("h")))).contains("purge each address"));
+
+    let bodies = Vec::from_iter(find(&mut stage, &of("bob@h")).messages.into_iter().filter_map(|message| message.body));
+    assert_eq!(bodies, ["no", "bid", "unarchived"]);
+}

@@ -160,16 +160,16 @@ fn messages_beyond_the_retention_limits_are_neither_counted_nor_shown() {
     assert_eq!(badge(&mut stage, ""), "0 true ");
 
     say(&mut stage, "bob", 2, "<body>new</body>");
-    assert_eq!(badge(&mut stage, &expired), "1 false new");
+    assert_eq!(badge(&mut stage, &expired), "1 true new");
 }
 
 #[test]
 fn a_count_that_reaches_a_limit_is_not_exact() {
     assert_eq!(badge(&mut with_messages(99, "hi"), ""), "99 true hi");
     assert_eq!(badge(&mut with_messages(150, "hi"), ""), "100 false hi");
-    assert_eq!(badge(&mut with_messages(30, &"é".repeat(30_000)), ""), format!("18 false {}", "é".repeat(200)));
+    assert_eq!(badge(&mut with_messages(40, &"é".repeat(30_000)), ""), format!("35 false {}", "é".repeat(200)));
 
-    for (own_messages, expected) in [(1000, "count='0' exact='true'"), (1001, "count='0' exact='false'")] {
+    for (own_messages, expected) in [(5000, "count='0' exact='true'"), (5001, "count='0' exact='false'")] {
         let answer = ask(&mut with_messages(own_messages, "hi"), "owner", "get", &unread(""));
         assert!(answer.contains(expected), "{answer}");
     }
@@ -191,6 +191,83 @@ fn an_encrypted_message_shows_no_fallback() {
 
     let answer = ask(&mut stage, "ann", "get", &unread(""));
     assert!(answer.contains(&format!("<last id='{id}' time='{}' nick='Bob' encrypted='true'/>", stage.now)), "{answer}");
+}
+
+#[test]
+fn a_preview_has_what_a_reader_sees() {
+    let quote = "<fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='0' end='4'/></fallback>";
+    let keys = "<encrypted xmlns='urn:xmpp:omemo:2'><header/></encrypted><encryption xmlns='urn:xmpp:eme:0'/>";
+    for (content, expected) in [
+        (format!("<body>&gt; 🗡&#10;Please stop</body>{quote}"), "2 true Please stop"),
+        ("<body>The butler</body><spoiler xmlns='urn:xmpp:spoiler:0'>The end</spoiler>".to_owned(), "2 true The end"),
+        (format!("{keys}<store xmlns='urn:xmpp:hints'/>"), "1 true first"),
+        ("<body/><store xmlns='urn:xmpp:hints'/>".to_owned(), "1 true first"),
+    ] {
+        let mut stage = joined();
+        say(&mut stage, "bob", 1, "<body>first</body>");
+        say(&mut stage, "bob", 2, &content);
+        assert_eq!(badge(&mut stage, ""), expected, "{content}");
+    }
+}
+
+#[test]
+fn the_markers_of_a_full_room_hide_no_line() {
+    let mut stage = joined();
+    let line = say(&mut stage, "bob", 0, "<body>closed tomorrow</body>");
+    for id in 1..=2000 {
+        say(&mut stage, "owner", id, &format!("<displayed xmlns='{}' id='{line}'/>", ns::CHAT_MARKERS));
+    }
+    assert_eq!([badge(&mut stage, ""), badge(&mut stage, &line)], ["1 true closed tomorrow", "0 true closed tomorrow"]);
+}
+
+#[test]
+fn an_unarchived_line_can_be_the_read_position() {
+    let mut stage = joined();
+    say(&mut stage, "bob", 1, "<body>read</body>");
+    let sent = stage.play("bob: <message to='r@c' type='groupchat'><body>bot</body><no-store xmlns='urn:xmpp:hints'/></message>");
+    let id = sent.split_once("<stanza-id").and_then(|(_, rest)| rest.split_once(" id='")?.1.split_once('\'')).expect(&sent).0;
+    assert_eq!(badge(&mut stage, id), "0 true read");
+
+    say(&mut stage, "bob", 2, "<body>new</body>");
+    assert_eq!(badge(&mut stage, id), "1 true new");
+
+    // After a restore, new lines can have lower log indexes than an undone one.
+    assert_eq!(badge(&mut stage, &format!("{:016x}{}", u32::MAX, &id[16..])), "1 true new");
+}
+
+#[test]
+fn a_room_that_no_longer_archives_has_no_count() {
+    let mut stage = joined();
+    say(&mut stage, "bob", 1, "<body>old</body>");
+    stage.play(&configure(&[("muc#roomconfig_enablearchiving", "0")]));
+    assert!(ask(&mut stage, "ann", "get", &unread("")).contains("<service-unavailable"));
+}
+
+#[test]
+fn a_search_finds_only_the_last_text_of_a_line() {
+    let mut stage = joined();
+    let replace = |text: &str| format!("<body>{text}</body><replace xmlns='{}' id='1'/>", ns::CORRECT);
+    say(&mut stage, "bob", 1, "<body>Sunday</body>");
+    say(&mut stage, "bob", 1, "<body>Monday</body>");
+    say(&mut stage, "ann", 1, "<body>Saturday</body>");
+    say(&mut stage, "bob", 2, &replace("Tuesday"));
+    for id in 3..300 {
+        say(&mut stage, "owner", id, "<body>other</body>");
+    }
+    say(&mut stage, "bob", 300, &replace("Friday"));
+
+    for page in ["", "<before/>"] {
+        let field = "<field var='fulltext'><value>day</value></field>";
+        let form = format!(
+            "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>{}</value></field>{field}</x>",
+            ns::MAM
+        );
+        let query = format!("<query xmlns='{}'>{form}<set xmlns='{}'>{page}</set></query>", ns::MAM, ns::RSM);
+
+        let answers = stage.answers("ann", &format!("<iq type='set' id='s' to='r@c'>{query}</iq>"));
+        let hits = answers.iter().filter_map(|answer| Some(answer.split_once("<body>")?.1.split_once('<')?.0));
+        assert_eq!(Vec::from_iter(hits), ["Sunday", "Saturday", "Friday"], "{page}");
+    }
 }
 
 #[test]

@@ -20,8 +20,8 @@ use tracing::{debug, info, warn};
 use super::backup::Uploads;
 use super::operations::certificate;
 use super::{
-    AdminContext, AdminError, AdminRequest, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Line, Operation, Reason, Refusal, SocketRequest,
-    Target, backup, changes,
+    AdminContext, AdminError, AdminRequest, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Line, Operation, Reason, Refusal, SHEET_BYTES_MAX,
+    SocketRequest, Target, backup, changes,
 };
 use crate::terminal;
 
@@ -147,7 +147,9 @@ pub(super) async fn answer<O: Operation + SocketRequest>(operation: O, target: &
 pub(super) async fn read_line(from: &mut (impl AsyncBufRead + Unpin)) -> io::Result<Option<Vec<u8>>> {
     let mut line = Vec::new();
     from.take(LINE_BYTES_MAX as u64 + 1).read_until(b'\n', &mut line).await?;
-    let bytes_max = if line.starts_with(br#"{"ask":"import_"#) { IMPORT_BYTES_MAX } else { LINE_BYTES_MAX };
+    let larger = [(r#"{"ask":"import_"#, IMPORT_BYTES_MAX), (r#"{"ask":"preview_invitations""#, SHEET_BYTES_MAX)];
+    let bytes_max =
+        larger.into_iter().find(|(start, _)| line.starts_with(start.as_bytes())).map_or(LINE_BYTES_MAX, |(_, max)| max);
     if !line.ends_with(b"\n") {
         from.take((bytes_max + 1 - line.len()) as u64).read_until(b'\n', &mut line).await?;
     }

@@ -158,6 +158,8 @@ protocol::requests! {
     "announce": announcements::SendAnnouncement => announcements::AnnouncementReport as "announced";
     "audit_list": audit::AuditList => Page<audit::AuditLine> as "audit_rows";
     "report_list": reports::ReportList => reports::ReportPage as "reports";
+    "close_reports": reports::CloseReports => Done as "done";
+    "reopen_reports": reports::ReopenReports => Done as "done";
     "ban_add": bans::BanAdd => Done as "done";
     "ban_del": bans::BanDel => Done as "done";
     "ban_show": bans::BanShow => bans::BanShown as "ban";

@@ -88,7 +88,7 @@ pub enum Command {
     /// Print what admins, commands and API tokens have done, oldest first.
     #[command(after_help = NODE_HELP)]
     Audit(AuditArgs),
-    /// List users' reports of spam and abuse, oldest first. Needs the setting `reports_to`
+    /// List users' open reports of spam and abuse, oldest first. Needs the setting `reports_to`
     Reports(super::reports::ReportsArgs),
     /// Create and verify backups, and restore a backup into a new cluster.
     Backup(Backup),

@@ -1,14 +1,20 @@
-//! `conclave reports`: prints users' reports of spam.
+//! `conclave reports`: prints and closes users' reports of spam.
 
-use clap::Args;
+use clap::{Args, Subcommand};
 
 use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::reports::{ReportLine, ReportList};
+use crate::admin::operations::reports::{CloseReports, ReopenReports, ReportLine, ReportList, Reported};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
+use crate::terminal;
 
 #[derive(Args, Debug)]
 pub struct ReportsArgs {
+    #[command(subcommand)]
+    pub command: Option<ReportsCommand>,
+    /// Also the closed reports
+    #[arg(long)]
+    pub all: bool,
     /// Only reports after the one with this id
     #[arg(long, value_name = "ID")]
     pub after: Option<String>,
@@ -18,14 +24,31 @@ pub struct ReportsArgs {
     pub node: WhichNode,
 }
 
-pub fn run(ReportsArgs { after, form, node }: &ReportsArgs) -> Result<String, CliError> {
-    listing::print(&fetch_all(after.clone(), node)?, form, "there are no reports", for_people)
+#[derive(Subcommand, Debug)]
+pub enum ReportsCommand {
+    /// Close the reports about an address. Later ones are open again
+    Close(Reported),
+    /// Undo `close` for an address
+    Reopen(Reported),
 }
 
-fn fetch_all(mut after: Option<String>, node: &WhichNode) -> Result<Vec<ReportLine>, CliError> {
+pub fn run(ReportsArgs { command, all, after, form, node }: &ReportsArgs) -> Result<String, CliError> {
+    let done = match command {
+        Some(ReportsCommand::Close(about)) => {
+            format!("closed the reports about {}", obtain(node, &CloseReports { about: about.clone(), until: None })?.account)
+        }
+        Some(ReportsCommand::Reopen(about)) => {
+            format!("reopened the reports about {}", obtain(node, &ReopenReports(about.clone()))?.account)
+        }
+        None => return listing::print(&fetch_all(after.clone(), !all, node)?, form, "there are no reports", for_people),
+    };
+    Ok(terminal::line(&done))
+}
+
+fn fetch_all(mut after: Option<String>, open: bool, node: &WhichNode) -> Result<Vec<ReportLine>, CliError> {
     let mut reports = Vec::new();
     loop {
-        let request = ReportList { after, ..ReportList::default() };
+        let request = ReportList { after, open, ..ReportList::default() };
         let page = obtain(node, &request)?;
 
         reports.extend(page.reports);
@@ -36,9 +59,10 @@ fn fetch_all(mut after: Option<String>, node: &WhichNode) -> Result<Vec<ReportLi
     }
 }
 
-fn for_people(ReportLine { id, time, claim }: &ReportLine) -> String {
+fn for_people(ReportLine { id, time, closed, claim }: &ReportLine) -> String {
     let mut parts = vec![format!("{time}  {id}  {} reports {}: {}", claim.reporter, claim.jid, claim.reason)];
     parts.extend(claim.messages.iter().map(|message| format!("message {} in {}", message.id, message.by)));
     parts.extend(claim.text.iter().map(|text| format!("text: {text}")));
+    parts.extend(closed.then(|| "closed".to_owned()));
     parts.join("; ")
 }

@@ -113,7 +113,7 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<UserCommand>, out: &mut impl Wr
         UserCommand::Suspend(request) => change(&UserSuspend(request.clone()), "suspended", node)?,
         UserCommand::Unsuspend(request) => change(&UserUnsuspend(request.clone()), "can log in again", node)?,
         UserCommand::List(ListArgs { prefix, form }) if form.json => {
-            let request = |after| UserLines(UserList { after, prefix: prefix.clone() });
+            let request = |after| UserLines(UserList { after, prefix: prefix.clone(), or_name: None });
             listing::json(&listing::all(node, request)?)?
         }
         UserCommand::List(asked) => return list(&mut connect(node)?, asked, out),
@@ -182,7 +182,7 @@ fn source(WithJson { request, form }: &WithJson<WithSource>, node: &WhichNode) -
 fn list(client: &mut AdminClient, asked: &ListArgs, out: &mut impl Write) -> Result<(), CliError> {
     let mut after = None;
     loop {
-        let Page { rows: accounts, more } = client.obtain(&UserList { after, prefix: asked.prefix.clone() })?;
+        let Page { rows: accounts, more } = client.obtain(&UserList { after, prefix: asked.prefix.clone(), or_name: None })?;
         accounts.iter().try_for_each(|account| writeln!(out, "{}", escaped(account))).map_err(CliError::Output)?;
         if !more {
             return Ok(());

@@ -175,7 +175,7 @@ fn lacking(status: &ClusterStatus, nodes: usize) -> Option<String> {
 
 /// The first page of a node's account list. The caller compares it between nodes, to see whether the accounts have replicated.
 fn accounts(dir: &Path) -> Result<Vec<String>, DevError> {
-    match ask(dir, &UserList { after: None, prefix: None })? {
+    match ask(dir, &UserList { after: None, prefix: None, or_name: None })? {
         Ok(page) => Ok(page.rows),
         Err(refusal) => Err(DevError::Account(refusal.to_string())),
     }

@@ -12,6 +12,19 @@ const LAST_NAME: [&str; 3] = ["lastname", "surname", "familyname"];
 
 const MAIL: [&str; 4] = ["mailaddress", "emailaddress", "mail", "email"];
 
+/// Entra ID's login has the form of a mail address. Each person has one, even without a mailbox.
+const PRINCIPAL: [&str; 1] = ["userprincipalname"];
+
+/// For each heading of Slack, Google Workspace or Entra ID, the cells of those who are no present colleagues.
+const NOT_STAFF: [(&str, &[&str]); 3] = [
+    ("status", &["deactivated", "bot", "suspended", "archived", "inactive", "disabled", "deleted"]),
+    ("accountenabled", &["false"]),
+    ("usertype", &["guest"]),
+];
+
+/// How many lines decide what the column "Name" has. Each possible header reads them.
+const SAMPLE_LINES: usize = 50;
+
 /// A sheet may have several such columns, also numbered ones.
 const GROUPS: [&str; 2] = ["groups", "group"];
 
@@ -19,6 +32,8 @@ pub struct Invitees {
     pub rows: Vec<Row<Invitee>>,
     /// The headings of the columns that were not read.
     pub ignored: Vec<String>,
+    /// The heading of the column of addresses from which the login names come, if the sheet has none.
+    pub derived_from: Option<String>,
 }
 
 /// The cells of a row.
@@ -28,11 +43,15 @@ pub struct Invitee {
     pub mail: Option<String>,
     /// Each cell may name several groups.
     pub groups: Vec<String>,
+    /// Why the person gets no invitation.
+    pub skipped: Option<String>,
 }
 
 struct Columns {
     header: Header,
     name: usize,
+    /// Whether `name` has addresses, of which the part before the @ counts.
+    is_derived: bool,
     /// One column, or those of the first and the last name.
     full_name: Vec<usize>,
     mail: Option<usize>,
@@ -44,32 +63,58 @@ pub fn parse(text: &str) -> Result<Invitees, String> {
 
     // One heading makes a header, so a title such as "Login" or a wrong delimiter can match too.
     let rank = |one: &Columns| (Reverse(one.used().count()), one.header.line, Reverse(one.header.cells.len()));
-    let columns = sheet.possible_headers().filter_map(Columns::of).min_by_key(rank).ok_or_else(|| {
-        format!("no line is a header with one column of login names; head that column with login name, {}", NAME.join(", "))
+    let columns = sheet.possible_headers().filter_map(|header| Columns::of(header, &sheet)).min_by_key(rank).ok_or_else(|| {
+        format!(
+            "no line is a header with one column of login names or mail addresses; head that column with login name, {} or mail",
+            NAME.join(", ")
+        )
     })?;
 
     let rows = sheet.rows(&columns.header, columns.name, &[], |record| columns.invitee(record));
-    Ok(Invitees { rows, ignored: columns.ignored() })
+    let derived_from = columns.is_derived.then(|| columns.heading(columns.name).to_owned());
+    Ok(Invitees { rows, ignored: columns.ignored(), derived_from })
 }
 
 impl Columns {
-    fn of(header: Header) -> Option<Columns> {
-        let name = header.column(&[&[LOGIN_NAME][..], &NAME].concat())?;
-        let full_name = full_name_columns(&header, name);
+    fn of(header: Header, sheet: &Sheet) -> Option<Columns> {
         let mail = header.column(&MAIL);
+        let address = header.column(&PRINCIPAL).or(mail);
+
+        let given = header.column(&[&[LOGIN_NAME][..], &NAME].concat());
+        let given = given.filter(|column| address.is_none() || !has_full_names(sheet, &header, *column));
+        let name = given.or(address)?;
+        let full_name = full_name_columns(&header, name);
 
         let has_groups = |column: &usize| GROUPS.contains(&header.headings[*column].trim_end_matches(char::is_numeric));
         let groups = (0..header.headings.len()).filter(has_groups).collect();
-        Some(Columns { header, name, full_name, mail, groups })
+        Some(Columns { header, name, is_derived: given.is_none(), full_name, mail, groups })
+    }
+
+    fn heading(&self, column: usize) -> &str {
+        self.header.cells.get(column).unwrap_or_default().trim()
+    }
+
+    /// The columns of `NOT_STAFF`, with their cells.
+    fn statuses(&self) -> impl Iterator<Item = (usize, &'static [&'static str])> {
+        NOT_STAFF.into_iter().filter_map(|(heading, cells)| Some((self.header.column(&[heading])?, cells)))
+    }
+
+    fn why_skipped(&self, record: &Record<'_>) -> Option<String> {
+        self.statuses().find_map(|(column, cells)| {
+            let text = record.text(column).filter(|text| cells.contains(&text.to_lowercase().as_str()))?;
+            Some(format!("the column {:?} says {text}", self.heading(column)))
+        })
     }
 
     fn used(&self) -> impl Iterator<Item = usize> {
-        [self.name].into_iter().chain(self.full_name.iter().copied()).chain(self.mail).chain(self.groups.iter().copied())
+        let mail = self.mail.filter(|mail| *mail != self.name);
+        [self.name].into_iter().chain(self.full_name.iter().copied()).chain(mail).chain(self.groups.iter().copied())
     }
 
     fn ignored(&self) -> Vec<String> {
         let headed = self.header.cells.iter().map(str::trim).enumerate().filter(|(_, cell)| !cell.is_empty());
-        headed.filter(|(column, _)| self.used().all(|used| used != *column)).map(|(_, cell)| cell.to_owned()).collect()
+        let read = Vec::from_iter(self.used().chain(self.statuses().map(|(column, _)| column)));
+        headed.filter(|(column, _)| !read.contains(column)).map(|(_, cell)| cell.to_owned()).collect()
     }
 
     fn invitee(&self, record: &Record<'_>) -> Result<Invitee, String> {
@@ -87,13 +132,36 @@ impl Columns {
             columns.iter().filter_map(|column| cell(what, Some(*column)).transpose()).collect()
         };
 
+        let skipped = self.why_skipped(record);
+        let what = if self.is_derived { "the address" } else { "the login name" };
+        let name = cell(what, Some(self.name))?.or(skipped.is_some().then(String::new));
+        let name = name.ok_or_else(|| format!("{what} is missing"))?;
+
         Ok(Invitee {
-            name: cell("the login name", Some(self.name))?.ok_or("the login name is missing")?,
+            name: if self.is_derived && skipped.is_none() { local_part(&name)? } else { name },
+            skipped,
             full_name: Some(cells("the full name", &self.full_name)?.join(" ")).filter(|name| !name.is_empty()),
             mail: cell("the mail address", self.mail)?,
             groups: cells("a group", &self.groups)?,
         })
     }
+}
+
+/// Under the heading "Name", some lists have login names, and others the names of people.
+fn has_full_names(sheet: &Sheet, header: &Header, column: usize) -> bool {
+    if header.headings[column] != "name" {
+        return false;
+    }
+
+    let has_space = |record: &Record<'_>| Ok(record.text(column).is_some_and(|text| text.contains(' ')));
+    let sample = Sheet(sheet.0.split_inclusive('\n').take(header.line + SAMPLE_LINES).collect());
+    let rows = sample.rows(header, column, &[], has_space);
+    2 * rows.iter().filter(|row| row.content == Ok(true)).count() >= rows.len()
+}
+
+fn local_part(address: &str) -> Result<String, String> {
+    let (local, _) = address.split_once('@').ok_or_else(|| format!("{address:?} is no mail address"))?;
+    Ok(local.to_owned())
 }
 
 fn full_name_columns(header: &Header, login_name: usize) -> Vec<usize> {
@@ -110,7 +178,8 @@ mod tests {
 
     fn shown(Row { line, content }: Row<Invitee>) -> String {
         match content {
-            Ok(Invitee { name, full_name, mail, groups }) => {
+            Ok(Invitee { skipped: Some(why), .. }) => format!("{line} {why}"),
+            Ok(Invitee { name, full_name, mail, groups, skipped: None }) => {
                 format!("{line} {name}/{}/{}/{}", full_name.unwrap_or_default(), mail.unwrap_or_default(), groups.join("+"))
             }
             Err(why) => format!("{line} {why:.24}"),
@@ -129,12 +198,29 @@ mod tests {
             ("login,display name\nann,\"Ann\nbob,Bob", "2 a quotation mark is not |3 bob/Bob//"),
             ("full name,login\n\"Ann\nLee\",ann", "2 ann/Ann\nLee//"),
             ("Surname,First name,login\nLee,Ann,ann\n,Bob,bob", "2 ann/Ann Lee//|3 bob/Bob//"),
+            (
+                "Name,Email\nAnn Lee,a.lee@b\nCher,c@b\nBob Ray,\nDan Ray,dan",
+                "2 a.lee/Ann Lee/a.lee@b/|3 c/Cher/c@b/|4 the address is missing|5 \"dan\" is no mail address",
+            ),
+            ("name,mail\nann,a.lee@b", "2 ann//a.lee@b/"),
+            (
+                "First Name [Required],Last Name [Required],Email Address [Required],Status [READ ONLY]\nAnn,Lee,a@b,Active\nB,R,b@b,Suspended",
+                "2 a/Ann Lee/a@b/|3 the column \"Status [READ ONLY]\" says Suspended",
+            ),
+            (
+                "userPrincipalName,displayName,mail,userType,accountEnabled\nal@c,Ann Lee,,Member,True\nb@c,B,,Member,False\nx#EXT#@c,X,x@y,Guest,True",
+                "2 al/Ann Lee//|3 the column \"accountEnabled\" says False|4 the column \"userType\" says Guest",
+            ),
+            (
+                "username,email,status,fullname\nann,a@b,Owner,Ann\n,,Bot,Builds",
+                "2 ann/Ann/a@b/|3 the column \"status\" says Bot",
+            ),
         ] {
             let rows: Vec<String> = parse(text).unwrap().rows.into_iter().map(shown).collect();
             assert_eq!(rows.join("|"), expected, "{text:?}");
         }
 
         assert_eq!(parse("login,Surname,,mail").unwrap().ignored, ["Surname"]);
-        assert!(["", "ann,Ann Lee", "full name,mail", "login,login"].into_iter().all(|text| parse(text).is_err()));
+        assert!(["", "ann,Ann Lee", "full name,phone", "login,login"].into_iter().all(|text| parse(text).is_err()));
     }
 }

@@ -103,7 +103,6 @@ const inConsole = {
     row.querySelector("[aria-label^=Retract]").click();
     await find("dialog blockquote", text);
     await submit("Retract");
-    await find("tr .badge", "retracted");
     await gone("tr", text);
   },
 

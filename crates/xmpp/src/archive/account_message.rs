@@ -1,7 +1,7 @@
 //! The records of an account's archive.
 
-use super::{ArchiveRecord, Words};
-use crate::{BareJid, Encoded, Jid, Timestamp};
+use super::{ArchiveRecord, ScannedMessage, Words};
+use crate::{BareJid, Encoded, Jid, Timestamp, ns, start_tags};
 
 /// A message that an account has sent or received.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -25,11 +25,47 @@ pub struct AccountMessage {
 }
 
 impl AccountMessage {
+    /// Whether the account has sent it.
+    pub fn is_sent(&self) -> bool {
+        bare_part(&self.from) == self.account.as_str()
+    }
+
+    /// The other side of the conversation.
+    pub fn peer(&self) -> &Jid {
+        if self.is_sent() { &self.to } else { &self.from }
+    }
+
     /// Whether the message has all the words.
     pub fn has_words(&self, words: &Words) -> bool {
-        let content = || Some(str::from_utf8(&self.stanza.rest).ok()?.split_once('>')?.1);
-        words.is_empty() || content().is_some_and(|content| words.are_in(content))
+        words.is_empty() || words.are_in(self.scanned().content)
     }
+
+    /// Whether the message is a private one in a room, or otherwise comes through a room.
+    pub fn is_of_room(&self) -> bool {
+        start_tags::find(self.scanned().content, "x", ns::MUC_USER).is_some()
+    }
+
+    /// What a count or a search needs to know of it.
+    pub fn scanned(&self) -> ScannedMessage<'_> {
+        // The stored text begins with the quotation mark that closes `to`.
+        let stored = str::from_utf8(&self.stanza.rest).ok().and_then(|rest| rest.strip_prefix('\''));
+        let (attributes, content) = stored.and_then(|stored| stored.split_once('>')).unwrap_or_default();
+        let is_own = self.is_sent();
+
+        ScannedMessage {
+            conversation: bare_part(self.peer()),
+            sender: if is_own { "account" } else { "peer" },
+            nick: None,
+            is_own,
+            is_groupchat: false,
+            client_id: start_tags::attribute(attributes, "id"),
+            content,
+        }
+    }
+}
+
+fn bare_part(jid: &Jid) -> &str {
+    jid.as_str().split('/').next().unwrap_or_default()
 }
 
 impl ArchiveRecord for AccountMessage {

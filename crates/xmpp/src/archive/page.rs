@@ -2,6 +2,7 @@
 
 use compact_str::CompactString;
 
+use super::later_edits::LaterEdits;
 use super::source::{Retained, SCANNED_AT_ONCE};
 use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, PagePosition, Selection, Wanted, result, ties};
 use crate::element::escaped_len;
@@ -25,6 +26,7 @@ pub(super) struct Found<'a, Q> {
     /// Each message with its stanza id, in the order in which the search found them.
     results: Vec<(CompactString, Encoded)>,
     bytes: usize,
+    edits: LaterEdits,
     /// The stanza id of the last message that the search scanned.
     reached: Option<CompactString>,
     /// Whether this page is the last one in the direction of paging.
@@ -35,7 +37,16 @@ pub(super) struct Found<'a, Q> {
 
 impl<'a, Q: ArchiveQuery> Found<'a, Q> {
     pub fn nothing(query: &'a Q, selection: &'a Selection) -> Found<'a, Q> {
-        Found { query, selection, results: Vec::new(), bytes: 0, reached: None, complete: false, count: None }
+        Found {
+            query,
+            selection,
+            results: Vec::new(),
+            bytes: 0,
+            edits: LaterEdits::default(),
+            reached: None,
+            complete: false,
+            count: None,
+        }
     }
 
     /// Reads a page. The archive has no index by sender, so a filter by sender must scan all senders' messages.
@@ -53,13 +64,13 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
 
     /// Counts the query's matches on all pages. Gives up at the scan limit, and then leaves the count unknown.
     pub fn counted<S: MessageSource<Record = Q::Record>>(
-        self,
+        mut self,
         wanted: Wanted,
         source: &Retained<S>,
     ) -> Result<Found<'a, Q>, S::Damage> {
         let mut count = 0;
         let (is_all, _) = search(wanted, self.scanned_max(), source, |page| {
-            count += page.iter().filter(|kept| self.takes(kept)).count() as u64;
+            count += self.matches_among(page, wanted.newest, source.all)?.len() as u64;
             Ok(true)
         })?;
         Ok(Found { complete: is_all && count == 0, count: is_all.then_some(count), ..self })
@@ -69,8 +80,29 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
         if self.selection.words.is_empty() { Q::SCANNED_MAX } else { SEARCHED_MAX }
     }
 
-    fn takes(&self, kept: &Q::Record) -> bool {
-        self.query.matches(self.selection, kept) && !self.query.hides(kept)
+    /// Whether a message belongs to the result.
+    pub fn takes<S: MessageSource<Record = Q::Record>>(&mut self, kept: &Q::Record, source: &S) -> Result<bool, S::Damage> {
+        if !self.query.matches(self.selection, kept) || self.query.hides(kept) {
+            return Ok(false);
+        }
+        Ok(self.selection.words.is_empty() || !self.edits.has_any(kept, self.query, source)?)
+    }
+
+    /// The places of the matches, in the direction of the query.
+    fn matches_among<S: MessageSource<Record = Q::Record>>(
+        &mut self,
+        messages: &[Q::Record],
+        is_backwards: bool,
+        source: &S,
+    ) -> Result<Vec<usize>, S::Damage> {
+        let mut places = Vec::new();
+        for step in 0..messages.len() {
+            let at = if is_backwards { messages.len() - 1 - step } else { step };
+            if self.takes(&messages[at], source)? {
+                places.push(at);
+            }
+        }
+        Ok(places)
     }
 
     /// Adds the matches among consecutive messages. Returns false if not all of them fit.
@@ -80,12 +112,9 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
         is_backwards: bool,
         source: &S,
     ) -> Result<bool, S::Damage> {
-        let mut places: Vec<usize> = (0..messages.len()).filter(|at| self.takes(&messages[*at])).collect();
+        let places = self.matches_among(messages, is_backwards, source)?;
         if places.is_empty() {
             return Ok(true);
-        }
-        if is_backwards {
-            places.reverse();
         }
 
         let stamps = ties::stamps(messages, source)?;

@@ -1,9 +1,8 @@
 //! Matches the text of archived messages. A search reads up to 100,000 of them, so it builds no elements.
 
-use unicode_normalization::UnicodeNormalization;
-
+use super::folding::searchable;
+use crate::content::{Payload, body_without_quote, is_ciphertext};
 use crate::start_tags::{RawElement, elements};
-use crate::talk::{ENCRYPTION_HINTS, is_ciphertext};
 use crate::{Fragment, Limit, TooLong, ns};
 
 /// Each word is looked for in each message.
@@ -12,16 +11,31 @@ const WORDS: Limit = Limit::items("a search", 10, "words");
 /// This is ample for ten words.
 const TEXT: Limit = Limit::chars("a search", 500);
 
-/// The words of a client's search (XEP-0431). Without any, all messages match.
+/// Phones replace the first of these with the others.
+const QUOTES: [char; 6] = ['"', '“', '”', '„', '«', '»'];
+
+/// The words and phrases of a client's search (XEP-0431). Without any, all messages match.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Words(Vec<String>);
 
 impl Words {
-    /// Splits at white space. No other character is special.
+    /// Splits at white space, but not between two quotation marks. No other character is special.
     pub fn parse(text: &str) -> Result<Words, TooLong> {
         TEXT.check(text.trim())?;
-        WORDS.check_len(text.split_whitespace().count())?;
-        Ok(Words(text.split_whitespace().map(folded).collect()))
+
+        let mut words = Vec::new();
+        let mut rest = text;
+        while let Some((before, after)) = rest.split_once(QUOTES)
+            && let Some((phrase, after)) = after.split_once(QUOTES)
+        {
+            words.extend(before.split_whitespace().chain([phrase]));
+            rest = after;
+        }
+        words.extend(rest.split_whitespace());
+        words.retain(|word| !word.trim().is_empty());
+
+        WORDS.check_len(words.len())?;
+        Ok(Words(words.into_iter().map(|word| single_spaced(searchable(word.trim()))).collect()))
     }
 
     /// Whether there is no word.
@@ -35,16 +49,16 @@ impl Words {
             return true;
         }
 
-        let texts: Vec<String> = elements(content).filter(is_text).map(|payload| folded(&payload.text())).collect();
+        let has_phrase = self.0.iter().any(|word| word.contains(' '));
+        let compared = |payload: RawElement| {
+            let text = searchable(&if payload.name() == "body" { body_without_quote(&payload, content) } else { payload.text() });
+            if has_phrase { single_spaced(text) } else { text }
+        };
+
+        let texts: Vec<String> = elements(content).filter(is_text).map(compared).collect();
         let has_all = self.0.iter().all(|word| texts.iter().any(|text| text.contains(word)));
         has_all && !elements(content).any(|payload| makes_body_a_fallback(&payload))
     }
-}
-
-/// Normalizes a string for searching: lower case and NFC. Keyboards differ in whether they send accents precomposed or combining.
-pub fn searchable(text: &str) -> String {
-    let lower = text.to_lowercase();
-    if lower.is_ascii() || unicode_normalization::is_nfc(&lower) { lower } else { lower.nfc().collect() }
 }
 
 /// Whether a body, a subject or a JSON container has the `phrase`, which is already [`searchable`].
@@ -60,10 +74,9 @@ pub fn contains_phrase(content: &Fragment, phrase: &str) -> bool {
     })
 }
 
-/// The lower case of Σ differs at the end of a word, but a searched word may be the start of a longer one.
-fn folded(text: &str) -> String {
-    let text = searchable(text);
-    if text.contains('ς') { text.replace('ς', "σ") } else { text }
+/// A phrase may span the end of a line.
+fn single_spaced(text: String) -> String {
+    if text.contains(char::is_whitespace) { Vec::from_iter(text.split_whitespace()).join(" ") } else { text }
 }
 
 fn is_text(payload: &RawElement) -> bool {
@@ -75,10 +88,7 @@ fn makes_body_a_fallback(payload: &RawElement) -> bool {
     match (payload.name(), payload.namespace()) {
         ("reactions", ns::REACTIONS) | ("retract", ns::RETRACT) => true,
         ("apply-to", ns::FASTEN) => payload.xml.contains(ns::RETRACT_OLD),
-        _ => {
-            let may_be_encrypted = ENCRYPTION_HINTS.iter().any(|hint| payload.xml.contains(hint));
-            may_be_encrypted && payload.parse().is_some_and(|payload| is_ciphertext(&payload))
-        }
+        _ => is_ciphertext(payload),
     }
 }
 
@@ -133,7 +143,10 @@ mod tests {
             ("cafe\u{301}", "CAFÉ"),
             ("ΠΡΟΣ", "προσοχή"),
             ("会議\u{3000}明日", "明日の会議です"),
-            ("\"5%*\"", "\"5%*\""),
+            ("5\" 5%*", "5%* for 5\""),
+            ("grüße istanbul", "GRÜSSE aus İstanbul"),
+            ("is \"green  TEA\" \"\"", "The green\ntea is ready"),
+            ("„green tea“", "green tea"),
             ("encrypted", "not encrypted"),
         ] {
             assert!(finds(words, &format!("<body>{body}</body>")), "{words}");
@@ -147,9 +160,17 @@ mod tests {
                        <body xmlns='urn:other'>alien</body><x xmlns='urn:x'><body xmlns='jabber:client'>nested</body></x>";
         assert!(finds("tea & cake", content));
 
-        for words in ["body", "nl", "amp", "inner", "yarn", "alien", "nested", "cakeplan", "tea milk", "t*", "t%", "\"tea\""] {
+        for words in ["body", "nl", "amp", "inner", "yarn", "alien", "nested", "cakeplan", "tea milk", "t*", "t%", "\"tea cake\""]
+        {
             assert!(!finds(words, content), "{words}");
         }
+    }
+
+    #[test]
+    fn the_quote_of_a_reply_matches_nothing() {
+        let range = "<fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='0' end='9'/></fallback>";
+        let content = format!("<body>&gt; 🗡 spam\nstop</body>{range}");
+        assert_eq!(["stop", "spam"].map(|word| finds(word, &content)), [true, false]);
     }
 
     #[test]

@@ -1,27 +1,31 @@
 //! Counts the unread messages of a conversation, and finds its last one, in one backward scan. Nothing is stored.
 //!
-//! Ids are compared only for equality. A restore reuses log indexes, and an imported id has none.
+//! No log index alone marks a message as read. A restore reuses indexes, and an imported id has none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
+use super::scanned::{Preview, SplitMessage};
 use super::source::SCANNED_AT_ONCE;
-use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, Wanted};
-use crate::content::{Classified, ContentKind, classify};
-use crate::talk::is_ciphertext;
+use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, PLACE_DIGITS, ScannedMessage, Wanted, place_of};
+use crate::content::ContentKind;
 use crate::{Element, ns};
 
 /// A count stops here, in messages. A badge shows "99+" from then on.
 const COUNT_MAX: u32 = 100;
 
 /// The length of a preview, in characters: two lines of a list.
-pub const PREVIEW_CHARS: usize = 200;
+const PREVIEW_CHARS: usize = 200;
+
+/// How many digits of the previous line's id an unarchived line repeats.
+const NAMING_DIGITS: usize = 4;
 
 /// How many records the first read takes. Most conversations are read, and need no more.
 const FIRST_READ: usize = 10;
 
-/// A list asks hundreds of rooms, so each gets a few milliseconds.
-const ROOM_SCAN: ScanLimit = ScanLimit { records: 1000, bytes: 1024 * 1024 };
+/// A list asks hundreds of rooms, so each gets about ten milliseconds. In a full room, each occupant can add a marker and a reaction
+/// to two lines.
+const ROOM_SCAN: ScanLimit = ScanLimit { records: 5000, bytes: 2 * 1024 * 1024 };
 
 /// Where a scan gives up.
 #[derive(Clone, Copy)]
@@ -30,22 +34,6 @@ pub struct ScanLimit {
     pub records: usize,
     /// The maximum size of their contents.
     pub bytes: usize,
-}
-
-/// What a count needs to know of an archived message.
-pub struct ScannedMessage<'a> {
-    /// Tells the senders of one conversation apart. No reply shows it.
-    pub sender: &'a str,
-    /// The sender's nick in a room.
-    pub nick: Option<&'a str>,
-    /// Whether the requester sent it.
-    pub is_own: bool,
-    /// Whether it is a room's. Markers then name only its stanza id, because another occupant can repeat the sender's ids.
-    pub is_groupchat: bool,
-    /// The `id` attribute that the sender gave it.
-    pub client_id: Option<String>,
-    /// Its payloads.
-    pub payloads: Vec<Element>,
 }
 
 /// The count of one conversation. It takes the messages newest first.
@@ -61,7 +49,14 @@ pub struct UnreadCount {
     /// The newest edit of each message that the scan has yet to reach.
     edits: BTreeMap<SentId, Edit>,
     count: u32,
-    last: Option<Element>,
+    last: Option<LastMessage>,
+    /// The log index of the oldest record so far.
+    reached: Option<u64>,
+}
+
+struct LastMessage {
+    index: u64,
+    element: Element,
 }
 
 /// An id of a message, with its sender. Nobody else can edit the message.
@@ -78,89 +73,99 @@ enum Edit {
     Retracted,
 }
 
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Preview {
-    Text(String),
-    Encrypted,
-}
-
 impl UnreadCount {
-    /// `after` is a read position. A count that `is_partial` skips the newest messages: it is never exact, and shows no text.
-    pub fn new(after: Option<String>, is_partial: bool) -> UnreadCount {
-        UnreadCount { after, is_partial, ..UnreadCount::default() }
+    /// A count before its first message.
+    pub fn new(after: Option<String>) -> UnreadCount {
+        UnreadCount { after, ..UnreadCount::default() }
+    }
+
+    /// Says that the scan skips some newer messages. The count is then never exact, and shows no text.
+    pub fn note_gap(&mut self) {
+        self.is_partial = true;
     }
 
     /// Whether older messages change nothing.
     pub fn is_done(&self) -> bool {
-        self.has_message() && (self.has_reached_read || self.count == COUNT_MAX)
+        self.last.is_some() && (self.has_reached_read || self.count == COUNT_MAX)
     }
 
-    /// Whether the scan has found a message to show.
-    pub fn has_message(&self) -> bool {
-        self.last.is_some()
+    /// The log index of the message to show, if the scan has found one.
+    pub fn last_index(&self) -> Option<u64> {
+        self.last.as_ref().map(|last| last.index)
     }
 
     /// Takes the next older message.
     pub fn add(&mut self, record: &impl ArchiveRecord, message: &ScannedMessage) {
         debug_assert!(!self.is_done(), "a finished count takes no message");
-        self.follow_markers(record.stanza_id(), message);
+        let message = SplitMessage::of(message);
+        self.pass(record);
+        self.follow_markers(&message);
 
-        match classify(&message.payloads) {
-            Classified { kind: ContentKind::Retraction, target: Some(id) } => {
-                self.note_edit(message.sent_id(id), Edit::Retracted)
-            }
+        match (message.kind, &message.edited_id) {
+            (ContentKind::Retraction, Some(id)) => self.note_edit(SentId::of(&message, id), Edit::Retracted),
             // A later edit may name this correction instead of the original.
-            Classified { kind: ContentKind::Correction, target: Some(id) } => {
-                let own = || Edit::Corrected { index: record.index(), preview: message.preview() };
-                let edit = self.take_edit(record.stanza_id(), message).unwrap_or_else(own);
-                self.note_edit(message.sent_id(id), edit);
+            (ContentKind::Correction, Some(id)) => {
+                let own = || Edit::Corrected { index: record.index(), preview: message.preview(PREVIEW_CHARS) };
+                let edit = self.take_edit(record.stanza_id(), &message).unwrap_or_else(own);
+                self.note_edit(SentId::of(&message, id), edit);
             }
-            Classified { kind: ContentKind::Text, .. } => self.add_text(record, message),
+            _ if message.is_line() => self.add_line(record, &message),
             _ => {}
         }
     }
 
     /// Adds `count`, `exact` and `<last/>` to `element`. `is_whole` says that the scan has reached the archive's start.
     pub fn fill(self, element: Element, is_whole: bool) -> Element {
-        let has_position = self.after.is_some() || !self.displayed.is_empty();
         // Wherever a missing position was, it cannot lower a count of zero.
-        let has_counted_all = is_whole && (!has_position || self.count == 0) && self.count < COUNT_MAX;
+        let has_counted_all = is_whole && (self.has_only_expired_positions() || self.count == 0) && self.count < COUNT_MAX;
         let is_exact = !self.is_partial && (self.has_reached_read || has_counted_all);
 
-        element.with("count", &self.count.to_string()).with("exact", &is_exact.to_string()).with_children(self.last)
+        let last = self.last.map(|last| last.element);
+        element.with("count", &self.count.to_string()).with("exact", &is_exact.to_string()).with_children(last)
     }
 
-    fn follow_markers(&mut self, stanza_id: &str, message: &ScannedMessage) {
-        self.has_reached_read |= self.after.as_deref() == Some(stanza_id) || self.displayed.contains(stanza_id);
+    /// Whether all read positions precede the oldest record of the scan.
+    fn has_only_expired_positions(&self) -> bool {
+        self.displayed.iter().chain(&self.after).all(|id| place_of(id).is_some_and(|index| Some(index) < self.reached))
+    }
 
-        if message.is_own {
-            self.displayed.extend(message.id_in("displayed", ns::CHAT_MARKERS).map(str::to_owned));
-        } else if !message.is_groupchat {
-            self.has_reached_read |= message.senders_ids().any(|id| self.displayed.contains(id));
+    /// Notes the next older record. Even one that no query shows can be the read position.
+    fn pass(&mut self, record: &impl ArchiveRecord) {
+        let is_read = self.after.as_deref().is_some_and(|id| id == record.stanza_id() || is_unstored_after(id, record));
+        self.has_reached_read |= is_read || self.displayed.contains(record.stanza_id());
+        self.reached = Some(record.index());
+    }
+
+    fn follow_markers(&mut self, message: &SplitMessage) {
+        if message.head.is_own {
+            self.displayed.extend(message.id_in("displayed", ns::CHAT_MARKERS).map(String::from));
+        } else if !message.head.is_groupchat {
+            self.has_reached_read |= message.senders_ids().any(|id| self.displayed.contains(&*id));
         }
     }
 
-    fn add_text(&mut self, record: &impl ArchiveRecord, message: &ScannedMessage) {
+    fn add_line(&mut self, record: &impl ArchiveRecord, message: &SplitMessage) {
         let corrected = match self.take_edit(record.stanza_id(), message) {
             Some(Edit::Retracted) => return,
             Some(Edit::Corrected { preview, .. }) => Some(preview),
             None => None,
         };
 
-        self.count += u32::from(!message.is_own && !self.has_reached_read);
-        if self.has_message() {
+        self.count += u32::from(!message.head.is_own && !self.has_reached_read);
+        if self.last.is_some() {
             return;
         }
 
         let last = Element::new("last", ns::UNREAD)
             .with("id", record.stanza_id())
             .with("time", &record.time().to_string())
-            .with_some("nick", message.nick);
-        self.last = Some(match corrected.unwrap_or_else(|| message.preview()) {
+            .with_some("nick", message.head.nick);
+        let element = match corrected.unwrap_or_else(|| message.preview(PREVIEW_CHARS)) {
             Preview::Encrypted => last.with("encrypted", "true"),
             Preview::Text(_) if self.is_partial => last,
             Preview::Text(text) => last.with_text(&text),
-        });
+        };
+        self.last = Some(LastMessage { index: record.index(), element });
     }
 
     fn note_edit(&mut self, target: SentId, edit: Edit) {
@@ -170,35 +175,23 @@ impl UnreadCount {
     }
 
     /// If a sender has reused an id, an edit means the latest such message.
-    fn take_edit(&mut self, stanza_id: &str, message: &ScannedMessage) -> Option<Edit> {
-        message.senders_ids().chain([stanza_id]).filter_map(|id| self.edits.remove(&message.sent_id(id))).max()
+    fn take_edit(&mut self, stanza_id: &str, message: &SplitMessage) -> Option<Edit> {
+        if self.edits.is_empty() {
+            return None;
+        }
+        message.senders_ids().chain([stanza_id.into()]).filter_map(|id| self.edits.remove(&SentId::of(message, &id))).max()
     }
 }
 
-impl ScannedMessage<'_> {
-    fn payload(&self, name: &str, namespace: &str) -> Option<&Element> {
-        self.payloads.iter().find(|payload| payload.is(name, namespace))
-    }
+/// A room puts the end of the previous line's id into that of a line which it does not archive, right after the log index.
+fn is_unstored_after(id: &str, record: &impl ArchiveRecord) -> bool {
+    let is_named = id.get(PLACE_DIGITS..PLACE_DIGITS + NAMING_DIGITS).is_some_and(|end| record.stanza_id().ends_with(end));
+    is_named && place_of(id).is_some_and(|index| record.index() < index)
+}
 
-    fn id_in(&self, name: &str, namespace: &str) -> Option<&str> {
-        self.payload(name, namespace)?.attribute("id")
-    }
-
-    fn senders_ids(&self) -> impl Iterator<Item = &str> {
-        self.client_id.as_deref().into_iter().chain(self.id_in("origin-id", ns::STANZA_ID))
-    }
-
-    fn sent_id(&self, id: &str) -> SentId {
-        SentId { sender: self.sender.to_owned(), id: id.to_owned() }
-    }
-
-    fn preview(&self) -> Preview {
-        if self.payloads.iter().any(is_ciphertext) {
-            return Preview::Encrypted;
-        }
-
-        let body = self.payload("body", ns::CLIENT).map(Element::text).unwrap_or_default();
-        Preview::Text(body.chars().take(PREVIEW_CHARS).collect())
+impl SentId {
+    fn of(message: &SplitMessage, id: &str) -> SentId {
+        SentId { sender: message.head.sender.to_owned(), id: id.to_owned() }
     }
 }
 
@@ -209,9 +202,11 @@ pub(super) fn count<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     range: Wanted,
     source: &S,
 ) -> Result<Element, S::Damage> {
-    let mut count = UnreadCount::new(after, false);
+    let mut count = UnreadCount::new(after);
     let stop = scan_back(source, range, ROOM_SCAN, |record| {
-        if !query.hides(record) {
+        if query.hides(record) {
+            count.pass(record);
+        } else {
             count.add(record, &query.scanned(record));
         }
         if count.is_done() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

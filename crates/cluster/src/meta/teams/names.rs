@@ -69,8 +69,16 @@ impl Teams {
         let record = self.name_record(account)?;
         match &record.nick {
             Some(nick) if nick.as_str().ends_with(&namesake_suffix(account)) => Some(FullName::from_stored(nick.to_string())),
+            // No nick may mix the directions of writing, so an Arabic namesake has none.
+            None if record.full_name.as_ref().is_some_and(|name| self.is_anothers_nick(name)) => {
+                Some(FullName::from_stored(format!("{}{}", record.full_name.as_ref()?, namesake_suffix(account))))
+            }
             _ => record.full_name.clone(),
         }
+    }
+
+    fn is_anothers_nick(&self, name: &FullName) -> bool {
+        assignable_nick(name.as_str()).is_some_and(|nick| self.names.by_nick.contains_key(&nick))
     }
 
     /// The records of names from `start` on, ascending by account.

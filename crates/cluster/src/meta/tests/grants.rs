@@ -20,6 +20,7 @@ fn of_meta(meta: Meta) {
         access: _,         // each call judges its token, console login or link, and their issuer
         topology: _,       // nodes, not people
         acme: _,
+        closed_reports: _,
         audit_trail: _, // only calls read it
     } = meta;
 }

@@ -326,6 +326,7 @@ fn encode_said(said: &change::Said, level: u32) -> proto::Said {
         skips_history: said.skips_history && Feature::HistoryFilter.exists_at(level),
         names_session: said.names_session && Feature::ArchivedFullJids.exists_at(level),
         feed_only: said.feed_only && Feature::FeedOnlyMessages.exists_at(level),
+        unstored_id: said.unstored_id && Feature::UnstoredIds.exists_at(level),
     }
 }
 
@@ -344,6 +345,7 @@ fn decode_said(said: proto::Said) -> change::Said {
         skips_history: said.skips_history,
         names_session: said.names_session,
         feed_only: said.feed_only,
+        unstored_id: said.unstored_id,
     }
 }
 

@@ -1,6 +1,6 @@
-//! Bans of remote addresses.
+//! Bans of remote addresses, and closed reports.
 
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Jid, Timestamp};
 
 use super::proto;
 use crate::meta::{Ban, UnixSeconds};
@@ -14,4 +14,12 @@ pub(super) fn encode(jid: &BareJid, ban: Option<&Ban>) -> proto::AddressBan {
 pub(super) fn decode<T>(record: proto::AddressBan, make: fn(BareJid, Option<Ban>) -> T) -> T {
     let ban = record.ban.map(|proto::Ban { reason, actor, time }| Ban { reason, actor, time: UnixSeconds(time) });
     make(BareJid::from_stored(&record.jid), ban)
+}
+
+pub(super) fn encode_closing(address: &Jid, until: Option<Timestamp>) -> proto::ClosedReports {
+    proto::ClosedReports { address: address.to_string(), until_ms: until.map(|until| until.0) }
+}
+
+pub(super) fn decode_closing<T>(record: &proto::ClosedReports, make: fn(Jid, Option<Timestamp>) -> T) -> T {
+    make(Jid::from_stored(&record.address), record.until_ms.map(Timestamp))
 }

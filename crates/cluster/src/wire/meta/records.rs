@@ -27,6 +27,7 @@ pub const API_TOKENS: Table = Table { prefix: b"token/", decode: |bytes| decode(
 pub const CONSOLE_LOGINS: Table = Table { prefix: b"console-login/", decode: |bytes| decode(bytes, Change::ConsoleLogin) };
 pub const INVITATIONS: Table = Table { prefix: b"invitation/", decode: |bytes| decode(bytes, Change::AccountInvitation) };
 pub const BANS: Table = Table { prefix: b"ban/", decode: |bytes| decode(bytes, Change::Ban) };
+pub const CLOSED_REPORTS: Table = Table { prefix: b"closed-reports/", decode: |bytes| decode(bytes, Change::ClosedReports) };
 pub const BAN_LISTS: Table = Table { prefix: b"ban-list/", decode: |bytes| decode(bytes, Change::BanList) };
 pub const AUDIT_ROWS: Table = Table { prefix: b"audit/", decode: |bytes| decode(bytes, Change::AuditRow) };
 

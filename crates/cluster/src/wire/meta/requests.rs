@@ -69,6 +69,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         }
         MetaRequest::EditBanList(edit) => To::EditBanList(ban_lists::encode(edit)),
         MetaRequest::Acme(record) => To::Acme(acme::encode(record)),
+        MetaRequest::CloseReports(address, until) => To::CloseReports(bans::encode_closing(address, *until)),
         MetaRequest::Ban(jid, ban) => To::Ban(bans::encode(jid, ban.as_ref())),
         MetaRequest::BackedUp { seconds } => To::BackedUp(seconds.0),
         MetaRequest::Team(request) => teams::encode_request(request),
@@ -156,6 +157,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         }
         From::EditBanList(edit) => MetaRequest::EditBanList(ban_lists::decode(edit)?),
         From::Acme(record) => MetaRequest::Acme(acme::decode(record)),
+        From::CloseReports(record) => bans::decode_closing(&record, MetaRequest::CloseReports),
         From::Ban(ban) => bans::decode(ban, MetaRequest::Ban),
         From::BackedUp(seconds) => MetaRequest::BackedUp { seconds: UnixSeconds(seconds) },
         From::CreateTeam(team) => MetaRequest::Team(TeamRequest::Create(teams::decode_team(team))),

@@ -121,29 +121,35 @@ fn expired_messages_blocked_peers_and_occupants_make_no_chat() {
 }
 
 #[test]
-fn a_full_page_leads_to_the_other_chats_without_their_texts() {
+fn a_full_page_leads_to_each_other_chat_once() {
     let mut inbox = Inbox::new();
+    inbox.file("299", "ann", "earlier", "");
     for number in 0..300 {
         inbox.file(&format!("{number:03}"), "ann", &"&amp;".repeat(200), "");
     }
+    inbox.file("ann", "000", "", &reference("displayed", ns::CHAT_MARKERS, "c2"));
 
     let first = inbox.list(None);
     let second = inbox.list(first.next.as_deref());
-    assert!(first.chats.iter().all(|chat| chat.contains(" 1 true &")));
+    assert_eq!(second.next, None);
 
-    let older = (0..300 - first.chats.len()).map(|number| format!("{number:03}@o 1 false "));
-    assert_eq!((second.chats, second.next), (Vec::from_iter(older), None));
+    let count = |number| [(0, 0), (299, 2)].into_iter().find(|(of, _)| *of == number).map_or(1, |(_, count)| count);
+    let all = (0..300).map(|number| format!("{number:03}@o {} true {}", count(number), "&".repeat(200)));
+    assert_eq!([second.chats, first.chats].concat(), Vec::from_iter(all));
 }
 
 #[test]
 fn the_end_of_a_scan_leads_to_older_chats() {
     let mut inbox = Inbox::new();
     inbox.file("cat", "ann", "long ago", "");
-    for _ in 0..10_000 {
-        inbox.file("bob", "ann", "hi", "");
-    }
+    let chatter = |inbox: &mut Inbox, count| (0..count).for_each(|_| inbox.file("bob", "ann", "hi", ""));
+    chatter(&mut inbox, 10_000);
 
     let first = inbox.list(None);
     assert_eq!(first.chats, ["bob@o 100 false hi"]);
+
+    chatter(&mut inbox, 1);
+    assert_eq!(inbox.list(first.next.as_deref()).chats, ["cat@o 1 true long ago"]);
+    chatter(&mut inbox, 10_000);
     assert_eq!(inbox.list(first.next.as_deref()).chats, ["cat@o 1 false "]);
 }

@@ -54,6 +54,7 @@ pub fn said(historic: bool) -> Said {
         skips_history: true,
         names_session: true,
         feed_only: !historic,
+        unstored_id: !historic,
     }
 }
 

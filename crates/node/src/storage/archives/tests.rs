@@ -83,6 +83,7 @@ async fn reply(archives: &Archives, selection: Selection) -> Result<String, Stan
         is_non_anonymous: false,
         sees_jids: false,
         fetched: None,
+        history: Vec::new(),
         retention: Retention::default(),
         asked: ArchiveRequest::Messages(Box::new(Selection { max: 10, ..selection })),
     };

@@ -1,14 +1,17 @@
 //! Operations on accounts.
 
+use std::ops::Bound;
+
 use clap::Args;
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::request::Search;
-use conclave_cluster::meta::{Actor, ApiRight};
+use conclave_cluster::meta::{Actor, ApiRight, FullName};
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_xmpp::BareJid;
+use conclave_xmpp::archive::searchable;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -22,7 +25,7 @@ use crate::admin::rooms::{Rooms, UserRoomLine};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Exported, LIST_MAX, Operation, Page, Query, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::reply::Cursor;
-use crate::http::api::schema::{AccountName, After, JidPrefix, Password};
+use crate::http::api::schema::{AccountName, After, JidPrefix, NamePart, Password};
 
 #[derive(Serialize, Deserialize, JsonSchema)]
 pub struct Checked {
@@ -117,6 +120,10 @@ pub struct UserList {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<JidPrefix>")]
     pub prefix: Option<String>,
+    /// Also the accounts whose full name contains this text, ignoring case and accents. Requires the permission `names` too
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<NamePart>")]
+    pub or_name: Option<String>,
 }
 
 row!(String in "accounts");
@@ -135,7 +142,22 @@ impl UserList {
 
         let mut jids = node.accounts.after(Some(&cursor), LIST_MAX + 1);
         jids.retain(|jid| prefix.matches(jid.as_str()));
+
+        jids.extend(self.named(node));
+        jids.sort_unstable();
+        jids.dedup();
+        jids.truncate(LIST_MAX + 1);
         jids
+    }
+
+    fn named(&self, node: &Node) -> Vec<BareJid> {
+        let Some(part) = self.or_name.as_deref().map(searchable) else { return Vec::new() };
+        let meta = node.cluster.meta().borrow().clone();
+
+        let records = meta.teams().name_records(Bound::Excluded(BareJid::from_stored(self.after.as_deref().unwrap_or_default())));
+        let matches = |name: &FullName| searchable(name.as_str()).contains(&part);
+        let found = records.filter(|(_, record)| record.full_name.as_ref().is_some_and(matches));
+        found.map(|(jid, _)| jid.clone()).take(LIST_MAX + 1).collect()
     }
 }
 
@@ -260,6 +282,7 @@ pub(crate) fn calls() -> Vec<Call> {
         Call::of::<UserLines>(Verb::Get, "/accounts", ApiRight::Accounts)
             .named("list_accounts", "user list", "List accounts, sorted by JID")
             .gives_as(AccountPage::of, page)
+            .restricts("or_name", ApiRight::Names)
             .fails(&[422]),
         Call::of::<UserAdd>(Verb::Post, "/accounts", ApiRight::Accounts)
             .named("add_account", "user add", "Create an account")

@@ -23,6 +23,9 @@ use crate::sheet::invitees::{self, Invitee, Invitees};
 /// The maximum number of people in one sheet: a tenth of the quota of open invitations.
 const ROWS_MAX: usize = 500;
 
+/// With the rows that are skipped. An old company's export has more former people than present ones.
+const ALL_ROWS_MAX: usize = 10 * ROWS_MAX;
+
 /// How many searches of the directory are under way. Logins keep most of its connections.
 const SEARCHES_MAX: usize = 8;
 
@@ -34,16 +37,20 @@ pub struct InvitationPreview {
     pub rows: Vec<PreviewRow>,
     /// What concerns the whole sheet, such as columns that were not read
     pub warnings: Vec<String>,
+    /// The heading of the column of addresses from which the login names come. Missing if the sheet has login names
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub derived_from: Option<String>,
 }
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
 pub struct PreviewRow {
     /// The line at which the row begins, from 1
     pub line: usize,
-    /// `new` can be invited. `invited` has an open invitation, which a new one would end. `exists` has an account
+    /// `new` can be invited. `invited` has an open invitation, which a new one would end. `exists` has an account.
+    /// `skipped` is a bot, a guest, or a person who has left
     #[schemars(with = "RowStateName")]
     pub state: RowState,
-    /// Why the row is `wrong`
+    /// Why the row is `wrong` or `skipped`
     pub problem: Option<String>,
     /// The bare JID of the account. Null if the row has no valid login name
     pub account: Option<String>,
@@ -64,13 +71,14 @@ pub enum RowState {
     New,
     Invited,
     Exists,
+    Skipped,
     Wrong,
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PreviewInvitations {
-    /// Up to 500 rows with the columns login name, full name, groups and mail. Requires the permissions `groups` and `names` too
+    /// Up to 500 people with the columns login name, full name, groups and mail. Requires the permissions `groups` and `names` too
     #[schemars(with = "CsvText")]
     pub csv: String,
 }
@@ -79,7 +87,7 @@ impl Query for PreviewInvitations {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<InvitationPreview> {
         let node = context.node();
         logins::check_takes_invitations(node)?;
-        let Invitees { rows, ignored } = parse(self.csv).await?;
+        let Invitees { rows, ignored, derived_from } = parse(self.csv).await?;
 
         // A lagging node would miss an open invitation, and the caller would then end a link that was sent.
         let meta = confirmed_meta(node).await?;
@@ -91,21 +99,32 @@ impl Query for PreviewInvitations {
         mark_invited(&mut rows, node);
 
         let warnings = warnings(&rows, &ignored, &meta);
-        Ok(InvitationPreview { rows, warnings })
+        Ok(InvitationPreview { rows, warnings, derived_from })
     }
 }
 
 /// Uses a blocking thread, because thousands of short lines take a while.
 async fn parse(csv: String) -> Result<Invitees, AdminError> {
+    // Each line with a stray quotation mark reads all later ones.
+    if csv.lines().filter(|line| line.contains('"')).count() > ALL_ROWS_MAX {
+        return Err(AdminError::invalid(format!("the sheet has more than {ALL_ROWS_MAX} rows; split it")));
+    }
+
     let parsed = spawn_blocking(move || invitees::parse(&csv)).await;
     let parsed = parsed.map_err(|cause| AdminError::unavailable(cause.to_string()))?;
     let invitees = parsed.map_err(AdminError::invalid)?;
 
-    match invitees.rows.len() {
-        0 => Err(AdminError::invalid("no row follows the header")),
-        1..=ROWS_MAX => Ok(invitees),
-        count => Err(AdminError::invalid(format!("the sheet has {count} rows, but the maximum is {ROWS_MAX}; split it"))),
+    if invitees.rows.is_empty() {
+        return Err(AdminError::invalid("no row follows the header"));
     }
+
+    let present = invitees.rows.iter().filter(|row| !row.content.as_ref().is_ok_and(|invitee| invitee.skipped.is_some()));
+    for (count, max) in [(present.count(), ROWS_MAX), (invitees.rows.len(), ALL_ROWS_MAX)] {
+        if count > max {
+            return Err(AdminError::invalid(format!("the sheet has {count} rows, but the maximum is {max}; split it")));
+        }
+    }
+    Ok(invitees)
 }
 
 impl PreviewRow {
@@ -118,6 +137,14 @@ impl PreviewRow {
     }
 
     fn fill(&mut self, invitee: Invitee, node: &Node, meta: &Meta) -> Result<(), String> {
+        // Such a row has no account, so it collides with no successor of the same name.
+        if let Some(why) = invitee.skipped {
+            self.state = RowState::Skipped;
+            self.problem = Some(why);
+            self.full_name = invitee.full_name.and_then(|name| Some(FullName::parse(&name).ok()?.to_string()));
+            return Ok(());
+        }
+
         let account = node.accounts.account(&invitee.name).map_err(|cause| format!("the login name is invalid: {cause}"))?;
         self.account = Some(account.to_string());
         if meta.accounts().get(&account).is_some() {

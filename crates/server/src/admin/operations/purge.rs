@@ -30,7 +30,7 @@ const RETRACTION_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SenderMessages {
-    /// The sender: romeo or romeo@example.org. It may be deleted, or of another server
+    /// The sender: romeo or romeo@example.org. It may be deleted, or of another server. @example.net means all users of that server
     #[schemars(with = "AccountName")]
     pub account: String,
     /// No messages before this time. An earlier account of the same name would match too

@@ -1,18 +1,22 @@
-//! Lists users' reports of spam, from the archive of the account in `reports_to`.
+//! Lists users' reports of spam, from the archive of the account in `reports_to`, and closes them.
 
+use clap::Args;
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::reports::listing::ReportCursor;
-use conclave_cluster::meta::{Actor, ApiRight};
-use conclave_xmpp::{Element, Feature, Jid, stanza_text};
+use conclave_cluster::meta::{Actor, ApiRight, Meta, MetaRequest};
+use conclave_node::ticks;
+use conclave_xmpp::{Element, Feature, Jid, Timestamp, stanza_text};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::archive::Direction;
 use super::in_time;
-use crate::admin::{AdminContext, AdminError, AdminResult, Query};
+use super::refusals::ask_meta;
+use crate::admin::rooms::Rooms;
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Operation, Query};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{Address, DirectionName};
+use crate::http::api::schema::{Address, DirectionName, Time};
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct ReportPage {
@@ -28,6 +32,9 @@ pub struct ReportLine {
     pub id: String,
     /// When it arrived (RFC 3339)
     pub time: String,
+    /// True if a moderator has closed it
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub closed: bool,
     #[serde(flatten)]
     pub claim: Claim,
 }
@@ -66,6 +73,74 @@ pub struct ReportList {
     /// `forward`, the default, lists the oldest first, and `backward` the newest
     #[schemars(with = "Option<DirectionName>")]
     pub direction: Option<Direction>,
+    /// Leave out the closed reports
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub open: bool,
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Reported {
+    /// The reported address. An account includes its devices, a room its nicks, and a domain all its addresses
+    #[schemars(with = "Address", extend("example" = "tybalt@example.net"))]
+    pub jid: String,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct CloseReports {
+    #[serde(flatten)]
+    pub about: Reported,
+    /// Later reports stay open. The default is now
+    #[schemars(with = "Option<Time>")]
+    pub until: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct ReopenReports(pub Reported);
+
+impl Operation for CloseReports {
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("close the reports about {:?}", self.about.jid))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
+        let now = ticks::wall_clock();
+        let until = self.until.as_deref().map_or(Some(now), Timestamp::parse);
+        let until = until.ok_or_else(|| AdminError::invalid("`until` must be a time such as 2026-01-31T14:05:09Z"))?;
+        self.about.commit(Some(until.min(now)), context).await
+    }
+}
+
+impl Operation for ReopenReports {
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("reopen the reports about {:?}", self.0.jid))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
+        self.0.commit(None, context).await
+    }
+}
+
+impl Reported {
+    async fn commit(&self, until: Option<Timestamp>, context: &AdminContext<'_>) -> AdminResult<Done> {
+        let node = context.node();
+        let address = if self.jid.contains(['@', '.']) {
+            Jid::parse_lenient(&self.jid).map_err(|cause| AdminError::invalid(cause.to_string()))?
+        } else {
+            node.domains().person(&self.jid)?.into()
+        };
+
+        if let Actor::Admin(admin) = context.actor
+            && (address.to_bare().is_same(admin) || address.as_str() == admin.domain())
+        {
+            return Err(AdminError::invalid(format!("{address} includes your own account; ask another admin")));
+        }
+
+        // An older leader could not read the request.
+        node.cluster.meta().borrow().check_level(Feature::SpamCleanup)?;
+        ask_meta(node, MetaRequest::CloseReports(address.clone(), until)).await?;
+        Ok(Done { account: address.to_string() })
+    }
 }
 
 impl Query for ReportList {
@@ -83,10 +158,10 @@ impl Query for ReportList {
         let page = in_time(async { node.hub.export(&account, cursor).await.ok_or_else(failed) }).await?;
 
         let containers = stanza_text::elements(page.xml.as_bytes()).ok();
-        let reports = containers.and_then(|all| all.iter().map(ReportLine::read).collect::<Option<Vec<_>>>());
+        let reports = containers.and_then(|all| all.iter().map(|one| ReportLine::read(one, &meta)).collect::<Option<Vec<_>>>());
         let next = if let Some(ExportCursor::Reports(next)) = page.next { Some(next.id().to_string()) } else { None };
         let mut reports = reports.ok_or_else(|| AdminError::unavailable(failed()))?;
-        reports.retain(|report| !report.is_about(context.actor));
+        reports.retain(|report| !(report.is_about(context.actor) || (self.open && report.closed)));
         Ok(ReportPage { reports, next })
     }
 }
@@ -114,9 +189,11 @@ impl ReportLine {
         Jid::parse_lenient(&self.claim.jid).is_ok_and(|reported| reported.to_bare().is_same(admin))
     }
 
-    fn read(container: &Element) -> Option<ReportLine> {
-        let claim = serde_json::from_str(&container.text()).ok()?;
-        Some(ReportLine { id: container.attribute("id")?.to_owned(), time: container.attribute("time")?.to_owned(), claim })
+    fn read(container: &Element, meta: &Meta) -> Option<ReportLine> {
+        let claim: Claim = serde_json::from_str(&container.text()).ok()?;
+        let time = container.attribute("time")?;
+        let closed = meta.closed_reports().covers(&Jid::from_stored(&claim.jid), Timestamp::parse(time)?);
+        Some(ReportLine { id: container.attribute("id")?.to_owned(), time: time.to_owned(), closed, claim })
     }
 }
 
@@ -139,5 +216,13 @@ pub(crate) fn calls() -> Vec<Call> {
         Call::of::<ReportList>(Verb::Get, "/reports", ApiRight::Reports)
             .named("list_reports", "reports", "List users' reports of spam and abuse")
             .gives_as(ReportPage::shortened, json!({"reports": [report], "next": null})),
+        Call::of::<CloseReports>(Verb::Put, "/reports/closed/{jid}", ApiRight::Reports)
+            .named("close_reports", "reports close", "Close the reports about an address; needs `moderate` too")
+            .gives_nothing()
+            .restricts("jid", ApiRight::Moderate),
+        Call::of::<ReopenReports>(Verb::Delete, "/reports/closed/{jid}", ApiRight::Reports)
+            .named("reopen_reports", "reports reopen", "Undo the closing of this address; needs `moderate` too")
+            .gives_nothing()
+            .restricts("jid", ApiRight::Moderate),
     ]
 }

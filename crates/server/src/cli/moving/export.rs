@@ -84,7 +84,7 @@ fn empty_if_unknown<T>(listed: Result<Vec<T>, CliError>) -> Result<Vec<T>, CliEr
 }
 
 fn export_accounts(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
-    let accounts = listing::all(&asked.node, |after| UserLines(UserList { after, prefix: None }))?;
+    let accounts = listing::all(&asked.node, |after| UserLines(UserList { after, prefix: None, or_name: None }))?;
     in_parallel(progress::bar("exporting accounts", accounts.len() as u64).wrap_iter(accounts.iter()), |line| {
         if line.suspended {
             report.note(Remark::Warning, &line.account, "the account is suspended, which other servers ignore");

@@ -27,7 +27,7 @@ pub struct PurgeArgs {
     /// Search only these rooms [default: all]
     #[arg(value_name = "ROOM")]
     rooms: Vec<String>,
-    /// The account that sent the messages. It may be deleted, or of another server
+    /// The account that sent the messages. It may be deleted, or of another server. @example.net means all users of that server
     #[arg(long, value_name = "JID")]
     sender: String,
     /// No messages before this time: 2h for two hours ago, or 2026-01-31T14:05:09Z. An earlier account of the name would match too
@@ -77,7 +77,9 @@ impl PurgeArgs {
         }
 
         if messages == 0 && !self.sender.contains('@') {
-            complain(&"a sender without @ is a local account, not a nick or a server; `conclave room messages` shows addresses");
+            complain(
+                &"a sender without @ is a local account, not a nick; `conclave room messages` shows addresses. A server is @DOMAIN",
+            );
         }
         Ok(())
     }

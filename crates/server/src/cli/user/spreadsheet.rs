@@ -10,7 +10,7 @@ use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::invitation_preview::{InvitationPreview, PreviewInvitations, PreviewRow, RowState};
 use crate::admin::operations::logins::UserInvite;
 use crate::admin::operations::teams::WhichGroup;
-use crate::admin::{LINE_BYTES_MAX, SocketRequest};
+use crate::admin::{SHEET_BYTES_MAX, SocketRequest};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};
@@ -51,6 +51,11 @@ impl SheetArgs {
         preview.warnings.iter().for_each(|warning| report.note(Remark::Warning, from.display(), warning));
         let saved = SavedLinks::read(&self.out).map_err(|cause| self.unwritable(&cause))?;
         let invitees = self.choose(&preview.rows, &saved, &report);
+        if let Some(heading) = &preview.derived_from {
+            let text = format!("the sheet has no login names, so these come from the column {heading:?}");
+            invitees.iter().for_each(|row| report.note(Remark::Warning, subject(row), &text));
+        }
+
         if self.dry_run || invitees.is_empty() {
             report.count(Kind::Invitations, Fate::New, invitees.len() as u64);
             writeln!(out, "nothing was changed").map_err(CliError::Output)?;
@@ -80,6 +85,7 @@ impl SheetArgs {
                 RowState::Invited if !self.renew => skip(row, &unsaved),
                 RowState::Invited | RowState::New => invitees.push(row),
                 RowState::Exists => skip(row, "the account exists"),
+                RowState::Skipped => skip(row, row.problem.as_deref().unwrap_or_default()),
                 RowState::Wrong => report.refuse(Kind::Invitations, subject(row), row.problem.clone().unwrap_or_default()),
             }
         }
@@ -112,8 +118,8 @@ impl SheetArgs {
 fn preview(from: &Path, node: &WhichNode) -> Result<InvitationPreview, CliError> {
     let unusable = |why: String| CliError::Refused(format!("cannot invite from {}: {why}", from.display()));
     let request = PreviewInvitations { csv: sheet::read(from).map_err(unusable)? };
-    if request.encode().is_ok_and(|line| line.len() > LINE_BYTES_MAX) {
-        return Err(unusable(format!("it does not fit into a request of {LINE_BYTES_MAX} bytes; split it, or remove columns")));
+    if request.encode().is_ok_and(|line| line.len() > SHEET_BYTES_MAX) {
+        return Err(unusable(format!("it does not fit into a request of {SHEET_BYTES_MAX} bytes; split it, or remove columns")));
     }
 
     match obtain(node, &request) {
@@ -124,8 +130,8 @@ fn preview(from: &Path, node: &WhichNode) -> Result<InvitationPreview, CliError>
 
 /// The report sorts the lines as text, so their numbers have one width.
 fn subject(row: &PreviewRow) -> String {
-    match &row.account {
-        Some(account) => format!("line {:3}: {account}", row.line),
+    match row.account.as_ref().or(row.full_name.as_ref()) {
+        Some(name) => format!("line {:3}: {name}", row.line),
         None => format!("line {:3}", row.line),
     }
 }

@@ -11,10 +11,9 @@ use hyper::{HeaderMap, StatusCode};
 use serde_json::Value;
 use tokio::time::timeout;
 
+use super::calls::Call;
 use super::problem::Problem;
-
-/// The size limit of a request body, the same as for a request on the admin socket.
-pub const BODY_BYTES_MAX: usize = crate::admin::LINE_BYTES_MAX;
+use crate::admin::{LINE_BYTES_MAX, SHEET_BYTES_MAX};
 
 /// How long a client may take to send its body.
 const BODY_MAX: Duration = Duration::from_secs(10);
@@ -22,19 +21,20 @@ const BODY_MAX: Duration = Duration::from_secs(10);
 /// How much of a rejected body is read and discarded. Some clients read the response only after sending the whole body.
 const UNREAD_BYTES_MAX: usize = 1024 * 1024;
 
-/// Reads a request's body and parses it as JSON.
-pub async fn read(headers: &HeaderMap, body: &mut Body) -> Result<Value, Problem> {
+/// Reads a request's body and parses it as JSON. Its size limit is that of the same request on the admin socket.
+pub async fn read(call: &Call, headers: &HeaderMap, body: &mut Body) -> Result<Value, Problem> {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     if !kind.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case("application/json") {
         let text = "the body must be JSON, with the header Content-Type: application/json";
         return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
     }
-    let too_long =
-        || Problem::new(StatusCode::PAYLOAD_TOO_LARGE, format!("the body exceeds the limit of {BODY_BYTES_MAX} bytes"));
-    if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
+
+    let bytes_max = if call.id == "preview_invitations" { SHEET_BYTES_MAX } else { LINE_BYTES_MAX };
+    let too_long = || Problem::new(StatusCode::PAYLOAD_TOO_LARGE, format!("the body exceeds the limit of {bytes_max} bytes"));
+    if body.size_hint().lower() > bytes_max as u64 {
         return Err(too_long());
     }
-    match timeout(BODY_MAX, Limited::new(body, BODY_BYTES_MAX).collect()).await {
+    match timeout(BODY_MAX, Limited::new(body, bytes_max).collect()).await {
         Ok(Ok(collected)) => parse(&collected.to_bytes()),
         Ok(Err(cause)) if cause.is::<LengthLimitError>() => Err(too_long()),
         Ok(Err(cause)) => Err(Problem::new(StatusCode::BAD_REQUEST, format!("cannot read the body: {cause}"))),

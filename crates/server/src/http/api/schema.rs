@@ -72,6 +72,7 @@ schemas! {
     Nick = address(), {"example": "Romeo"};
     ReservedNick = address(), {"minLength": 0, "example": "Juliet"};
     After = address(), {"description": "The `next` value of the previous page; omit it for the first page"};
+    NamePart = address(), {"example": "montague"};
     JidPrefix = address(), {"minLength": 0, "description": "Only the JIDs that begin with this text, ignoring case"};
     Password = text(JID_CHARS_MAX), {"format": "password", "example": "correct horse battery"};
     SourceName = one_of(&["password", "ldap", "token"]), {"example": "ldap"};
@@ -80,7 +81,7 @@ schemas! {
     Invitation = text(JID_CHARS_MAX), {"example": "5f1c0a7be2d94e63"};
     /// It may have any character, so that its reader can name the line of a wrong one.
     CsvText = json_schema!({"type": "string"}), {"contentMediaType": "text/csv", "example": "login,full name\nromeo,Romeo Montague"};
-    RowStateName = one_of(&["new", "invited", "exists", "wrong"]), {};
+    RowStateName = one_of(&["new", "invited", "exists", "skipped", "wrong"]), {};
     ReasonText = text(REASON.max()), {"description": "The reason shown to the affected users", "example": "spring cleaning"};
     MessageText = text(BODY_CHARS_MAX), {"example": "The garden closes at ten."};
     RoomSubject = text(SUBJECT.max()), {"minLength": 0};

@@ -100,7 +100,7 @@ async fn handle(
     let received = Instant::now();
     let in_path = percent::path(call.path, head.uri.path())?;
     let bearer = bearer::check(&head.headers, call.access, &api.node.cluster.meta().borrow(), ticks::unix_seconds())?;
-    let in_body = if call.has_body() { Some(body::read(&head.headers, body).await?) } else { None };
+    let in_body = if call.has_body() { Some(body::read(call, &head.headers, body).await?) } else { None };
     let arguments = validate::arguments(call, in_path, percent::query(head.uri.query())?, in_body)?;
     for right in call.further_rights(&arguments) {
         bearer::check(&head.headers, right, &api.node.cluster.meta().borrow(), ticks::unix_seconds())?;

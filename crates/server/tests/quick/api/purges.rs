@@ -134,3 +134,27 @@ fn a_dry_run_shows_the_uploader_and_nothing_records_the_url() {
     api.node.await_said("dry_run=false");
     assert!(!api.node.said().contains(spam.url.rsplit('/').nth(1).unwrap()));
 }
+
+#[test]
+fn a_purge_cleans_the_history_of_a_room_without_an_archive() {
+    let api = Api::start();
+    let run = |words: &str| api.node.admin().run(words).success();
+    run("room create hall enablearchiving=0");
+    run("user add ann");
+
+    let mut spammer = uploader(&api.node);
+    spammer.enter("hall", "Spammer");
+    let mut ann = api.node.bind("ann", "desk");
+    ann.enter("hall", "Ann");
+    ann.say("hall", "innocent");
+    ["pills 1", "pills 2"].into_iter().for_each(|line| spammer.say("hall", line));
+    run("user del user");
+
+    assert!(run("room purge --sender user --since 2h --yes").ends_with("retracted 2 messages\n"));
+    assert_eq!(run("room purge --sender user --since 2h --yes"), "retracted 0 messages\n");
+
+    let mut newcomer = api.node.bind("ann", "phone");
+    let history = newcomer
+        .ask("<presence to='hall@conference.localhost/Ann'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject");
+    assert!(history.contains("innocent") && !history.contains("pills"), "{history}");
+}

@@ -86,3 +86,39 @@ fn an_admin_does_not_see_who_has_reported_it() {
     assert_eq!(reported, ["mal@far.example"]);
     assert_eq!(admin.run("reports").success().lines().count(), 2);
 }
+
+#[test]
+fn closed_reports_leave_the_list_until_they_are_reopened() {
+    let api = Api::start();
+    let admin = api.node.admin();
+    ["bob", "desk"].into_iter().for_each(|name| add_user(&admin, name));
+    admin.run("settings set reports_to desk@localhost").success();
+    let token = api.token("backend", "reports,moderate");
+    let open = || {
+        let page = call(&api.address, &token, "GET /reports?open=true", "").json();
+        Vec::from_iter(page["reports"].as_array().unwrap().iter().map(|report| report["jid"].as_str().unwrap().to_owned()))
+    };
+
+    let mut desk = api.node.bind("desk", "bot");
+    desk.ask("<presence/>", "<presence");
+    let mut bob = api.node.bind("bob", "phone");
+    bob.send(&["a@spam.example", "b@spam.example", "eve@far.example"].map(|jid| block(jid, "")).concat());
+    desk.until("eve@far.example");
+
+    admin.run("reports close spam.example").success();
+    check(&api.address, &api.token("reader", "reports"), ("PUT /reports/closed/eve@far.example", "{}", 403, "moderate"));
+    check(&api.address, &token, ("PUT /reports/closed/eve@far.example", "{}", 204, ""));
+    assert_eq!(admin.run("reports").success(), "");
+    assert_eq!(admin.run("reports --all").success().matches("; closed").count(), 3);
+
+    bob.send(&block("c@spam.example", ""));
+    desk.until("c@spam.example");
+    admin.run("reports reopen eve@far.example").success();
+    assert_eq!(open(), ["eve@far.example", "c@spam.example"]);
+
+    let login = api.console_admin("ann");
+    for own in ["ann@localhost", "localhost"] {
+        let refused = api.ask(&format!("DELETE /v1/reports/closed/{own}"), &[&login], b"").json();
+        assert!(refused["detail"].as_str().unwrap().contains("your own account"), "{refused}");
+    }
+}

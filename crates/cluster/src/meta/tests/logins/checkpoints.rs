@@ -7,7 +7,7 @@ use proptest::collection::vec;
 
 use super::*;
 
-const KINDS: u8 = 19;
+const KINDS: u8 = 20;
 
 /// Every kind succeeds if they come in order.
 fn request(meta: &Meta, kind: u8, choice: u8) -> MetaRequest {
@@ -53,6 +53,7 @@ fn request(meta: &Meta, kind: u8, choice: u8) -> MetaRequest {
         15 => MetaRequest::DeleteApiToken { name },
         16 => ConsoleRequest::Revoke(admin).into(),
         17 => MetaRequest::Ban(account, None),
+        18 => MetaRequest::CloseReports(account.into(), (choice < 2).then_some(Timestamp(choice.into()))),
         _ => TeamRequest::Delete(meta.teams().named(&name).map_or(0, |team| team.id)).into(),
     }
 }

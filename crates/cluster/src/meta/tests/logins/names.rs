@@ -53,7 +53,9 @@ fn no_two_accounts_get_nicks_that_read_alike() {
         site.ask(renaming(&[("admin", first), ("gone", first), ("user", second)])).unwrap();
         assert_eq!(["admin", "gone", "user"].map(|login| nick_of(&site, login)), [Some(first), None, nick]);
         assert_eq!(name_of(&site, "user"), Some(second));
-        assert_eq!(site.0.teams.contact_name(&jid("user")).unwrap().as_str(), nick.unwrap_or(second));
+
+        let label = if first == second { format!("{second} (user)") } else { nick.unwrap_or(second).to_owned() };
+        assert_eq!(site.0.teams.contact_name(&jid("user")).unwrap().as_str(), label);
     }
 }
 

@@ -44,8 +44,7 @@ pub(super) struct Scan<'a> {
 impl<'a> Scan<'a> {
     pub async fn begin(asked: SenderMessages, max: usize, node: &'a Node) -> Result<Scan<'a>, AdminError> {
         node.cluster.meta().borrow().check_level(Feature::MessageCalls)?;
-        // This refuses the address of a room, which as a filter would match everybody.
-        let sender = node.domains().account(&asked.account)?;
+        let sender = parse_sender(&asked.account, node)?;
         let only = asked.room.map(|room| node.domains().room(&room)).transpose()?;
 
         let cursor = asked.cursor.unwrap_or_default();
@@ -160,6 +159,19 @@ impl<'a> Scan<'a> {
         }
         Ok(())
     }
+}
+
+/// An account, or another server as `@example.net`. The address of a room is refused, because as a filter it would match everybody.
+fn parse_sender(text: &str, node: &Node) -> Result<BareJid, AdminError> {
+    let Some(server) = text.strip_prefix('@') else { return node.domains().account(text) };
+    // An older home would find nothing.
+    node.cluster.meta().borrow().check_level(Feature::SpamCleanup)?;
+
+    let server = node.domains().domain(server)?;
+    if !node.hub.service().domains.is_foreign(&server) {
+        return Err(AdminError::invalid(format!("{server} is this server; purge its accounts one by one")));
+    }
+    Ok(server)
 }
 
 async fn existing(room: BareJid, node: &Node) -> Result<BareJid, AdminError> {

@@ -33,7 +33,7 @@ export function roomOrSenderPage(name) {
 function lookUp() {
   ask({
     title: "Look up a sender",
-    fields: field("Address", input("jid", { required: true }), "An account here, or at another server."),
+    fields: field("Address", input("jid", { required: true }), "An account here or at another server, or a whole server as @example.net."),
     verb: "Open",
     submit: async (values) => open(accountJid(text(values, "jid").split("/")[0])),
   });

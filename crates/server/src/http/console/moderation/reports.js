@@ -1,12 +1,13 @@
 // What users have reported from their clients (XEP-0377). All of it is the reporter's claim.
 
-import { get, getPage, hasStatus, path } from "../api.js";
-import { isAtRoom, may } from "../session.js";
-import { showDialog } from "../ui/dialog.js";
+import { call, get, getPage, hasStatus, path } from "../api.js";
+import { isAtRoom, may, session } from "../session.js";
+import { ask, showDialog } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
+import { field, select, text } from "../ui/fields.js";
 import { dateTime, localPart, messageOf } from "../ui/format.js";
-import { loader, pagedList } from "../ui/loader.js";
-import { badge, button, card, empty, itemLink, small } from "../ui/widgets.js";
+import { firstFilledPage, loader, pagedList } from "../ui/loader.js";
+import { badge, button, card, empty, itemLink, row, small } from "../ui/widgets.js";
 import { messageCell, senderCell } from "./message.js";
 
 /** @typedef {{ by: string, id: string }} Reference */
@@ -23,7 +24,7 @@ export function reportsCard() {
     async fetch({ after }) {
       whyOff = "";
       try {
-        return await getPage("/reports", "reports", { direction: "backward", before: after, limit: PAGE_ROWS });
+        return await firstFilledPage(fetchOpen, after);
       } catch (error) {
         if (after || !hasStatus(error, 404)) throw error;
         whyOff = messageOf(error);
@@ -31,9 +32,14 @@ export function reportsCard() {
       }
     },
     cells,
-    whenEmpty: () => (whyOff ? empty("Reports reach console admins only as chat messages", whyOff) : empty("No reports")),
+    whenEmpty: () => (whyOff ? empty("Reports reach console admins only as chat messages", whyOff) : empty("No open reports")),
   });
   return card("Reports, newest first", list.element, button("Refresh", list.restart));
+}
+
+/** @param {string} [before] */
+function fetchOpen(before) {
+  return getPage("/reports", "reports", { open: "true", direction: "backward", before, limit: PAGE_ROWS });
 }
 
 /** @param {Report} report */
@@ -44,8 +50,29 @@ function cells({ time, reporter, jid, reason, text, messages }) {
     reported(jid),
     [badge(reason, "warn"), text && el("p", { class: "message" }, text.replace(/\s+/g, " "))],
     [el("bdi", {}, reporter), small(dateTime(time))],
-    readable.length > 0 && button("Show messages", () => showMessages(readable), { subject: `reported by ${reporter}` }),
+    row(
+      readable.length > 0 && button("Show messages", () => showMessages(readable), { subject: `reported by ${reporter}` }),
+      may("moderate") && button("Close", () => closeReports(jid), { subject: `the reports about ${jid}` }),
+    ),
   ];
+}
+
+/** @param {string} jid */
+function closeReports(jid) {
+  const [bare] = jid.split("/");
+  const domain = bare.slice(bare.indexOf("@") + 1);
+
+  const choices = isAtRoom(jid) ? { [jid]: jid, [bare]: `All in ${localPart(bare)}` } : { [bare]: bare };
+  if (!isAtRoom(jid) && domain !== session.domain) choices[domain] = `All of ${domain}`;
+
+  ask({
+    title: "Close these reports?",
+    text: "They leave this list, and nobody is banned. A new report appears again.",
+    fields: field("All reports about", select("jid", choices)),
+    verb: "Close reports",
+    submit: (values) => call("PUT", path`/reports/closed/${text(values, "jid")}`, {}),
+    done: "The reports are closed.",
+  });
 }
 
 /**
@@ -54,7 +81,7 @@ function cells({ time, reporter, jid, reason, text, messages }) {
  */
 function reported(jid) {
   const [bare] = jid.split("/");
-  if (!bare.includes("@")) return [el("bdi", {}, jid), small("A whole server")];
+  if (!bare.includes("@")) return [itemLink("moderation", `@${bare}`, jid), small("A whole server")];
   return [itemLink("moderation", bare, jid), isAtRoom(jid) && small("Opens the room")];
 }
 

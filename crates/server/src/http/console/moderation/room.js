@@ -7,7 +7,7 @@ import { ask } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
 import { searchBox, text } from "../ui/fields.js";
 import { dateTime, localPart } from "../ui/format.js";
-import { pageOf, pagedList } from "../ui/loader.js";
+import { firstFilledPage, pageOf, pagedList } from "../ui/loader.js";
 import { button, card, empty, heading, row, small } from "../ui/widgets.js";
 import { content, isRetractionNotice, messageCell, senderCell } from "./message.js";
 
@@ -23,8 +23,8 @@ import { content, isRetractionNotice, messageCell, senderCell } from "./message.
  * @property {number | null} until
  */
 
-/** A room's whole log, which is also the API's largest page. */
-const LOG_ENTRIES_MAX = 200;
+/** The API's largest page, which is also a room's whole log. */
+const PAGE_ITEMS_MAX = 200;
 
 /** @param {string} room */
 export function roomModerationPage(room) {
@@ -45,31 +45,40 @@ function messages(room) {
   const contains = searchBox("Text contains", () => list.restart());
   const sender = searchBox("From account", () => list.restart());
 
+  /**
+   * Leaves out retracted messages and their notices. After a purge, they would hide the conversation and the next spammer.
+   * @param {string | undefined} before @param {number} limit
+   */
+  async function fetchMessages(before, limit) {
+    const name = sender.value.trim();
+    const filter = { contains: contains.value, sender: name && accountJid(name) };
+    const search = { ...filter, direction: "backward", before, limit: PAGE_ITEMS_MAX };
+
+    /** @type {{ items: Message[], next?: string | null }} */
+    const { items, next } = await getPage(path`/rooms/${room}/messages`, "messages", search);
+    const left = items.reverse().filter((message) => !message.retracted && !isRetractionNotice(message));
+    return { items: left.slice(0, limit), next: left.length > limit ? left[limit - 1].id : next };
+  }
+
   const list = pagedList({
     columns: ["From", "Message", "Actions"],
-    async fetch({ after, limit }) {
-      const name = sender.value.trim();
-      const search = { contains: contains.value, sender: name && accountJid(name), direction: "backward", before: after, limit };
-      const { items, next } = await getPage(path`/rooms/${room}/messages`, "messages", search);
-      return { items: items.reverse(), next };
-    },
+    fetch: ({ after, limit }) => firstFilledPage((before) => fetchMessages(before, limit), after),
     cells: (message) => messageCells(room, message),
     whenEmpty: () =>
       contains.value || sender.value
         ? empty("No message matches", "Encrypted messages cannot be searched by their text.")
-        : empty("No messages", "Nobody has written here yet, or the room keeps no archive."),
+        : empty("No messages", "Nobody has written here, all is retracted, or the room keeps no archive."),
   });
   return card("Messages, newest first", list.element, contains, sender, button("Refresh", list.restart));
 }
 
 /** @param {string} room @param {Message} message */
 function messageCells(room, message) {
-  const { nick, jid, retracted } = message;
+  const { nick, jid } = message;
   const sender = nick ?? "The room";
-  const mayRetract = may("moderate") && !retracted && !isRetractionNotice(message);
 
   const actions = row(
-    mayRetract && button("Retract", () => retract(room, message), { kind: "danger", subject: `message of ${sender}` }),
+    may("moderate") && button("Retract", () => retract(room, message), { kind: "danger", subject: `message of ${sender}` }),
     jid && may("moderate") && button("Mute", () => mute(room, jid), { subject: jid }),
     jid && may("rooms") && button("Ban", () => ban(room, jid), { subject: jid }),
   );
@@ -94,7 +103,7 @@ function log(room) {
   const list = pagedList({
     columns: ["Account", "Change", "By", "When"],
     async fetch(paging) {
-      const { items } = await getPage(path`/rooms/${room}/moderations`, "moderations", { limit: LOG_ENTRIES_MAX });
+      const { items } = await getPage(path`/rooms/${room}/moderations`, "moderations", { limit: PAGE_ITEMS_MAX });
       return pageOf(items.reverse(), paging);
     },
     /** @param {Moderation} entry */

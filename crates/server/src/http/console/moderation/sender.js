@@ -6,7 +6,7 @@ import { may, session } from "../session.js";
 import { ask, form } from "../ui/dialog.js";
 import { el, fill } from "../ui/dom.js";
 import { field, input, select, text } from "../ui/fields.js";
-import { localPart, number, plural } from "../ui/format.js";
+import { localPart, number, plural, prose } from "../ui/format.js";
 import { loader, pageOf, pagedList } from "../ui/loader.js";
 import { notify, warn } from "../ui/notice.js";
 import { banner, button, card, empty, heading, itemLink, row, small } from "../ui/widgets.js";
@@ -28,11 +28,23 @@ const FAILURES_SHOWN = 5;
 export function senderPage(jid) {
   const mayRead = may("rooms") && may("archive");
 
+  const server = jid.slice(jid.indexOf("@"));
+  const isOfOtherServer = server !== jid && server.toLowerCase() !== `@${session.domain}`;
+  const toServer = isOfOtherServer && [" ", itemLink("moderation", server, "If its whole server spams")];
+
   return [
-    heading(jid, "Stop the sender first, so that no new messages follow. Then clean up."),
-    card("Access", access(jid)),
+    heading(jid, ["Stop the sender first, so that no new messages follow. Then clean up.", toServer]),
+    card("Access", server === jid ? serverAccess(server.slice(1)) : access(jid)),
     card("Messages in rooms", mayRead ? search(jid) : empty("Not shown", "This needs the permissions `rooms` and `archive`.")),
   ];
+}
+
+/**
+ * No token may change that setting, because it decides who gets in.
+ * @param {string} domain
+ */
+function serverAccess(domain) {
+  return el("p", { class: "padded" }, "To refuse the whole server, add ", el("bdi", {}, domain), prose(" to the setting `s2s_deny`."));
 }
 
 /** @param {string} jid */

@@ -29,14 +29,17 @@ export function peoplePage() {
 }
 
 function accountList() {
-  const search = searchBox("Address starts with", () => list.restart());
+  const search = searchBox("Name or address", () => list.restart());
   const list = pagedList({
     columns: ["Account", "Logs in with", "Status", "Actions"],
-    fetch: (paging) => getPage("/accounts", "details", { ...paging, prefix: search.value.trim() }),
+    fetch(paging) {
+      const prefix = search.value.trim();
+      return getPage("/accounts", "details", { ...paging, prefix, or_name: may("names") ? prefix : "" });
+    },
     cells: accountCells,
     whenEmpty: () =>
       search.value
-        ? empty("No account matches", "The search looks at the start of the address.")
+        ? empty("No account matches", "The search looks at the full name, and at the start of the address.")
         : empty("No accounts yet", "Invite people, and they choose their own passwords."),
   });
   return card("Accounts", list.element, search);

@@ -24,13 +24,14 @@ import { linksAsCsv, readSheet } from "./spreadsheet_files.js";
  * @property {number[]} groups
  * @property {Link} [link] Set once this dialog has invited the person.
  */
-/** @typedef {{ rows: Person[], warnings: string[] }} Preview */
+/** @typedef {{ rows: Person[], warnings: string[], derived_from?: string }} Preview */
 
 /** In the order of the table: what needs attention comes first. */
 const STATES = /** @type {const} */ ({
   wrong: { label: "wrong", tone: "bad" },
   invited: { label: "already invited", tone: "warn" },
   new: { label: "to invite", tone: "good" },
+  skipped: { label: "skipped", tone: "plain" },
   exists: { label: "already joined", tone: "plain" },
 });
 
@@ -47,7 +48,8 @@ function chooseFile() {
   const control = input("file", { type: "file", accept: ".csv,.tsv,.txt", required: true });
   const body = form(
     [
-      el("p", {}, prose("The sheet needs a column `login name`. It may have `full name`, `groups` and `mail`.")),
+      el("p", {}, prose("The sheet needs a column `login name` or `mail`. It may have `full name` and `groups`.")),
+      el("p", {}, "The exports of Google Workspace, Entra ID and Slack work as they are."),
       field("CSV file", control, "Up to 500 people. You see all rows before anybody is invited."),
     ],
     [button("Cancel", () => dialog.close()), el("button", { class: "primary" }, "Check rows")],
@@ -65,13 +67,14 @@ function chooseFile() {
 }
 
 /** @param {Preview} preview @param {GroupName[]} groups */
-function showPreview({ rows, warnings }, groups) {
+function showPreview({ rows, warnings, derived_from }, groups) {
   const open = rows.filter(({ state }) => state === "invited").length;
   const progress = el("small", {}, "Wrong rows are left out. You can correct the file, and use it again.");
 
   ask({
     title: `Check ${plural(rows.length, "row")}`,
     fields: [
+      derived_from && banner(`The login names come from the column “${derived_from}”. They cannot be changed later.`, "warn"),
       warnings.map((warning) => banner(sentence(warning), "warn")),
       rowTable(rows, groups),
       open > 0 && checkbox(`Also replace ${plural(open, "open invitation")}. Links that you have sent stop working.`, "renew"),

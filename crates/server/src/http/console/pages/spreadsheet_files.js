@@ -11,8 +11,8 @@
  * @property {number} until
  */
 
-/** The API's limit for the body of a request. */
-const BODY_BYTES_MAX = 64 * 1024;
+/** The API's limit for the body of a request with a sheet. */
+const BODY_BYTES_MAX = 512 * 1024;
 
 /** Even in UTF-16, so many bytes exceed that limit. The rest of a file need not be read. */
 const READ_BYTES_MAX = 2 * BODY_BYTES_MAX;
@@ -37,7 +37,7 @@ export async function readSheet(file) {
 
   const csv = new TextDecoder(encodingOf(bytes)).decode(bytes);
   if (new Blob([JSON.stringify({ csv })]).size > BODY_BYTES_MAX) {
-    throw new Error("The file does not fit into a request of 64 KiB. Split it, or remove columns.");
+    throw new Error("The file does not fit into a request of 512 KiB. Split it, or remove columns.");
   }
   return csv;
 }

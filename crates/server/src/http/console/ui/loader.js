@@ -18,6 +18,9 @@ const RETRY_MS = 2000;
 /** The rows of a list that are fetched and shown at once, however long it is. */
 const PAGE_ROWS = 25;
 
+/** Each is a call. After so many, the user chooses whether to go on. */
+const EMPTY_PAGES_MAX = 20;
+
 /**
  * Shows what `load` returns. During an outage it shows the error in place of old data, and retries.
  * @param {(isNewest: () => boolean) => Promise<Content>} load It must check `isNewest` before it changes other elements.
@@ -83,6 +86,17 @@ export function pagedList({ columns, fetch, cells, whenEmpty }) {
   }
 
   return { element, reload, restart: () => turnTo([]) };
+}
+
+/**
+ * Follows the cursor until a page has items. A filter can leave many pages empty.
+ * @template Item
+ * @param {(after?: string) => Promise<Page<Item>>} fetch @param {string} [after]
+ */
+export async function firstFilledPage(fetch, after) {
+  let page = await fetch(after);
+  for (let count = 1; count < EMPTY_PAGES_MAX && !page.items.length && page.next; count++) page = await fetch(page.next);
+  return page;
 }
 
 /**

@@ -1,0 +1,83 @@
+//! Removes from a text the differences that a search ignores: case, accents, and the width and composition of characters.
+
+use icu_casemap::CaseMapper;
+use icu_properties::CodePointMapData;
+use icu_properties::props::Script;
+use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::char::is_combining_mark;
+
+/// The form in which a search compares texts.
+pub fn searchable(text: &str) -> String {
+    if text.is_ascii() {
+        return text.to_ascii_lowercase();
+    }
+
+    let decomposed: String = text.nfkd().collect();
+    let folded = CaseMapper::new().fold_string(&decomposed);
+
+    let mut base = ' ';
+    let letters = folded.chars().filter(|one| {
+        if is_combining_mark(*one) {
+            return !is_accent(*one, base);
+        }
+        base = *one;
+        true
+    });
+
+    // Without composition, か would be the start of が.
+    letters.map(without_stroke).nfc().collect()
+}
+
+/// Whether writers may omit this mark. In other scripts, such as Japanese, Thai or Devanagari, a mark makes another letter.
+fn is_accent(mark: char, base: char) -> bool {
+    match CodePointMapData::<Script>::new().get(base) {
+        Script::Latin | Script::Greek | Script::Hebrew | Script::Arabic => true,
+        // The marks of stress, and the dots of ё. й and ї are letters of their own.
+        Script::Cyrillic => matches!((base, mark), (_, '\u{300}' | '\u{301}') | ('е', '\u{308}')),
+        _ => false,
+    }
+}
+
+/// Unicode does not decompose these letters. The upper case of the Turkish ı is I, so it has to equal i.
+fn without_stroke(letter: char) -> char {
+    match letter {
+        'ı' => 'i',
+        'ø' => 'o',
+        'ł' => 'l',
+        'đ' => 'd',
+        _ => letter,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn case_and_accents_do_not_matter() {
+        for (one, other) in [
+            ("istanbul", "İstanbul"),
+            ("ışık", "IŞIK"),
+            ("grüße", "GRÜSSE"),
+            ("προσοχή", "ΠΡΟΣΟΧΗ"),
+            ("οδός", "ΟΔΟΣ"),
+            ("cafe", "CAFE\u{301}"),
+            ("lodz", "Łódź"),
+            ("duong", "Đường"),
+            ("елка", "Ёлка"),
+            ("שלום", "שָׁלוֹם"),
+            ("محمد", "مُحَمَّد"),
+            ("abcガ", "ＡＢＣｶﾞ"),
+        ] {
+            assert_eq!(searchable(one), searchable(other));
+        }
+    }
+
+    #[test]
+    fn a_mark_that_makes_another_letter_stays() {
+        for (word, other) in [("かき", "かぎ"), ("มา", "ม้า"), ("कल", "कुल"), ("мои", "мой"), ("하", "한")]
+        {
+            assert!(!searchable(other).contains(&searchable(word)), "{other}");
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Finds out whether a later message has corrected or retracted the hit of a search. A client that pages gets that message too, but
+//! one that searches does not.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use sha1::{Digest, Sha1};
+
+use super::scanned::SplitMessage;
+use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, Wanted, scan};
+
+/// An edit is found if it is among this many records after its message. They take some tens of milliseconds.
+const DISTANCE_MAX: usize = 10_000;
+
+/// What one query reads in all to find edits: twice what it may scan for hits. Hits beyond that stay unchecked.
+const BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// Reading a record costs about as much as this many bytes of its content.
+const RECORD_BYTES: usize = 64;
+
+/// The edits that follow the hits of one page. The hits must come in the order of the archive, or in the reverse.
+#[derive(Default)]
+pub(super) struct LaterEdits {
+    /// The messages that use an id, by that id and their log index.
+    uses: BTreeMap<(SentId, u64), Use>,
+    /// The log indexes for which `uses` reaches far enough.
+    covered: Option<RangeInclusive<u64>>,
+    read_bytes: usize,
+}
+
+/// A hash of an id with its sender and its conversation. Each of them can have a kilobyte.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SentId([u8; 20]);
+
+#[derive(PartialEq, Eq)]
+enum Use {
+    Edit,
+    /// The sender has given the id to another message, which later edits then mean.
+    Repetition,
+}
+
+impl LaterEdits {
+    pub fn has_any<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
+        &mut self,
+        hit: &Q::Record,
+        query: &Q,
+        source: &S,
+    ) -> Result<bool, S::Damage> {
+        self.cover(hit.index(), query, source)?;
+
+        let scanned = query.scanned(hit);
+        let message = SplitMessage::of(&scanned);
+        // The corrections of one message all name the original.
+        let mut ids = message.senders_ids().chain([hit.stanza_id().into()]).chain(message.edited_id.clone());
+
+        let next_use = |id: SentId| self.uses.range((id, hit.index() + 1)..=(id, u64::MAX)).next();
+        Ok(ids.any(|id| next_use(SentId::of(&message, &id)).is_some_and(|(_, next)| *next == Use::Edit)))
+    }
+
+    fn cover<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
+        &mut self,
+        index: u64,
+        query: &Q,
+        source: &S,
+    ) -> Result<(), S::Damage> {
+        if self.covered.as_ref().is_some_and(|covered| covered.contains(&index)) {
+            return Ok(());
+        }
+
+        // Going backward, the records after the last hit are known. Going forward, one scan serves many hits.
+        let before = self.covered.as_ref().map(|covered| *covered.start() + 1).filter(|before| index < *before);
+        let is_first = self.covered.is_none();
+        let max = if before.is_some() || is_first { DISTANCE_MAX } else { 2 * DISTANCE_MAX };
+
+        let mut indexes = vec![index];
+        let wanted = Wanted { after: Some(index), before, ..Wanted::default() };
+        let read_bytes = Cell::new(self.read_bytes);
+        let read = |wanted: &Wanted| {
+            let is_spent = read_bytes.get() >= BYTES_MAX;
+            if is_spent { Ok(MessagePage { messages: Vec::new(), complete: true }) } else { source.page(wanted) }
+        };
+        let note = |record: &Q::Record| {
+            read_bytes.set(read_bytes.get() + RECORD_BYTES + record.bytes());
+            indexes.push(record.index());
+            self.note(record.index(), &SplitMessage::of(&query.scanned(record)));
+        };
+        let is_whole = scan(wanted, max, read, note)?;
+        self.read_bytes = read_bytes.get();
+
+        let last = if is_whole { u64::MAX } else { indexes[indexes.len().saturating_sub(DISTANCE_MAX + 1)] };
+        self.covered = Some(index..=last);
+        Ok(())
+    }
+
+    fn note(&mut self, index: u64, message: &SplitMessage) {
+        if let Some(id) = &message.edited_id {
+            self.uses.insert((SentId::of(message, id), index), Use::Edit);
+        } else if message.is_line() {
+            for id in message.senders_ids() {
+                self.uses.insert((SentId::of(message, &id), index), Use::Repetition);
+            }
+        }
+    }
+}
+
+impl SentId {
+    fn of(message: &SplitMessage, id: &str) -> SentId {
+        // XML has no NUL.
+        let parts = [message.head.conversation, message.head.sender, id];
+        SentId(parts.iter().fold(Sha1::new(), |hash, part| hash.chain_update(part).chain_update([0])).finalize().into())
+    }
+}
