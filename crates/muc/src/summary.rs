@@ -9,6 +9,8 @@ use crate::room::Room;
 /// The notable properties of a room, for operators.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Summary {
+    /// The name for people, if the room has one.
+    pub title: Option<String>,
     /// Whether the room stays when everybody has left.
     pub persistent: bool,
     /// The room's properties besides persistence, such as "locked" or "moderated".
@@ -49,7 +51,8 @@ impl Room {
             ("site-only", config.site_only == Some(true)),
         ];
         let traits = traits.into_iter().filter(|(_, holds)| *holds).map(|(name, _)| name.to_owned()).collect();
-        Summary { persistent: config.persistent, traits }
+        let title = Some(config.name.clone()).filter(|name| !name.is_empty());
+        Summary { title, persistent: config.persistent, traits }
     }
 
     /// The changes that, applied to an empty [`crate::seats::Seats`], reproduce all current seats of the room.

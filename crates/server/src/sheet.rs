@@ -20,6 +20,9 @@ pub(crate) const FULL_NAME: [&str; 2] = ["fullname", "displayname"];
 const FORMULA_ERRORS: [&str; 11] =
     ["#NAME?", "#VALUE!", "#REF!", "#DIV/0!", "#NUM!", "#N/A", "#ERROR!", "#NOM?", "#NOME?", "#NAAM?", "#¿NOMBRE?"];
 
+/// Ends a table that was copied from a chat or from Markdown.
+const CODE_FENCE: &str = "```\n";
+
 /// How many lines are searched for the header. A title takes a few.
 const TITLE_LINES_MAX: usize = 100;
 
@@ -75,7 +78,7 @@ impl Sheet {
         let mut rows = Vec::new();
         while let Some((line, rest)) = lines.next() {
             // Spreadsheets do not quote a password or a number that begins with `#`.
-            if rest.starts_with('\n') || (name == 0 && is_comment(rest)) {
+            if rest.starts_with('\n') || rest.starts_with(CODE_FENCE) || (name == 0 && is_comment(rest)) {
                 continue;
             }
 

@@ -140,6 +140,8 @@ pub struct RoomLine {
     /// The room's other properties, out of `members-only`, `moderated`, `password`, `hidden`, `locked`, `non-anonymous` and
     /// `site-only`.
     pub traits: Vec<String>,
+    /// The name for people, if the room has one.
+    pub title: Option<String>,
 }
 
 /// A room that a search has found.

@@ -90,5 +90,6 @@ fn room_line(room: &Room, now: Timestamp) -> RoomLine {
         detached: room.detached().count() as u64,
         persistent: line.persistent,
         traits: line.traits,
+        title: line.title,
     }
 }

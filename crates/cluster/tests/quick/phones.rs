@@ -5,7 +5,7 @@ use conclave_cluster::home::Directory;
 use conclave_muc::{BackendSettings, OwnDomains, RoomPrefixes};
 use conclave_xmpp::{BareJid, Element, Feature, ns};
 
-use crate::bench::{Bench, admin, configure, finds, item, join, open, request, say, to_room};
+use crate::bench::{Bench, admin, configure, finds, iq, item, join, open, request, say, to_room};
 
 fn woken(outputs: Vec<String>) -> String {
     outputs.iter().filter_map(|output| output.strip_prefix("woken: ")).collect::<Vec<_>>().join(" ")
@@ -63,6 +63,18 @@ fn activity_notices_pause_two_seconds_and_skip_a_member_removed_meanwhile() {
     let time = bench.context.now;
     let later = [1_999, 2_000, 4_000].map(|now| woken(bench.run(|replica, out| replica.tick(now, time, out))));
     assert_eq!(later, ["", "ann@h", ""]);
+}
+
+#[test]
+fn a_moderator_s_retraction_causes_an_activity_notice() {
+    let mut bench = private_group(Bench::new(), true);
+    notified(&mut bench);
+    let time = bench.context.now;
+    bench.run(|replica, out| replica.tick(2_000, time, out));
+
+    let id = bench.kept().last().unwrap().message.stanza_id.clone();
+    let moderate = Element::new("moderate", ns::MODERATE).with("id", &id).with_child(Element::new("retract", ns::RETRACT));
+    assert_eq!(woken(bench.ask_together([("ann", iq("set", "m", moderate))])), "bob@h cat@h");
 }
 
 #[test]

@@ -33,6 +33,15 @@ impl Room {
         self.private_group().is_some() && is_talk(change)
     }
 
+    /// Whether this change alters the count or the preview of absent members. A retraction does, although it wakes nobody.
+    pub fn notifies_members(&self, change: &Change) -> bool {
+        let retracts = match change {
+            Change::Message(said) => said.retracts.is_some(),
+            _ => matches!(change, Change::Retract(_)),
+        };
+        self.private_group().is_some() && (retracts || is_talk(change))
+    }
+
     /// The accounts that hear of talk. The home of each decides whether a phone of theirs is absent.
     pub fn members_to_wake(&self) -> impl Iterator<Item = &BareJid> {
         let affiliates = self.private_group().into_iter().flat_map(|existing| existing.affiliates.iter());

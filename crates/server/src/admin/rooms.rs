@@ -74,6 +74,9 @@ pub struct RoomRow {
     /// Those of these that apply: `members-only`, `moderated`, `password`, `hidden`, `locked`.
     #[schemars(default)]
     pub traits: Vec<String>,
+    /// The option `roomname`. Absent if the room has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub title: Option<String>,
 }
 
 row!(RoomRow.room in "rooms");

@@ -92,6 +92,6 @@ fn older_home(node: &Node, room: &BareJid) -> Option<String> {
 }
 
 fn room_line(line: answer::RoomLine) -> RoomRow {
-    let answer::RoomLine { jid, occupants, detached, persistent, traits } = line;
-    RoomRow { room: jid, occupants, detached, persistent, traits }
+    let answer::RoomLine { jid, occupants, detached, persistent, traits, title } = line;
+    RoomRow { room: jid, occupants, detached, persistent, traits, title }
 }

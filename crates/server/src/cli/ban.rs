@@ -45,6 +45,7 @@ fn describe(ban: &BanLine) -> String {
 
 fn for_people(shown: &BanShown) -> String {
     let mut lines = vec![shown.ban.as_ref().map_or_else(|| format!("{} is not banned", shown.jid), describe)];
+    lines.extend(shown.server_refused_by.iter().map(|setting| format!("the setting `{setting}` shuts out its whole server")));
     lines.extend(shown.lists.iter().map(|list| format!("it is on the list {list}")));
     lines.iter().map(|line| terminal::line(line)).collect()
 }

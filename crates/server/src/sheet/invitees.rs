@@ -100,6 +100,10 @@ impl Columns {
     }
 
     fn why_skipped(&self, record: &Record<'_>) -> Option<String> {
+        if is_sum(record) {
+            return Some("the row is a total".to_owned());
+        }
+
         self.statuses().find_map(|(column, cells)| {
             let text = record.text(column).filter(|text| cells.contains(&text.to_lowercase().as_str()))?;
             Some(format!("the column {:?} says {text}", self.heading(column)))
@@ -159,6 +163,12 @@ fn has_full_names(sheet: &Sheet, header: &Header, column: usize) -> bool {
     2 * rows.iter().filter(|row| row.content == Ok(true)).count() >= rows.len()
 }
 
+/// A spreadsheet's last row often counts the others.
+fn is_sum(record: &Record<'_>) -> bool {
+    let cells = Vec::from_iter((0..record.cells.len()).filter_map(|column| record.text(column)));
+    matches!(cells[..], [label, count] if label.trim_end_matches(':').eq_ignore_ascii_case("total") && count.parse::<u32>().is_ok())
+}
+
 fn local_part(address: &str) -> Result<String, String> {
     let (local, _) = address.split_once('@').ok_or_else(|| format!("{address:?} is no mail address"))?;
     Ok(local.to_owned())
@@ -202,6 +212,7 @@ mod tests {
                 "Name,Email\nAnn Lee,a.lee@b\nCher,c@b\nBob Ray,\nDan Ray,dan",
                 "2 a.lee/Ann Lee/a.lee@b/|3 c/Cher/c@b/|4 the address is missing|5 \"dan\" is no mail address",
             ),
+            ("```csv\nlogin,full name\ntotal,Tom Tal\nTotal,1\n```", "3 total/Tom Tal//|4 the row is a total"),
             ("name,mail\nann,a.lee@b", "2 ann//a.lee@b/"),
             (
                 "First Name [Required],Last Name [Required],Email Address [Required],Status [READ ONLY]\nAnn,Lee,a@b,Active\nB,R,b@b,Suspended",

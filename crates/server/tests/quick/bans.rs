@@ -47,7 +47,7 @@ fn a_ban_covers_rooms_and_accounts_and_lifting_it_restores_the_membership() {
 
 #[test]
 fn calls_can_be_repeated_and_a_wrong_address_names_the_right_tool() {
-    let api = Api::with_settings("admins = ['boss@example.net']\n");
+    let api = Api::with_settings("admins = ['boss@example.net']\ns2s_deny = ['spam.example']\n");
     let token = api.token("guard", "bans");
     let put = |jid: &str| api.ask(&format!("PUT /v1/bans/{jid}"), &[&token, JSON], br#"{"reason": "spam"}"#);
     let get = |rest: &str| api.ask(&format!("GET /v1/bans{rest}"), &[&token], b"").json();
@@ -65,6 +65,8 @@ fn calls_can_be_repeated_and_a_wrong_address_names_the_right_tool() {
         assert_eq!(api.ask("DELETE /v1/bans/a@example.net", &[&token], b"").status, 204);
     }
     assert_eq!(get("/a@example.net"), json!({"jid": "a@example.net", "ban": null, "lists": []}));
+    assert_eq!(get("/a@chat.spam.example")["server_refused_by"], "s2s_deny");
+    api.node.admin().succeeds("ban show a@spam.example", "`s2s_deny` shuts out its whole server");
 
     for (jid, advice) in [
         ("ann@localhost", "user suspend"),

@@ -80,7 +80,7 @@ impl Announcer {
             return;
         }
 
-        let Some(group) = home.shard.room(room).filter(|room| room.wakes_members(change)) else { return };
+        let Some(group) = home.shard.room(room).filter(|room| self.purpose.announces(room, change)) else { return };
         let addresses = match change {
             Change::Message(said) => group.public_addresses(&said.nick),
             Change::Announce(Announcement { from: Some(_), nick: Some(nick), .. }) => group.public_addresses(nick),
@@ -131,6 +131,13 @@ impl Purpose {
             _ if !directory.domains.has_accounts => false,
             Purpose::Push => directory.domains.has_gateway && home.has(Feature::Push),
             Purpose::Notice => directory.has_activity_notices && home.has(Feature::ActivityNotices),
+        }
+    }
+
+    fn announces(self, room: &Room, change: &Change) -> bool {
+        match self {
+            Purpose::Push => room.wakes_members(change),
+            Purpose::Notice => room.notifies_members(change),
         }
     }
 

@@ -53,6 +53,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
                 detached: room.detached,
                 persistent: room.persistent,
                 traits: room.traits.clone(),
+                title: room.title.clone(),
             };
             Some(To::Rooms(proto::Rooms { rooms: rooms.iter().map(room).collect() }))
         }
@@ -127,6 +128,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
                 detached: room.detached,
                 persistent: room.persistent,
                 traits: room.traits,
+                title: room.title,
             };
             Verdict::Rooms(rooms.rooms.into_iter().map(room).collect())
         }

@@ -3,6 +3,7 @@
 use clap::Args;
 use conclave_cluster::meta::{ApiRight, Ban, MetaRequest};
 use conclave_node::{Node, ticks};
+use conclave_xmpp::access::Sanction;
 use conclave_xmpp::{BareJid, Feature, Jid};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,9 @@ pub struct BanShown {
     pub ban: Option<BanLine>,
     /// The entries of `ban_lists` that have the address or its domain
     pub lists: Vec<String>,
+    /// `s2s_deny` or `s2s_allow`, if that setting shuts out the whole server
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server_refused_by: Option<String>,
 }
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -91,7 +95,10 @@ impl Query for BanShow {
 
         let ban = meta.bans().of(&jid).map(|ban| BanLine::of(&jid, ban));
         let lists = meta.ban_lists().matching(&jid).into_iter().map(str::to_owned).collect();
-        Ok(BanShown { jid: jid.to_string(), ban, lists })
+
+        let sanction = context.node().hub.service().sanctions.domains.sanction_of(jid.domain());
+        let setting = sanction.map(|sanction| if sanction == Sanction::DeniedDomain { "s2s_deny" } else { "s2s_allow" });
+        Ok(BanShown { jid: jid.to_string(), ban, lists, server_refused_by: setting.map(str::to_owned) })
     }
 }
 

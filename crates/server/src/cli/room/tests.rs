@@ -20,7 +20,14 @@ struct House(usize);
 fn room(number: usize) -> RoomRow {
     let (persistent, detached) = (number == 0, u64::from(number == 1));
     let traits = if number == 0 { vec!["members-only".to_owned(), "password".to_owned()] } else { Vec::new() };
-    RoomRow { room: format!("r{number:04}@conference.localhost"), occupants: number as u64 + 1, detached, persistent, traits }
+    RoomRow {
+        room: format!("r{number:04}@conference.localhost"),
+        occupants: number as u64 + 1,
+        detached,
+        persistent,
+        traits,
+        title: None,
+    }
 }
 
 impl House {

@@ -21,6 +21,8 @@ const CHANGES: &[Step] = &[
     ("POST /invitations", r#"{"full_name": " "}"#, 422, "1 to 64 characters"),
     ("GET /accounts", "", 200, r#""full_name":"Ann <Lee>""#),
     ("GET /invitations", "", 200, r#""full_name":"Bob <Lee>""#),
+    ("PATCH /rooms/lab", r#"{"options": {"roomname": "The <Lab>"}}"#, 204, ""),
+    ("GET /rooms", "", 200, r#""title":"The <Lab>""#),
     ("GET /names?limit=1", "", 200, r#""next":"ann@localhost""#),
     ("GET /names?after=ann@localhost", "", 200, r#"[{"account":"lee@localhost""#),
     ("DELETE /groups/1/members/ann", "", 200, ""),

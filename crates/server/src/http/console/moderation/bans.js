@@ -29,14 +29,15 @@ export function bansCard() {
  */
 export function banStatus(jid) {
   return loader(async () => {
-    /** @type {{ ban: Ban | null, lists: string[] }} */
-    const { ban, lists } = await get(path`/bans/${jid}`);
+    /** @type {{ ban: Ban | null, lists: string[], server_refused_by?: string }} */
+    const { ban, lists, server_refused_by: setting } = await get(path`/bans/${jid}`);
 
     const status = ban
       ? [row(badge("banned", "bad"), liftButton(jid)), el("div", {}, details(ban))]
       : row(badge("not banned"), button("Ban everywhere", () => banEverywhere(jid), { kind: "danger" }));
     const listed = lists.map((name) => el("p", {}, `The list ${name} silences it in the rooms where it is no member.`));
-    return el("div", { class: "stack padded" }, status, listed);
+    const refused = setting && el("p", {}, `The setting ${setting} shuts out its whole server.`);
+    return el("div", { class: "stack padded" }, status, refused, listed);
   }).element;
 }
 

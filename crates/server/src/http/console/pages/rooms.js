@@ -6,7 +6,7 @@ import { ask } from "../ui/dialog.js";
 import { field, input, optional, searchBox, select, text } from "../ui/fields.js";
 import { localPart, number } from "../ui/format.js";
 import { pagedList } from "../ui/loader.js";
-import { badge, button, card, empty, heading, itemAddress, itemLink, row } from "../ui/widgets.js";
+import { badge, button, card, empty, heading, itemAddress, itemLink, row, small } from "../ui/widgets.js";
 import { PRIVATE_ROOM, roomNameFields } from "./room_actions.js";
 
 const PUBLIC_ROOM = { persistentroom: ["1"], membersonly: ["0"], publicroom: ["1"] };
@@ -22,9 +22,9 @@ export function roomDirectory(section) {
   const list = pagedList({
     columns: ["Room", "Occupants", "Traits"],
     fetch: (paging) => getPage("/rooms", "rooms", { ...paging, prefix: search.value.trim() }),
-    /** @param {{ room: string, occupants: number, persistent: boolean, traits: string[] }} line */
-    cells: ({ room, occupants, persistent, traits }) => [
-      itemLink(section, room, localPart(room)),
+    /** @param {{ room: string, title?: string, occupants: number, persistent: boolean, traits: string[] }} line */
+    cells: ({ room, title, occupants, persistent, traits }) => [
+      [itemLink(section, room, localPart(room)), title && small(title)],
       number(occupants),
       row([persistent ? "persistent" : "temporary", ...traits].map((trait) => badge(trait))),
     ],
