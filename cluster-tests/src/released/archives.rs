@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::runtime::Runtime;
 
 use super::build::workspace;
-use super::{admin, applications, ban_list, certificate, imports, moderation, names, teams};
+use super::{admin, applications, ban_list, certificate, imports, moderation, names, teams, undoing};
 use crate::arena::wait::{START_LIMIT, within};
 use crate::traffic::client::{ClusterClient, SERVICE, is_subject};
 use crate::traffic::phones::http::{FILES_URL, Slot, UPLOAD_SERVICE};
@@ -80,6 +80,7 @@ fn administer(program: &Path, dir: &Path, door: &str) -> Result<(), String> {
     teams::await_shards(program, &node)?;
 
     moderation::furnish(program, &node, door)?;
+    undoing::furnish(program, &node, door)?;
     run(&["user", "lockout", "binder"])?;
     certificate::save_status(program, &node)?;
     ban_list::follow(program, &node).map_err(|error| format!("the ban list: {error}"))?;

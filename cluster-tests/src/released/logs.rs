@@ -10,7 +10,7 @@ use conclave_testkit::mock_backend::{MockBackend, SECRET};
 use tokio::runtime::Runtime;
 
 use super::build::{cargo_in, source, succeed, workspace};
-use super::{applications, imports, moderation, names, teams};
+use super::{applications, imports, moderation, names, teams, undoing};
 use crate::arena::faults::Class;
 use crate::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL, play_all, scenarios};
 use crate::arena::runner::{Order, Programs, run};
@@ -81,8 +81,8 @@ fn of_scenarios(program: &Path) -> Result<Vec<u8>, String> {
     entries_of(&arena)
 }
 
-/// All shards of a single node that imports a room and an account, takes posts, gets a group, and purges spam. A live message
-/// ends the import.
+/// All shards of a single node that imports a room and an account, takes posts, gets a group, purges spam, and uses the trash.
+/// A live message ends the import.
 fn of_imports(program: &Path) -> Result<Vec<u8>, String> {
     let ground = Ground::new(&program.to_string_lossy(), 1).with("CONCLAVE_ARCHIVE_DAYS", "0");
 
@@ -100,6 +100,7 @@ fn of_imports(program: &Path) -> Result<Vec<u8>, String> {
 
     let door = arena.doors().of(1).ok_or("the node has no address")?;
     moderation::furnish(program, &arena.node_dir(1), &door)?;
+    undoing::furnish(program, &arena.node_dir(1), &door)?;
     Runtime::new().map_err(|error| error.to_string())?.block_on(async {
         let (mut visitor, room) = (ClusterClient::must_open(&door, "user", "desk").await, imports::ROOM);
         visitor.enter(room, "Ada").await;

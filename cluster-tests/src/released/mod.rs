@@ -12,6 +12,7 @@ mod logs;
 mod moderation;
 mod names;
 mod teams;
+mod undoing;
 
 pub use build::{NEWEST, build_tested, program, source};
 

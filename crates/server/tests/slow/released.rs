@@ -1,6 +1,7 @@
 //! The data and the backups of released versions still open, and nothing of them is missing: see `../released/README.md`.
 
 mod level_20;
+mod level_21;
 
 use std::fs;
 use std::net::SocketAddr;
@@ -43,6 +44,9 @@ const WITHOUT_GROUPS: &str = "f240349a";
 
 /// This later one had no full names, bans or audit trail yet.
 const WITHOUT_NAMES: &str = "5c0d26c4";
+
+/// This later one had no trash, site-only rooms or imported direct messages yet.
+const WITHOUT_TRASH: &str = "2e358767";
 
 /// This second recording of a release has other data in its accounts, and neither files nor imports.
 const WITH_OTHER_ACCOUNTS: &str = "0381c844-second";
@@ -96,6 +100,9 @@ fn what_released_versions_have_stored_still_opens() {
             check_admin_invitation_and_token(node, is_restored);
             if commit != WITHOUT_NAMES {
                 level_20::check(c2s, node, is_restored);
+            }
+            if ![WITHOUT_NAMES, WITHOUT_TRASH].contains(&commit) {
+                level_21::check(c2s, node);
             }
 
             // This comes last, because it removes a member.
