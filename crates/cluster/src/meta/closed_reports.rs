@@ -19,8 +19,12 @@ pub struct ClosedReports(RedBlackTreeMapSync<Jid, Timestamp>);
 impl ClosedReports {
     /// Whether a report of this time is closed for its address, for that address without its resource, or for its domain.
     pub fn covers(&self, reported: &Jid, time: Timestamp) -> bool {
-        let addresses = [reported.clone(), reported.to_bare().into(), BareJid::from_stored(reported.domain()).into()];
-        addresses.iter().any(|address| self.0.get(address).is_some_and(|until| time <= *until))
+        covering(reported).iter().any(|address| self.0.get(address).is_some_and(|until| time <= *until))
+    }
+
+    /// The narrowest address that covers this one and was closed.
+    pub fn closed_as(&self, reported: &Jid) -> Option<Jid> {
+        covering(reported).into_iter().find(|address| self.0.contains_key(address))
     }
 
     /// A closing never moves back. `None` opens the reports again.
@@ -42,6 +46,10 @@ impl ClosedReports {
             None => _ = self.0.remove_mut(address),
         }
     }
+}
+
+fn covering(reported: &Jid) -> [Jid; 3] {
+    [reported.clone(), reported.to_bare().into(), BareJid::from_stored(reported.domain()).into()]
 }
 
 impl Part for ClosedReports {

@@ -15,10 +15,15 @@ const MAIL: [&str; 4] = ["mailaddress", "emailaddress", "mail", "email"];
 /// Entra ID's login has the form of a mail address. Each person has one, even without a mailbox.
 const PRINCIPAL: [&str; 1] = ["userprincipalname"];
 
-/// For each heading of Slack, Google Workspace or Entra ID, the cells of those who are no present colleagues.
-const NOT_STAFF: [(&str, &[&str]); 3] = [
+/// Entra ID and Microsoft 365 put this into the login of a guest.
+const GUEST_MARK: &str = "#EXT#@";
+
+/// For each heading of Slack, Google Workspace, Entra ID or Microsoft 365, the cells of those who are no present colleagues.
+const NOT_STAFF: [(&str, &[&str]); 5] = [
     ("status", &["deactivated", "bot", "suspended", "archived", "inactive", "disabled", "deleted"]),
+    ("status", &["guest", "single-channel guest", "multi-channel guest"]),
     ("accountenabled", &["false"]),
+    ("blockcredential", &["true"]),
     ("usertype", &["guest"]),
 ];
 
@@ -104,10 +109,13 @@ impl Columns {
             return Some("the row is a total".to_owned());
         }
 
-        self.statuses().find_map(|(column, cells)| {
+        let by_status = self.statuses().find_map(|(column, cells)| {
             let text = record.text(column).filter(|text| cells.contains(&text.to_lowercase().as_str()))?;
             Some(format!("the column {:?} says {text}", self.heading(column)))
-        })
+        });
+
+        let is_guest = record.text(self.name).is_some_and(|login| login.to_uppercase().contains(GUEST_MARK));
+        by_status.or_else(|| is_guest.then(|| "the login is that of a guest".to_owned()))
     }
 
     fn used(&self) -> impl Iterator<Item = usize> {
@@ -157,10 +165,15 @@ fn has_full_names(sheet: &Sheet, header: &Header, column: usize) -> bool {
         return false;
     }
 
-    let has_space = |record: &Record<'_>| Ok(record.text(column).is_some_and(|text| text.contains(' ')));
+    let is_full_name = |record: &Record<'_>| Ok(record.text(column).is_some_and(|text| text.chars().any(is_sign_of_full_name)));
     let sample = Sheet(sheet.0.split_inclusive('\n').take(header.line + SAMPLE_LINES).collect());
-    let rows = sample.rows(header, column, &[], has_space);
+    let rows = sample.rows(header, column, &[], is_full_name);
     2 * rows.iter().filter(|row| row.content == Ok(true)).count() >= rows.len()
+}
+
+/// Chinese, Japanese and Korean names have no space. The ranges are the scripts from kana to Han, and Hangul.
+fn is_sign_of_full_name(one: char) -> bool {
+    matches!(one, ' ' | '\u{3000}'..='\u{9fff}' | '\u{ac00}'..='\u{d7a3}')
 }
 
 /// A spreadsheet's last row often counts the others.
@@ -213,6 +226,12 @@ mod tests {
                 "2 a.lee/Ann Lee/a.lee@b/|3 c/Cher/c@b/|4 the address is missing|5 \"dan\" is no mail address",
             ),
             ("```csv\nlogin,full name\ntotal,Tom Tal\nTotal,1\n```", "3 total/Tom Tal//|4 the row is a total"),
+            ("Name,Email\n山田太郎,yamada@b\n김민수,kim@b", "2 yamada/山田太郎/yamada@b/|3 kim/김민수/kim@b/"),
+            ("username,status\nann,Multi-Channel Guest", "2 the column \"status\" says Multi-Channel Guest"),
+            (
+                "User principal name,Block credential\nal@c,False\nb@c,True\ng_x.org#EXT#@c,False",
+                "2 al///|3 the column \"Block credential\" says True|4 the login is that of a guest",
+            ),
             ("name,mail\nann,a.lee@b", "2 ann//a.lee@b/"),
             (
                 "First Name [Required],Last Name [Required],Email Address [Required],Status [READ ONLY]\nAnn,Lee,a@b,Active\nB,R,b@b,Suspended",

@@ -8,6 +8,9 @@ const READ_MARKERS = "urn:xmpp:mds:displayed:0";
 /** Converse keeps a notice about a message that it lacks as such a hidden message. The archive need not have it. */
 const DANGLING = ["dangling_moderation", "dangling_retraction", "dangling_reaction"];
 
+/** How many messages Converse renders at once. */
+const WINDOW_ROWS = 101;
+
 /** XEP-0490 §4.2. */
 const MARKER_OPTIONS = {
   FORM_TYPE: "http://jabber.org/protocol/pubsub#publish-options",
@@ -25,7 +28,7 @@ export function markWhatIsRead({ api, state }) {
   /** @param {Chat} chat */
   async function mark(chat) {
     const by = chat.occupants ? String(chat.get("jid")) : api.connection.get().authzid;
-    const lines = chat.messages.filter((message) => message.get(`stanza_id ${by}`) && !DANGLING.some((key) => message.get(key)));
+    const lines = chat.messages.filter((message) => message.get(`stanza_id ${by}`) && !isDangling(message));
     const id = lines.at(-1)?.get(`stanza_id ${by}`);
     if (!id || id === chat.get("read_up_to")) return;
 
@@ -65,17 +68,33 @@ export function nameAbsentMembers({ exports, state }) {
   };
 }
 
-/** Converse shows a row for each message that a moderator has removed. After a purge, one row stands for all that follow each other. */
+/**
+ * Converse shows a row for each message that a moderator has removed. After a purge, one row stands for all that follow each other.
+ * Converse also renders only a window of messages, which scrolling moves. The window must count rows, or it could have nothing to scroll.
+ */
 export async function foldRemovals() {
   const element = await customElements.whenDefined("converse-message-history");
   const prototype = /** @type {MessageHistory} */ (element.prototype);
-  const { renderMessage } = prototype;
+  const { render } = prototype;
 
   /** @param {Message} [message] */
-  const isRemoved = (message) => message?.get("moderated") === "retracted" && !message.get("dangling_moderation");
+  const isRemoved = (message) => message?.get("moderated") === "retracted";
 
-  prototype.renderMessage = function (message) {
-    const isRepetition = isRemoved(message) && isRemoved(this.messages[this.messages.indexOf(message) - 1]);
-    return isRepetition ? "" : renderMessage.call(this, message);
+  prototype.render = function () {
+    const all = this.model.messages.filter(() => true);
+    if (!all.some(isRemoved)) return render.call(this);
+
+    const shown = all.filter((message) => !isDangling(message));
+    const rows = shown.filter((message, at) => !(isRemoved(message) && isRemoved(shown[at - 1])));
+
+    // The window keeps its distance from the newest message.
+    const below = all.length - 1 - all.indexOf(this.messages[this.messages.length - 1]);
+    const end = Math.max(rows.length - below, WINDOW_ROWS);
+    return render.call({ messages: rows.slice(end - WINDOW_ROWS, end), renderMessage: this.renderMessage.bind(this) });
   };
+}
+
+/** @param {Message} message */
+function isDangling(message) {
+  return DANGLING.some((key) => message.get(key));
 }

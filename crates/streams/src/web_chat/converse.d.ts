@@ -128,7 +128,10 @@ interface Message extends Model {
 
 /** The element that shows the messages of a chat. */
 interface MessageHistory extends HTMLElement {
+  model: Chat;
+  /** Those of the chat's messages that are in the window. */
   messages: Message[];
+  render(): unknown;
   renderMessage(message: Message): unknown;
 }
 

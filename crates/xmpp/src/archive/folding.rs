@@ -6,6 +6,9 @@ use icu_properties::props::Script;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
+/// These variation selectors only say whether a symbol is drawn as an emoji.
+const EMOJI_STYLES: [char; 2] = ['\u{fe0e}', '\u{fe0f}'];
+
 /// The form in which a search compares texts.
 pub fn searchable(text: &str) -> String {
     if text.is_ascii() {
@@ -25,11 +28,15 @@ pub fn searchable(text: &str) -> String {
     });
 
     // Without composition, か would be the start of が.
-    letters.map(without_stroke).nfc().collect()
+    letters.flat_map(plain_spelling).nfc().collect()
 }
 
 /// Whether writers may omit this mark. In other scripts, such as Japanese, Thai or Devanagari, a mark makes another letter.
 fn is_accent(mark: char, base: char) -> bool {
+    if EMOJI_STYLES.contains(&mark) {
+        return true;
+    }
+
     match CodePointMapData::<Script>::new().get(base) {
         Script::Latin | Script::Greek | Script::Hebrew | Script::Arabic => true,
         // The marks of stress, and the dots of ё. й and ї are letters of their own.
@@ -38,15 +45,20 @@ fn is_accent(mark: char, base: char) -> bool {
     }
 }
 
-/// Unicode does not decompose these letters. The upper case of the Turkish ı is I, so it has to equal i.
-fn without_stroke(letter: char) -> char {
-    match letter {
+/// Unicode does not decompose these characters. The upper case of the Turkish ı is I, so it has to equal i.
+fn plain_spelling(one: char) -> impl Iterator<Item = char> {
+    let first = match one {
         'ı' => 'i',
-        'ø' => 'o',
+        'ø' | 'œ' => 'o',
+        'æ' => 'a',
         'ł' => 'l',
         'đ' => 'd',
-        _ => letter,
-    }
+        // Phones type these for an apostrophe.
+        '’' | '‘' => '\'',
+        _ => one,
+    };
+    let is_ligature = matches!(one, 'œ' | 'æ');
+    std::iter::once(first).chain(is_ligature.then_some('e'))
 }
 
 #[cfg(test)]
@@ -64,6 +76,9 @@ mod tests {
             ("cafe", "CAFE\u{301}"),
             ("lodz", "Łódź"),
             ("duong", "Đường"),
+            ("oeuvre", "Œuvre"),
+            ("don't", "don’t"),
+            ("❤", "❤\u{fe0f}"),
             ("елка", "Ёлка"),
             ("שלום", "שָׁלוֹם"),
             ("محمد", "مُحَمَّد"),

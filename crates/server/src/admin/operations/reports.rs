@@ -125,7 +125,9 @@ impl Reported {
     async fn commit(&self, until: Option<Timestamp>, context: &AdminContext<'_>) -> AdminResult<Done> {
         let node = context.node();
         let address = if self.jid.contains(['@', '.']) {
-            Jid::parse_lenient(&self.jid).map_err(|cause| AdminError::invalid(cause.to_string()))?
+            // A purge names a whole server as `@DOMAIN`.
+            Jid::parse_lenient(self.jid.strip_prefix('@').unwrap_or(&self.jid))
+                .map_err(|cause| AdminError::invalid(cause.to_string()))?
         } else {
             node.domains().person(&self.jid)?.into()
         };
@@ -134,6 +136,11 @@ impl Reported {
             && (address.to_bare().is_same(admin) || address.as_str() == admin.domain())
         {
             return Err(AdminError::invalid(format!("{address} includes your own account; ask another admin")));
+        }
+
+        let closed_as = node.cluster.meta().borrow().closed_reports().closed_as(&address);
+        if let Some(wider) = closed_as.filter(|closed_as| until.is_none() && *closed_as != address) {
+            return Err(AdminError::invalid(format!("the reports about {address} were closed with all of {wider}; reopen that")));
         }
 
         // An older leader could not read the request.

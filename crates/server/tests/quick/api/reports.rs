@@ -105,7 +105,8 @@ fn closed_reports_leave_the_list_until_they_are_reopened() {
     bob.send(&["a@spam.example", "b@spam.example", "eve@far.example"].map(|jid| block(jid, "")).concat());
     desk.until("eve@far.example");
 
-    admin.run("reports close spam.example").success();
+    admin.run("reports close @spam.example").success();
+    admin.fails("reports reopen a@spam.example", "closed with all of spam.example");
     check(&api.address, &api.token("reader", "reports"), ("PUT /reports/closed/eve@far.example", "{}", 403, "moderate"));
     check(&api.address, &token, ("PUT /reports/closed/eve@far.example", "{}", 204, ""));
     assert_eq!(admin.run("reports").success(), "");

@@ -41,3 +41,20 @@ fn a_purge_leaves_one_row_and_an_absent_member_has_a_name() {
     team.run("room purge --sender user2 --since 1h --yes");
     tab.page.until("copies('spam') === 0 && document.querySelectorAll('.retraction').length === 1");
 }
+
+#[test]
+fn the_conversation_before_a_large_purge_stays_in_sight() {
+    let team = Team::start();
+    let mut colleague = team.colleague();
+    let mut tab = team.tab();
+    tab.say("meet at ten");
+    colleague.until("meet at ten");
+
+    (0..120).for_each(|number| colleague.say("hall", &format!("spam {number}")));
+    tab.read("spam 119");
+    team.run("room purge --sender user2 --since 1h --yes");
+    tab.page.until("copies('spam') === 0 && copies('meet at ten') === 1");
+
+    colleague.say("hall", "afterwards");
+    tab.read("afterwards");
+}
