@@ -68,6 +68,10 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_remote_repairs counter
         # HELP conclave_remote_repairs_incomplete Repairs after which the user was told that messages may be missing.
         # TYPE conclave_remote_repairs_incomplete counter
+        # HELP conclave_offline_copies Copies of messages that rooms sent to absent members at other servers.
+        # TYPE conclave_offline_copies counter
+        # HELP conclave_offline_copies_dropped Copies for absent members that were dropped, because too many waited.
+        # TYPE conclave_offline_copies_dropped counter
         # HELP conclave_remote_ghosts Remote sessions that ended because their server no longer had them.
         # TYPE conclave_remote_ghosts counter
         # HELP conclave_remote_removals Seats that remote occupants lost with their session (status 333).
