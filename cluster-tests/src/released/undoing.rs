@@ -10,7 +10,7 @@ use crate::traffic::client::ClusterClient;
 const COMMANDS: [&[&str]; 10] = [
     &["settings", "set", "site_domains", "branch.example"],
     &["room", "create", "canteen", "--owner", "user@localhost"],
-    &["room", "set", "canteen", "siteonly=1"],
+    &["room", "set", "canteen", "siteonly=yes"],
     &["room", "create", "cellar", "--owner", "user@localhost"],
     &["room", "say", "cellar", "Old wine"],
     &["room", "destroy", "cellar"],

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use conclave_testkit::Execute;
+use conclave_testkit::fixtures::files_in;
 
 use crate::common::account::request;
 use crate::common::{CONCLAVE, RawClient};
@@ -45,6 +46,7 @@ fn check_wish_for_copies(node: &Path) {
     let dir = tempfile::tempdir().unwrap();
     CONCLAVE.at(node, &["export"]).arg(dir.path()).execute().success();
 
-    let room = fs::read_to_string(dir.path().join("rooms/study.xml")).unwrap();
+    let mut rooms = files_in(&dir.path().join("rooms")).into_iter().map(|file| fs::read_to_string(file).unwrap());
+    let room = rooms.find(|room| room.contains("study@conference.localhost")).unwrap();
     assert!(room.contains("<offline-copies"), "{room}");
 }
