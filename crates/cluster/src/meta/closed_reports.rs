@@ -73,6 +73,8 @@ impl Part for ClosedReports {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
     use crate::meta::tests::{ask, cluster_of};
     use crate::meta::{Meta, MetaRequest};
@@ -98,6 +100,21 @@ mod tests {
             assert_eq!([5, 6].map(|time| is_closed(&meta, reported, time)), [true, false], "{reported}");
         }
         assert!(["room@c", "room@c/Ann", "ann@far", "undone"].iter().all(|reported| !is_closed(&meta, reported, 1)));
+    }
+
+    #[test]
+    fn addresses_of_any_length_fit_the_keys_of_the_state_store() {
+        let mut meta = cluster_of(1);
+        let addresses = ["a", "b"].map(|resource| format!("{}@spam/{resource}", "x".repeat(1023)));
+        for address in &addresses {
+            close(&mut meta, address, Some(5));
+        }
+
+        let records = BTreeMap::from_iter(meta.records());
+        assert!(records.keys().all(|key| key.len() <= 1024));
+
+        let meta = Meta::read(&Vec::from_iter(records)).unwrap();
+        assert!(addresses.iter().all(|address| is_closed(&meta, address, 5)));
     }
 
     #[test]

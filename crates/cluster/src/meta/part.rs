@@ -4,11 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Jid};
+use sha2::{Digest, Sha256};
 
 use super::{Acme, MetaChange, NewCluster, ServiceSettings, TeamId, TopologyHead};
 use crate::shard::stored::StoredPair;
 use crate::wire::meta::records;
 pub(super) use crate::wire::meta::records::Table;
+
+/// The state store's limit. A JID can be three times as long.
+const KEY_BYTES_MAX: usize = 1024;
 
 /// `store` and `restore` name every field of their part, without `..`. So a new field does not compile until both handle it.
 pub(super) trait Part {
@@ -55,9 +59,14 @@ pub(super) struct Records<'a> {
 }
 
 impl<'a> Records<'a> {
-    /// Writes the record that `change` creates.
+    /// Writes the record that `change` creates. A key that is too long becomes a zero byte and its hash: no name contains that byte.
     pub fn put(&mut self, table: &Table, key: impl AsRef<[u8]>, change: &MetaChange) {
-        self.pairs.push(([table.prefix, key.as_ref()].concat(), records::encode(change)));
+        let mut stored_key = [table.prefix, key.as_ref()].concat();
+        if stored_key.len() > KEY_BYTES_MAX {
+            stored_key = [table.prefix, b"\0", &Sha256::digest(key)].concat();
+        }
+
+        self.pairs.push((stored_key, records::encode(change)));
     }
 
     /// The keys of a large table that the part must look up: `all`, or only the changed ones.
