@@ -14,6 +14,7 @@ from ..xmpp import Client
 WISH = "{http://tigase.org/protocol/muc}offline"
 # The most that a room takes.
 WISHES_MAX = 100
+INVITATION_ID = "invitation"
 
 
 async def wish(member: Client, room: str) -> None:
@@ -28,7 +29,8 @@ async def wish(member: Client, room: str) -> None:
 
 async def invite(owner: Client, room: str, member: Client) -> None:
     address = member.jid.partition("/")[0]
-    owner.send(f"<message to='{room}'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='{address}'/></x></message>")
+    invitation = f"<x xmlns='http://jabber.org/protocol/muc#user'><invite to='{address}'/></x>"
+    owner.send(f"<message to='{room}' id='{INVITATION_ID}'>{invitation}</message>")
     await member.expect(f"the invitation of {address}", lambda got: got.findall(".//{*}invite"))
 
 
@@ -93,8 +95,9 @@ async def run(setup: Setup, lab: Lab) -> None:
     await until("two rounds of copies", lambda: copies() >= before + 2 * WISHES_MAX)
     talk.cancel()
 
-    # Prosody answers each copy with an error, which is no returned invitation.
+    # Prosody answers each copy with an error, which is no returned invitation. It can also return a real one: after the crash,
+    # the new gateway repeats unconfirmed stanzas.
     await cluster.say(room, "the end")
     await owner.hear("the end")
-    errors = [shown(got) for got in owner.unread if got.get("type") == "error"]
+    errors = [shown(got) for got in owner.unread if got.get("type") == "error" and got.get("id") != INVITATION_ID]
     assert not errors, errors
