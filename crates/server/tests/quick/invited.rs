@@ -4,6 +4,7 @@ use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
 use conclave_testkit::within;
 
 use crate::common::account::{registration, request};
+use crate::common::conversations::add_user;
 use crate::common::invitations::{command, present};
 use crate::common::{DevServer, LIMIT, between};
 
@@ -96,13 +97,18 @@ fn the_invite_token_of_a_suspended_or_deleted_account_admits_nobody_to_a_room() 
     let issued = between(&server.bind("user", "desk").ask(request, "</iq>"), "<token", "</token>");
     let (_, token) = issued.split_once('>').unwrap();
 
-    let mut stranger = server.bind("user2", "desk");
+    // Each attempt takes a new account, because the token would refuse a removed member anyway.
+    let mut attempts = 0;
     let mut becomes_member = || {
+        attempts += 1;
+        let name = format!("stranger{attempts}");
+        add_user(&server.dev.admin(1), &name);
+
         let x = format!("<x xmlns='http://jabber.org/protocol/muc'><password>{token}</password></x>");
-        let joined = stranger.ask(&format!("<presence to='vault@conference.localhost/Two'>{x}</presence>"), "<subject");
-        stranger.ask("<presence type='unavailable' to='vault@conference.localhost/Two'/>", "</presence>");
-        server.dev.on(1, &["room", "affiliate", "vault", "user2@localhost", "none"]);
-        joined.contains("affiliation='member'")
+        let join = format!("<presence to='vault@conference.localhost/{name}'>{x}</presence>");
+        let joined = server.bind(&name, "desk").ask(&join, "<subject");
+        let own = joined.split("<presence").find(|presence| presence.contains("code='110'")).unwrap();
+        own.contains("affiliation='member'")
     };
 
     // The room's home learns of each change a moment after the command has ended.
