@@ -79,10 +79,8 @@ fn read(view: &SegmentsSnapshot, owner: u64, hits: &[Hit]) -> io::Result<Vec<Rec
     let mut records = Vec::with_capacity(hits.len());
     for same_segment in hits.chunk_by(|one, next| one.segment == next.segment) {
         let segment = &view.segments[same_segment[0].segment];
-        let file = File::open(&segment.path)?;
-        for hit in same_segment {
-            records.push(segment.read(&file, owner, &hit.entry)?);
-        }
+        let entries = Vec::from_iter(same_segment.iter().map(|hit| hit.entry));
+        records.extend(segment.read_all(&File::open(&segment.path)?, owner, &entries)?);
     }
     Ok(records)
 }

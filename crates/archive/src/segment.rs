@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::RwLock;
 
 use crate::damage::Damage;
-use crate::disk::File;
+use crate::disk::{BLOCK_BYTES, File};
 use crate::index::live::Live;
 use crate::index::stored::Stored;
 use crate::index::{IndexEntry, OwnerEntries, SegmentSummary};
@@ -15,6 +15,9 @@ use crate::{Position, Record, RecordQuery, SegmentInfo, names};
 
 /// How many bytes of a record's body are read together with its header. Most messages fit, and so need only one read.
 const FIRST_READ_BYTES: usize = 1024;
+
+/// How many records share one read, which then has about 128 KiB at most.
+const NEIGHBOURS_MAX: usize = 32;
 
 const NOT_AS_INDEXED: &str = "the record at this offset does not match the index";
 
@@ -184,20 +187,48 @@ impl ArchiveSegment {
 
     /// Reads and verifies the record that an index entry points to.
     pub fn read(&self, file: &File, owner: u64, entry: &IndexEntry) -> io::Result<Record> {
+        let start = file.read(u64::from(entry.offset), HEAD_BYTES + FIRST_READ_BYTES)?;
+        self.complete(file, owner, entry, &start)
+    }
+
+    /// The same for several entries, in the order of the file. Neighbours share one read.
+    pub fn read_all(&self, file: &File, owner: u64, entries: &[IndexEntry]) -> io::Result<Vec<Record>> {
+        let mut records = Vec::with_capacity(entries.len());
+
+        for neighbours in entries.chunk_by(are_neighbours).flat_map(|run| run.chunks(NEIGHBOURS_MAX)) {
+            let first = neighbours[0].offset;
+            let span = neighbours[neighbours.len() - 1].offset - first;
+            let bytes = file.read(u64::from(first), span as usize + HEAD_BYTES + FIRST_READ_BYTES)?;
+
+            for entry in neighbours {
+                let start = bytes.get((entry.offset - first) as usize..).unwrap_or_default();
+                records.push(self.complete(file, owner, entry, start)?);
+            }
+        }
+        Ok(records)
+    }
+
+    /// `start` has bytes of the file from the entry's offset on. Reads the rest of the record, and verifies it.
+    fn complete(&self, file: &File, owner: u64, entry: &IndexEntry, start: &[u8]) -> io::Result<Record> {
         let offset = u64::from(entry.offset);
         let damage = |what: &str| Damage::new(&self.path, offset, what);
-        let mut body = file.read(offset, HEAD_BYTES + FIRST_READ_BYTES)?;
-        let head = RecordHeader::read(&body, self.first, offset).map_err(damage)?;
-        body.drain(..HEAD_BYTES);
+        let head = RecordHeader::read(start, self.first, offset).map_err(damage)?;
+
         let length = head.length as usize;
+        let mut body = start[HEAD_BYTES..start.len().min(HEAD_BYTES + length)].to_vec();
         if length > body.len() {
             body.extend(file.read(offset + (HEAD_BYTES + body.len()) as u64, length - body.len())?);
         }
-        body.truncate(length);
+
         head.check(&body).map_err(damage)?;
         if (head.owner, head.position()) != (owner, entry.position()) {
             return Err(damage(NOT_AS_INDEXED).into());
         }
         Ok(head.with(body))
     }
+}
+
+/// No whole block lies between neighbours. So their common read meets no bad block that their own reads would miss.
+fn are_neighbours(one: &IndexEntry, next: &IndexEntry) -> bool {
+    next.offset.checked_sub(one.offset).is_some_and(|distance| u64::from(distance) <= BLOCK_BYTES)
 }

@@ -348,3 +348,22 @@ fn a_quiet_room_takes_no_more_reads_in_a_larger_archive() {
     });
     assert_eq!(reads[0], reads[1]);
 }
+
+#[test]
+fn neighbours_in_a_segment_share_reads() {
+    let dir = temp_dir();
+    let mut archive = Archive::open_with(dir.path(), 1 << 20).unwrap();
+    let sized = |index, owner, bytes| Record { index, owner, body: vec![index as u8; bytes], ..record(0) };
+
+    // The second half of the room's records lies behind a long record of another room. Its last one needs a further read.
+    let first_half = Vec::from_iter((1..=20).map(|index| sized(index, 1, 300)));
+    let second_half = Vec::from_iter((22..=41).map(|index| sized(index, 1, if index < 41 { 3000 } else { 9000 })));
+    feed(&mut archive, &first_half);
+    feed(&mut archive, &[sized(21, 2, 5000)]);
+    feed(&mut archive, &second_half);
+    archive.sync().unwrap();
+
+    crate::take_reads();
+    assert_eq!(page(&archive, &all(1)).unwrap().records, [first_half, second_half].concat());
+    assert_eq!(crate::take_reads(), 3);
+}

@@ -24,7 +24,7 @@ pub use request::{ArchiveRequest, InvalidQuery, PagePosition, SEARCH_FIELDS, Sel
 pub use scanned::ScannedMessage;
 pub use search::{Words, contains_phrase};
 use source::Retained;
-pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted, scan};
+pub use source::{Extent, InMemory, LazyPage, MessagePage, MessageSource, Retention, Wanted, scan};
 
 /// Every stanza id begins with its log index, in this many hexadecimal digits.
 const PLACE_DIGITS: usize = 16;

@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 
 use super::scanned::{Preview, SplitMessage};
 use super::source::SCANNED_AT_ONCE;
-use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, PLACE_DIGITS, ScannedMessage, Wanted, place_of};
+use super::{ArchiveQuery, ArchiveRecord, LazyPage, MessageSource, PLACE_DIGITS, ScannedMessage, Wanted, place_of};
 use crate::content::ContentKind;
 use crate::{Element, ns};
 
@@ -227,21 +227,24 @@ pub fn scan_back<S: MessageSource>(
 ) -> Result<Option<u64>, S::Damage> {
     let mut wanted = Wanted { newest: true, max: FIRST_READ, ..range };
     loop {
-        let MessagePage { messages, complete } = source.page(&wanted)?;
-        for (older, record) in messages.iter().enumerate().rev() {
+        let asked = wanted;
+        let LazyPage { messages, complete } = source.lazy_page(&asked)?;
+        assert!(complete || messages.len() > 0, "an incomplete page has a message");
+
+        for (older, record) in messages.enumerate().rev() {
+            let record = record?;
             left.records = left.records.saturating_sub(1);
             left.bytes = left.bytes.saturating_sub(record.bytes());
 
-            if visit(record).is_break() || left.records == 0 || left.bytes == 0 {
+            if visit(&record).is_break() || left.records == 0 || left.bytes == 0 {
                 return Ok((older > 0 || !complete).then(|| record.index()));
             }
+            wanted.before = Some(record.index());
         }
         if complete {
             return Ok(None);
         }
 
-        assert!(!messages.is_empty(), "an incomplete page has a message");
-        wanted.pass(&messages);
         wanted.max = left.records.min(SCANNED_AT_ONCE);
     }
 }

@@ -7,7 +7,7 @@ use conclave_cluster::wire::Undecodable;
 use conclave_cluster::wire::archive::{AccountRecord, decode, decode_of_account};
 use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted, feed_only_archive};
 use conclave_muc::effect::GroupchatMessage;
-use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
+use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, LazyPage};
 use conclave_xmpp::stamp::TIES_MAX;
 use conclave_xmpp::{BareJid, Fragment, Timestamp};
 
@@ -107,6 +107,14 @@ where
     type Damage = Unreadable;
 
     fn page(&self, wanted: &Wanted) -> Result<MessagePage<Self::Record>, Unreadable> {
+        let LazyPage { messages, complete } = self.lazy_page(wanted)?;
+        Ok(MessagePage { messages: messages.collect::<Result<_, _>>()?, complete })
+    }
+
+    fn lazy_page(
+        &self,
+        wanted: &Wanted,
+    ) -> Result<LazyPage<impl DoubleEndedIterator<Item = Result<Self::Record, Unreadable>> + ExactSizeIterator>, Unreadable> {
         let query = RecordQuery {
             owner: self.archive,
             after: wanted.after.map(|index| (index, u32::MAX)),
@@ -117,8 +125,7 @@ where
             max: wanted.max,
         };
         let page = self.reader.page(&query).map_err(Unreadable::File)?;
-        let messages = page.records.iter().map(|record| self.read(record)).collect::<Result<_, _>>()?;
-        Ok(MessagePage { messages, complete: page.complete })
+        Ok(LazyPage { messages: page.records.into_iter().map(|record| self.read(&record)), complete: page.complete })
     }
 
     fn at(&self, index: u64) -> Result<Option<Self::Record>, Unreadable> {
