@@ -213,12 +213,6 @@ impl Connection {
                     self.acknowledge();
                     continue;
                 }
-                Woken::Silence(Measure::Ask) => {
-                    if let Some(OpenSession { requests, outflow, .. }) = &mut self.session {
-                        outflow.ask(requests.handle().outbound(), self.stream.framing());
-                    }
-                    continue;
-                }
                 Woken::Silence(Measure::Ping) => {
                     self.ping();
                     continue;
@@ -272,7 +266,7 @@ impl Connection {
                 None => stranger_ended(shutdown, deadline).await,
             }
         };
-        let silent = self.session.as_ref().map(|session| self.next_measure(session));
+        let silent = self.session.as_ref().map(|_| self.silence.next(self.terms.blank_after, self.terms.pings));
         let silence = async {
             let Some((until, measure)) = silent else { return pending().await };
             if silence_timer.deadline() != until {
@@ -315,14 +309,6 @@ impl Connection {
             managed.ahead.count(*bytes);
         }
         Ok(woken)
-    }
-
-    fn next_measure(&self, session: &OpenSession) -> (Instant, Measure) {
-        let (until, measure) = self.silence.next(self.terms.blank_after, self.terms.pings);
-        match session.outflow.ask_at(session.handle().outbound()) {
-            Some(ask_at) if ask_at < until => (ask_at, Measure::Ask),
-            _ => (until, measure),
-        }
     }
 
     /// Executes the actions of the XMPP `Stream` in order. Stops early if an action has to wait or the connection ends.

@@ -281,11 +281,6 @@ impl Backlog {
         }
     }
 
-    /// Whether the client is active (XEP-0352).
-    pub fn is_active(&self) -> bool {
-        self.held_back.is_none()
-    }
-
     /// Starts counting for stream management, from the next stanza that is written.
     pub fn begin_counting(&mut self) {
         self.uncounted += self.before;

@@ -21,9 +21,6 @@ const ROOMS_PER_PERSON: u16 = 5;
 /// The mean in a schedule.
 const MEMBERS_PER_ROOM: u16 = 6;
 
-/// Long enough for a server to ask its quiet clients for an acknowledgement.
-const SILENCE: Duration = Duration::from_secs(35);
-
 #[derive(Args)]
 pub struct SessionCost {
     /// The number of people. Each has two sessions, 20 contacts and five rooms
@@ -50,7 +47,7 @@ impl SessionCost {
         let day = Day { people, rooms, servers, against, ..Day::default() };
 
         let talk = day.period(0);
-        let silence = Period { rate: 0, start: talk.end, window_start: talk.end, end: talk.end + SILENCE };
+        let silence = Period { rate: 0, start: talk.end, window_start: talk.end, end: talk.end + QUIET };
         let schedule = Schedule::new(&day, &[talk, silence]);
         let sessions = schedule.devices.len();
         require_connections(sessions)?;

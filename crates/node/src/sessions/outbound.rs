@@ -248,31 +248,6 @@ mod tests {
         }]);
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_quiet_session_is_asked_once_for_its_last_stanzas_unless_it_is_inactive() {
-        let (outbound, mut outflow) = (Outbound::new(Amount { bytes: 9999, stanzas: 999 }, 3), Outflow::default());
-        outflow.begin_counting(&outbound);
-        let send = async |outflow: &mut Outflow| {
-            outbound.push(None, Outgoing::Copy("<presence/>".into()), TIME).unwrap();
-            written(&outbound, outflow).await
-        };
-
-        assert!(send(&mut outflow).await.contains("<r "));
-        assert_eq!(send(&mut outflow).await, "<presence/>");
-        assert_eq!(outflow.ask_at(&outbound), None, "the first request is unanswered");
-        outflow.answered();
-        assert_eq!(outflow.ask_at(&outbound), Some(tokio::time::Instant::now() + Duration::from_secs(30)));
-
-        outbound.with(|backlog| backlog.set_active(false));
-        assert_eq!(outflow.ask_at(&outbound), None);
-        outbound.with(|backlog| backlog.set_active(true));
-
-        outflow.ask(&outbound, Framing::Stream);
-        assert!(written(&outbound, &mut outflow).await.starts_with("<r "));
-        outflow.answered();
-        assert_eq!(outflow.ask_at(&outbound), None);
-    }
-
     #[tokio::test]
     async fn nothing_is_written_after_another_node_has_the_snapshot() {
         let (outbound, mut outflow) = (Outbound::new(LIMITS, 3), Outflow::default());

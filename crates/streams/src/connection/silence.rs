@@ -50,10 +50,9 @@ impl Pings {
     }
 }
 
-/// What the server does next about a silent client: request an acknowledgement, send a keepalive or a ping, or drop the connection.
+/// What the server does next about a silent client: send a keepalive, send a ping, or drop the connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Measure {
-    Ask,
     Blank,
     Ping,
     GiveUp,

@@ -21,12 +21,8 @@ const ASK_AT: usize = 256;
 const ASK_AT_ONE_IN: usize = 16;
 
 /// Under light traffic, the server requests an acknowledgement at this interval, so that few stanzas stay unacknowledged. The
-/// request is appended to a batch of stanzas.
+/// request is always appended to a batch of stanzas, and never sent in a packet of its own.
 const ASK_AFTER: Duration = Duration::from_secs(5);
-
-/// If no further batch comes, the server requests an acknowledgement after this time, in a packet of its own. Until the answer,
-/// both the node and its standby keep the last stanzas.
-const ASK_QUIET_AFTER: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]
 pub struct Outflow {
@@ -55,18 +51,6 @@ impl Outflow {
     /// Records that the client has sent an acknowledgement (XEP-0198).
     pub fn answered(&mut self) {
         self.awaits_answer = false;
-    }
-
-    /// When to [`ask`](Self::ask) a quiet session. An inactive client is left alone, because the request would wake its phone.
-    pub fn ask_at(&self, outbound: &Outbound) -> Option<Instant> {
-        let is_needed = self.unasked.stanzas > 0 && !self.awaits_answer && outbound.queue().backlog.is_active();
-        Some(self.asked_at.filter(|_| is_needed)? + ASK_QUIET_AFTER)
-    }
-
-    /// Queues a request for an acknowledgement.
-    pub fn ask(&mut self, outbound: &Outbound, framing: Framing) {
-        self.push(outbound, framing.element(management::REQUEST.to_vec()).into());
-        self.note_request();
     }
 
     pub fn is_ready(&self, outbound: &Outbound) -> bool {
@@ -119,14 +103,8 @@ impl Outflow {
         let is_due = || !self.awaits_answer && self.asked_at.is_none_or(|at| at.elapsed() >= ASK_AFTER);
         let asks = is_urgent || is_much || (self.unasked.stanzas > 0 && is_due());
         if asks {
-            self.note_request();
+            (self.asked_at, self.awaits_answer, self.unasked) = (Some(Instant::now()), true, Amount::default());
         }
         asks
-    }
-
-    fn note_request(&mut self) {
-        self.asked_at = Some(Instant::now());
-        self.awaits_answer = true;
-        self.unasked = Amount::default();
     }
 }
