@@ -9,12 +9,12 @@ mod with_history;
 
 use std::sync::Arc;
 
-use conclave_xmpp::archive::{self, ArchiveQuery, ScannedMessage};
+use conclave_xmpp::archive::{self, ArchiveQuery, ArchiveRecord};
 pub use conclave_xmpp::archive::{
     ArchiveRequest, Extent, InMemory, MessagePage, MessageSource, PagePosition, Retention, Selection, Wanted,
 };
 use conclave_xmpp::content::classify;
-use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, Nick, ns};
+use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, ns};
 
 use crate::moving;
 use crate::render::occupant_id;
@@ -103,24 +103,12 @@ impl ArchiveQuery for Query {
             && selection.contains.as_deref().is_none_or(|text| archive::contains_phrase(&kept.message.content, text))
     }
 
-    fn hides(&self, kept: &ArchivedMessage) -> bool {
-        self.fetched != Some(kept.index) && feed_only::is_archived_despite_hint(&kept.message.content)
+    fn hides(&self, kept: &impl ArchiveRecord) -> bool {
+        self.fetched != Some(kept.index()) && feed_only::is_archived_despite_hint(kept.scanned().content)
     }
 
-    fn scanned<'a>(&self, kept: &'a ArchivedMessage) -> ScannedMessage<'a> {
-        let message = &kept.message;
-        let nick = message.nick.as_ref().map(Nick::as_str);
-
-        ScannedMessage {
-            conversation: "",
-            // An imported message may lack the occupant id.
-            sender: message.occupant_id.as_deref().or(nick).unwrap_or_default(),
-            nick,
-            is_own: message.occupant_id.as_ref() == Some(&self.asker),
-            is_groupchat: true,
-            client_id: message.id.as_deref().map(Into::into),
-            content: message.content.as_str(),
-        }
+    fn own_sender(&self) -> &str {
+        &self.asker
     }
 
     fn write(&self, kept: &ArchivedMessage, out: &mut String) {

@@ -24,7 +24,7 @@ pub use request::{ArchiveRequest, InvalidQuery, PagePosition, SEARCH_FIELDS, Sel
 pub use scanned::ScannedMessage;
 pub use search::{Words, contains_phrase};
 use source::Retained;
-pub use source::{Extent, InMemory, LazyPage, MessagePage, MessageSource, Retention, Wanted, scan};
+pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted, scan};
 
 /// Every stanza id begins with its log index, in this many hexadecimal digits.
 const PLACE_DIGITS: usize = 16;
@@ -39,6 +39,8 @@ pub trait ArchiveRecord: Clone {
     fn stanza_id(&self) -> &str;
     /// The size of the message's content, in bytes.
     fn bytes(&self) -> usize;
+    /// What a count or a search needs to know of the message.
+    fn scanned(&self) -> ScannedMessage<'_>;
 }
 
 /// An authorized query, with the rules that differ between rooms and accounts.
@@ -56,11 +58,11 @@ pub trait ArchiveQuery {
     /// Whether a message passes the filters `with`, `words` and `contains`.
     fn matches(&self, selection: &Selection, record: &Self::Record) -> bool;
     /// Whether no query may return this message. Such messages are rare, so each just leaves its page shorter.
-    fn hides(&self, _record: &Self::Record) -> bool {
+    fn hides(&self, _record: &impl ArchiveRecord) -> bool {
         false
     }
-    /// What a count or a search needs to know of a message.
-    fn scanned<'a>(&self, record: &'a Self::Record) -> ScannedMessage<'a>;
+    /// The [`ScannedMessage::sender`] of the requester's own messages.
+    fn own_sender(&self) -> &str;
     /// Writes the `<message/>` inside `<forwarded/>`.
     fn write(&self, record: &Self::Record, out: &mut String);
 }

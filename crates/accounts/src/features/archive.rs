@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::archive::ScannedMessage;
 use conclave_xmpp::archive::{self, AccountMessage, ArchiveQuery, ArchiveRequest, Selection};
 use conclave_xmpp::{BareJid, Element, Iq, Jid, Limit, Message, StanzaError, ns};
 
@@ -168,8 +167,8 @@ impl ArchiveQuery for OwnArchiveQuery<'_> {
         selection.with.as_ref().is_none_or(|with| self.is_with(with, message)) && message.has_words(&selection.words)
     }
 
-    fn scanned<'a>(&self, message: &'a AccountMessage) -> ScannedMessage<'a> {
-        message.scanned()
+    fn own_sender(&self) -> &str {
+        AccountMessage::OWN_SENDER
     }
 
     fn write(&self, message: &AccountMessage, out: &mut String) {

@@ -96,7 +96,8 @@ struct Row {
 impl ChatScan<'_> {
     /// Returns the log index at which it has stopped, if older records are left.
     fn read<S: MessageSource<Record = AccountMessage>>(&mut self, source: &S, range: Wanted) -> Result<Option<u64>, S::Damage> {
-        scan_back(source, range, SCAN, |record| {
+        let read = |wanted: &Wanted| source.page(wanted);
+        scan_back(read, range, SCAN, |record| {
             self.add(record);
             ControlFlow::Continue(())
         })
@@ -115,14 +116,14 @@ impl ChatScan<'_> {
 
         let count = self.chat_with(record.peer().to_bare());
         if !count.is_done() {
-            count.add(record, &record.scanned());
+            count.add(record);
         }
     }
 
     fn chat_with(&mut self, peer: BareJid) -> &mut UnreadCount {
         let listed = peer.spellings().find(|spelling| self.chats.contains_key(spelling));
         self.chats.entry(listed.unwrap_or(peer)).or_insert_with_key(|peer| {
-            let mut count = UnreadCount::new(self.asked.data.read_marker(peer));
+            let mut count = UnreadCount::new(AccountMessage::OWN_SENDER, self.asked.data.read_marker(peer));
             if self.has_gap {
                 count.note_gap();
             }

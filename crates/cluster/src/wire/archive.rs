@@ -1,5 +1,7 @@
 //! Encodes and decodes the messages in the archives of rooms and accounts (`proto/archive.proto`).
 
+mod counted;
+
 use conclave_muc::archive::{ArchivedMessage, Sender};
 use conclave_muc::{Affiliation, Role};
 use conclave_xmpp::archive::AccountMessage;
@@ -7,6 +9,7 @@ use conclave_xmpp::{BareJid, Encoded, FullJid, Jid, StanzaName};
 use prost::Message;
 
 use crate::wire::{Decoded, Undecodable, room};
+pub use counted::CountedMessage;
 
 #[allow(missing_docs)]
 mod proto {

@@ -57,12 +57,13 @@ impl Change {
 
 /// Whether a message is in the room's own archive against its sender's hint, as happens below feature level 20. The hints do not
 /// apply to a retraction or a change of the subject.
-pub(super) fn is_archived_despite_hint(content: &Fragment) -> bool {
-    if !forbids_storing(content) {
+pub(super) fn is_archived_despite_hint(content: &str) -> bool {
+    // A scan asks this of each record, and few pass the first test.
+    if !content.contains("<no-") || !forbids_storing(&Fragment::from_stored(content)) {
         return false;
     }
 
-    let payloads = stanza_text::elements(content.as_str().as_bytes()).unwrap_or_default();
+    let payloads = stanza_text::elements(content.as_bytes()).unwrap_or_default();
     let message = Message { head: Head::default(), kind: MessageKind::Groupchat, payloads };
     !subject::is_subject(&message) && message.payloads.iter().all(|payload| retracted_id(payload).is_none())
 }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
-use conclave_xmpp::{BareJid, Element, FullJid, Timestamp, stanza_text};
+use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, ScannedMessage};
+use conclave_xmpp::{BareJid, Element, FullJid, Nick, Timestamp, stanza_text};
 
 use super::room_archive;
 use crate::affiliation::Affiliation;
@@ -135,6 +135,11 @@ impl ArchiveRecord for ArchivedMessage {
 
     fn bytes(&self) -> usize {
         self.message.content.as_str().len()
+    }
+
+    fn scanned(&self) -> ScannedMessage<'_> {
+        let GroupchatMessage { occupant_id, nick, id, content, .. } = &*self.message;
+        ScannedMessage::of_room(occupant_id.as_deref(), nick.as_ref().map(Nick::as_str), id.as_deref(), content.as_str())
     }
 }
 

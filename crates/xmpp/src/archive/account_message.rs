@@ -25,6 +25,9 @@ pub struct AccountMessage {
 }
 
 impl AccountMessage {
+    /// The [`ScannedMessage::sender`] of the messages that the account has sent.
+    pub const OWN_SENDER: &str = "account";
+
     /// Whether the account has sent it.
     pub fn is_sent(&self) -> bool {
         bare_part(&self.from) == self.account.as_str()
@@ -43,24 +46,6 @@ impl AccountMessage {
     /// Whether the message is a private one in a room, or otherwise comes through a room.
     pub fn is_of_room(&self) -> bool {
         start_tags::find(self.scanned().content, "x", ns::MUC_USER).is_some()
-    }
-
-    /// What a count or a search needs to know of it.
-    pub fn scanned(&self) -> ScannedMessage<'_> {
-        // The stored text begins with the quotation mark that closes `to`.
-        let stored = str::from_utf8(&self.stanza.rest).ok().and_then(|rest| rest.strip_prefix('\''));
-        let (attributes, content) = stored.and_then(|stored| stored.split_once('>')).unwrap_or_default();
-        let is_own = self.is_sent();
-
-        ScannedMessage {
-            conversation: bare_part(self.peer()),
-            sender: if is_own { "account" } else { "peer" },
-            nick: None,
-            is_own,
-            is_groupchat: false,
-            client_id: start_tags::attribute(attributes, "id"),
-            content,
-        }
     }
 }
 
@@ -83,5 +68,20 @@ impl ArchiveRecord for AccountMessage {
 
     fn bytes(&self) -> usize {
         self.stanza.rest.len()
+    }
+
+    fn scanned(&self) -> ScannedMessage<'_> {
+        // The stored text begins with the quotation mark that closes `to`.
+        let stored = str::from_utf8(&self.stanza.rest).ok().and_then(|rest| rest.strip_prefix('\''));
+        let (attributes, content) = stored.and_then(|stored| stored.split_once('>')).unwrap_or_default();
+
+        ScannedMessage {
+            conversation: bare_part(self.peer()),
+            sender: if self.is_sent() { Self::OWN_SENDER } else { "peer" },
+            nick: None,
+            is_groupchat: false,
+            client_id: start_tags::attribute(attributes, "id"),
+            content,
+        }
     }
 }

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use sha1::{Digest, Sha1};
 
 use super::scanned::SplitMessage;
-use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, Wanted, scan};
+use super::{ArchiveRecord, MessagePage, MessageSource, Wanted, scan};
 
 /// An edit is found if it is among this many records after its message. They take some tens of milliseconds.
 const DISTANCE_MAX: usize = 10_000;
@@ -41,15 +41,10 @@ enum Use {
 }
 
 impl LaterEdits {
-    pub fn has_any<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
-        &mut self,
-        hit: &Q::Record,
-        query: &Q,
-        source: &S,
-    ) -> Result<bool, S::Damage> {
-        self.cover(hit.index(), query, source)?;
+    pub fn has_any<S: MessageSource>(&mut self, hit: &S::Record, source: &S) -> Result<bool, S::Damage> {
+        self.cover(hit.index(), source)?;
 
-        let scanned = query.scanned(hit);
+        let scanned = hit.scanned();
         let message = SplitMessage::of(&scanned);
         // The corrections of one message all name the original.
         let mut ids = message.senders_ids().chain([hit.stanza_id().into()]).chain(message.edited_id.clone());
@@ -58,12 +53,7 @@ impl LaterEdits {
         Ok(ids.any(|id| next_use(SentId::of(&message, &id)).is_some_and(|(_, next)| *next == Use::Edit)))
     }
 
-    fn cover<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
-        &mut self,
-        index: u64,
-        query: &Q,
-        source: &S,
-    ) -> Result<(), S::Damage> {
+    fn cover<S: MessageSource>(&mut self, index: u64, source: &S) -> Result<(), S::Damage> {
         if self.covered.as_ref().is_some_and(|covered| covered.contains(&index)) {
             return Ok(());
         }
@@ -80,10 +70,10 @@ impl LaterEdits {
             let is_spent = read_bytes.get() >= BYTES_MAX;
             if is_spent { Ok(MessagePage { messages: Vec::new(), complete: true }) } else { source.page(wanted) }
         };
-        let note = |record: &Q::Record| {
+        let note = |record: &S::Record| {
             read_bytes.set(read_bytes.get() + RECORD_BYTES + record.bytes());
             indexes.push(record.index());
-            self.note(record.index(), &SplitMessage::of(&query.scanned(record)));
+            self.note(record.index(), &SplitMessage::of(&record.scanned()));
         };
         let is_whole = scan(wanted, max, read, note)?;
         self.read_bytes = read_bytes.get();

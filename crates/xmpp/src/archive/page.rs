@@ -85,7 +85,7 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
         if !self.query.matches(self.selection, kept) || self.query.hides(kept) {
             return Ok(false);
         }
-        Ok(self.selection.words.is_empty() || !self.edits.has_any(kept, self.query, source)?)
+        Ok(self.selection.words.is_empty() || !self.edits.has_any(kept, source)?)
     }
 
     /// The places of the matches, in the direction of the query.

@@ -10,6 +10,7 @@ use crate::start_tags::{RawElement, elements};
 const SPOILER: &str = "urn:xmpp:spoiler:0";
 
 /// An archived message, in the terms that rooms and accounts share.
+#[derive(PartialEq, Eq, Debug)]
 pub struct ScannedMessage<'a> {
     /// Tells the conversations of one archive apart.
     pub conversation: &'a str,
@@ -17,14 +18,20 @@ pub struct ScannedMessage<'a> {
     pub sender: &'a str,
     /// The sender's nick in a room.
     pub nick: Option<&'a str>,
-    /// Whether the requester sent it.
-    pub is_own: bool,
     /// Whether it is a room's. Markers then name only its stanza id, because another occupant can repeat the sender's ids.
     pub is_groupchat: bool,
     /// The `id` attribute that the sender gave it.
     pub client_id: Option<Cow<'a, str>>,
     /// Its payloads, as the archive stores them.
     pub content: &'a str,
+}
+
+impl<'a> ScannedMessage<'a> {
+    /// A room's message. An imported one may lack the occupant id.
+    pub fn of_room(occupant_id: Option<&'a str>, nick: Option<&'a str>, client_id: Option<&'a str>, content: &'a str) -> Self {
+        let sender = occupant_id.or(nick).unwrap_or_default();
+        ScannedMessage { conversation: "", sender, nick, is_groupchat: true, client_id: client_id.map(Cow::from), content }
+    }
 }
 
 /// A message, with its payloads found.

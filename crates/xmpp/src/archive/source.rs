@@ -51,14 +51,6 @@ pub struct MessagePage<R> {
     pub complete: bool,
 }
 
-/// A page whose messages may not be decoded yet.
-pub struct LazyPage<I> {
-    /// The messages, the oldest first.
-    pub messages: I,
-    /// Whether the page holds all messages in the requested range.
-    pub complete: bool,
-}
-
 /// Read access to the messages of one archive.
 pub trait MessageSource {
     /// The messages of the archive.
@@ -67,14 +59,9 @@ pub trait MessageSource {
     type Damage;
     /// Reads a page of the messages in the range `wanted`.
     fn page(&self, wanted: &Wanted) -> Result<MessagePage<Self::Record>, Self::Damage>;
-    /// The same page, for a caller that takes one message at a time, and may stop early.
-    fn lazy_page(
-        &self,
-        wanted: &Wanted,
-    ) -> Result<LazyPage<impl DoubleEndedIterator<Item = Result<Self::Record, Self::Damage>> + ExactSizeIterator>, Self::Damage>
-    {
-        let MessagePage { messages, complete } = self.page(wanted)?;
-        Ok(LazyPage { messages: messages.into_iter().map(Ok), complete })
+    /// The same page for an unread count, which reads hundreds of messages. A source on disk can decode less of each.
+    fn page_to_count(&self, wanted: &Wanted) -> Result<MessagePage<impl ArchiveRecord + use<Self>>, Self::Damage> {
+        self.page(wanted)
     }
 
     /// The message with this log index.

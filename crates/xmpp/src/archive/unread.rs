@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 
 use super::scanned::{Preview, SplitMessage};
 use super::source::SCANNED_AT_ONCE;
-use super::{ArchiveQuery, ArchiveRecord, LazyPage, MessageSource, PLACE_DIGITS, ScannedMessage, Wanted, place_of};
+use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, PLACE_DIGITS, Wanted, place_of};
 use crate::content::ContentKind;
 use crate::{Element, ns};
 
@@ -39,6 +39,8 @@ pub struct ScanLimit {
 /// The count of one conversation. It takes the messages newest first.
 #[derive(Default)]
 pub struct UnreadCount {
+    /// The sender of the requester's own messages.
+    own_sender: String,
     /// The stanza id up to which the requester says it has read.
     after: Option<String>,
     /// The ids in the requester's own `<displayed/>` markers.
@@ -74,9 +76,9 @@ enum Edit {
 }
 
 impl UnreadCount {
-    /// A count before its first message.
-    pub fn new(after: Option<String>) -> UnreadCount {
-        UnreadCount { after, ..UnreadCount::default() }
+    /// A count before its first message. `own_sender` is as in [`ArchiveQuery::own_sender`].
+    pub fn new(own_sender: &str, after: Option<String>) -> UnreadCount {
+        UnreadCount { own_sender: own_sender.to_owned(), after, ..UnreadCount::default() }
     }
 
     /// Says that the scan skips some newer messages. The count is then never exact, and shows no text.
@@ -95,9 +97,10 @@ impl UnreadCount {
     }
 
     /// Takes the next older message.
-    pub fn add(&mut self, record: &impl ArchiveRecord, message: &ScannedMessage) {
+    pub fn add(&mut self, record: &impl ArchiveRecord) {
         debug_assert!(!self.is_done(), "a finished count takes no message");
-        let message = SplitMessage::of(message);
+        let scanned = record.scanned();
+        let message = SplitMessage::of(&scanned);
         self.pass(record);
         self.follow_markers(&message);
 
@@ -137,7 +140,7 @@ impl UnreadCount {
     }
 
     fn follow_markers(&mut self, message: &SplitMessage) {
-        if message.head.is_own {
+        if message.head.sender == self.own_sender {
             self.displayed.extend(message.id_in("displayed", ns::CHAT_MARKERS).map(String::from));
         } else if !message.head.is_groupchat {
             self.has_reached_read |= message.senders_ids().any(|id| self.displayed.contains(&*id));
@@ -151,7 +154,7 @@ impl UnreadCount {
             None => None,
         };
 
-        self.count += u32::from(!message.head.is_own && !self.has_reached_read);
+        self.count += u32::from(message.head.sender != self.own_sender && !self.has_reached_read);
         if self.last.is_some() {
             return;
         }
@@ -202,12 +205,13 @@ pub(super) fn count<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     range: Wanted,
     source: &S,
 ) -> Result<Element, S::Damage> {
-    let mut count = UnreadCount::new(after);
-    let stop = scan_back(source, range, ROOM_SCAN, |record| {
+    let mut count = UnreadCount::new(query.own_sender(), after);
+    let read = |wanted: &Wanted| source.page_to_count(wanted);
+    let stop = scan_back(read, range, ROOM_SCAN, |record| {
         if query.hides(record) {
             count.pass(record);
         } else {
-            count.add(record, &query.scanned(record));
+            count.add(record);
         }
         if count.is_done() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })?;
@@ -218,33 +222,30 @@ pub(super) fn count<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
 /// Visits the records in `range`, newest first. Returns the log index of the last one that it visited, if older ones are left.
 ///
 /// # Errors
-/// Fails if the source cannot be read.
-pub fn scan_back<S: MessageSource>(
-    source: &S,
+/// Fails if `read` does.
+pub fn scan_back<R: ArchiveRecord, E>(
+    read: impl Fn(&Wanted) -> Result<MessagePage<R>, E>,
     range: Wanted,
     mut left: ScanLimit,
-    mut visit: impl FnMut(&S::Record) -> ControlFlow<()>,
-) -> Result<Option<u64>, S::Damage> {
+    mut visit: impl FnMut(&R) -> ControlFlow<()>,
+) -> Result<Option<u64>, E> {
     let mut wanted = Wanted { newest: true, max: FIRST_READ, ..range };
     loop {
-        let asked = wanted;
-        let LazyPage { messages, complete } = source.lazy_page(&asked)?;
-        assert!(complete || messages.len() > 0, "an incomplete page has a message");
-
-        for (older, record) in messages.enumerate().rev() {
-            let record = record?;
+        let MessagePage { messages, complete } = read(&wanted)?;
+        for (older, record) in messages.iter().enumerate().rev() {
             left.records = left.records.saturating_sub(1);
             left.bytes = left.bytes.saturating_sub(record.bytes());
 
-            if visit(&record).is_break() || left.records == 0 || left.bytes == 0 {
+            if visit(record).is_break() || left.records == 0 || left.bytes == 0 {
                 return Ok((older > 0 || !complete).then(|| record.index()));
             }
-            wanted.before = Some(record.index());
         }
         if complete {
             return Ok(None);
         }
 
+        assert!(!messages.is_empty(), "an incomplete page has a message");
+        wanted.pass(&messages);
         wanted.max = left.records.min(SCANNED_AT_ONCE);
     }
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use conclave_archive::{ArchiveReader, Damage, Record, RecordQuery, imported_part};
+use conclave_archive::{ArchiveReader, Damage, Record, RecordPage, RecordQuery, imported_part};
 use conclave_cluster::wire::Undecodable;
-use conclave_cluster::wire::archive::{AccountRecord, decode, decode_of_account};
+use conclave_cluster::wire::archive::{AccountRecord, CountedMessage, decode, decode_of_account, encode};
 use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted, feed_only_archive};
 use conclave_muc::effect::GroupchatMessage;
-use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, LazyPage};
+use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
 use conclave_xmpp::stamp::TIES_MAX;
 use conclave_xmpp::{BareJid, Fragment, Timestamp};
 
@@ -32,8 +32,11 @@ pub(super) struct Account<'a>(pub &'a BareJid);
 /// Decodes the records of one kind of archive.
 pub(super) trait Decode {
     type Message: ArchiveRecord;
+    /// What an unread count needs of a message.
+    type Counted: ArchiveRecord;
 
     fn read(&self, record: &Record) -> Result<Self::Message, Unreadable>;
+    fn read_to_count(&self, record: Record) -> Result<Self::Counted, Unreadable>;
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -46,6 +49,7 @@ pub(crate) enum Unreadable {
 
 impl Decode for Source<Account<'_>> {
     type Message = AccountMessage;
+    type Counted = AccountMessage;
 
     fn read(&self, record: &Record) -> Result<AccountMessage, Unreadable> {
         let AccountRecord { from, to, stanza, imported_id } = decode_of_account(&record.body).map_err(Unreadable::Record)?;
@@ -60,16 +64,27 @@ impl Decode for Source<Account<'_>> {
             stanza,
         })
     }
+
+    fn read_to_count(&self, record: Record) -> Result<AccountMessage, Unreadable> {
+        self.read(&record)
+    }
 }
 
 impl Decode for Source<Room<'_>> {
     type Message = ArchivedMessage;
+    type Counted = CountedMessage;
 
     fn read(&self, record: &Record) -> Result<ArchivedMessage, Unreadable> {
         if record.body.is_empty() {
             return Ok(self.wiped(record));
         }
         decode(&record.body, self.owner.0, self.archive, record.index).map_err(Unreadable::Record)
+    }
+
+    fn read_to_count(&self, record: Record) -> Result<CountedMessage, Unreadable> {
+        let index = record.index;
+        let body = if record.body.is_empty() { encode(&self.wiped(&record)) } else { record.body };
+        CountedMessage::decode(body, index).map_err(Unreadable::Record)
     }
 }
 
@@ -99,22 +114,8 @@ impl Source<Room<'_>> {
     }
 }
 
-impl<O> MessageSource for Source<O>
-where
-    Self: Decode,
-{
-    type Record = <Self as Decode>::Message;
-    type Damage = Unreadable;
-
-    fn page(&self, wanted: &Wanted) -> Result<MessagePage<Self::Record>, Unreadable> {
-        let LazyPage { messages, complete } = self.lazy_page(wanted)?;
-        Ok(MessagePage { messages: messages.collect::<Result<_, _>>()?, complete })
-    }
-
-    fn lazy_page(
-        &self,
-        wanted: &Wanted,
-    ) -> Result<LazyPage<impl DoubleEndedIterator<Item = Result<Self::Record, Unreadable>> + ExactSizeIterator>, Unreadable> {
+impl<O> Source<O> {
+    fn records(&self, wanted: &Wanted) -> Result<RecordPage, Unreadable> {
         let query = RecordQuery {
             owner: self.archive,
             after: wanted.after.map(|index| (index, u32::MAX)),
@@ -124,8 +125,27 @@ where
             backwards: wanted.newest,
             max: wanted.max,
         };
-        let page = self.reader.page(&query).map_err(Unreadable::File)?;
-        Ok(LazyPage { messages: page.records.into_iter().map(|record| self.read(&record)), complete: page.complete })
+        self.reader.page(&query).map_err(Unreadable::File)
+    }
+}
+
+impl<O> MessageSource for Source<O>
+where
+    Self: Decode,
+{
+    type Record = <Self as Decode>::Message;
+    type Damage = Unreadable;
+
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage<Self::Record>, Unreadable> {
+        let page = self.records(wanted)?;
+        let messages = page.records.iter().map(|record| self.read(record)).collect::<Result<_, _>>()?;
+        Ok(MessagePage { messages, complete: page.complete })
+    }
+
+    fn page_to_count(&self, wanted: &Wanted) -> Result<MessagePage<impl ArchiveRecord + use<O>>, Unreadable> {
+        let page = self.records(wanted)?;
+        let messages = page.records.into_iter().map(|record| self.read_to_count(record)).collect::<Result<Vec<_>, _>>()?;
+        Ok(MessagePage { messages, complete: page.complete })
     }
 
     fn at(&self, index: u64) -> Result<Option<Self::Record>, Unreadable> {
