@@ -163,7 +163,7 @@ forwarder:
 #
 #   accounts    rooms   memory: request, limit   persistence.size   restart on two cores
 #     10,000    5,000   512Mi, 2Gi               10Gi               1 s
-#    100,000   50,000   2Gi, 4Gi                 20Gi               13 s
+#    100,000   50,000   2Gi, 4Gi                 20Gi               6 s
 #
 # Request 250m of CPU for each 500,000 messages a day. A limit on CPU prolongs a restart.
 resources:
