@@ -9,7 +9,7 @@ mod with_history;
 
 use std::sync::Arc;
 
-use conclave_xmpp::archive::{self, ArchiveQuery, ArchiveRecord};
+use conclave_xmpp::archive::{self, ArchiveQuery, ScannedMessage};
 pub use conclave_xmpp::archive::{
     ArchiveRequest, Extent, InMemory, MessagePage, MessageSource, PagePosition, Retention, Selection, Wanted,
 };
@@ -103,8 +103,8 @@ impl ArchiveQuery for Query {
             && selection.contains.as_deref().is_none_or(|text| archive::contains_phrase(&kept.message.content, text))
     }
 
-    fn hides(&self, kept: &impl ArchiveRecord) -> bool {
-        self.fetched != Some(kept.index()) && feed_only::is_archived_despite_hint(kept.scanned().content)
+    fn hides(&self, index: u64, message: &ScannedMessage) -> bool {
+        self.fetched != Some(index) && feed_only::is_archived_despite_hint(message.content)
     }
 
     fn own_sender(&self) -> &str {

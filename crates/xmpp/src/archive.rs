@@ -57,8 +57,8 @@ pub trait ArchiveQuery {
     fn filters(&self, selection: &Selection) -> bool;
     /// Whether a message passes the filters `with`, `words` and `contains`.
     fn matches(&self, selection: &Selection, record: &Self::Record) -> bool;
-    /// Whether no query may return this message. Such messages are rare, so each just leaves its page shorter.
-    fn hides(&self, _record: &impl ArchiveRecord) -> bool {
+    /// Whether no query may return the message at this log index. Such messages are rare, so each just leaves its page shorter.
+    fn hides(&self, _index: u64, _message: &ScannedMessage) -> bool {
         false
     }
     /// The [`ScannedMessage::sender`] of the requester's own messages.
@@ -214,7 +214,7 @@ fn by_ids<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     let (mut found, mut count, mut has_all) = (Found::nothing(query, selection), 0, true);
     for (place, id) in ids {
         let kept = place.map(|place| source.at(*place)).transpose()?.flatten();
-        let Some(kept) = kept.filter(|kept| !query.hides(kept)) else { return Ok(Err(unknown(id))) };
+        let Some(kept) = kept.filter(|kept| !query.hides(kept.index(), &kept.scanned())) else { return Ok(Err(unknown(id))) };
         if wanted.takes(&kept) && found.takes(&kept, source.all)? {
             count += 1;
             has_all = has_all && found.add(&kept, ties::stamp(&kept, source.all)?);

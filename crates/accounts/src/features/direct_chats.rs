@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use conclave_xmpp::archive::unread::{ScanLimit, UnreadCount, scan_back};
-use conclave_xmpp::archive::{AccountMessage, MessageSource, Retention, Wanted};
+use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, MessageSource, Retention, Wanted};
 use conclave_xmpp::{BareJid, Element, Encoded, Feature, Iq, StanzaError, ns};
 
 use super::conversations::PAGE_BYTES_MAX;
@@ -116,7 +116,7 @@ impl ChatScan<'_> {
 
         let count = self.chat_with(record.peer().to_bare());
         if !count.is_done() {
-            count.add(record);
+            count.add(record, &record.scanned());
         }
     }
 

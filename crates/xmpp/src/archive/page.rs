@@ -82,7 +82,7 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
 
     /// Whether a message belongs to the result.
     pub fn takes<S: MessageSource<Record = Q::Record>>(&mut self, kept: &Q::Record, source: &S) -> Result<bool, S::Damage> {
-        if !self.query.matches(self.selection, kept) || self.query.hides(kept) {
+        if !self.query.matches(self.selection, kept) || self.query.hides(kept.index(), &kept.scanned()) {
             return Ok(false);
         }
         Ok(self.selection.words.is_empty() || !self.edits.has_any(kept, source)?)

@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 
 use super::scanned::{Preview, SplitMessage};
 use super::source::SCANNED_AT_ONCE;
-use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, PLACE_DIGITS, Wanted, place_of};
+use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, PLACE_DIGITS, ScannedMessage, Wanted, place_of};
 use crate::content::ContentKind;
 use crate::{Element, ns};
 
@@ -97,10 +97,9 @@ impl UnreadCount {
     }
 
     /// Takes the next older message.
-    pub fn add(&mut self, record: &impl ArchiveRecord) {
+    pub fn add(&mut self, record: &impl ArchiveRecord, message: &ScannedMessage) {
         debug_assert!(!self.is_done(), "a finished count takes no message");
-        let scanned = record.scanned();
-        let message = SplitMessage::of(&scanned);
+        let message = SplitMessage::of(message);
         self.pass(record);
         self.follow_markers(&message);
 
@@ -134,8 +133,9 @@ impl UnreadCount {
 
     /// Notes the next older record. Even one that no query shows can be the read position.
     fn pass(&mut self, record: &impl ArchiveRecord) {
-        let is_read = self.after.as_deref().is_some_and(|id| id == record.stanza_id() || is_unstored_after(id, record));
-        self.has_reached_read |= is_read || self.displayed.contains(record.stanza_id());
+        let stanza_id = record.stanza_id();
+        let is_read = self.after.as_deref().is_some_and(|id| id == stanza_id || is_unstored_after(id, record.index(), stanza_id));
+        self.has_reached_read |= is_read || self.displayed.contains(stanza_id);
         self.reached = Some(record.index());
     }
 
@@ -187,9 +187,9 @@ impl UnreadCount {
 }
 
 /// A room puts the end of the previous line's id into that of a line which it does not archive, right after the log index.
-fn is_unstored_after(id: &str, record: &impl ArchiveRecord) -> bool {
-    let is_named = id.get(PLACE_DIGITS..PLACE_DIGITS + NAMING_DIGITS).is_some_and(|end| record.stanza_id().ends_with(end));
-    is_named && place_of(id).is_some_and(|index| record.index() < index)
+fn is_unstored_after(id: &str, index: u64, stanza_id: &str) -> bool {
+    let is_named = id.get(PLACE_DIGITS..PLACE_DIGITS + NAMING_DIGITS).is_some_and(|end| stanza_id.ends_with(end));
+    is_named && place_of(id).is_some_and(|place| index < place)
 }
 
 impl SentId {
@@ -208,10 +208,11 @@ pub(super) fn count<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     let mut count = UnreadCount::new(query.own_sender(), after);
     let read = |wanted: &Wanted| source.page_to_count(wanted);
     let stop = scan_back(read, range, ROOM_SCAN, |record| {
-        if query.hides(record) {
+        let message = record.scanned();
+        if query.hides(record.index(), &message) {
             count.pass(record);
         } else {
-            count.add(record);
+            count.add(record, &message);
         }
         if count.is_done() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })?;

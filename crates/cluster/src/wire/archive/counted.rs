@@ -1,50 +1,70 @@
 //! Decodes only what an unread count needs of a room's message. A list of conversations reads tens of thousands, so the fields
 //! stay in the memory of their record.
 
-use bytes::Bytes;
+use std::ops::Range;
+
 use conclave_xmpp::Timestamp;
 use conclave_xmpp::archive::{ArchiveRecord, ScannedMessage};
-use prost::Message;
+use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
 use crate::wire::{Decoded, Undecodable};
 
-/// A message of a room's archive, without its sender's address and rank.
-#[derive(Clone, Debug)]
+/// The field of `Kept` in `proto/archive.proto`.
+const MESSAGE: u32 = 1;
+
+/// The fields of `Message` in `proto/room.proto`.
+const NICK: u32 = 1;
+const OCCUPANT_ID: u32 = 2;
+const ID: u32 = 3;
+const STANZA_ID: u32 = 4;
+const CONTENT: u32 = 6;
+const TIME_MS: u32 = 7;
+
+/// A message of a room's archive, without its sender's address and rank. The ranges are places in `body`.
+#[derive(Clone, Debug, Default)]
 pub struct CountedMessage {
+    body: Vec<u8>,
     index: u64,
-    fields: MessageFields,
+    time: Timestamp,
+    nick: Option<Range<usize>>,
+    occupant_id: Option<Range<usize>>,
+    id: Option<Range<usize>>,
+    stanza_id: Range<usize>,
+    content: Range<usize>,
 }
 
-/// A part of `Kept` in `proto/archive.proto`.
-#[derive(Clone, Message)]
-struct KeptFields {
-    #[prost(message, optional, tag = "1")]
-    message: Option<MessageFields>,
-}
-
-/// A part of `Message` in `proto/room.proto`.
-#[derive(Clone, Message)]
-struct MessageFields {
-    #[prost(bytes = "bytes", optional, tag = "1")]
-    nick: Option<Bytes>,
-    #[prost(bytes = "bytes", optional, tag = "2")]
-    occupant_id: Option<Bytes>,
-    #[prost(bytes = "bytes", optional, tag = "3")]
-    id: Option<Bytes>,
-    #[prost(bytes = "bytes", tag = "4")]
-    stanza_id: Bytes,
-    #[prost(bytes = "bytes", tag = "6")]
-    content: Bytes,
-    #[prost(uint64, tag = "7")]
-    time_ms: u64,
+enum Value {
+    Number(u64),
+    Bytes(Range<usize>),
 }
 
 impl CountedMessage {
     /// Decodes the body of an archive record. `index` comes from the record's header.
     pub fn decode(body: Vec<u8>, index: u64) -> Decoded<CountedMessage> {
-        let kept = KeptFields::decode(Bytes::from(body)).map_err(Undecodable::garbled)?;
-        let fields = kept.message.ok_or_else(|| Undecodable::lacks("the message of an archive record"))?;
-        Ok(CountedMessage { index, fields })
+        let mut message = None;
+        visit_fields(&body, 0..body.len(), |number, value| {
+            if let (MESSAGE, Value::Bytes(place)) = (number, value) {
+                message = Some(place);
+            }
+        })?;
+        let message = message.ok_or_else(|| Undecodable::lacks("the message of an archive record"))?;
+
+        let mut counted = CountedMessage { index, ..CountedMessage::default() };
+        visit_fields(&body, message, |number, value| match (number, value) {
+            (NICK, Value::Bytes(place)) => counted.nick = Some(place),
+            (OCCUPANT_ID, Value::Bytes(place)) => counted.occupant_id = Some(place),
+            (ID, Value::Bytes(place)) => counted.id = Some(place),
+            (STANZA_ID, Value::Bytes(place)) => counted.stanza_id = place,
+            (CONTENT, Value::Bytes(place)) => counted.content = place,
+            (TIME_MS, Value::Number(time)) => counted.time = Timestamp(time),
+            _ => {}
+        })?;
+        Ok(CountedMessage { body, ..counted })
+    }
+
+    /// The node wrote a string, and the record's checksum has guarded it since.
+    fn text(&self, place: &Range<usize>) -> &str {
+        str::from_utf8(&self.body[place.clone()]).unwrap_or_default()
     }
 }
 
@@ -54,27 +74,44 @@ impl ArchiveRecord for CountedMessage {
     }
 
     fn time(&self) -> Timestamp {
-        Timestamp(self.fields.time_ms)
+        self.time
     }
 
     fn stanza_id(&self) -> &str {
-        text(&self.fields.stanza_id)
+        self.text(&self.stanza_id)
     }
 
     fn bytes(&self) -> usize {
-        self.fields.content.len()
+        self.content.len()
     }
 
     fn scanned(&self) -> ScannedMessage<'_> {
-        let MessageFields { occupant_id, nick, id, content, .. } = &self.fields;
-        let [occupant_id, nick, id] = [occupant_id, nick, id].map(|field| field.as_deref().map(text));
-        ScannedMessage::of_room(occupant_id, nick, id, text(content))
+        let text = |place: &Option<Range<usize>>| place.as_ref().map(|place| self.text(place));
+        ScannedMessage::of_room(text(&self.occupant_id), text(&self.nick), text(&self.id), self.text(&self.content))
     }
 }
 
-/// The node wrote a string, and the record's checksum has guarded it since.
-fn text(field: &[u8]) -> &str {
-    str::from_utf8(field).unwrap_or_default()
+/// Visits the fields of the protobuf message at `place`, with their numbers. prost would copy each string.
+fn visit_fields(body: &[u8], place: Range<usize>, mut visit: impl FnMut(u32, Value)) -> Decoded<()> {
+    let end = place.end;
+    let mut rest = &body[place];
+
+    while !rest.is_empty() {
+        let (number, wire_type) = decode_key(&mut rest).map_err(Undecodable::garbled)?;
+        match wire_type {
+            WireType::Varint => visit(number, Value::Number(decode_varint(&mut rest).map_err(Undecodable::garbled)?)),
+            WireType::LengthDelimited => {
+                let length = decode_varint(&mut rest).map_err(Undecodable::garbled)?;
+                let start = end - rest.len();
+
+                let after = usize::try_from(length).ok().and_then(|length| rest.get(length..));
+                rest = after.ok_or_else(|| Undecodable::lacks("the end of a field"))?;
+                visit(number, Value::Bytes(start..end - rest.len()));
+            }
+            _ => skip_field(wire_type, number, &mut rest, DecodeContext::default()).map_err(Undecodable::garbled)?,
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -82,6 +119,7 @@ mod tests {
     use conclave_muc::archive::ArchivedMessage;
     use conclave_muc::effect::GroupchatMessage;
     use conclave_xmpp::{BareJid, Fragment, Nick};
+    use proptest::prelude::*;
 
     use super::*;
     use crate::wire::archive::encode;
@@ -110,5 +148,15 @@ mod tests {
             assert_eq!((counted.stanza_id(), counted.time(), counted.bytes()), (whole.stanza_id(), whole.time(), whole.bytes()));
         }
         assert!(CountedMessage::decode(Vec::new(), 7).is_err());
+    }
+
+    proptest! {
+        #[test]
+        fn any_bytes_are_refused_or_can_be_scanned(fields in prop::collection::vec(0..64_u8, 0..12)) {
+            let body = [&[10, fields.len() as u8], &fields[..]].concat();
+            if let Ok(counted) = CountedMessage::decode(body, 7) {
+                prop_assert!(counted.scanned().content.len() + counted.stanza_id().len() <= fields.len());
+            }
+        }
     }
 }
