@@ -4,7 +4,7 @@
 # Set the domain and the name of the image below. Then, in the root of the repository, build and push the image, make the two
 # secrets, and apply everything:
 #
-#   docker build -f deploy/Dockerfile -t registry.example.org/conclave:0.22.0 . && docker push registry.example.org/conclave:0.22.0
+#   docker build -f deploy/Dockerfile -t registry.example.org/conclave:0.23.0 . && docker push registry.example.org/conclave:0.23.0
 #   openssl rand -hex 32 > secret && kubectl create secret generic conclave-cluster --from-file=secret
 #   kubectl create secret tls conclave-tls --cert=fullchain.pem --key=key.pem
 #   kubectl apply -k deploy/kubernetes
@@ -14,7 +14,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [services.yaml, statefulset.yaml, disruption.yaml, network.yaml]
 images:
-  - {name: conclave, newName: registry.example.org/conclave, newTag: "0.22.0"}
+  - {name: conclave, newName: registry.example.org/conclave, newTag: "0.23.0"}
 configMapGenerator:
   # Any setting of `conclave serve --help` can stand here, as CONCLAVE_ and its name in capitals. A change restarts the pods, one
   # after the other.

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The commit of the newest released version. Clusters of that version must be able to upgrade to the present one.
-pub const NEWEST: &str = "8443b8b8";
+pub const NEWEST: &str = "e3ef3f80";
 
 /// Everything of a released version is below this directory of the workspace.
 const BUILT: &str = "target/released";

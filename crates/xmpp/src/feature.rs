@@ -301,6 +301,9 @@ features! {
     UnstoredIds = 21,
     /// Closed reports, and the purge of a whole server.
     SpamCleanup = 21,
+
+    /// `files_days = archive`, and a trash in every upgraded cluster.
+    KeepingDefaults = 22,
 }
 
 impl Feature {

@@ -15,7 +15,7 @@ spec:
   securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
   containers:
     - name: restore
-      image: registry.example.org/conclave:0.22.0
+      image: registry.example.org/conclave:0.23.0
       args: [backup, restore, "-", --dir, /var/lib/conclave, --peer, "conclave-0.conclave-peers:7400"]
       stdin: true
       stdinOnce: true

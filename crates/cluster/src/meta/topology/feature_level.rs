@@ -14,7 +14,7 @@ pub const FEATURE_LEVEL_FIRST: u32 = 1;
 /// The highest feature level that this version supports. The first release (0.1.0) had level 1.
 ///
 /// Assign each new record type or field to the first unreleased level. Write it only in clusters that have reached that level.
-pub const FEATURE_LEVEL: u32 = 21;
+pub const FEATURE_LEVEL: u32 = 22;
 
 impl Topology {
     /// The cluster's feature level. All nodes support it, and none writes a record that needs a higher level.

@@ -20,8 +20,8 @@ node's peer address, and {host} with the host of that address. COMMAND must inst
 restart the node. Examples:
 
   conclave cluster roll --run 'ssh {host} systemctl restart conclave'
-  conclave cluster roll --to 0.22.0 --run 'scp conclave_0.22.0-1_amd64.deb {host}: && \
-ssh {host} \"apt-get install -y ./conclave_0.22.0-1_amd64.deb && systemctl restart conclave\"'
+  conclave cluster roll --to 0.23.0 --run 'scp conclave_0.23.0-1_amd64.deb {host}: && \
+ssh {host} \"apt-get install -y ./conclave_0.23.0-1_amd64.deb && systemctl restart conclave\"'
 
 The roll stops at the first failure. If you run it again, it starts with the node that it left drained or stopped. With \
 --to, it skips nodes that already run that version.";
