@@ -560,6 +560,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I26", command: "--test quick an_untaken_message" }],
     },
     Planted {
+        name: "upgrade-without-trash",
+        what: "A cluster from before the trash has none after its upgrade.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test quick an_upgrade_opens_the_trash" }],
+    },
+    Planted {
         name: "viewer-owns-room",
         what: "Any yes of the backend lets a join create the room, and own it.",
         proofs: &[Proof::Test { promise: "no right without a grant", command: "--test quick the_model_of_rights" }],

@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use conclave_muc::{ClockGaps, ClockTime};
 use conclave_xmpp::Timestamp;
 
+use crate::meta::ServiceSettings;
 use crate::planted::{self, Bug};
 use series::Series;
 
@@ -31,6 +32,9 @@ const TRASH_SHARES: u64 = 2;
 
 /// The least number of rooms that a shard's trash holds, however small `rooms_max` is.
 const TRASH_ROOMS_MIN: u64 = 64;
+
+/// The value of `files_days` that stands for the value of `archive_days`.
+pub const AS_ARCHIVE: &str = "archive";
 
 /// Something on which erasure depends.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -136,6 +140,17 @@ impl Limit {
     /// The limit with this key.
     pub fn named(key: &str) -> Option<Limit> {
         Limit::ALL.into_iter().find(|limit| limit.key() == key)
+    }
+
+    /// The value of this limit among `settings`; `None` if they lack it.
+    pub fn value_in(self, settings: &ServiceSettings) -> Option<u64> {
+        let source = if self.follows_archive_in(settings) { Limit::ArchiveDays } else { self };
+        settings.get(source.key())?.parse().ok()
+    }
+
+    /// Whether this limit has the value of `archive_days` among `settings`, whatever that is.
+    pub fn follows_archive_in(self, settings: &ServiceSettings) -> bool {
+        settings.get(self.key()).is_some_and(|value| value == AS_ARCHIVE)
     }
 
     /// Whether the setting `value` keeps less than `former`.

@@ -38,6 +38,8 @@ switch::bugs! {
         HiddenOfflineDropped = "hidden-offline-dropped",
         /// Planted bug: the end of a tombstone erases the archive that it kept.
         KeptArchiveErased = "kept-archive-erased",
+        /// Planted bug: a cluster from before the trash has none after its upgrade.
+        UpgradeWithoutTrash = "upgrade-without-trash",
         /// Planted bug: the archive of a room in the trash is wiped.
         TrashedArchiveWiped = "trashed-archive-wiped",
         /// Planted bug: a room in the trash keeps the rights of a deleted account.

@@ -76,6 +76,7 @@ fn flag(key: &'static Key) -> Arg {
     };
     let default = || key.show(&Settings::defaults());
     let help = match key.parser.kind {
+        Kind::Number { unit } if default().parse::<u64>().is_err() => format!("{} [default: {}; or {unit}]", key.help, default()),
         Kind::Number { unit } => format!("{} [default: {} {unit}]", key.help, default()),
         Kind::Switch => format!("{} [default: {}]", key.help, default()),
         Kind::Text | Kind::List | Kind::Path => key.help.to_owned(),

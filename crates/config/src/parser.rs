@@ -106,6 +106,19 @@ pub(super) fn number<T: TryFrom<u64> + Display + 'static>(range: RangeInclusive<
     Parser::new(Kind::Number { unit }, &allowed, Value::number, parse, T::to_string)
 }
 
+/// A parser for a number, or for `word`, which becomes `None`.
+pub(super) fn number_or(word: &'static str, range: RangeInclusive<u64>, unit: &'static str) -> Parser<Option<u32>> {
+    let Parser { kind, allowed, parse, .. } = number::<u32>(range, unit);
+    let is_word = move |value: &Value| value.text().is_some_and(|text| text == word);
+
+    Parser {
+        kind,
+        allowed: format!("{allowed}, or \"{word}\""),
+        parse: Box::new(move |value| if is_word(value) { Ok(None) } else { parse(value).map(Some) }),
+        show: Box::new(move |number| number.map_or_else(|| word.to_owned(), |number| number.to_string())),
+    }
+}
+
 pub(super) fn either_number(one: u64, other: u64, unit: &'static str) -> Parser<u64> {
     let parse = move |number: u64| [one, other].contains(&number).then_some(number).ok_or_else(String::new);
     Parser::new(Kind::Number { unit }, &format!("{one} or {other} ({unit})"), Value::number, parse, u64::to_string)

@@ -1,6 +1,7 @@
 //! The service settings, which the cluster stores once for all its nodes. A node's own values for them apply only when the
 //! cluster is created.
 
+use conclave_cluster::erasure::AS_ARCHIVE;
 use conclave_cluster::meta::ServiceSettings;
 use conclave_muc::{BackendSettings, RoomDefaults, Service};
 use conclave_xmpp::Feature;
@@ -105,6 +106,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         (MORE_SERVICE_DOMAINS, domains) if !domains.is_empty() => Some(Feature::MoreRoomDomains),
         ("site_only_rooms", "true") => Some(Feature::SiteOnlyRooms),
         ("undo_hours", hours) if hours != "0" => Some(Feature::Trash),
+        ("files_days", AS_ARCHIVE) => Some(Feature::KeepingDefaults),
         ("guests", "true") => Some(Feature::Guests),
         ("sasl_mechanisms", _) => Some(Feature::MechanismChoice),
         ("room_defaults", _) | ("room_lock_seconds_max", "0") => Some(Feature::RoomDefaults),

@@ -16,6 +16,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
+use conclave_cluster::erasure::AS_ARCHIVE;
 use conclave_cluster::meta::BanListSource;
 use conclave_muc::events::EventKinds;
 use conclave_muc::{RoomDefaults, RoomPrefixes};
@@ -27,7 +28,8 @@ use crate::complaint::ValueSource;
 use crate::files::{bucket_word, files_url};
 use crate::key::{Key, Scope};
 use crate::parser::{
-    accounts, choice, either_number, label_or_blank, list, number, optional, path, switch, text, text_or_blank, whole_list,
+    accounts, choice, either_number, label_or_blank, list, number, number_or, optional, path, switch, text, text_or_blank,
+    whole_list,
 };
 use crate::proxy_protocol::ProxiedListener;
 use crate::syntax::{
@@ -492,10 +494,11 @@ settings! {
     /// Maximum number of history messages that a room may keep and send to joining occupants.
     history_max: u32 = 100, number(0..=10_000, "messages; 0 for none"), Service, Rooms + 1;
     /// Retention period of the archives of rooms and accounts. Older messages are hidden at once, and deleted together with the
-    /// archive file of their day. After a change, that waits for `undo_hours`. Owners can limit their rooms to fewer days or messages.
-    archive_days: u32 = 90, number(0..=36_500, "days; 0 for no expiry"), Service, Rooms + 1;
-    /// Time for which a mistake can be undone. A room that ends waits in the trash, and so does what a lowered limit or a wrong
-    /// clock hides. A cluster from before version 0.22.0 has 0.
+    /// archive file of their day. After a change, that waits for `undo_hours`. Owners can limit their rooms to fewer days or
+    /// messages. A direct message that no device has taken stays until one does.
+    archive_days: u32 = 0, number(0..=36_500, "days; 0 for no expiry"), Service, Rooms + 1;
+    /// Time for which a mistake can be undone. Rooms, accounts, groups and files that end wait in the trash, and so does what a
+    /// lowered limit or a wrong clock hides.
     undo_hours: u32 = 72, number(0..=720, "hours; 0 for erasure at once"), Service, Rooms + 1;
     /// Number of Raft log entries that a shard keeps before its last checkpoint. Unless you set this, a shard also keeps all
     /// entries of the last 30 minutes. A replica that lags further behind gets a snapshot instead. A node that is short of disk
@@ -534,8 +537,9 @@ settings! {
     account_files_bytes_max: u64 = 2_147_483_648, number(0..=1_125_899_906_842_624, "bytes; 0 for no limit"), Service, Files;
     /// Maximum number of files of one account. Unused slots count for an hour. Each takes memory on three nodes.
     account_files_max: u64 = 5_000, number(0..=10_000_000, "files; 0 for no limit"), Service, Files;
-    /// Retention period of uploaded files. A change applies to the existing files too.
-    files_days: u32 = 30, number(0..=36_500, "days; 0 for no expiry"), Service, Files;
+    /// Retention period of uploaded files. With "archive", they stay as long as messages do. A change applies to the existing
+    /// files too.
+    files_days: Option<u32> = None, number_or(AS_ARCHIVE, 0..=36_500, "days; 0 for no expiry"), Service, Files;
     /// Maximum size of all archives on a node. Above it, the node deletes the oldest messages of all rooms and accounts.
     archive_bytes_max: u64 = 0, number(0..=1_125_899_906_842_624, "bytes; 0 for no limit"), Service, Disk + 1;
     /// Free disk space below which the node raises the alarm `disk_full`, and rooms refuse whatever adds data.

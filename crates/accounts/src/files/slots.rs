@@ -133,7 +133,8 @@ fn check_quotas(used: Usage, size: u64, terms: &UploadTerms) -> Result<(), Stanz
     ];
     match quotas.into_iter().find(|(used, more, max, _)| *max > 0 && used + more > *max) {
         Some((used, _, max, unit)) => Err(StanzaError::wait(format!(
-            "your account may keep at most {max} {unit}, and has {used}; try again when older files have expired"
+            "your account may keep at most {max} {unit}, and has {used}; retract messages with old files, or ask the operator for \
+             a higher limit"
         ))),
         None => Ok(()),
     }

@@ -41,7 +41,10 @@ impl Meta {
             MetaRequest::Remove { node } => self.topology.remove(*node)?,
             MetaRequest::CancelRemoval { node } => self.topology.cancel_removal(*node)?,
             MetaRequest::Made { shard, voters } => self.topology.made(*shard, voters),
-            MetaRequest::RaiseFeatureLevel { to } => self.topology.raise_feature_level(*to)?,
+            MetaRequest::RaiseFeatureLevel { to, undo_hours } => {
+                let raise = self.topology.raise_feature_level(*to)?;
+                raise.into_iter().chain(self.open_trash(*to, *undo_hours)).collect()
+            }
             MetaRequest::Set { key, value } => return self.set(key, value),
             MetaRequest::CompareAndSet { key, old, value } => return self.compare_and_set(key, old, value),
             MetaRequest::Cleared { account, cleared } => return Ok((self.cleared(account, cleared), MetaDone::Done)),

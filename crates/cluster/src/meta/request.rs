@@ -217,6 +217,8 @@ pub enum MetaRequest {
     RaiseFeatureLevel {
         /// The new feature level.
         to: u32,
+        /// The asking node's own `undo_hours`, for a cluster that has no trash yet.
+        undo_hours: u32,
     },
 }
 

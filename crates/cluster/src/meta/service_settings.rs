@@ -7,6 +7,8 @@ use conclave_xmpp::Feature;
 use super::decide::Decided;
 use super::part::{MetaHead, Part, Records, Table};
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster};
+use crate::erasure::Limit;
+use crate::planted::{self, Bug};
 
 /// The settings as strings, by key. Meta does not validate the values: the caller does, and so does each node that uses them.
 pub type ServiceSettings = BTreeMap<String, String>;
@@ -37,6 +39,16 @@ impl Meta {
         let unknown = said.iter().filter(|(key, _)| !self.service.contains_key(*key));
         let new: ServiceSettings = unknown.map(|(key, value)| (key.clone(), value.clone())).collect();
         (!new.is_empty()).then_some(MetaChange::Service(new))
+    }
+
+    /// Turns the trash on if the level `to` brings that. Older programs stored `undo_hours = 0` in every upgraded cluster, and meta
+    /// cannot tell that from an operator's choice.
+    pub(super) fn open_trash(&self, to: u32, undo_hours: u32) -> Option<MetaChange> {
+        let is_brought = Feature::KeepingDefaults.exists_at(to) && !self.has(Feature::KeepingDefaults);
+        let is_off = Limit::UndoHours.value_in(&self.service).is_none_or(|hours| hours == 0);
+
+        let setting = ServiceSettings::from([(Limit::UndoHours.key().to_owned(), undo_hours.to_string())]);
+        (is_brought && is_off && !planted::is(Bug::UpgradeWithoutTrash)).then_some(MetaChange::Service(setting))
     }
 
     /// A setting that has the new value already is no conflict, because the request may be a retry.

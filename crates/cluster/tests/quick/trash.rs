@@ -3,8 +3,9 @@
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::delivery::trash::TrashRequest;
 use conclave_cluster::erasure::{Limit, UndoWindow};
+use conclave_cluster::meta::{Authority, Meta, MetaChange, MetaRequest};
 use conclave_muc::{ClockGaps, ClockTime, Service};
-use conclave_xmpp::{BareJid, Element, Timestamp, ns};
+use conclave_xmpp::{BareJid, Element, Feature, Timestamp, ns};
 
 use crate::bench::{Bench, HERE, admin, configure, finds, iq, item, join, say};
 
@@ -230,4 +231,29 @@ fn a_mistyped_limit_erases_nothing_yet() {
 #[test]
 fn a_wrong_clock_erases_nothing_yet() {
     finds("jump-erases-at-once", "the days kept", || assert_eq!(days_kept_after(90, 365 * DAY_MS), 90, "the days kept"));
+}
+
+#[test]
+fn an_upgrade_opens_the_trash_once_and_keeps_a_chosen_period() {
+    finds("upgrade-without-trash", "the hours", || {
+        let level = Feature::KeepingDefaults.level();
+        let hours = |hours: &str| MetaChange::Service([("undo_hours".to_owned(), hours.to_owned())].into());
+        let upgrade = |meta: &mut Meta| {
+            let (changes, _) = meta.decide(&MetaRequest::RaiseFeatureLevel { to: level, undo_hours: 48 }).unwrap();
+            changes.iter().for_each(|change| meta.apply(change));
+            Limit::UndoHours.value_in(meta.service())
+        };
+
+        for (stored, expected) in [(None, 48), (Some("0"), 48), (Some("5"), 5)] {
+            let authority = Authority { certificate: String::new(), key: String::new() };
+            let mut meta = Meta::default();
+            meta.apply(&MetaChange::Begin { cluster: "c".to_owned(), shards: 1, wait_for: 1, authority });
+            meta.apply(&MetaChange::FeatureLevel(level - 1));
+            stored.map(hours).inspect(|change| meta.apply(change));
+            assert_eq!(upgrade(&mut meta), Some(expected), "the hours");
+
+            meta.apply(&hours("0"));
+            assert_eq!(upgrade(&mut meta), Some(0));
+        }
+    });
 }

@@ -149,3 +149,20 @@ fn a_mistyped_setting_for_a_backend_is_refused() {
         assert!(refusal.contains(complaint), "{refusal}");
     }
 }
+
+#[test]
+fn nothing_expires_by_default_and_files_stay_as_long_as_messages() {
+    use conclave_cluster::erasure::Limit;
+
+    let mut service = Settings::defaults().of_the_service();
+    assert_eq!([Limit::ArchiveDays, Limit::FilesDays].map(|limit| limit.value_in(&service)), [Some(0), Some(0)]);
+
+    for (files_days, expected) in [("archive", 7), ("0", 0), ("30", 30)] {
+        service.insert("archive_days".to_owned(), "7".to_owned());
+        service.insert("files_days".to_owned(), check_service_setting("files_days", files_days).unwrap());
+        assert_eq!(Limit::FilesDays.value_in(&service), Some(expected));
+    }
+
+    assert!(check_service_setting("files_days", "forever").unwrap_err().contains("or \"archive\""));
+    assert!(check_in_cluster("files_days", "archive", &service, 21).unwrap_err().contains("feature level"));
+}

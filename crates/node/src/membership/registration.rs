@@ -72,11 +72,9 @@ pub(super) async fn register(inner: &Inner, waits: OnWait<'_>) -> Result<Incarna
 fn request(inner: &Inner) -> MetaRequest {
     let settings = &inner.settings;
 
-    // Meta copies the settings that it lacks. A cluster from before these must go on as it did, whatever a new file says.
+    // Meta copies the settings that it lacks. A cluster from before this one must go on as it did, whatever a new file says.
     let mut service = settings.service.clone();
-    for (key, former) in [("site_only_rooms", "false"), ("undo_hours", "0")] {
-        service.entry(key.to_owned()).and_modify(|value| *value = former.to_owned());
-    }
+    service.entry("site_only_rooms".to_owned()).and_modify(|value| *value = "false".to_owned());
 
     MetaRequest::Register {
         node: inner.node,

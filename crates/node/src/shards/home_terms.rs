@@ -199,7 +199,7 @@ fn upload_terms(ServiceTerms { files_url, limits, .. }: &ServiceTerms, inputs: &
         file_bytes_max: limits.file_bytes_max,
         account_bytes_max: limits.account_files_bytes_max,
         account_files_max: limits.account_files_max,
-        days: limits.files_days,
+        days: limits.files_days.unwrap_or(limits.archive_days),
     }
 }
 

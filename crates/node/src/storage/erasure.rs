@@ -160,10 +160,10 @@ impl Erasure {
     }
 
     fn setting(&self, meta: &Meta, limit: Limit) -> u64 {
-        let number = |settings: &ServiceSettings| settings.get(limit.key())?.parse().ok();
+        let stored = limit.value_in(meta.service());
         match limit {
-            Limit::UndoHours => number(meta.service()).filter(|_| meta.has(Feature::Trash)),
-            _ => number(meta.service()).or_else(|| number(&self.own)),
+            Limit::UndoHours => stored.filter(|_| meta.has(Feature::Trash)),
+            _ => stored.or_else(|| limit.value_in(&self.own)),
         }
         .unwrap_or(0)
     }
@@ -330,5 +330,8 @@ fn write(path: &Path, window: &UndoWindow) -> io::Result<()> {
     let mut file = File::create(&unfinished)?;
     file.write_all(window.to_text().as_bytes())?;
     file.sync_data()?;
-    fs::rename(unfinished, path)
+    fs::rename(unfinished, path)?;
+
+    // Otherwise a power loss could bring back an older window, which lacks the mildest limit.
+    path.parent().map_or(Ok(()), |dir| File::open(dir)?.sync_all())
 }

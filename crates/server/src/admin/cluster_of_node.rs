@@ -46,7 +46,7 @@ impl Membership for Node {
             let meta = meta.borrow();
             (meta.topology().feature_level(), meta.topology().feature_level_to_ask_for())
         };
-        ask(self, MetaRequest::RaiseFeatureLevel { to }).await?;
+        ask(self, MetaRequest::RaiseFeatureLevel { to, undo_hours: self.settings.limits.undo_hours }).await?;
         Ok(Upgraded { from, to })
     }
 }

@@ -10,6 +10,7 @@ mod startup;
 mod table;
 #[cfg(test)]
 mod tests;
+mod upgrade;
 mod verify;
 mod wait;
 
@@ -21,17 +22,15 @@ use conclave_config::Need;
 use conclave_node::membership;
 use conclave_node::storage::{archives, new_history};
 use conclave_raft::OpenError;
-use conclave_xmpp::Feature;
 
 pub(super) use self::drain::drain_for_restart;
 pub(super) use self::wait::await_local_node;
 use crate::admin::call::{CliError, obey, obtain};
-use crate::admin::cluster::{ClusterHealth, Upgraded};
-use crate::admin::operations::cluster::{Invite, RepairTime, Upgrade};
+use crate::admin::cluster::ClusterHealth;
+use crate::admin::operations::cluster::{Invite, RepairTime};
 use crate::admin::operations::undrain::Undrain;
 use crate::args::{AsJson, NodeArgs, WhichNode};
 use crate::cli::{first_line, listing};
-use crate::complaint::complain;
 use crate::terminal;
 
 #[derive(Subcommand, Debug)]
@@ -126,7 +125,7 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<ClusterCommand>, out: &mut impl
         ClusterCommand::Verify(asked) => verify::verify(asked, node, out),
         ClusterCommand::Events(form) => events::show(form, node, out),
         ClusterCommand::Remove(asked) => remove::remove(asked, node, out),
-        ClusterCommand::Upgrade => upgrade(node, out),
+        ClusterCommand::Upgrade => upgrade::run(node, out),
         ClusterCommand::RepairTime(request) => obey(node, request, out),
         ClusterCommand::AcceptLoss { archives } => accept_loss(node, *archives, out),
     }
@@ -217,23 +216,6 @@ fn status(form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), C
     };
     out.write_all(text.as_bytes()).map_err(CliError::Output)?;
     failure.map_or(Ok(()), |why| Err(CliError::NotNow(why.to_owned())))
-}
-
-fn upgrade(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    let said = match obtain(node, &Upgrade {})? {
-        Upgraded { from, to } if from == to => {
-            format!("the feature level is already {to}, and no node supports a higher one")
-        }
-        Upgraded { from, to } => {
-            if Feature::Trash.exists_at(to) && !Feature::Trash.exists_at(from) {
-                complain(
-                    &"to let destroyed rooms and lowered limits be undone for three days: `conclave settings set undo_hours 72`",
-                );
-            }
-            format!("the feature level is {to} now; it was {from}")
-        }
-    };
-    writeln!(out, "{said}").map_err(CliError::Output)
 }
 
 fn say(out: &mut impl Write, text: &str) -> Result<(), CliError> {

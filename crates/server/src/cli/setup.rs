@@ -28,7 +28,9 @@ mod web_host;
 use std::error::Error;
 use std::io::{self, Write};
 
+pub(super) use retention::Retention;
 use rustix::fs::Mode;
+pub(super) use settings::of_cluster;
 
 pub use self::args::SetupArgs;
 use crate::terminal;

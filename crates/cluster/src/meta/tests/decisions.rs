@@ -15,7 +15,7 @@ fn named(cluster: &str, numbers: &[u32]) -> MetaRequest {
 }
 
 fn raise(to: u32) -> MetaRequest {
-    MetaRequest::RaiseFeatureLevel { to }
+    MetaRequest::RaiseFeatureLevel { to, undo_hours: 72 }
 }
 
 /// A cluster of this many nodes, after these requests.

@@ -5,7 +5,7 @@ use crate::wire;
 
 fn raise(meta: &mut Meta) -> Result<MetaDone, MetaRefusal> {
     let to = meta.topology().feature_level_to_ask_for();
-    ask(meta, MetaRequest::RaiseFeatureLevel { to })
+    ask(meta, MetaRequest::RaiseFeatureLevel { to, undo_hours: 72 })
 }
 
 /// A cluster created by a version of the first feature level.

@@ -18,7 +18,7 @@ use crate::wire::{Decoded, Undecodable};
 /// Encodes a request, which a node sends to the leader of meta.
 pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
     use proto::request::Request as To;
-    let request = match request {
+    let encoded = match request {
         MetaRequest::Begin { cluster, shards, wait_for, secret, authority, nodes, service } => To::Begin(proto::BeginRequest {
             begin: Some(encode_begin(cluster, *shards, *wait_for, authority)),
             secret: secret.0.to_vec(),
@@ -90,19 +90,22 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::LockOut(lockout) => To::LockOut(logins::encode_lockout(lockout)),
         MetaRequest::LogOutLeaver(leaver) => To::LogOutLeaver(logins::encode_leaver(leaver)),
         MetaRequest::Cleared { account, cleared } => To::Cleared(encode_deletion(account, cleared)),
-        MetaRequest::RaiseFeatureLevel { to } => To::RaiseFeatureLevel(*to),
+        MetaRequest::RaiseFeatureLevel { to, .. } => To::RaiseFeatureLevel(*to),
         MetaRequest::CompareAndSet { key, old, value } => {
             To::CompareAndSet(proto::CompareAndSet { key: key.clone(), old: old.clone(), value: value.clone() })
         }
         MetaRequest::Set { key, value } => To::Set(proto::ServiceSetting { key: key.clone(), value: value.clone() }),
     };
-    proto::Request { request: Some(request) }.encode_to_vec()
+
+    let undo_hours = if let MetaRequest::RaiseFeatureLevel { undo_hours, .. } = request { *undo_hours } else { 0 };
+    proto::Request { request: Some(encoded), undo_hours }.encode_to_vec()
 }
 
 /// Decodes a request that a node sent to the leader of meta.
 pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
     use proto::request::Request as From;
     let request = proto::Request::decode(bytes).map_err(Undecodable::garbled)?;
+    let undo_hours = request.undo_hours;
     Ok(match request.request.ok_or_else(|| Undecodable::lacks("a request type"))? {
         From::Begin(begin) => {
             let (cluster, shards, wait_for, authority) =
@@ -195,7 +198,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             let (account, cleared) = decode_deletion(cleared)?;
             MetaRequest::Cleared { account, cleared }
         }
-        From::RaiseFeatureLevel(to) => MetaRequest::RaiseFeatureLevel { to },
+        From::RaiseFeatureLevel(to) => MetaRequest::RaiseFeatureLevel { to, undo_hours },
         From::CompareAndSet(proto::CompareAndSet { key, old, value }) => MetaRequest::CompareAndSet { key, old, value },
         From::Set(setting) => MetaRequest::Set { key: setting.key, value: setting.value },
     })

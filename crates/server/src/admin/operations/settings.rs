@@ -113,11 +113,19 @@ impl SetSetting {
                 if is_shard_state {
                     wait_for_shards(node).await?;
                 }
-                if let Some(limit) = limit.filter(|_| now) {
-                    erase_now(node, limit, to.parse().unwrap_or_default()).await?;
+                let Some(limit) = limit else { return Ok(SettingChanged { from, to, warning }) };
+
+                let number_of = |value: &str| {
+                    let mut service = meta.service().clone();
+                    service.insert(limit.key().to_owned(), value.to_owned());
+                    limit.value_in(&service).unwrap_or_default()
+                };
+                if now {
+                    erase_now(node, limit, number_of(&to)).await?;
                 }
 
-                let warning = warning.or_else(|| undo_advice(node, limit.filter(|_| !now)?, &from, &to));
+                let is_waiting = !now && limit.is_lowered(number_of(&from), number_of(&to));
+                let warning = warning.or_else(|| undo_advice(node, limit).filter(|_| is_waiting));
                 Ok(SettingChanged { from, to, warning })
             }
             _ => Err(AdminError::unavailable("unexpected response from the cluster; check that all nodes run the same version")),
@@ -131,11 +139,8 @@ pub(super) fn erasing(now: bool) -> &'static str {
 }
 
 /// Says for how long the lowering of a limit can be undone.
-fn undo_advice(node: &Node, limit: Limit, from: &str, to: &str) -> Option<String> {
+fn undo_advice(node: &Node, limit: Limit) -> Option<String> {
     let hours = node.erasure.period().as_secs() / 3600;
-    if !limit.is_lowered(from.parse().ok()?, to.parse().ok()?) {
-        return None;
-    }
     if hours == 0 {
         let is_final = LISTED_LIMITS.contains(&limit) && !node.cluster.meta().borrow().has(Feature::Trash);
         return is_final.then(|| format!("below feature level {}, the nodes erase at once", Feature::Trash.level()));

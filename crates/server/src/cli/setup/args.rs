@@ -68,10 +68,10 @@ pub struct SetupArgs {
     /// and one of IPv6, separated by a comma
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', value_parser = coturn::public_address, requires = "starts_node")]
     pub(super) calls: Vec<IpAddr>,
-    /// How long messages are kept: a number of days, or "forever" [default: 90; --acme asks in a terminal]
+    /// How long messages are kept: a number of days, or "forever" [default: forever; --acme asks in a terminal]
     #[arg(long, value_name = "DAYS", requires = "domain")]
     pub(super) keep_messages: Option<Retention>,
-    /// How long uploaded files are kept: a number of days, or "forever" [default: 30; --acme asks in a terminal]
+    /// How long uploaded files are kept: a number of days, or "forever" [default: as long as messages; --acme asks in a terminal]
     #[arg(long, value_name = "DAYS", requires = "domain")]
     pub(super) keep_files: Option<Retention>,
     /// The number of shards, the same on each machine. It cannot be changed later. With 3, a site that stays on three machines needs

@@ -4,6 +4,8 @@ use std::fmt;
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::str::FromStr;
 
+use conclave_cluster::erasure::{AS_ARCHIVE, Limit};
+use conclave_cluster::meta::ServiceSettings;
 use conclave_config::Limits;
 use toml::Table;
 
@@ -13,10 +15,17 @@ use crate::args::WhichNode;
 /// The upper limit of `archive_days` and `files_days`.
 const DAYS_MAX: u32 = 36_500;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Retention {
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Retention {
     /// As in the settings, 0 means for ever.
     pub days: u32,
+}
+
+impl Retention {
+    /// The period that `limit` has among `settings`.
+    pub fn of(limit: Limit, settings: &ServiceSettings) -> Option<Retention> {
+        Some(Retention { days: limit.value_in(settings)?.try_into().ok()? })
+    }
 }
 
 impl FromStr for Retention {
@@ -49,36 +58,24 @@ impl fmt::Display for Retention {
 
 struct Choice {
     subject: &'static str,
-    key: &'static str,
+    limit: Limit,
     flag: Option<Retention>,
-    default: Retention,
 }
 
 impl Choice {
     fn both(site: &SetupArgs) -> [Choice; 2] {
-        let Limits { archive_days, files_days, .. } = Limits::default();
         [
-            Choice {
-                subject: "messages",
-                key: "archive_days",
-                flag: site.keep_messages,
-                default: Retention { days: archive_days },
-            },
-            Choice {
-                subject: "uploaded files",
-                key: "files_days",
-                flag: site.keep_files,
-                default: Retention { days: files_days },
-            },
+            Choice { subject: "messages", limit: Limit::ArchiveDays, flag: site.keep_messages },
+            Choice { subject: "uploaded files", limit: Limit::FilesDays, flag: site.keep_files },
         ]
     }
 
     fn line(&self, retention: Retention) -> String {
-        format!("{} = {}\n", self.key, retention.days)
+        format!("{} = {}\n", self.limit.key(), retention.days)
     }
 
     fn found_in(&self, settings: &Table) -> Option<Retention> {
-        let days = settings.get("limits")?.get(self.key)?.as_integer()?;
+        let days = settings.get("limits")?.get(self.limit.key())?.as_integer()?;
         Some(Retention { days: days.try_into().ok()? })
     }
 }
@@ -90,39 +87,45 @@ pub(super) fn given_lines(site: &SetupArgs) -> String {
 
 /// Shortening a period deletes data, so a repeated command changes none.
 pub(super) fn check_unchanged(site: &SetupArgs, former: &Table, node: &WhichNode) -> Result<(), String> {
-    // The file has the periods of the first command, and a running cluster has the present ones.
+    // The file has the periods of the first command, and a running cluster has the present ones. If the file has none, the site
+    // took the default of the version that created it.
     let present = settings::of_cluster(node).unwrap_or_default();
     let differs = |choice: &Choice| {
-        let Some(flag) = choice.flag else { return false };
-        flag != choice.found_in(former).unwrap_or(choice.default) && present.get(choice.key) != Some(&flag.days.to_string())
+        let known = [choice.found_in(former), Retention::of(choice.limit, &present)];
+        choice.flag.is_some() && !known.contains(&choice.flag)
     };
 
     match Choice::both(site).into_iter().find(differs) {
-        Some(Choice { subject, key, .. }) => Err(format!(
-            "the site has another period for {subject}, so nothing was written; change it with `conclave settings set {key} DAYS`"
+        Some(Choice { subject, limit, .. }) => Err(format!(
+            "the site has another period for {subject}, so nothing was written; change it with `conclave settings set {} DAYS`",
+            limit.key()
         )),
         None => Ok(()),
     }
 }
 
-/// Both lines of `[limits]`.
+/// Both lines of `[limits]`. Unless somebody chooses another period, files stay as long as messages.
 pub(super) fn chosen_lines(site: &SetupArgs, out: &mut impl Write) -> Outcome<String> {
     let can_ask = io::stdin().is_terminal() && io::stdout().is_terminal();
-    let mut lines = String::new();
-    for choice in Choice::both(site) {
-        let retention = match choice.flag {
-            Some(known) => known,
-            None if can_ask => ask(choice.subject, choice.default, &mut io::stdin().lock(), out)?,
-            None => choice.default,
-        };
-        lines += &choice.line(retention);
-    }
-    Ok(lines)
+    let mut choose = |choice: &Choice, default| match choice.flag {
+        Some(known) => Ok(known),
+        None if can_ask => ask(choice.subject, default, &mut io::stdin().lock(), out),
+        None => Ok(default),
+    };
+
+    let [messages, files] = Choice::both(site);
+    let of_messages = choose(&messages, Retention::default())?;
+    let of_files = choose(&files, of_messages)?;
+
+    let follows = files.flag.is_none() && of_files == of_messages;
+    let files_line = if follows { format!("{} = \"{AS_ARCHIVE}\"\n", files.limit.key()) } else { files.line(of_files) };
+    Ok(messages.line(of_messages) + files_line.as_str())
 }
 
 pub(super) fn ask(subject: &str, default: Retention, input: &mut impl BufRead, out: &mut impl Write) -> Outcome<Retention> {
+    let offered = if default.days == 0 { "forever".to_owned() } else { default.days.to_string() };
     loop {
-        write!(out, "Keep {subject} for how many days, or \"forever\"? [{}] ", default.days)?;
+        write!(out, "Keep {subject} for how many days, or \"forever\"? [{offered}] ")?;
         out.flush()?;
 
         let mut answer = String::new();
@@ -143,16 +146,17 @@ pub(super) fn ask(subject: &str, default: Retention, input: &mut impl BufRead, o
 /// States the cluster's values, which overrule the file's.
 pub(super) fn report(node: &WhichNode, out: &mut impl Write) -> Outcome {
     let settings = settings::of_cluster(node)?;
-    let value = |key: &str| settings.get(key).ok_or_else(|| format!("the node lacks the setting `{key}`; check its version"));
+    let period = |limit: Limit| {
+        Retention::of(limit, &settings).ok_or_else(|| format!("the node lacks the setting `{}`; check its version", limit.key()))
+    };
 
-    let messages = Retention { days: value("archive_days")?.parse()? };
-    let files = Retention { days: value("files_days")?.parse()? };
+    let messages = period(Limit::ArchiveDays)?;
+    let files = period(Limit::FilesDays)?;
     let Limits { account_files_bytes_max, account_files_max, .. } = Limits::default();
     let quota = format!("{} GiB in {account_files_max} files", account_files_bytes_max >> 30);
 
     say(out, &format!("Messages are kept {messages}, and uploaded files {files}."))?;
     say(out, "  `conclave settings set` changes archive_days and files_days. Shortening can be undone for three days.")?;
     say(out, &format!("  The disk still limits both, and by default an account may store {quota}."))?;
-    say(out, "  Deleting an account deletes its uploads. Suspending it keeps them.")?;
     Ok(())
 }

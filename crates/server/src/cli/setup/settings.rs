@@ -138,7 +138,7 @@ pub(super) fn read(path: &Path) -> Result<Option<Table>, String> {
 }
 
 /// The cluster's values, which overrule the file's.
-pub(super) fn of_cluster(node: &WhichNode) -> Result<ServiceSettings, CliError> {
+pub(in crate::cli) fn of_cluster(node: &WhichNode) -> Result<ServiceSettings, CliError> {
     let SettingLines { settings } = obtain(node, &ListSettings {})?;
     Ok(settings.into_iter().map(|line| (line.key, line.value)).collect())
 }

@@ -115,7 +115,7 @@ fn retention_reaches_the_settings() {
     setup("10.0.0.1,10.0.0.2,10.0.0.3 --address 10.0.0.1 --keep-messages forever --keep-files 365", dir.path());
 
     let limits = settings::load(&dir.path().join("conclave.toml")).unwrap().limits;
-    assert_eq!((limits.archive_days, limits.files_days), (0, 365));
+    assert_eq!((limits.archive_days, limits.files_days), (0, Some(365)));
 }
 
 #[test]

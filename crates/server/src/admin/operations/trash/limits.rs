@@ -1,6 +1,6 @@
 //! The data that a lowered limit or a wrong clock hides.
 
-use conclave_cluster::erasure::{HoldCause, Limit};
+use conclave_cluster::erasure::{AS_ARCHIVE, HoldCause, Limit};
 use conclave_node::Node;
 use conclave_node::storage::erasure::{LISTED_LIMITS, Overdue};
 use conclave_xmpp::Feature;
@@ -44,7 +44,8 @@ pub(super) async fn undo(node: &Node, limit: Limit) -> Result<String, AdminError
         None => Ok(format!("`{key}` is {value}, and hides nothing that can be brought back")),
         Some(HoldCause::Lowered(former)) => {
             let setting = SetSetting { key: key.to_owned(), value: former.to_string(), now: false };
-            setting.replace(node, Some(value.to_string())).await?;
+            let stored = if follows_archive(node, limit) { AS_ARCHIVE.to_owned() } else { value.to_string() };
+            setting.replace(node, Some(stored)).await?;
             Ok(format!("`{key}` is {former} again; it was {value}"))
         }
         Some(HoldCause::Clock | HoldCause::NewReplica) => Err(AdminError::conflict(format!(
@@ -61,7 +62,12 @@ pub(in crate::admin::operations) async fn erase_now(node: &Node, limit: Limit, v
         return Ok(());
     }
 
-    node.erasure.release_everywhere(limit, value).await.map_err(|nodes| {
+    let mut released = node.erasure.release_everywhere(limit, value).await;
+    if limit == Limit::ArchiveDays && follows_archive(node, Limit::FilesDays) {
+        released = released.and(node.erasure.release_everywhere(Limit::FilesDays, value).await);
+    }
+
+    released.map_err(|nodes| {
         let AdminError { reason, text } = silent(&nodes);
         let key = limit.key();
         AdminError {
@@ -69,4 +75,8 @@ pub(in crate::admin::operations) async fn erase_now(node: &Node, limit: Limit, v
             text: format!("`{key}` is {value}, and the other nodes erase what is beyond it now, but there is {text}"),
         }
     })
+}
+
+fn follows_archive(node: &Node, limit: Limit) -> bool {
+    limit.follows_archive_in(node.cluster.meta().borrow().service())
 }

@@ -26,10 +26,13 @@ import { undoHours } from "./trash.js";
 
 /** @type {Record<string, string>} What is deleted when a setting is lowered. */
 const RETENTION = {
-  archive_days: "older messages of all rooms and accounts",
+  archive_days: "older messages of all rooms and accounts, and the files that are kept as long as messages",
   archive_bytes_max: "the oldest messages beyond that size",
   files_days: "older uploaded files",
 };
+
+/** The value of `files_days` that stands for the value of `archive_days`. */
+const AS_ARCHIVE = "archive";
 
 export function settingsPage() {
   const search = searchBox("Find a setting", () => list.reload());
@@ -65,7 +68,6 @@ function retentionCard(settings) {
       : "Shortening a time deletes what is older, for good. Turn the Trash on to change that.",
     archives && `A node also deletes its oldest messages when they exceed ${archives}.`,
     `Even with "forever", a full disk stops new messages and files.${quota && ` An account can keep at most ${quota}.`}`,
-    "Deleting a person deletes their uploads. Suspending them keeps the uploads.",
   ];
 
   const periods = [period("Messages", named("archive_days")), period("Uploaded files", named("files_days"))];
@@ -77,7 +79,8 @@ function retentionCard(settings) {
 function period(things, setting) {
   if (!setting) return undefined;
 
-  const time = setting.value === "0" ? "forever" : `for ${showQuantity(setting.value, { unit: "days" })}`;
+  const special = { 0: "forever", [AS_ARCHIVE]: "as long as messages" }[setting.value];
+  const time = special ?? `for ${showQuantity(setting.value, { unit: "days" })}`;
   const change = button("Change", () => edit(setting), { subject: `the retention of ${things.toLowerCase()}` });
   return el("p", { class: "row" }, el("span", {}, `${things} are kept `, el("b", {}, time), "."), change);
 }
@@ -137,15 +140,29 @@ function edit(setting) {
     text: setting.help,
     fields: field("Value", control, `Allowed: ${allowedValues(setting)}. Default: ${shown(setting, setting.default)}.`),
     verb: "Save",
-    submit: (form) => save(setting, readQuantity(text(form, "value"), setting)),
+    submit: (form) => save(setting, readValue(text(form, "value"), setting)),
     done: `Saved ${setting.key}.`,
   });
+}
+
+/** The default may be a word, although the setting has a unit. @param {string} typed @param {Setting} setting */
+function readValue(typed, setting) {
+  return typed === AS_ARCHIVE && setting.default === AS_ARCHIVE ? typed : readQuantity(typed, setting);
+}
+
+/** The number that a value of a retention stands for. @param {string} value */
+async function numberOf(value) {
+  if (value !== AS_ARCHIVE) return value;
+
+  /** @type {{ settings: Setting[] }} */
+  const { settings } = await get("/settings");
+  return settings.find(({ key }) => key === "archive_days")?.value ?? "0";
 }
 
 /** @param {Setting} setting @param {string} value */
 async function save(setting, value) {
   const { key, value: old } = setting;
-  if (key in RETENTION && isLowered(old, value)) {
+  if (key in RETENTION && isLowered(await numberOf(old), await numberOf(value))) {
     const title = `Lower ${key} to ${shown(setting, value)}?`;
     const undo = (await undoHours()) ? "You can undo that in the Trash for a while." : "It cannot be undone.";
     await confirmLoss(title, `This deletes ${RETENTION[key]}. ${undo}`, "Lower and delete");

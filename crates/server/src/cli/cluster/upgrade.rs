@@ -1,0 +1,46 @@
+//! `conclave cluster upgrade`: raises the feature level, and says what the cluster keeps from then on.
+
+use std::io::Write;
+
+use conclave_cluster::erasure::Limit;
+use conclave_xmpp::Feature;
+
+use super::say;
+use crate::admin::call::{CliError, obtain};
+use crate::admin::cluster::Upgraded;
+use crate::admin::operations::cluster::Upgrade;
+use crate::args::WhichNode;
+use crate::cli::setup::{self, Retention};
+use crate::complaint::complain;
+
+pub(super) fn run(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    let Upgraded { from, to } = obtain(node, &Upgrade {})?;
+    if from == to {
+        return say(out, &format!("the feature level is already {to}, and no node supports a higher one"));
+    }
+    say(out, &format!("the feature level is {to} now; it was {from}"))?;
+
+    // The level has risen, so a failure of the report must not fail the command.
+    let is_reported = Feature::KeepingDefaults.exists_at(to) && !Feature::KeepingDefaults.exists_at(from);
+    if is_reported && let Err(cause) = report_retention(node) {
+        complain(&format!("cannot say what the cluster keeps: {cause}; see `conclave settings list`"));
+    }
+    Ok(())
+}
+
+fn report_retention(node: &WhichNode) -> Result<(), CliError> {
+    let settings = setup::of_cluster(node)?;
+
+    let messages = Retention::of(Limit::ArchiveDays, &settings).unwrap_or_default();
+    let files = Retention::of(Limit::FilesDays, &settings).unwrap_or_default();
+    complain(&format!(
+        "messages are kept {messages} (`archive_days`), and uploaded files {files} (`files_days`), as before; `conclave settings \
+         set` changes that"
+    ));
+
+    match Limit::UndoHours.value_in(&settings).unwrap_or_default() {
+        0 => complain(&"the trash is off, as this node's settings ask; `conclave settings set undo_hours 72` turns it on"),
+        hours => complain(&format!("the trash is on: whatever ends can be undone for {hours} h (`undo_hours`)")),
+    }
+    Ok(())
+}
