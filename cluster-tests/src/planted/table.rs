@@ -530,6 +530,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "no right without a grant", command: "--test quick the_model_of_rights" }],
     },
     Planted {
+        name: "temporary-room-erased",
+        what: "The archive of a temporary room ends with its last occupant.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test quick a_temporary_room_waits" }],
+    },
+    Planted {
         name: "trash-keeps-rights",
         what: "A room in the trash keeps the rights of a deleted account.",
         proofs: &[Proof::Test { promise: "I39", command: "--test quick an_undone_room" }],

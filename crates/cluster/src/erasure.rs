@@ -102,7 +102,7 @@ pub struct Cutoffs {
     pub(crate) trash_bounds: TrashBounds,
 }
 
-/// What a shard's trash holds at most.
+/// What a shard's trash holds at most: of persistent rooms, and again of temporary ones.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct TrashBounds {
     pub rooms: u64,

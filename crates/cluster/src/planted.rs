@@ -22,6 +22,8 @@ pub use switch::names;
 
 switch::bugs! {
     enum Bug {
+        /// Planted bug: the archive of a temporary room ends with its last occupant.
+        TemporaryRoomErased = "temporary-room-erased",
         /// Planted bug: the home treats its proposals as committed before Raft has committed them.
         AcknowledgeBeforeCommit = "acknowledge-before-commit",
         /// Planted bug: the home sends a page of an archive although the room was destroyed during the read.

@@ -106,6 +106,8 @@ pub struct AppliedEntry {
     events: Vec<Event>,
     /// [`ShardEntry::trashes`].
     trashes: bool,
+    /// [`ShardEntry::trashes_temporary`].
+    trashes_temporary: bool,
     /// Whether the entry was skipped and changed nothing. A replica skips an entry that does not belong to the current epoch, or
     /// that follows a gap in the epoch's sequence numbers.
     pub void: bool,
@@ -187,6 +189,7 @@ impl Shard {
             archived: Vec::new(),
             events: Vec::new(),
             trashes: entry.trashes,
+            trashes_temporary: entry.trashes_temporary,
             void,
         };
         if void {

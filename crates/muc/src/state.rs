@@ -73,7 +73,7 @@ pub struct RoomState {
     /// The account that created the room. `None` if that account is deleted, or if the room was created by the service or before
     /// feature level 7. The room counts towards that account's resource limits.
     pub creator: Option<BareJid>,
-    /// Whether the room goes to the trash when it ends, although it is temporary. Since feature level 21.
+    /// Whether the trash takes the room as a persistent one, although it is temporary. Since feature level 21.
     pub is_recoverable: bool,
     /// The room's vCard, with its picture.
     pub vcard: Option<Arc<VCard>>,

@@ -304,6 +304,8 @@ features! {
 
     /// `files_days = archive`, and a trash in every upgraded cluster.
     KeepingDefaults = 22,
+    /// Temporary rooms in the trash, who has ended a room, and the erasure of a kept archive.
+    TemporaryTrash = 22,
 }
 
 impl Feature {

@@ -13,11 +13,20 @@ pub enum TrashRequest {
         after: u64,
         /// Only those that had this address.
         room: Option<BareJid>,
+        /// Whether the temporary ones are listed too.
+        with_temporary: bool,
     },
     /// Brings the room with this id back.
     Restore(u64),
     /// Erases the room with this id now.
     Erase(u64),
+    /// Takes from a tombstone the archive that it keeps. The archive ends unless a room in the trash has it too.
+    EraseKept {
+        /// The address of the tombstone.
+        room: BareJid,
+        /// Only if it keeps this archive.
+        archive: Option<u64>,
+    },
 }
 
 /// The answer to a [`TrashRequest`].

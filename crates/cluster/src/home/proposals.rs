@@ -44,6 +44,7 @@ impl HomeContext<'_> {
             tombstone_delay_ms: RoomTombstone::delay_ms(&self.shared.clock_gaps, self.shared.time),
             drops_events: self.shared.disk_full && !matches!(change, ShardChange::BackendSettings(_)),
             trashes: self.shared.cutoffs.period_ms > 0,
+            trashes_temporary: self.shared.cutoffs.period_ms > 0,
             // A new home cannot know whether a node has ended before it.
             forgets_answered: !matches!(change, ShardChange::Activate { .. }) && !self.shared.absent.protects_requests(),
             change,

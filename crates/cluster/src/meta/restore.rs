@@ -217,6 +217,7 @@ pub(super) mod tests {
                 tombstone_delay_ms: 0,
                 drops_events: false,
                 trashes: false,
+                trashes_temporary: false,
                 forgets_answered: false,
                 change,
             };

@@ -35,6 +35,8 @@ pub struct ShardEntry {
     pub drops_events: bool,
     /// Whether rooms that end go to the trash, and a rewind of the time makes files younger. Since feature level 21.
     pub trashes: bool,
+    /// Whether temporary rooms with an archive go there too, and the trash names who has ended a room. Since feature level 22.
+    pub trashes_temporary: bool,
     /// Whether the shard forgets old requests up to `acknowledged`. False after the end of a node, which protects all
     /// earlier requests. Since feature level 21.
     pub forgets_answered: bool,
@@ -132,6 +134,8 @@ pub enum TrashChange {
     Restore(u64),
     /// The rooms are gone for good, and so are the archives that nothing else has.
     Erase(Vec<u64>),
+    /// The tombstone at this address gives up the archive that it keeps. Since feature level 22.
+    EraseKept(BareJid),
     /// The room forgets a deleted account, as the rooms outside the trash do.
     Edit {
         /// The id of the room.

@@ -30,7 +30,7 @@ fn difference(id: u64, before: Option<&TrashedRoom>, after: Option<&TrashedRoom>
     let [had, has] = [before, after].map(|trashed| trashed.map(|trashed| &trashed.room));
     let mut changes = stored_room::changes(had, has, Layout::Packed);
 
-    let [former_end, end] = [before, after].map(|trashed| trashed.map(|trashed| trashed.end));
+    let [former_end, end] = [before, after].map(|trashed| trashed.map(|trashed| &trashed.end));
     if former_end != end {
         changes.push((END.to_vec(), end.map(wire::encode_end)));
     }

@@ -24,7 +24,7 @@ pub struct TrashedRoom {
 }
 
 /// How a room has got into the trash.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RoomEnd {
     /// What has ended it.
     pub cause: EndCause,
@@ -36,6 +36,10 @@ pub struct RoomEnd {
     pub is_charged: bool,
     /// Whether groups had given it members.
     pub had_groups: bool,
+    /// Whether the room was never persistent. Since feature level 22, like the next field.
+    pub is_temporary: bool,
+    /// The user whose stanza has ended it.
+    pub actor: Option<BareJid>,
 }
 
 /// What has ended a room.
@@ -57,8 +61,19 @@ pub struct Trash {
     /// The archive and the id of each room that has an archive.
     by_archive: BTreeSet<(u64, u64)>,
     pub(crate) last_id: u64,
+    pub(crate) persistent: Tally,
+    pub(crate) temporary: Tally,
     /// Each room that has changed since the last checkpoint, as it was then.
     pub(super) changed: BTreeMap<u64, Option<TrashedRoom>>,
+}
+
+/// The size of the rooms of one kind. It is not stored.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Tally {
+    /// Of the rooms that are in the trash.
+    pub bytes: u64,
+    /// Of all that have entered it since the replica's start.
+    pub entered_bytes: u64,
 }
 
 impl TrashedRoom {
@@ -88,15 +103,25 @@ impl Trash {
         let former = self.rooms.remove(&id);
         self.changed.entry(id).or_insert_with(|| former.clone());
 
-        if let Some(archive) = former.as_ref().and_then(|former| former.room.archive()) {
-            self.by_archive.remove(&(archive, id));
+        if let Some(former) = &former {
+            self.tally_of(former).bytes -= former.room.trashed_bytes();
+            former.room.archive().inspect(|archive| _ = self.by_archive.remove(&(*archive, id)));
         }
         if let Some(trashed) = trashed {
             debug_assert!(trashed.room.occupant_count() == 0 && !trashed.room.is_absent());
+            let bytes = trashed.room.trashed_bytes();
+            let tally = self.tally_of(&trashed);
+            tally.bytes += bytes;
+            tally.entered_bytes += if former.is_none() { bytes } else { 0 };
+
             self.by_archive.extend(trashed.room.archive().map(|archive| (archive, id)));
             self.rooms.insert(id, trashed);
         }
         former
+    }
+
+    fn tally_of(&mut self, trashed: &TrashedRoom) -> &mut Tally {
+        if trashed.end.is_temporary { &mut self.temporary } else { &mut self.persistent }
     }
 
     fn add(&mut self, room: Room, end: RoomEnd) {
@@ -145,26 +170,44 @@ impl Shard {
         if before.is_absent() {
             return self.trash.yield_archive_to(after);
         }
-        if !applied.trashes || !before.is_recoverable() {
+        if !applied.trashes {
             return;
         }
+
+        let is_temporary = !before.is_recoverable();
         if !after.is_absent() {
-            return after.make_recoverable();
+            if !is_temporary {
+                after.make_recoverable();
+            }
+            return;
+        }
+        if is_temporary && (!applied.trashes_temporary || before.archive().is_none() || planted::is(Bug::TemporaryRoomErased)) {
+            return;
         }
 
         let service = BareJid::from_stored(before.jid().domain());
+        let sender = entry.origin.as_ref().map(|origin| origin.session.jid.to_bare());
+        let is_charged = sender.as_ref() != Some(&service);
         let end = RoomEnd {
             cause: if matches!(entry.change, Change::Destroy(_)) { EndCause::Destroyed } else { EndCause::Emptied },
             time: self.time,
             since: self.clock,
-            is_charged: entry.origin.as_ref().is_none_or(|origin| origin.session.jid.to_bare() != service),
+            is_charged,
             had_groups: before.has_team_members(),
+            is_temporary,
+            actor: sender.filter(|_| is_charged && applied.trashes_temporary),
         };
 
-        if let Some((creator, _)) = before.held_for_creator().filter(|_| end.is_charged) {
+        if let Some((creator, _)) = before.held_for_creator().filter(|_| is_charged) {
             after.charge_tombstone(creator);
         }
-        self.trash.add(before.for_trash(entry), end);
+
+        // Temporary rooms end all the time, and their archives have the same lines.
+        let mut kept = before.for_trash(entry);
+        if is_temporary {
+            kept.forget_history();
+        }
+        self.trash.add(kept, end);
     }
 
     /// Ends a tombstone that has left `tombstones`. Returns the archive that it kept.
@@ -174,8 +217,16 @@ impl Shard {
         let archive = kept.archive()?;
 
         if trashes && !self.trash.has_archive(archive) && !planted::is(Bug::KeptArchiveErased) {
-            let cause = EndCause::TombstoneEnded;
-            self.trash.add(kept, RoomEnd { cause, time: self.time, since: self.clock, is_charged: false, had_groups: false });
+            let end = RoomEnd {
+                cause: EndCause::TombstoneEnded,
+                time: self.time,
+                since: self.clock,
+                is_charged: false,
+                had_groups: false,
+                is_temporary: false,
+                actor: None,
+            };
+            self.trash.add(kept, end);
         }
         Some(archive)
     }
@@ -191,6 +242,7 @@ impl Shard {
                 });
                 Vec::from_iter(BTreeSet::from_iter(freed))
             }
+            TrashChange::EraseKept(jid) => Vec::from_iter(self.erase_kept_archive(jid)),
             TrashChange::Edit { id, change, .. } => {
                 let (index, time, change) = (self.applied, self.time, Change::clone(change));
                 let entry = Entry { index, time, origin: None, notes_use: false, archives: false, change };
@@ -203,6 +255,15 @@ impl Shard {
                 Vec::new()
             }
         }
+    }
+
+    fn erase_kept_archive(&mut self, jid: &BareJid) -> Option<u64> {
+        let mut tombstone = self.tombstones.take(jid)?;
+        self.dirty.room(jid, &tombstone);
+
+        let archive = tombstone.give_up_kept_archive();
+        self.tombstones.keep(tombstone);
+        archive
     }
 
     /// Returns the archive of the tombstone that the room displaces.

@@ -47,6 +47,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         ShardChange::TeamRevision(revision) => To::TeamRevision(*revision),
         ShardChange::Trash(TrashChange::Restore(id)) => To::RestoreRoom(*id),
         ShardChange::Trash(TrashChange::Erase(ids)) => To::EraseRooms(proto::Erase { ids: ids.clone() }),
+        ShardChange::Trash(TrashChange::EraseKept(jid)) => To::EraseKeptArchive(jid.to_string()),
         ShardChange::Trash(TrashChange::Edit { id, room: jid, change }) => {
             (room, trashed) = (jid.to_string(), *id);
             encode_change(change, level)
@@ -84,6 +85,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         tombstone_delay_ms: if Feature::TombstoneDelays.exists_at(level) { entry.tombstone_delay_ms } else { 0 },
         drops_events: entry.drops_events && Feature::EventFeed.exists_at(level),
         trashes: entry.trashes && Feature::Trash.exists_at(level),
+        trashes_temporary: entry.trashes_temporary && Feature::TemporaryTrash.exists_at(level),
         forgets_answered: entry.forgets_answered && Feature::RequestExpiry.exists_at(level),
         trashed,
         room,
@@ -117,6 +119,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         From::TeamRevision(revision) => ShardChange::TeamRevision(revision),
         From::RestoreRoom(id) => ShardChange::Trash(TrashChange::Restore(id)),
         From::EraseRooms(erase) => ShardChange::Trash(TrashChange::Erase(erase.ids)),
+        From::EraseKeptArchive(jid) => ShardChange::Trash(TrashChange::EraseKept(BareJid::from_stored(&jid))),
         From::Pack(pack) => ShardChange::Pack { up_to: pack.up_to.as_deref().map(BareJid::from_stored) },
         From::Ended(attachment) => ShardChange::Ended(Attachment(attachment)),
         From::Lost(attachment) => ShardChange::Lost(Attachment(attachment)),
@@ -152,6 +155,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         tombstone_delay_ms: entry.tombstone_delay_ms,
         drops_events: entry.drops_events,
         trashes: entry.trashes,
+        trashes_temporary: entry.trashes_temporary,
         forgets_answered: entry.forgets_answered,
         change,
     })

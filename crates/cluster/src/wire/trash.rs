@@ -14,7 +14,7 @@ mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.trash.v1.rs"));
 }
 
-pub(crate) fn encode_end(end: RoomEnd) -> Vec<u8> {
+pub(crate) fn encode_end(end: &RoomEnd) -> Vec<u8> {
     wire_end(end).encode_to_vec()
 }
 
@@ -22,28 +22,37 @@ pub(crate) fn decode_end(bytes: &[u8]) -> Decoded<RoomEnd> {
     read_end(Message::decode(bytes).map_err(Undecodable::garbled)?)
 }
 
-fn wire_end(RoomEnd { cause, time, since, is_charged, had_groups }: RoomEnd) -> proto::End {
+fn wire_end(end: &RoomEnd) -> proto::End {
+    let RoomEnd { cause, time, since, is_charged, had_groups, is_temporary, ref actor } = *end;
     let cause = match cause {
         EndCause::Destroyed => proto::Cause::Destroyed,
         EndCause::Emptied => proto::Cause::Emptied,
         EndCause::TombstoneEnded => proto::Cause::TombstoneEnded,
     };
-    proto::End { cause: cause.into(), time_ms: time.0, since_ms: since.0, is_charged, had_groups }
+
+    let actor = actor.as_ref().map(BareJid::to_string);
+    proto::End { cause: cause.into(), time_ms: time.0, since_ms: since.0, is_charged, had_groups, is_temporary, actor }
 }
 
-fn read_end(proto::End { cause, time_ms, since_ms, is_charged, had_groups }: proto::End) -> Decoded<RoomEnd> {
+fn read_end(end: proto::End) -> Decoded<RoomEnd> {
+    let proto::End { cause, time_ms, since_ms, is_charged, had_groups, is_temporary, actor } = end;
     let cause = match proto::Cause::try_from(cause).map_err(Undecodable::garbled)? {
         proto::Cause::Destroyed => EndCause::Destroyed,
         proto::Cause::Emptied => EndCause::Emptied,
         proto::Cause::TombstoneEnded => EndCause::TombstoneEnded,
     };
-    Ok(RoomEnd { cause, time: Timestamp(time_ms), since: ClockTime(since_ms), is_charged, had_groups })
+
+    let actor = actor.as_deref().map(BareJid::from_stored);
+    Ok(RoomEnd { cause, time: Timestamp(time_ms), since: ClockTime(since_ms), is_charged, had_groups, is_temporary, actor })
 }
 
 pub(crate) fn encode_request(request: &TrashRequest) -> Vec<u8> {
     let ask = match request {
-        TrashRequest::List { after, room } => {
-            Ask::List(proto::List { after: *after, room: room.as_ref().map(BareJid::to_string) })
+        &TrashRequest::List { after, ref room, with_temporary } => {
+            Ask::List(proto::List { after, room: room.as_ref().map(BareJid::to_string), with_temporary })
+        }
+        TrashRequest::EraseKept { room, archive } => {
+            Ask::EraseKept(proto::KeptArchive { room: room.to_string(), archive: *archive })
         }
         TrashRequest::Restore(id) => Ask::Restore(*id),
         TrashRequest::Erase(id) => Ask::Erase(*id),
@@ -54,7 +63,12 @@ pub(crate) fn encode_request(request: &TrashRequest) -> Vec<u8> {
 pub(crate) fn decode_request(bytes: &[u8]) -> Decoded<TrashRequest> {
     let request = proto::Request::decode(bytes).map_err(Undecodable::garbled)?;
     Ok(match request.ask.ok_or_else(|| Undecodable::lacks("what to do with the trash"))? {
-        Ask::List(proto::List { after, room }) => TrashRequest::List { after, room: room.as_deref().map(BareJid::from_stored) },
+        Ask::List(proto::List { after, room, with_temporary }) => {
+            TrashRequest::List { after, room: room.as_deref().map(BareJid::from_stored), with_temporary }
+        }
+        Ask::EraseKept(proto::KeptArchive { room, archive }) => {
+            TrashRequest::EraseKept { room: BareJid::from_stored(&room), archive }
+        }
         Ask::Restore(id) => TrashRequest::Restore(id),
         Ask::Erase(id) => TrashRequest::Erase(id),
     })
@@ -70,7 +84,7 @@ pub(crate) fn encode_answer(answer: &TrashAnswer) -> Vec<u8> {
     let line = |line: &TrashLine| proto::Line {
         id: line.id,
         room: line.room.to_string(),
-        end: Some(wire_end(line.end)),
+        end: Some(wire_end(&line.end)),
         archive: line.archive,
         left_ms: line.left_ms,
     };

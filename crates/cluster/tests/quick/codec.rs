@@ -28,6 +28,7 @@ pub fn entry(change: ShardChange) -> ShardEntry {
         tombstone_delay_ms: 8,
         drops_events: false,
         trashes: false,
+        trashes_temporary: false,
         forgets_answered: false,
         change,
     }

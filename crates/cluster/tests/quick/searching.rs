@@ -43,6 +43,7 @@ impl Logged {
             tombstone_delay_ms: 0,
             drops_events: false,
             trashes: false,
+            trashes_temporary: false,
             forgets_answered: false,
             change,
         };

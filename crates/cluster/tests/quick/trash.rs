@@ -7,7 +7,7 @@ use conclave_cluster::meta::{Authority, Meta, MetaChange, MetaRequest};
 use conclave_muc::{ClockGaps, ClockTime, Service};
 use conclave_xmpp::{BareJid, Element, Feature, Timestamp, ns};
 
-use crate::bench::{Bench, HERE, admin, configure, finds, iq, item, join, say};
+use crate::bench::{Bench, HERE, admin, configure, finds, iq, item, join, open, say};
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
@@ -66,6 +66,15 @@ impl Site {
             self.bench.ask_by(HERE, who, room, stanza);
             self.bench.commit_all();
         }
+    }
+
+    /// `who` creates a room with the defaults, says a line, and leaves.
+    fn visit(&mut self, who: &str, room: &str) {
+        for stanza in [join("Owner").with("to", &format!("{room}/Owner")), open().with("to", room), say("noon").with("to", room)]
+        {
+            self.bench.ask_by(HERE, who, room, stanza);
+        }
+        self.bench.leave(who);
     }
 
     /// Leaves a tombstone that alone has the room's archive.
@@ -181,6 +190,77 @@ fn endless_churn_stays_bounded_and_displaces_no_other_creator() {
     let trashed = site.trashed();
     assert_eq!((trashed.len(), trashed[0].as_str(), trashed[63].as_str()), (64, "r@c", "churn199@c"));
     assert_eq!(site.bench.kept().len(), 64);
+}
+
+#[test]
+fn a_temporary_room_waits_with_its_archive_and_frees_its_address() {
+    finds("temporary-room-erased", "the archive waits", || {
+        let mut site = Site::new();
+        site.visit("ann", "r@c");
+        site.bench.commit_all();
+        site.bench.restart();
+        site.bench.commit_all();
+        assert_eq!(site.bench.kept().len(), 1, "the archive waits");
+
+        // A room without a message leaves nothing.
+        assert!(site.bench.ask_together([("bob", join("Bob"))]).concat().contains("201"));
+        site.bench.leave("bob");
+        site.bench.commit_all();
+        assert_eq!(site.trashed(), ["r@c"]);
+
+        site.ask(TrashRequest::Restore(1));
+        site.run(100);
+        assert!(site.items().contains("ann@h"));
+        assert_eq!(site.bench.kept().len(), 1);
+    });
+}
+
+#[test]
+fn temporary_rooms_stay_bounded_and_displace_no_persistent_one() {
+    let mut site = Site::new();
+    site.end_room("ann", "r@c");
+
+    for number in 0..300 {
+        site.visit("ann", &format!("churn{number}@c"));
+        site.bench.commit_all();
+        site.run(0);
+        assert!(site.trashed().len() <= 1 + 64 * 11 / 10, "{}", site.trashed().len());
+    }
+
+    let trashed = site.trashed();
+    assert_eq!((trashed[0].as_str(), trashed.last().unwrap().as_str()), ("r@c", "churn299@c"));
+    assert!(trashed.len() > 64 && site.bench.kept().len() == trashed.len());
+}
+
+#[test]
+fn rooms_that_keep_ending_do_not_delay_a_deletion() {
+    let mut site = Site::new();
+    site.bench.delete(BareJid::parse("bob@h").unwrap(), 1);
+
+    let mut said = Vec::new();
+    for number in 0..4 {
+        site.visit("ann", &format!("churn{number}@c"));
+        said.extend(site.bench.run(|replica, out| replica.tick(0, Timestamp(BEGIN_MS), out)));
+        said.extend(site.bench.commit_all());
+    }
+    assert!(said.contains(&"cleared: bob@h".to_owned()));
+}
+
+#[test]
+fn the_trash_names_who_has_destroyed_a_room_and_can_erase_its_kept_archive() {
+    let mut site = Site::new();
+    site.end_room_with("ann", "r@c", [configure("muc#roomconfig_keeparchive", "1")]);
+    site.bench.restart();
+    site.bench.commit_all();
+
+    let trashed = site.bench.replica.shard().trash().get(1).unwrap().clone();
+    assert_eq!(trashed.end.actor, Some(BareJid::parse("ann@h").unwrap()));
+    site.ask(TrashRequest::Erase(1));
+
+    for (archive, left) in [(Some(1), 1), (trashed.room.archive(), 0)] {
+        site.ask(TrashRequest::EraseKept { room: site.bench.room.clone(), archive });
+        assert_eq!(site.bench.kept().len(), left);
+    }
 }
 
 /// The days of messages that a node keeps one hour after a mistake, if it has kept 90 days for long.

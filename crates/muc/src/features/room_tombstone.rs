@@ -88,6 +88,11 @@ impl Room {
         }
     }
 
+    /// Makes the tombstone one without an archive. Returns the archive that it kept.
+    pub fn give_up_kept_archive(&mut self) -> Option<u64> {
+        Some(Arc::make_mut(self.tombstone.as_mut()?).kept.take()?.archive)
+    }
+
     /// Returns the archive that the destroyed room left behind. A new room at the same address inherits it. `None` if there is no
     /// such archive, or if the room tombstone has expired.
     pub(crate) fn kept_archive(&self, context: &Context) -> Option<KeptArchive> {

@@ -16,12 +16,12 @@ const ROOM_BYTES: u64 = 2048;
 const ITEM_BYTES: u64 = 200;
 
 impl Room {
-    /// Whether this room goes to the trash when it ends. One that was never persistent does not.
+    /// Whether the trash takes this room as a persistent one: it is persistent, or once was.
     pub fn is_recoverable(&self) -> bool {
         self.existing.as_deref().is_some_and(|existing| existing.config.persistent || existing.is_recoverable)
     }
 
-    /// Makes a temporary room go to the trash when it ends.
+    /// Makes the trash take a temporary room as a persistent one.
     pub fn make_recoverable(&mut self) {
         if let Some(existing) = self.existing.as_deref_mut().filter(|existing| !existing.config.persistent) {
             existing.is_recoverable = true;
@@ -65,7 +65,7 @@ impl Room {
         Some(Room::with_state(self.jid().clone(), state))
     }
 
-    /// Drops the copies of archived messages. Another room has the archive now, and may retract them.
+    /// Drops the copies of archived messages.
     pub fn forget_history(&mut self) {
         if let Some(existing) = self.existing.as_deref_mut() {
             existing.history = Default::default();

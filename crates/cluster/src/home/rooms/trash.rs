@@ -4,7 +4,6 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use conclave_muc::Room;
 use conclave_xmpp::BareJid;
 
 use super::Rooms;
@@ -15,7 +14,7 @@ use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
 use crate::planted::{self, Bug};
 use crate::shard::entry::{ShardChange, TrashChange};
-use crate::shard::trash::{Trash, TrashedRoom};
+use crate::shard::trash::{Tally, Trash, TrashedRoom};
 
 /// How many rooms one entry erases. Each can start the wipe of an archive.
 const ERASED_MAX: usize = 200;
@@ -23,12 +22,25 @@ const ERASED_MAX: usize = 200;
 /// How many rooms a page has. With the longest addresses, it still fits into a response of the admin socket.
 const LINES_MAX: usize = 100;
 
+/// The home measures the temporary rooms again when one of this many parts of their size is new. So each end costs the same work,
+/// however many rooms wait, and they exceed their bounds by a tenth at most.
+const NEW_PARTS: u64 = 11;
+
 #[derive(Debug, Default)]
 pub(super) struct TrashUpkeep {
     /// How many entries the home had proposed after its last change of the trash.
     last_entry: u64,
-    /// The last id and the bounds with which the trash was found to fit.
-    fitted: Option<(u64, TrashBounds)>,
+    persistent: Option<Fit>,
+    temporary: Option<Fit>,
+    /// For each deleted account: how many entries the home had proposed when no room outside the trash knew it any more.
+    cleared_at: BTreeMap<BareJid, u64>,
+}
+
+/// When the rooms of one kind were last found to be within their bounds.
+#[derive(Clone, Copy, PartialEq, Debug)]
+struct Fit {
+    entered_bytes: u64,
+    bounds: TrashBounds,
 }
 
 impl TrashUpkeep {
@@ -40,6 +52,21 @@ impl TrashUpkeep {
         home.propose(ShardChange::Trash(change), None);
         self.last_entry = home.shared.ahead.proposed();
     }
+
+    /// The rooms of one kind that exceed the bounds. Each kind has them to itself, so that neither displaces the other.
+    fn overflow_of(&mut self, trash: &Trash, is_temporary: bool, bounds: TrashBounds) -> Vec<u64> {
+        let (fit, Tally { bytes, entered_bytes }) =
+            if is_temporary { (&mut self.temporary, trash.temporary) } else { (&mut self.persistent, trash.persistent) };
+
+        let slack_bytes = if is_temporary { bytes / NEW_PARTS } else { 0 };
+        if fit.is_some_and(|fit| fit.bounds == bounds && entered_bytes <= fit.entered_bytes + slack_bytes) {
+            return Vec::new();
+        }
+
+        let ids = overflow(trash.after(0).filter(|(_, trashed)| trashed.end.is_temporary == is_temporary), bounds);
+        *fit = (ids.len() < ERASED_MAX).then_some(Fit { entered_bytes, bounds });
+        ids
+    }
 }
 
 impl Rooms {
@@ -47,8 +74,10 @@ impl Rooms {
     pub fn ask_trash(&mut self, home: &mut HomeContext, request: &TrashRequest, asking: Asking<'_>) {
         let mut answer = TrashAnswer { rooms: home.shard.room_count() as u64, ..TrashAnswer::default() };
         match request {
-            TrashRequest::List { after, room } => {
-                let is_wanted = |(_, trashed): &(u64, &TrashedRoom)| room.as_ref().is_none_or(|room| trashed.room.jid() == room);
+            TrashRequest::List { after, room, with_temporary } => {
+                let is_wanted = |(_, trashed): &(u64, &TrashedRoom)| {
+                    room.as_ref().is_none_or(|room| trashed.room.jid() == room) && (*with_temporary || !trashed.end.is_temporary)
+                };
                 let mut wanted = home.shard.trash().after(*after).filter(is_wanted);
                 answer.lines = wanted.by_ref().take(LINES_MAX).map(|(id, trashed)| line(home, id, trashed)).collect();
                 answer.has_more = wanted.next().is_some();
@@ -57,6 +86,12 @@ impl Rooms {
             TrashRequest::Restore(id) => answer.outcome = self.restore(home, *id),
             TrashRequest::Erase(id) if home.shard.trash().get(*id).is_none() => answer.outcome = TrashOutcome::Missing,
             TrashRequest::Erase(id) => self.trash.propose(home, TrashChange::Erase(vec![*id])),
+            TrashRequest::EraseKept { room, archive } => {
+                let kept = home.speculative_room(room).tombstone().and_then(|tombstone| tombstone.kept);
+                if kept.is_some_and(|kept| archive.is_none_or(|archive| archive == kept.archive)) {
+                    self.trash.propose(home, TrashChange::EraseKept(room.clone()));
+                }
+            }
         }
         home.tell(asking, Verdict::Trash(Box::new(answer)));
     }
@@ -87,10 +122,10 @@ impl Rooms {
         let due = trash.after(0).take_while(|(_, trashed)| cutoffs.is_due(trashed.end.since, home.shared.clock));
         let mut ids = Vec::from_iter(due.map(|(id, _)| id).take(ERASED_MAX));
 
-        let state = Some((trash.last_id, cutoffs.trash_bounds));
-        if ids.is_empty() && self.trash.fitted != state {
-            ids = overflow(trash, cutoffs.trash_bounds);
-            self.trash.fitted = state.filter(|_| ids.is_empty());
+        for is_temporary in [false, true] {
+            if ids.is_empty() {
+                ids = self.trash.overflow_of(trash, is_temporary, cutoffs.trash_bounds);
+            }
         }
 
         if !ids.is_empty() {
@@ -98,10 +133,13 @@ impl Rooms {
         }
     }
 
-    /// Removes a deleted account from the rooms in the trash. Returns true if none knew it, and none that may is on its way there.
+    /// Removes a deleted account from the rooms in the trash, once no other room knows it. Returns true if none knew it, and none
+    /// that may is on its way there.
     pub fn clear_trash(&mut self, home: &mut HomeContext, account: &BareJid) -> bool {
-        let may_get_room = home.shared.cutoffs.period_ms > 0 && home.shared.ahead.rooms().any(Room::is_absent);
-        if may_get_room || self.trash.is_busy(home) {
+        // A room that ends later has forgotten the account, so steady churn cannot delay the deletion.
+        let cleared_at = *self.trash.cleared_at.entry(account.clone()).or_insert(home.shared.ahead.proposed());
+        let is_ending = home.shared.cutoffs.period_ms > 0 && home.shared.ahead.rooms().any(|room| room.is_absent());
+        if (is_ending && home.shared.ahead.committed() < cleared_at) || self.trash.is_busy(home) {
             return false;
         }
 
@@ -113,13 +151,17 @@ impl Rooms {
                 self.trash.propose(home, TrashChange::Edit { id, room: room.jid().clone(), change: change.into() });
             }
         }
+
+        if is_clear {
+            self.trash.cleared_at.remove(account);
+        }
         is_clear
     }
 }
 
 fn line(home: &HomeContext, id: u64, TrashedRoom { room, end }: &TrashedRoom) -> TrashLine {
     let left_ms = home.shared.cutoffs.left_ms(end.since, home.shared.clock);
-    TrashLine { id, room: room.jid().clone(), end: *end, archive: room.archive(), left_ms }
+    TrashLine { id, room: room.jid().clone(), end: end.clone(), archive: room.archive(), left_ms }
 }
 
 /// The rooms of one payer, the oldest first.
@@ -138,9 +180,11 @@ impl Share {
 }
 
 /// The rooms that exceed the bounds. An account displaces its own rooms first, and those that a command has ended go last.
-fn overflow(trash: &Trash, bounds: TrashBounds) -> Vec<u64> {
+fn overflow<'a>(rooms: impl Iterator<Item = (u64, &'a TrashedRoom)>, bounds: TrashBounds) -> Vec<u64> {
     let mut shares: BTreeMap<Option<&BareJid>, Share> = BTreeMap::new();
-    for (id, trashed) in trash.after(0) {
+    let mut count = 0;
+    for (id, trashed) in rooms {
+        count += 1;
         let share = shares.entry(trashed.payer()).or_default();
         let bytes = trashed.room.trashed_bytes();
         share.rooms.push_back((id, bytes));
@@ -155,7 +199,7 @@ fn overflow(trash: &Trash, bounds: TrashBounds) -> Vec<u64> {
         }
     }
 
-    while (trash.len() - ids.len()) as u64 > bounds.rooms && ids.len() < ERASED_MAX {
+    while (count - ids.len()) as u64 > bounds.rooms && ids.len() < ERASED_MAX {
         let filled = shares.iter_mut().filter(|(_, share)| !share.rooms.is_empty());
         let Some((_, most)) = filled.max_by_key(|(payer, share)| (payer.is_some(), share.rooms.len())) else { break };
         ids.extend(most.take_oldest());

@@ -215,6 +215,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
         | From::TeamRevision(_)
         | From::RestoreRoom(_)
         | From::EraseRooms(_)
+        | From::EraseKeptArchive(_)
         | From::Ended(_)
         | From::Lost(_)
         | From::Moved(_)

@@ -87,7 +87,8 @@ pub(crate) async fn of_shard(
 ) -> Result<Vec<Trashed>, AdminError> {
     let mut found = Vec::new();
     loop {
-        let TrashAnswer { lines, has_more, .. } = ask(node, shard, TrashRequest::List { after, room: room.cloned() }).await?;
+        let TrashAnswer { lines, has_more, .. } =
+            ask(node, shard, TrashRequest::List { after, room: room.cloned(), with_temporary: true }).await?;
         after = lines.last().map_or(after, |line| line.id);
         found.extend(lines.into_iter().map(|line| Trashed { shard, line }));
 
@@ -180,7 +181,7 @@ async fn check_rooms_max(node: &Node) -> Result<(), AdminError> {
     let mut rooms = 0;
     for shard in node.hub.shards() {
         // A shard without a home must not prevent an undo in another.
-        let answer = node.hub.ask_trash(shard, TrashRequest::List { after: u64::MAX, room: None }).await;
+        let answer = node.hub.ask_trash(shard, TrashRequest::List { after: u64::MAX, room: None, with_temporary: false }).await;
         rooms += answer.map_or(0, |answer| answer.rooms);
     }
 
