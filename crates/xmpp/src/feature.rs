@@ -306,6 +306,14 @@ features! {
     KeepingDefaults = 22,
     /// Temporary rooms in the trash, who has ended a room, and the erasure of a kept archive.
     TemporaryTrash = 22,
+    /// Accounts and groups in the trash.
+    AccountTrash = 22,
+    /// The wipe of retracted and purged direct messages.
+    DirectWipes = 22,
+    /// Files in the trash, and the messages that link a file.
+    FileTrash = 22,
+    /// Limits of rooms that erase, and purges in the trash.
+    RoomTrimming = 22,
 }
 
 impl Feature {
