@@ -133,11 +133,6 @@ impl Erasure {
         self.sample().value_of(limit)
     }
 
-    /// Why a limit erases less on this node than its present value says.
-    pub fn hold(&self, limit: Limit) -> Option<Hold> {
-        self.sample().window.hold(limit)
-    }
-
     /// For how long a mistake can be undone now.
     pub fn period(&self) -> Duration {
         Duration::from_millis(self.sample().window.period_ms())

@@ -164,7 +164,8 @@ protocol::requests! {
     "ban_del": bans::BanDel => Done as "done";
     "ban_show": bans::BanShow => bans::BanShown as "ban";
     "list_bans": bans::ListBans => Page<bans::BanLine> as "bans";
-    "trash_list": trash::TrashList => Page<trash::TrashLine> as "trash";
+    "trash_list": trash::TrashItems => Page<trash::TrashLine> as "trash";
+    "trash_list_whole": trash::TrashList => Page<trash::TrashLine> as "trash";
     "trash_undo": trash::TrashUndo => Obeyed as "obeyed";
     "trash_erase": trash::TrashErase => Obeyed as "obeyed";
     "token_add": tokens::TokenAdd => NewToken as "token_made";
@@ -176,6 +177,7 @@ protocol::requests! {
     "import_direct_messages": message_moves::ImportDirectMessages => message_moves::DirectImport as "direct_import";
     "look_up_name": account_moves::LookUpName => account_moves::NameLookedUp as "name_looked_up";
     "export_account": account_moves::ExportAccount => Exported as "exported", max LARGE_BYTES_MAX;
+    "find_unused_imports": account_moves::FindUnusedImports => account_moves::UnusedImports as "unused_imports";
     "import_room": room_moves::ImportRoom => room_moves::RoomImport as "room_import";
     "import_messages": room_moves::ImportMessages => RoomChanged as "room_changed";
     "export_room": room_moves::ExportRoom => Exported as "exported", max LARGE_BYTES_MAX;

@@ -5,7 +5,7 @@ use conclave_xmpp::Feature;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::units::{bytes, span};
-use crate::admin::operations::trash::{TrashErase, TrashLine, TrashList, TrashUndo};
+use crate::admin::operations::trash::{TrashErase, TrashItems, TrashLine, TrashUndo};
 use crate::args::{AsJson, NodeArgs, WhichNode};
 use crate::cli::listing;
 use crate::complaint::complain;
@@ -13,7 +13,7 @@ use crate::terminal;
 
 #[derive(Subcommand, Debug)]
 pub enum TrashCommand {
-    /// List the rooms that have ended, and the data that limits hide. Needs all nodes
+    /// List the rooms that have ended, and the data that limits hide
     List(AsJson),
     /// Bring a room back with its options, affiliations and messages, or set a lowered limit back
     Undo(TrashUndo),
@@ -30,12 +30,21 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<TrashCommand>) -> Result<String
 }
 
 fn list(node: &WhichNode, room: Option<&str>) -> Result<Vec<TrashLine>, CliError> {
-    listing::all(node, |after| TrashList { after, room: room.map(str::to_owned) })
+    listing::all(node, |after| TrashItems { after, room: room.map(str::to_owned), ..TrashItems::default() })
 }
 
 fn describe(line: &TrashLine) -> String {
     let name = if line.id == line.name { line.id.clone() } else { format!("{} {}", line.id, line.name) };
-    format!("{name}: {}; {}, erased in {}", line.cause, bytes(line.bytes), span(line.seconds_left))
+    format!("{name}: {}; {}, erased in {}", line.cause, size(line), span(line.seconds_left))
+}
+
+fn size(line: &TrashLine) -> String {
+    let size = bytes(line.bytes);
+    match line.silent_nodes.as_slice() {
+        [] => size,
+        [node] => format!("at least {size} (no answer from node {node})"),
+        nodes => format!("at least {size} (no answer from {} nodes)", nodes.len()),
+    }
 }
 
 /// Runs a command that destroys `room`, and says how to undo that, or that nothing can.

@@ -5,7 +5,7 @@ mod period;
 use std::path::Path;
 
 use conclave_testkit::{Admin, CLUSTER_LIMIT, Cluster, Execute, Serving, WITHOUT_TLS, assert_fails_with, within};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::archive::{files, log_in, make_room, texts};
 use crate::common::{CONCLAVE, RawClient, Reach, plant};
@@ -80,6 +80,25 @@ fn an_undo_changes_nothing_if_its_item_is_unknown_ambiguous_or_in_the_way_of_ano
     admin.run("settings set rooms_max 2").success();
     admin.succeeds("trash undo 0-1", "is back");
     assert_eq!(texts(&mut log_in(&node)), "night");
+}
+
+#[test]
+fn the_list_names_a_silent_node_and_has_all_items() {
+    let mut cluster = CONCLAVE.cluster(3, "shards = 1");
+    let admin = cluster.admin(1);
+    make_room(cluster.node(1)).say("annals", "night");
+    admin.run("room destroy annals").success();
+    admin.run("settings set files_days 30").success();
+    admin.run("settings set files_days 1").success();
+
+    cluster.crash([3]);
+    let items: Vec<Value> = serde_json::from_str(&admin.run("trash list --json").success()).unwrap();
+    assert_eq!(Vec::from_iter(items.iter().map(|item| &item["id"])), ["files_days", "0-1"]);
+    assert!(items.iter().all(|item| item["silent_nodes"] == json!([3])), "{items:?}");
+
+    admin.succeeds("trash list", "(no answer from node 3), erased in");
+    admin.succeeds("trash undo files_days", "`files_days` is 30 again");
+    admin.succeeds("trash undo annals", "is back");
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use conclave_archive::usage_by_owner;
 use conclave_cluster::erasure::{Hold, HoldCause, Limit};
+use conclave_cluster::meta::NodeEntry;
 use conclave_raft::Channel;
 use futures_util::future::join_all;
 use tokio::time::timeout;
@@ -37,12 +38,19 @@ pub struct ArchiveAt {
     pub id: u64,
 }
 
-/// Of each figure, the highest among the nodes.
+/// Of each figure, the highest among the nodes that have answered.
 #[derive(Default)]
 pub struct Described {
     pub overdue: BTreeMap<Limit, Overdue>,
     /// In the order of the request.
     pub archive_bytes: Vec<u64>,
+    /// The nodes that have not answered, ascending.
+    pub silent: Vec<u32>,
+}
+
+struct Replies<T> {
+    given: Vec<T>,
+    silent: Vec<u32>,
 }
 
 impl ErasureService {
@@ -71,8 +79,8 @@ impl wire::erasure_server::Erasure for ErasureService {
 }
 
 impl Erasure {
-    /// Measures `archives`, and with `limits` also the overdue data, on all nodes. Fails with the nodes that do not answer.
-    pub async fn describe(self: &Arc<Self>, limits: bool, archives: &[ArchiveAt]) -> Result<Described, Vec<u32>> {
+    /// Measures `archives`, and with `limits` also the overdue data, on all nodes that answer.
+    pub async fn describe(self: &Arc<Self>, limits: bool, archives: &[ArchiveAt]) -> Described {
         let request = describe_request(limits, archives);
         let own = self.clone().describe_here(request.clone()).await;
         let ask = |mut client: ErasureClient<Channel>| {
@@ -80,8 +88,9 @@ impl Erasure {
             async move { client.describe(request).await }
         };
 
-        let mut described = Described { archive_bytes: vec![0; archives.len()], ..Described::default() };
-        for reply in self.with_peers(own, ask).await? {
+        let Replies { given, silent } = self.with_peers(own, ask).await;
+        let mut described = Described { archive_bytes: vec![0; archives.len()], silent, ..Described::default() };
+        for reply in given {
             for overdue in reply.overdue.iter().filter_map(read_overdue) {
                 let known = described.overdue.entry(overdue.limit).or_insert(overdue);
                 *known = Overdue { hold: known.hold.max(overdue.hold), bytes: known.bytes.max(overdue.bytes), ..overdue };
@@ -90,7 +99,7 @@ impl Erasure {
                 *known = bytes.max(*known);
             }
         }
-        Ok(described)
+        described
     }
 
     /// The size of each of `archives` on this node.
@@ -107,7 +116,8 @@ impl Erasure {
             let request = request.clone();
             async move { client.release(request).await }
         };
-        self.with_peers(self.release_here(&request), ask).await.map(drop)
+        let Replies { silent, .. } = self.with_peers(self.release_here(&request), ask).await;
+        if silent.is_empty() { Ok(()) } else { Err(silent) }
     }
 
     async fn describe_here(self: Arc<Self>, request: wire::DescribeRequest) -> Result<wire::DescribeReply, Status> {
@@ -137,17 +147,15 @@ impl Erasure {
         Ok(wire::ReleaseReply {})
     }
 
-    /// The replies of all nodes, or the nodes without one.
-    async fn with_peers<T, F>(
-        &self,
-        own: Result<T, Status>,
-        ask: impl Fn(ErasureClient<Channel>) -> F,
-    ) -> Result<Vec<T>, Vec<u32>>
+    /// Does not ask a node that meta knows to be down, because one that hangs would cost the whole timeout.
+    async fn with_peers<T, F>(&self, own: Result<T, Status>, ask: impl Fn(ErasureClient<Channel>) -> F) -> Replies<T>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
+        let meta = self.cluster.meta().borrow().clone();
         let ask_peer = |peer: u32| {
-            let asked = self.cluster.raft().channel(raft_id(peer)).map(ErasureClient::new).map(&ask);
+            let runs = meta.topology().nodes().get(&peer).is_some_and(NodeEntry::runs);
+            let asked = self.cluster.raft().channel(raft_id(peer)).filter(|_| runs).map(ErasureClient::new).map(&ask);
             async move {
                 let reply = async { timeout(ANSWER_MAX, asked?).await.ok()?.ok() };
                 (peer, reply.await.map(Response::into_inner))
@@ -156,8 +164,9 @@ impl Erasure {
         let mut replies = join_all(self.cluster.peers().into_iter().map(ask_peer)).await;
         replies.push((self.cluster.me().borrow().node, own.ok()));
 
+        replies.sort_by_key(|(node, _)| *node);
         let silent = Vec::from_iter(replies.iter().filter(|(_, reply)| reply.is_none()).map(|(node, _)| *node));
-        if silent.is_empty() { Ok(replies.into_iter().filter_map(|(_, reply)| reply).collect()) } else { Err(silent) }
+        Replies { given: replies.into_iter().filter_map(|(_, reply)| reply).collect(), silent }
     }
 }
 

@@ -1,34 +1,41 @@
-//! The trash: rooms that have ended, and data that a limit hides, until `undo_hours` are over.
+//! The trash: whatever has ended or is hidden, until `undo_hours` are over. Each kind of item has a file, and a row in `KINDS`.
 
+mod kind;
 mod limits;
 pub(crate) mod rooms;
 
 use clap::Args;
-use conclave_cluster::erasure::Limit;
 use conclave_cluster::meta::{Actor, ApiRight};
 use conclave_node::Node;
-use conclave_xmpp::Feature;
+use conclave_xmpp::{Feature, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::listed;
 use crate::admin::pages::row;
+use crate::admin::rooms::Rooms as _;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Obeyed, Operation, Page, Query, Reason};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{After, RoomName, TrashItemName, TrashKind};
+use crate::http::api::schema::{Address, After, RoomName, TrashItemName, TrashKind};
+use kind::{Kind, Selection};
 pub(super) use limits::erase_now;
-use rooms::RoomId;
 
-#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+/// In the order of the list.
+const KINDS: &[&dyn Kind] = &[&limits::Limits, &rooms::Rooms];
+
+/// How many items a page has at most. With the longest addresses, it still fits into a response.
+const PAGE_ITEMS: usize = 100;
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
 #[schemars(title = "TrashItem")]
 pub struct TrashLine {
     /// Names the item in other calls
     pub id: String,
-    /// A room, or the data that a limit hides
+    /// What the item is. A `limit` is the data that a setting hides
     #[schemars(with = "TrashKind")]
     pub kind: String,
-    /// The address of the room, or the name of the setting
+    /// Its address or name, or the name of the setting
     pub name: String,
     /// Why it is in the trash, in words
     pub cause: String,
@@ -36,58 +43,83 @@ pub struct TrashLine {
     pub bytes: u64,
     /// How long it stays, unless a disk or the trash is full
     pub seconds_left: u64,
+    /// The nodes that have not answered. `bytes` lacks their figures
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub silent_nodes: Vec<u32>,
 }
 
 row!(TrashLine.id in "items");
 
-/// Lists the limits first, and then the rooms of each shard in the order of their ends.
-#[derive(Serialize, Deserialize, JsonSchema)]
+/// Lists the items, kind after kind.
+#[derive(Serialize, Deserialize, JsonSchema, Default)]
 #[serde(deny_unknown_fields)]
-pub struct TrashList {
+pub struct TrashItems {
     #[schemars(with = "Option<After>")]
     pub after: Option<String>,
     /// Only the rooms that had this address
     #[schemars(with = "Option<RoomName>")]
     pub room: Option<String>,
+    /// Only the items of this kind
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TrashKind>", extend("example" = "room"))]
+    pub kind: Option<String>,
+    /// Only the items that had this name or address. They are not measured, so `bytes` is 0
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Address>", extend("example" = "garden"))]
+    pub name: Option<String>,
+}
+
+impl Query for TrashItems {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<TrashLine>> {
+        self.page(context, false).await
+    }
+}
+
+impl TrashItems {
+    async fn page(mut self, context: &AdminContext<'_>, needs_all_nodes: bool) -> AdminResult<Page<TrashLine>> {
+        let node = with_trash(context)?;
+        if let Some(room) = &self.room {
+            self.name = Some(node.domains().room(room)?.to_string());
+            self.kind = Some(rooms::Rooms.name().to_owned());
+        }
+
+        let first = self.after.as_deref().map(position_of_cursor).transpose()?.unwrap_or(0);
+        let is_wanted = |kind: &dyn Kind| self.kind.as_deref().is_none_or(|name| name == kind.name()) && may_see(context, kind);
+
+        let mut rows = Vec::new();
+        for (position, kind) in KINDS.iter().enumerate().skip(first) {
+            if rows.len() > PAGE_ITEMS || !is_wanted(*kind) {
+                continue;
+            }
+
+            let after = self.after.as_deref().filter(|_| position == first);
+            let wanted = PAGE_ITEMS + 1 - rows.len();
+            rows.extend(kind.list(node, &Selection { after, name: self.name.as_deref(), wanted, needs_all_nodes }).await?);
+        }
+
+        let mut page = Page { rows, more: false };
+        page.shorten(PAGE_ITEMS);
+        Ok(page)
+    }
+}
+
+/// Like [`TrashItems`], but fails unless all nodes answer. Only they together know what a limit hides.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TrashList {
+    pub after: Option<String>,
+    pub room: Option<String>,
 }
 
 impl Query for TrashList {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<TrashLine>> {
-        let node = with_trash(context)?;
-        let room = self.room.map(|room| context.rooms().domains().room(&room)).transpose()?;
-        let after = self.after.as_deref().map(Cursor::parse).transpose()?;
-
-        let after_room = if let Some(Cursor::Room(id)) = after { Some(id) } else { None };
-        let (trashed, more) = rooms::page(node, after_room, room.as_ref()).await?;
-
-        // The command that ends a room asks for it here, and must not wait for a node that is down.
-        let archives = Vec::from_iter(trashed.iter().filter_map(rooms::Trashed::archive));
-        let described = match room {
-            Some(_) => Default::default(),
-            None => node.erasure.describe(after_room.is_none(), &archives).await.map_err(|nodes| unlisted(&nodes))?,
-        };
-
-        let is_unlisted = |limit: &Limit| !matches!(after, Some(Cursor::Limit(last)) if *limit <= last);
-        let overdue = described.overdue.iter().filter(|(limit, _)| is_unlisted(limit));
-        let mut rows = Vec::from_iter(overdue.filter_map(|(_, overdue)| limits::line(node, overdue)));
-
-        let mut sizes = described.archive_bytes.into_iter();
-        rows.extend(trashed.iter().map(|trashed| trashed.line(trashed.archive().and_then(|_| sizes.next()).unwrap_or(0))));
-        Ok(Page { rows, more })
+        TrashItems { after: self.after, room: self.room, ..TrashItems::default() }.page(context, true).await
     }
 }
 
-#[derive(Clone, Copy)]
-enum Cursor {
-    Limit(Limit),
-    Room(RoomId),
-}
-
-impl Cursor {
-    fn parse(after: &str) -> Result<Cursor, AdminError> {
-        let parsed = Limit::named(after).map(Cursor::Limit).or_else(|| RoomId::parse(after).map(Cursor::Room));
-        parsed.ok_or_else(|| AdminError::invalid(format!("`after` must be the `next` of the previous page, not {after:?}")))
-    }
+fn position_of_cursor(after: &str) -> Result<usize, AdminError> {
+    let position = KINDS.iter().position(|kind| kind.is_id(after));
+    position.ok_or_else(|| AdminError::invalid(format!("`after` must be the `next` of the previous page, not {after:?}")))
 }
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -110,18 +142,15 @@ impl Operation for TrashUndo {
     }
 
     async fn subject(&self, node: &Node) -> Option<String> {
-        rooms::describe(node, &self.item).await
+        describe(node, &self.item).await
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
-        let node = with_trash(context)?;
+        with_trash(context)?;
         check_person(context.actor, "bring back what an owner or an admin has removed")?;
 
-        let text = match limits::named(&self.item) {
-            Some(limit) => limits::undo(node, limit).await?,
-            None => rooms::undo(context, &self.item).await?,
-        };
-        Ok(Obeyed { text })
+        let Found { kind, line } = find(context, &self.item).await?;
+        Ok(Obeyed { text: kind.undo(context, &line.id).await? })
     }
 }
 
@@ -134,19 +163,65 @@ impl Operation for TrashErase {
     }
 
     async fn subject(&self, node: &Node) -> Option<String> {
-        rooms::describe(node, &self.0.item).await
+        describe(node, &self.0.item).await
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
-        let node = with_trash(context)?;
-        let Some(limit) = limits::named(&self.0.item) else {
-            return Ok(Obeyed { text: rooms::erase(context, &self.0.item).await? });
-        };
-
-        check_person(context.actor, "erase what a limit hides, except with `now` when it sets the limit")?;
-        erase_now(node, limit, node.erasure.value_of(limit)).await?;
-        Ok(Obeyed { text: format!("the nodes erase what is beyond `{}` now", limit.key()) })
+        with_trash(context)?;
+        let Found { kind, line } = find(context, &self.0.item).await?;
+        Ok(Obeyed { text: kind.erase(context, &line.id).await? })
     }
+}
+
+struct Found {
+    kind: &'static dyn Kind,
+    line: TrashLine,
+}
+
+/// The one item that `item` names. An id comes first, so a room with such a name needs its full address.
+async fn find(context: &AdminContext<'_>, item: &str) -> Result<Found, AdminError> {
+    let node = context.node();
+    if let Some(found) = with_id(node, item).await?.filter(|found| may_see(context, found.kind)) {
+        return Ok(found);
+    }
+
+    let mut named = Vec::new();
+    for &kind in KINDS.iter().filter(|kind| may_see(context, **kind)) {
+        named.extend(kind.named(node, item).await?.into_iter().map(|line| Found { kind, line }));
+    }
+
+    if named.len() > 1 {
+        let ids = listed(named.iter().map(|Found { line, .. }| format!("{} ({}, {})", line.id, line.kind, line.cause)));
+        return Err(AdminError::conflict(format!("the trash has several items {item:?}; name one by its id: {ids}")));
+    }
+    named.pop().ok_or_else(|| missing(item))
+}
+
+async fn with_id(node: &Node, id: &str) -> Result<Option<Found>, AdminError> {
+    let Some(&kind) = KINDS.iter().find(|kind| kind.is_id(id)) else { return Ok(None) };
+    Ok(kind.with_id(node, id).await?.map(|line| Found { kind, line }))
+}
+
+/// Gives the audit trail the name of the item with this id. The id says nothing once the item has left the trash.
+async fn describe(node: &Node, id: &str) -> Option<String> {
+    node.cluster.meta().borrow().has(Feature::Trash).then_some(())?;
+    let Found { line, .. } = with_id(node, id).await.ok()??;
+    (line.name != id).then(|| format!("named {:?}", line.name))
+}
+
+fn may_see(context: &AdminContext<'_>, kind: &dyn Kind) -> bool {
+    let Actor::Token(name) = context.actor else { return true };
+    context.node().cluster.meta().borrow().api_tokens().get(name).is_some_and(|token| token.may.contains(&kind.right()))
+}
+
+fn missing(item: &str) -> AdminError {
+    AdminError::absent(format!("the trash has no {item:?}; `conclave trash list` shows its items"))
+}
+
+/// A time in a cause, without the fraction of its second.
+fn shown_time(time: Timestamp) -> String {
+    let time = time.to_string();
+    time.split_once('.').map_or(time.clone(), |(seconds, _)| format!("{seconds}Z"))
 }
 
 fn with_trash<'a>(context: &'a AdminContext<'_>) -> Result<&'a Node, AdminError> {
@@ -167,18 +242,13 @@ fn silent(nodes: &[u32]) -> AdminError {
     AdminError::unavailable(format!("no answer from {noun} {}; start or remove {pronoun}, and try again", listed(nodes)))
 }
 
-fn unlisted(nodes: &[u32]) -> AdminError {
-    let AdminError { reason, text } = silent(nodes);
-    AdminError { reason, text: format!("{text}. Until then, name the room that you want to undo") }
-}
-
 pub(crate) fn calls() -> Vec<Call> {
     let line = json!({
         "id": "3-17", "kind": "room", "name": "garden@conference.example.org", "cause": "destroyed at 2027-01-31T14:05:09Z",
         "bytes": 48_213, "seconds_left": 258_900,
     });
     vec![
-        Call::of::<TrashList>(Verb::Get, "/trash", ApiRight::Rooms)
+        Call::of::<TrashItems>(Verb::Get, "/trash", ApiRight::Rooms)
             .named(
                 "list_trash",
                 "trash list",

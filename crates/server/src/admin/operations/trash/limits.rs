@@ -1,20 +1,74 @@
 //! The data that a lowered limit or a wrong clock hides.
 
 use conclave_cluster::erasure::{AS_ARCHIVE, HoldCause, Limit};
+use conclave_cluster::meta::ApiRight;
 use conclave_node::Node;
 use conclave_node::storage::erasure::{LISTED_LIMITS, Overdue};
 use conclave_xmpp::Feature;
 
-use super::{TrashLine, silent};
-use crate::admin::AdminError;
+use super::{Kind, Selection, TrashLine, check_person, missing, silent};
 use crate::admin::operations::settings::SetSetting;
+use crate::admin::{AdminContext, AdminError, AdminResult};
 
-pub(super) fn named(item: &str) -> Option<Limit> {
+/// The id of such an item is the name of its setting.
+pub(super) struct Limits;
+
+#[tonic::async_trait]
+impl Kind for Limits {
+    fn name(&self) -> &'static str {
+        "limit"
+    }
+
+    fn right(&self) -> ApiRight {
+        ApiRight::Rooms
+    }
+
+    fn is_id(&self, text: &str) -> bool {
+        named(text).is_some()
+    }
+
+    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashLine>> {
+        let after = selection.after.and_then(named);
+        let is_wanted = |limit: &Limit| Some(*limit) > after && selection.name.is_none_or(|name| name == limit.key());
+        if !LISTED_LIMITS.iter().any(is_wanted) {
+            return Ok(Vec::new());
+        }
+
+        let described = selection.measure(node, true, &[]).await?;
+        let lines = described.overdue.values().filter(|overdue| is_wanted(&overdue.limit)).filter_map(|one| line(node, one));
+        Ok(lines.map(|line| TrashLine { silent_nodes: described.silent.clone(), ..line }).collect())
+    }
+
+    /// Finds a limit that hides nothing too, so that a repeated undo or erasure is harmless.
+    async fn with_id(&self, _: &Node, id: &str) -> AdminResult<Option<TrashLine>> {
+        Ok(named(id).map(bare_line))
+    }
+
+    async fn undo(&self, context: &AdminContext<'_>, id: &str) -> AdminResult<String> {
+        undo(context.node(), named(id).ok_or_else(|| missing(id))?).await
+    }
+
+    async fn erase(&self, context: &AdminContext<'_>, id: &str) -> AdminResult<String> {
+        check_person(context.actor, "erase what a limit hides, except with `now` when it sets the limit")?;
+        let limit = named(id).ok_or_else(|| missing(id))?;
+
+        let node = context.node();
+        erase_now(node, limit, node.erasure.value_of(limit)).await?;
+        Ok(format!("the nodes erase what is beyond `{}` now", limit.key()))
+    }
+}
+
+fn named(item: &str) -> Option<Limit> {
     Limit::named(item).filter(|limit| LISTED_LIMITS.contains(limit))
 }
 
+fn bare_line(limit: Limit) -> TrashLine {
+    let name = limit.key().to_owned();
+    TrashLine { id: name.clone(), kind: Limits.name().to_owned(), name, ..TrashLine::default() }
+}
+
 /// `None` if there is nothing to undo or to erase.
-pub(super) fn line(node: &Node, Overdue { limit, hold, bytes }: &Overdue) -> Option<TrashLine> {
+fn line(node: &Node, Overdue { limit, hold, bytes }: &Overdue) -> Option<TrashLine> {
     let cause = match hold.cause {
         HoldCause::Lowered(0) => format!("lowered from no limit to {}", node.erasure.value_of(*limit)),
         HoldCause::Lowered(former) => format!("lowered from {former} to {}", node.erasure.value_of(*limit)),
@@ -23,22 +77,19 @@ pub(super) fn line(node: &Node, Overdue { limit, hold, bytes }: &Overdue) -> Opt
         HoldCause::NewReplica => "expired, but new on a node".to_owned(),
     };
 
-    let name = limit.key().to_owned();
-    Some(TrashLine { id: name.clone(), kind: "limit".to_owned(), name, cause, bytes: *bytes, seconds_left: hold.left_ms / 1000 })
+    Some(TrashLine { cause, bytes: *bytes, seconds_left: hold.left_ms / 1000, ..bare_line(*limit) })
 }
 
-/// Sets a lowered limit back. A node that is down must not prevent that, so this node's samples decide then.
-pub(super) async fn undo(node: &Node, limit: Limit) -> Result<String, AdminError> {
+/// Sets a lowered limit back. A node that is down must not prevent that, so the samples of the others decide then.
+async fn undo(node: &Node, limit: Limit) -> Result<String, AdminError> {
     let (key, value) = (limit.key(), node.erasure.value_of(limit));
-    let hold = match node.erasure.describe(true, &[]).await {
-        Ok(described) => {
-            described.overdue.get(&limit).filter(|overdue| line(node, overdue).is_some()).map(|overdue| overdue.hold)
-        }
-        Err(nodes) => {
-            let own = node.erasure.hold(limit).filter(|hold| matches!(hold.cause, HoldCause::Lowered(_)));
-            Some(own.ok_or_else(|| silent(&nodes))?)
-        }
-    };
+    let described = node.erasure.describe(true, &[]).await;
+    let hold = described.overdue.get(&limit).filter(|overdue| line(node, overdue).is_some()).map(|overdue| overdue.hold);
+
+    let is_lowered = hold.is_some_and(|hold| matches!(hold.cause, HoldCause::Lowered(_)));
+    if !is_lowered && !described.silent.is_empty() {
+        return Err(silent(&described.silent));
+    }
 
     match hold.map(|hold| hold.cause) {
         None => Ok(format!("`{key}` is {value}, and hides nothing that can be brought back")),

@@ -4,21 +4,22 @@ use std::fmt;
 
 use conclave_cluster::delivery::trash::{self, TrashAnswer, TrashOutcome, TrashRequest};
 use conclave_cluster::erasure::Limit;
+use conclave_cluster::meta::ApiRight;
 use conclave_cluster::shard::trash::EndCause;
 use conclave_node::Node;
 use conclave_node::storage::erasure::ArchiveAt;
 use conclave_xmpp::{BareJid, Feature};
 
-use super::TrashLine;
-use crate::admin::operations::listed;
-use crate::admin::{AdminContext, AdminError};
+use super::{Kind, Selection, TrashLine, missing, shown_time};
+use crate::admin::rooms::Rooms as _;
+use crate::admin::{AdminContext, AdminError, AdminResult};
 
-/// How many rooms a page has at most. With the longest addresses, it still fits into a response.
-const PAGE_ROOMS: usize = 100;
+/// The list has the rooms of each shard in the order of their ends.
+pub(super) struct Rooms;
 
 /// Names a room in the trash, as in `3-17`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct RoomId {
+struct RoomId {
     shard: u16,
     id: u64,
 }
@@ -28,8 +29,58 @@ pub(crate) struct Trashed {
     pub line: trash::TrashLine,
 }
 
+#[tonic::async_trait]
+impl Kind for Rooms {
+    fn name(&self) -> &'static str {
+        "room"
+    }
+
+    fn right(&self) -> ApiRight {
+        ApiRight::Rooms
+    }
+
+    fn is_id(&self, text: &str) -> bool {
+        RoomId::parse(text).is_some()
+    }
+
+    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashLine>> {
+        let Ok(room) = selection.name.map(|name| node.domains().room(name)).transpose() else { return Ok(Vec::new()) };
+        let trashed = page(node, selection.after.and_then(RoomId::parse), room.as_ref(), selection.wanted).await?;
+        let mut lines = Vec::from_iter(trashed.iter().map(Trashed::line));
+
+        // The command that ends a room asks for it by name, and must not wait for a node that hangs.
+        let archives = Vec::from_iter(trashed.iter().filter_map(Trashed::archive));
+        if room.is_some() || archives.is_empty() {
+            return Ok(lines);
+        }
+
+        let described = selection.measure(node, false, &archives).await?;
+        let with_archives = lines.iter_mut().zip(&trashed).filter(|(_, trashed)| trashed.archive().is_some());
+        for ((line, _), bytes) in with_archives.zip(described.archive_bytes) {
+            line.bytes = bytes;
+            line.silent_nodes.clone_from(&described.silent);
+        }
+        Ok(lines)
+    }
+
+    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashLine>> {
+        Ok(with_id(node, id).await?.as_ref().map(Trashed::line))
+    }
+
+    async fn undo(&self, context: &AdminContext<'_>, id: &str) -> AdminResult<String> {
+        let trashed = with_id(context.node(), id).await?.ok_or_else(|| missing(id))?;
+        undo(context, &trashed).await
+    }
+
+    async fn erase(&self, context: &AdminContext<'_>, id: &str) -> AdminResult<String> {
+        let trashed = with_id(context.node(), id).await?.ok_or_else(|| missing(id))?;
+        erase_one(context.node(), &trashed).await?;
+        Ok(format!("{} is erased", trashed.line.room))
+    }
+}
+
 impl RoomId {
-    pub fn parse(text: &str) -> Option<RoomId> {
+    fn parse(text: &str) -> Option<RoomId> {
         let (shard, id) = text.split_once('-')?;
         Some(RoomId { shard: shard.parse().ok()?, id: id.parse().ok().filter(|id| *id > 0)? })
     }
@@ -51,8 +102,7 @@ impl Trashed {
     }
 
     fn cause(&self) -> String {
-        let time = self.line.end.time.to_string();
-        let time = time.split_once('.').map_or(time.clone(), |(seconds, _)| format!("{seconds}Z"));
+        let time = shown_time(self.line.end.time);
         match self.line.end.cause {
             EndCause::Destroyed => format!("destroyed at {time}"),
             EndCause::Emptied => format!("empty and not persistent at {time}"),
@@ -60,14 +110,14 @@ impl Trashed {
         }
     }
 
-    pub(super) fn line(&self, bytes: u64) -> TrashLine {
+    fn line(&self) -> TrashLine {
         TrashLine {
             id: self.id().to_string(),
-            kind: "room".to_owned(),
+            kind: Rooms.name().to_owned(),
             name: self.line.room.to_string(),
             cause: self.cause(),
-            bytes,
             seconds_left: self.line.left_ms / 1000,
+            ..TrashLine::default()
         }
     }
 }
@@ -98,22 +148,22 @@ pub(crate) async fn of_shard(
     }
 }
 
-/// The rooms that follow `after`, and whether there are more.
-pub(super) async fn page(node: &Node, after: Option<RoomId>, room: Option<&BareJid>) -> Result<(Vec<Trashed>, bool), AdminError> {
+/// Up to `wanted` of the rooms that follow `after`.
+async fn page(node: &Node, after: Option<RoomId>, room: Option<&BareJid>, wanted: usize) -> Result<Vec<Trashed>, AdminError> {
     let start = after.unwrap_or(RoomId { shard: 0, id: 0 });
     let is_wanted = |shard: &u16| *shard >= start.shard && room.is_none_or(|room| node.hub.shard_of(room) == *shard);
 
     let mut found = Vec::new();
     for shard in node.hub.shards().filter(is_wanted) {
         let after = if shard == start.shard { start.id } else { 0 };
-        found.extend(of_shard(node, shard, after, room, PAGE_ROOMS + 1 - found.len()).await?);
+        found.extend(of_shard(node, shard, after, room, wanted - found.len()).await?);
 
-        if found.len() > PAGE_ROOMS {
-            found.truncate(PAGE_ROOMS);
-            return Ok((found, true));
+        if found.len() >= wanted {
+            found.truncate(wanted);
+            break;
         }
     }
-    Ok((found, false))
+    Ok(found)
 }
 
 /// The rooms in the trash that had this address, the oldest first.
@@ -130,30 +180,8 @@ async fn with_id(node: &Node, item: &str) -> Result<Option<Trashed>, AdminError>
     Ok(found.into_iter().find(|trashed| trashed.id() == wanted))
 }
 
-/// The address of the room with this id, for the audit trail.
-pub(super) async fn describe(node: &Node, item: &str) -> Option<String> {
-    node.cluster.meta().borrow().has(Feature::Trash).then_some(())?;
-    Some(format!("with the address {}", with_id(node, item).await.ok()??.line.room))
-}
-
-/// The one room that `item` names. An id comes first, so a room with such a name needs its full address.
-async fn find(context: &AdminContext<'_>, item: &str) -> Result<Trashed, AdminError> {
+async fn undo(context: &AdminContext<'_>, trashed: &Trashed) -> Result<String, AdminError> {
     let node = context.node();
-    if let Some(trashed) = with_id(node, item).await? {
-        return Ok(trashed);
-    }
-
-    let mut found = at(node, &context.rooms().domains().room(item)?).await?;
-    if found.len() > 1 {
-        let ids = listed(found.iter().map(|trashed| format!("{} ({})", trashed.id(), trashed.cause())));
-        return Err(AdminError::conflict(format!("the trash has several rooms {item:?}; name one by its id: {ids}")));
-    }
-    found.pop().ok_or_else(|| AdminError::absent(format!("the trash has no {item:?}; `conclave trash list` shows its items")))
-}
-
-pub(super) async fn undo(context: &AdminContext<'_>, item: &str) -> Result<String, AdminError> {
-    let node = context.node();
-    let trashed = find(context, item).await?;
     let room = &trashed.line.room;
     check_rooms_max(node).await?;
 
@@ -191,12 +219,6 @@ async fn check_rooms_max(node: &Node) -> Result<(), AdminError> {
         }
         _ => Ok(()),
     }
-}
-
-pub(super) async fn erase(context: &AdminContext<'_>, item: &str) -> Result<String, AdminError> {
-    let trashed = find(context, item).await?;
-    erase_one(context.node(), &trashed).await?;
-    Ok(format!("{} is erased", trashed.line.room))
 }
 
 pub(crate) async fn erase_one(node: &Node, trashed: &Trashed) -> Result<(), AdminError> {

@@ -18,6 +18,7 @@ import { banner, button, card, empty, heading, row, small } from "../ui/widgets.
  * @property {string} cause
  * @property {number} bytes
  * @property {number} seconds_left
+ * @property {number[]} [silent_nodes]
  */
 
 const OFFERED_HOURS = "72";
@@ -25,7 +26,7 @@ const OFFERED_HOURS = "72";
 const HOUR_SECONDS = 3600;
 
 export function trashPage() {
-  // A search needs only the room's home, and measures nothing. The whole list needs all nodes.
+  // A search measures nothing.
   const search = searchBox("The name of a room", () => list.restart());
   const room = () => search.value.trim();
 
@@ -33,7 +34,7 @@ export function trashPage() {
     columns: ["Item", "Size", "Time left", "Actions"],
     fetch: (paging) => getPage("/trash", "items", { ...paging, room: room() }),
     /** @param {TrashItem} item */
-    cells: (item) => cells(item, room() ? "" : bytes(item.bytes)),
+    cells: (item) => cells(item, room() ? "" : sizeOf(item)),
     whenEmpty: () =>
       room()
         ? empty("The trash has no room of this name")
@@ -77,6 +78,11 @@ function turnOn() {
  */
 function timeLeft(seconds) {
   return seconds < HOUR_SECONDS ? duration(seconds) : plural(Math.floor(seconds / HOUR_SECONDS), "hour");
+}
+
+/** @param {TrashItem} item */
+function sizeOf(item) {
+  return item.silent_nodes ? `At least ${bytes(item.bytes)}` : bytes(item.bytes);
 }
 
 /** @param {TrashItem} item @param {string} size */

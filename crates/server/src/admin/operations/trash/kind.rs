@@ -1,0 +1,60 @@
+//! What a kind of item must provide, so that the trash can list, find, undo and erase it.
+
+use conclave_cluster::meta::ApiRight;
+use conclave_node::Node;
+use conclave_node::storage::erasure::{ArchiveAt, Described};
+
+use super::{PAGE_ITEMS, TrashLine, silent};
+use crate::admin::{AdminContext, AdminResult};
+
+#[tonic::async_trait]
+pub(super) trait Kind: Sync {
+    /// The field `kind` of its lines.
+    fn name(&self) -> &'static str;
+
+    /// The permission with which an API token sees and erases these items.
+    fn right(&self) -> ApiRight;
+
+    /// Whether `text` has the form of this kind's ids. No two kinds share a form, because the cursor of a page is an id.
+    fn is_id(&self, text: &str) -> bool;
+
+    /// The order must be stable, even if the item of the cursor has left the trash.
+    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashLine>>;
+
+    /// The item with this id. It need not be measured.
+    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashLine>>;
+
+    /// The items that an operator may mean by `name`.
+    async fn named(&self, node: &Node, name: &str) -> AdminResult<Vec<TrashLine>> {
+        self.list(node, &Selection { after: None, name: Some(name), wanted: PAGE_ITEMS, needs_all_nodes: false }).await
+    }
+
+    /// Returns what was done, and what the admin must still do.
+    async fn undo(&self, context: &AdminContext<'_>, id: &str) -> AdminResult<String>;
+
+    /// Returns what was done.
+    async fn erase(&self, context: &AdminContext<'_>, id: &str) -> AdminResult<String>;
+}
+
+/// Which items of one kind a page needs.
+pub(super) struct Selection<'a> {
+    /// The id of the last item of the previous page.
+    pub after: Option<&'a str>,
+    /// Only the items of this name, as an operator has typed it. A name that is invalid for the kind matches nothing.
+    pub name: Option<&'a str>,
+    /// How many items the page has space for. Further ones are dropped.
+    pub wanted: usize,
+    /// Whether the list fails if a node does not answer.
+    pub needs_all_nodes: bool,
+}
+
+impl Selection<'_> {
+    /// Asks all nodes for the sizes of `archives`, and with `limits` also for the data that limits hide.
+    pub async fn measure(&self, node: &Node, limits: bool, archives: &[ArchiveAt]) -> AdminResult<Described> {
+        let described = node.erasure.describe(limits, archives).await;
+        if self.needs_all_nodes && !described.silent.is_empty() {
+            return Err(silent(&described.silent));
+        }
+        Ok(described)
+    }
+}
