@@ -104,6 +104,7 @@ impl RaftNode {
             let node = Self(Opaque::new(inner));
             tasks::spawn(consensus::pulse(node.0.clone()));
             tasks::spawn(consensus::purge(node.0.clone()));
+            tasks::spawn(node.0.stop.clone().run_until_cancelled_owned(consensus::expire(node.0.clone())));
             tasks::spawn(node.clone().deaths());
             tasks::spawn(node.clone().unfit());
 

@@ -16,6 +16,8 @@ pub const VOTERS_UNPROVEN: &str = "voters-unproven";
 
 switch::bugs! {
     enum Bug {
+        /// Planted bug: the entries of the log count as new after each start.
+        LogAgeReset = "log-age-reset",
         /// Planted bug: leaders and followers trust a pulse long after its lease has expired.
         PulseTrusted = PULSE_TRUSTED,
         /// Planted bug: a leader changes the voters without testing the future ones.
@@ -29,6 +31,10 @@ pub(crate) fn is_pulse_trusted() -> bool {
         return true;
     }
     switch::is(Bug::PulseTrusted)
+}
+
+pub(crate) fn is_log_age_reset() -> bool {
+    switch::is(Bug::LogAgeReset)
 }
 
 /// Whether a connected node counts as working, without a test of its disk.

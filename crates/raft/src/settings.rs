@@ -78,6 +78,8 @@ pub struct Sizes {
     /// How long further entries stay in the log for absent replicas, within a limit of bytes. A replica that lacks purged entries
     /// gets a snapshot.
     pub keep_time: Duration,
+    /// Whether entries leave the log and its files after a day or two, whatever `keep_entries` says.
+    pub expires_daily: bool,
     /// The size of a log segment, in bytes; smaller on a nearly full disk. The log grows and shrinks by whole segments.
     pub segment_bytes: u64,
     /// The size in bytes of the cache of recent log entries. All groups share it, to replicate and apply entries from memory.
@@ -87,12 +89,14 @@ pub struct Sizes {
 
 impl Sizes {
     /// The default sizes, but `keep_entries` alone decides what stays in the log. A value below the default also sets
-    /// `checkpoint_bytes` to 0, because the group purges its log only after a checkpoint.
+    /// `checkpoint_bytes` to 0, because the group purges its log only after a checkpoint. A value above the default also keeps
+    /// entries for longer than a day.
     pub fn keeping(keep_entries: u64) -> Sizes {
         let usual = Sizes::default();
         Sizes {
             keep_entries,
             keep_time: Duration::ZERO,
+            expires_daily: keep_entries <= usual.keep_entries,
             checkpoint_bytes: if keep_entries < usual.keep_entries { 0 } else { usual.checkpoint_bytes },
             ..usual
         }
@@ -108,6 +112,7 @@ impl Default for Sizes {
             keep_entries: 1000,
             // Long enough to reboot a machine, or to move a pod with its volume.
             keep_time: Duration::from_secs(30 * 60),
+            expires_daily: true,
             segment_bytes: 16 * 1024 * 1024,
             tail_bytes: 16 * 1024 * 1024,
         }

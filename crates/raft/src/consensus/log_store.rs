@@ -30,6 +30,9 @@ const FORGOTTEN_LAST: u32 = GroupId::RESERVED + 2;
 /// the first group that showed it.
 const FORKED: u32 = GroupId::RESERVED + 3;
 
+/// The reserved group id under which the log keeps the marks of `expiry`.
+pub(super) const EXPIRY: u32 = GroupId::RESERVED + 4;
+
 /// The maximum bytes of entries in one message to a peer. It leaves room for overhead below the gRPC message limit.
 const MESSAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
 

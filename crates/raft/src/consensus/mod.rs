@@ -5,6 +5,7 @@ mod calls;
 mod codec;
 #[cfg(test)]
 mod elections;
+mod expiry;
 mod failover;
 mod fork;
 mod gate;
@@ -51,6 +52,7 @@ pub use snapshot_receiver::SnapshotShortage;
 
 pub(crate) use calls::{Replicas, Service};
 pub(crate) use codec::{alone_at, beginning_at, decode_history, position};
+pub(crate) use expiry::run as expire;
 pub(crate) use failover::on_death;
 pub(crate) use history::History;
 pub(crate) use lazy::{AnswerTimes, flush};

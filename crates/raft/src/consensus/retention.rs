@@ -1,5 +1,5 @@
 //! Purges the log. Every replica keeps its recent entries, so that a peer returns from a short absence without a snapshot.
-//! Followers keep them too: only a leader knows who lags, and leaders change.
+//! Followers keep them too: only a leader knows who lags, and leaders change. `expiry` purges what stays here for a day.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -31,7 +31,7 @@ const SILENT_MAX: Duration = Duration::from_secs(2);
 /// Each purge writes a log record, so a group waits until it can purge this many entries, or a quarter of `keep_entries`.
 const BATCH_ENTRIES_MAX: u64 = 256;
 
-/// The age of one replica's entries. Entries carry no time, so each counts as written with the first checkpoint that covers it.
+/// The age of one replica's entries, for `keep_time`. Entries carry no time, so each counts as written with the first checkpoint that covers it.
 /// Those from before a restart count as written at the start, because the next node of a rolling restart may need them.
 #[derive(Default)]
 pub(crate) struct Retention {
@@ -107,9 +107,16 @@ pub(crate) async fn run(node: Opaque<Inner>) {
 async fn purge(replica: &Replica, sizes: Sizes, usage: Usage) {
     let covered = covered(replica);
     let planned = held(&replica.retention).plan_purge(covered, sizes, usage, Instant::now());
-    let Some(mut first_kept) = planned else { return };
+    if let Some(first_kept) = planned {
+        purge_before(replica, first_kept, usage.bytes).await;
+    }
+}
 
-    if usage.bytes < CATCH_UP_BYTES_MAX {
+/// Purges the entries before `first_kept`, as far as the checkpoint covers them and no running replica needs them. `log_bytes` is
+/// the size of the entries of all groups.
+pub(super) async fn purge_before(replica: &Replica, first_kept: u64, log_bytes: u64) {
+    let mut first_kept = first_kept.min(covered(replica).end);
+    if log_bytes < CATCH_UP_BYTES_MAX {
         if replica.outgoing.is_being_sent() {
             return;
         }

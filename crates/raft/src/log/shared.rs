@@ -30,6 +30,8 @@ pub(super) struct Shared {
     pub sync_timer: SyncTimer,
     /// Makes the writer sync with its next jobs, even if they write nothing.
     pub wants_sync: AtomicBool,
+    /// Asks the writer for one step of emptying the segments up to this number. 0: no step is wanted.
+    pub vacated: AtomicU64,
 }
 
 /// The mutable state of the log. Its lock is never held during I/O.
@@ -83,6 +85,7 @@ impl Shared {
             settings,
             sync_timer: SyncTimer::default(),
             wants_sync: AtomicBool::new(false),
+            vacated: AtomicU64::new(0),
         }
     }
 

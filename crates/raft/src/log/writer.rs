@@ -86,7 +86,7 @@ impl Writer {
         frame::begin(&mut self.buffer);
         let starts: Vec<usize> = ops.iter().map(|op| push(op, &mut self.buffer)).collect();
         if !self.output.fits(self.buffer.len()) {
-            self.roll();
+            self.roll(self.buffer.len());
         }
         let offset = or_stop(self.shared.sync_timer.time(|| self.output.put(FrameKind::Changes, &mut self.buffer)));
         or_stop(self.shared.sync_timer.time(|| self.output.seal()));
@@ -96,9 +96,16 @@ impl Writer {
         Written { segment: self.output.segment().number, offsets }
     }
 
-    fn roll(&mut self) {
+    /// Continues in a new segment, although the present one has room.
+    pub fn close_segment(&mut self) {
+        self.roll(0);
+        or_stop(self.shared.sync_timer.time(|| self.output.seal()));
+    }
+
+    /// `room` is the size of the next segment frame, in bytes.
+    fn roll(&mut self, room: usize) {
         let start = self.shared.lock().index.start();
-        or_stop(self.shared.sync_timer.time(|| self.output.roll(start, self.buffer.len())));
+        or_stop(self.shared.sync_timer.time(|| self.output.roll(start, room)));
         self.shared.lock().index.add_segment(self.output.segment().clone());
         self.shared.segment_bytes.store(self.shared.settings.next_segment_bytes(), Ordering::Relaxed);
         self.crowded = true;

@@ -92,3 +92,29 @@ fn many_slots_only_make_the_segments_larger() {
     assert_eq!(content_of(copy.path()).unwrap(), expected);
     assert_eq!(expected[&1].2.len(), 50);
 }
+
+#[test]
+fn vacated_segments_take_the_purged_bytes_with_them_and_lose_no_entry() {
+    let (dir, log) = create();
+    let has_secret = || files(dir.path()).iter().any(|file| String::from_utf8_lossy(&fs::read(file).unwrap()).contains("secret"));
+    log.set(1, 1, entry("vote"), None).unwrap();
+    for index in 0..20 {
+        log.append(1, entries(index, &["secret"]), None).unwrap();
+        synced(|done| log.append(2, entries(index, &[&TEXT.repeat(10)]), done));
+    }
+    synced(|done| log.purge(1, 19, entry("note"), done));
+    assert!(has_secret());
+
+    let (newest, expected) = (*log.segments().end(), content(&log));
+    while *log.segments().start() <= newest {
+        log.vacate(newest);
+        // The step follows the first sync.
+        settled(&log);
+        settled(&log);
+        assert_eq!(content(&log), expected);
+    }
+
+    log.close();
+    assert!(!has_secret());
+    assert_eq!(content_of(dir.path()).unwrap(), expected);
+}
