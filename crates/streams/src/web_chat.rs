@@ -39,6 +39,7 @@ impl WebChat {
         for (name, media_type, text) in [
             ("conclave.css", "text/css; charset=utf-8", include_str!("web_chat/conclave.css")),
             ("conclave.js", JAVASCRIPT, include_str!("web_chat/conclave.js")),
+            ("conclave-logout.js", JAVASCRIPT, include_str!("web_chat/conclave-logout.js")),
             ("conclave-nicks.js", JAVASCRIPT, include_str!("web_chat/conclave-nicks.js")),
             ("conclave-reading.js", JAVASCRIPT, include_str!("web_chat/conclave-reading.js")),
         ] {

@@ -1,6 +1,7 @@
 // Starts Converse.js 14 with the settings of the page. A plugin mends the faults of that version that a team would meet.
 // The types are in converse.d.ts. The slow tests `web_chat::` and `onboarding::` show each fault.
 
+import { forgetArchivedMessages } from "./conclave-logout.js";
 import { fallBackToLoginName, followBookmarkedNicks } from "./conclave-nicks.js";
 import { foldRemovals, markWhatIsRead, nameAbsentMembers } from "./conclave-reading.js";
 
@@ -172,6 +173,7 @@ function confirmMessages(client) {
 
 /**
  * Converse reads an archive from the time of the chat's last message. If that was typed in an outage, it would skip earlier ones.
+ * The same holds for a message that a logout has left among deleted ones.
  * @param {Client} client
  */
 function catchUpFromConfirmedMessage({ exports }) {
@@ -179,7 +181,7 @@ function catchUpFromConfirmedMessage({ exports }) {
     const { isChatMessage } = prototype;
 
     prototype.isChatMessage = function (message) {
-      return !message.get("unconfirmed") && isChatMessage.call(this, message);
+      return !message.get("unconfirmed") && !message.get("is_beside_gap") && isChatMessage.call(this, message);
     };
   }
 }
@@ -470,6 +472,7 @@ const PATCHES = [
   openLinkedRoom,
   keepLoginOutOfForm,
   forgetLoginWithSession,
+  forgetArchivedMessages,
   preparePasswords,
   markWhatIsRead,
   nameAbsentMembers,

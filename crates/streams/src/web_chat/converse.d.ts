@@ -15,6 +15,8 @@ interface Client {
   api: Api;
   /** A logout replaces it. */
   session: Session;
+  /** The store of the account that has last logged in on a trusted device. */
+  storage: { persistent?: Store };
   state: {
     chatboxes: Collection<Chat>;
     roster: Collection<Model<{ jid: string; nickname?: string; subscription?: string; requesting?: boolean }>>;
@@ -28,6 +30,17 @@ interface Client {
     handleMessageStanza(stanza: Element): Promise<void>;
   };
 }
+
+interface Store {
+  keys(): Promise<string[]>;
+  getItem(key: string): Promise<unknown>;
+  getItems(keys: string[]): Promise<Record<string, unknown>>;
+  setItem(key: string, value: unknown): Promise<unknown>;
+  removeItem(key: string): Promise<void>;
+}
+
+/** The attributes of a message. An archive's id has the key `stanza_id ARCHIVE`. */
+type StoredMessage = Record<string, unknown>;
 
 interface Bookmark {
   jid: string;

@@ -70,3 +70,37 @@ fn each_kind_of_reconnection_keeps_the_login() {
     tab.reload_after(|| ());
     tab.await_frame("<success");
 }
+
+#[test]
+fn a_logout_leaves_only_the_messages_that_no_archive_gives_back() {
+    let team = Team::start();
+    let mut colleague = team.colleague();
+    let mut tab = team.tab();
+
+    let mut writer = Tab::open(tab.page.incognito(), &team, "#room=hall@conference.localhost");
+    writer.log_in("admin", "password");
+    writer.click(".toggle-omemo[data-disabled=false]");
+    writer.page.until("one('.toggle-omemo .fa-lock')");
+
+    // The plain line lies between two that stay.
+    writer.say("first secret");
+    tab.read("first secret");
+    colleague.say("hall", "plain in the room");
+    writer.say("second secret");
+    tab.read("second secret");
+
+    tab.open_direct_chat();
+    tab.say("plain to a colleague");
+    colleague.until("plain to a colleague");
+    colleague.send("<message type='chat' to='user@localhost'><body>plain answer</body></message>");
+    tab.page.until("isStored('plain answer') && storedRecords().every((record) => !record?.unconfirmed)");
+
+    tab.log_out();
+    tab.page.until("!/plain (in|to|answer)/.test(JSON.stringify(storedRecords()))");
+
+    tab.submit_login("user", "password");
+    tab.open_direct_chat();
+    ["plain to a colleague", "plain answer"].into_iter().for_each(|text| tab.read(text));
+    tab.click(".open-room[data-room-jid^=hall]");
+    ["first secret", "plain in the room", "second secret"].into_iter().for_each(|text| tab.read(text));
+}

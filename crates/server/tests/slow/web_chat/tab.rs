@@ -55,11 +55,16 @@ impl Tab {
     }
 
     #[track_caller]
-    pub fn log_in(&mut self, name: &str, password: &str) {
+    pub fn submit_login(&mut self, name: &str, password: &str) {
         self.page.until("one('input[name=jid]')");
         self.page.eval(&format!("one('input[name=jid]').value = '{name}'"));
         self.page.enter("input[name=password]", password);
+    }
 
+    /// The first login in this browser.
+    #[track_caller]
+    pub fn log_in(&mut self, name: &str, password: &str) {
+        self.submit_login(name, password);
         self.await_frame("<publish node='urn:xmpp:omemo:2:devices'");
         self.await_frame("<publish node='urn:xmpp:omemo:2:bundles'");
         self.page.until("hasCaughtUp()");
