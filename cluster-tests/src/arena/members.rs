@@ -75,7 +75,10 @@ impl Arena {
 
         // The command would refuse the very loss that the judge is to find.
         let accept_loss = self.program.has_planted("file-uncopied").then_some("--accept-loss");
-        self.tell(by, &[&["cluster", "remove", &node.to_string()][..], accept_loss.as_slice()].concat())?;
+
+        // In a run with mixed versions, the program of `by` may not know the flag.
+        let yes = self.tell(by, &["cluster", "remove", "--help"])?.contains("--yes").then_some("--yes");
+        self.tell(by, &[&["cluster", "remove", &node.to_string()][..], accept_loss.as_slice(), yes.as_slice()].concat())?;
         self.strike_off(node)
     }
 

@@ -9,7 +9,7 @@ use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::remote_settings::CompareAndSet;
 use crate::admin::operations::settings::{ListSettings, SetSetting, SettingChanged, SettingLines};
 use crate::args::{AsJson, NodeArgs};
-use crate::cli::listing;
+use crate::cli::{listing, question};
 use crate::complaint::complain;
 use crate::terminal;
 
@@ -69,9 +69,7 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<SettingsCommand>) -> Result<Str
 
 /// A mistyped domain would stay for ever.
 fn confirm_lasting(key: &str, value: &str) -> Result<(), CliError> {
-    eprint!("No domain can be removed from `{key}` again, and the accounts must then stay at the host. Set {value:?}? [y/N] ");
-
-    let mut answer = String::new();
-    let is_confirmed = io::stdin().read_line(&mut answer).is_ok() && matches!(answer.trim(), "y" | "Y" | "yes");
-    if is_confirmed { Ok(()) } else { Err(CliError::Refused("nothing was changed".to_owned())) }
+    question::confirm(&format!(
+        "No domain can be removed from `{key}` again, and the accounts must then stay at the host. Set {value:?}?"
+    ))
 }

@@ -1,11 +1,13 @@
 //! `cluster remove` beside small and hung disks, and with mistakes.
 
 use std::fs;
+use std::io::Write;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use conclave_preload::Orders;
 use conclave_server::admin::cluster::ClusterStatus;
-use conclave_testkit::Cluster;
+use conclave_testkit::{Cluster, Finished};
 
 use crate::archive::{log_in, make_room, texts};
 use crate::common::CONCLAVE;
@@ -78,4 +80,33 @@ fn a_sound_node_is_not_removed_beside_a_hung_disk() {
 
     cluster.crash([3]);
     cluster.admin(1).succeeds("cluster remove 3 --wait --timeout 90", "its directory can be deleted");
+}
+
+#[test]
+fn a_removal_that_ends_the_fault_tolerance_needs_a_confirmation() {
+    let cluster = CONCLAVE.cluster(3, "shards = 1");
+    let admin = cluster.admin(1);
+    let at_terminal = |answer: &str| {
+        let line = format!("'{}' cluster remove 3 --dir '{}'", CONCLAVE.0, cluster[1].data.display());
+        let mut script = Command::new("script");
+        script.args(["--quiet", "--return", "--command", &line, "/dev/null"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+
+        let mut process = script.spawn().unwrap();
+        process.stdin.take().unwrap().write_all(answer.as_bytes()).unwrap();
+        Finished::from(process.wait_with_output().unwrap()).outcome()
+    };
+
+    for words in ["3", "3 --wait", "3 --accept-loss"] {
+        admin.fails(&format!("cluster remove {words}"), "add --yes");
+    }
+    let (is_removed, said) = at_terminal("\n");
+    assert!(!is_removed && said.contains("survives no failure") && said.contains("[y/N]"), "{said}");
+    admin.succeeds("cluster remove 3 --dry-run", "node 3 can be removed");
+
+    let (is_removed, said) = at_terminal("y\n");
+    assert!(is_removed && said.contains("node 3 is being removed"), "{said}");
+    admin.run("cluster remove 3 --wait --timeout 90").success();
+
+    // Two nodes have no tolerance to lose.
+    admin.succeeds("cluster remove 2 --wait --timeout 90", "node 2 is removed");
 }

@@ -96,6 +96,15 @@ impl Operation for DrainIfSafe {
 #[serde(deny_unknown_fields)]
 pub struct RemoveNode {
     pub node: u32,
+    /// Whether the operator has agreed that the cluster loses its fault tolerance.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_confirmed: bool,
+}
+
+impl RemoveNode {
+    pub fn unconfirmed(node: u32) -> RemoveNode {
+        RemoveNode { node, is_confirmed: false }
+    }
 }
 
 impl Operation for RemoveNode {

@@ -22,6 +22,9 @@ use crate::admin::cluster_of_node::cluster_status_now;
 use crate::admin::node_states::witness;
 use crate::admin::{Accepted, AdminContext, AdminError, AdminResult, Audit, Obeyed, Operation};
 
+/// The fewest nodes of which one may fail.
+const TOLERANT_NODES_MIN: usize = 3;
+
 /// What the removal of a node would do, or has yet to do. All strings are for people.
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug, Default)]
 #[serde(default)]
@@ -41,6 +44,9 @@ pub struct RemovalPlan {
     /// `None` unless the node may have data that all other replicas lack.
     pub last_copies: Option<LastCopies>,
     pub warnings: Vec<String>,
+    /// Whether the cluster would lose its fault tolerance. The removal then needs a confirmation.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ends_tolerance: bool,
 }
 
 /// A node that is being removed goes as soon as it is down, with whatever only it has. So another replica must have that first.
@@ -57,6 +63,10 @@ impl RemoveNode {
         let plan = self.plan(local).await?;
         if let Some(refusal) = plan.refusal(self.node, accepts_loss) {
             return Err(AdminError::conflict(refusal));
+        }
+        if plan.ends_tolerance && !self.is_confirmed {
+            let warning = tolerance_warning(self.node);
+            return Err(AdminError::conflict(format!("{warning}. Nothing has changed; add a node first, or add --yes")));
         }
 
         // A repeated request would cut the node's drain short. Only an older leader may need it to go on.
@@ -91,6 +101,7 @@ impl RemoveNode {
         }
 
         plan.last_copies = LastCopies::at(node, &status);
+        plan.ends_tolerance = ends_tolerance(&status, node);
         plan.warnings = warnings(meta.topology(), &after, node);
         plan.warnings.extend(zone_warning(&status, node));
         if plan.obstacles.is_empty() {
@@ -242,6 +253,21 @@ fn future_voters(before: &Topology, after: &Topology, plan: &MovePlan, node: u32
     future
 }
 
+/// Counts nodes, not voters: a replica that is catching up or moving must not make the question vanish for a moment.
+fn ends_tolerance(status: &ClusterStatus, node: u32) -> bool {
+    let members = || status.nodes.iter().filter(|line| line.is_member());
+    let is_running = members().any(|line| line.node == node && !line.is_away());
+
+    // A silent node may return, and it may not.
+    let before = members().filter(|line| line.stands != NodeStands::Down).count();
+    let after = members().filter(|line| line.node != node && !line.is_away()).count();
+    is_running && before >= TOLERANT_NODES_MIN && after < TOLERANT_NODES_MIN
+}
+
+pub fn tolerance_warning(node: u32) -> String {
+    format!("without node {node}, the cluster survives no failure, and the node can be gone before anybody cancels its removal")
+}
+
 fn zone_warning(status: &ClusterStatus, node: u32) -> Option<String> {
     let zone = status.nodes.iter().find(|line| line.node == node)?.zone.as_ref()?;
     let staying = status.nodes.iter().filter(|line| line.is_member() && line.node != node);
@@ -289,7 +315,7 @@ fn described(planned: &PlannedMove) -> String {
 
 #[cfg(test)]
 mod tests {
-    use NodeStands::{Down, Drained, Serving, Silent};
+    use NodeStands::{Down, Drained, Invited, Leaving, Serving, Silent};
 
     use super::*;
 
@@ -324,6 +350,25 @@ mod tests {
             let last_copies = Some(LastCopies { shards: "shard 0".to_owned(), can_be_fetched });
             let refusal = RemovalPlan { last_copies, ..RemovalPlan::default() }.refusal(9, accepts_loss);
             assert_eq!(refusal.is_some(), is_refused, "{can_be_fetched}, {accepts_loss}");
+        }
+    }
+
+    #[test]
+    fn only_the_third_last_running_node_takes_the_fault_tolerance_with_it() {
+        for (stands, ends) in [
+            (&[Serving, Serving, Serving][..], true),
+            (&[Drained, Serving, Serving], true),
+            (&[Serving, Serving, Serving, Down], true),
+            (&[Serving, Serving, Serving, Silent], true),
+            (&[Serving, Serving, Serving, Leaving], true),
+            (&[Serving, Serving, Serving, Invited], true),
+            (&[Serving, Serving, Serving, Serving], false),
+            (&[Down, Serving, Serving], false),
+            (&[Silent, Serving, Serving], false),
+            (&[Serving, Serving, Down], false),
+            (&[Serving, Serving], false),
+        ] {
+            assert_eq!(ends_tolerance(&ClusterStatus::for_tests(stands), 1), ends, "{stands:?}");
         }
     }
 

@@ -1,6 +1,6 @@
 //! `conclave cluster remove`.
 
-use std::io::Write;
+use std::io::{self, IsTerminal, Write};
 
 use clap::Args;
 use conclave_cluster::survival::{Fault, NodeFault};
@@ -13,9 +13,10 @@ use crate::admin::call::{CliError, connect, obey, obtain};
 use crate::admin::cluster::ClusterStatus;
 use crate::admin::cluster::units::bytes;
 use crate::admin::operations::cluster::{PlanRemoval, RemoveAcceptingLoss, RemoveNode};
-use crate::admin::operations::removal::{CancelRemoval, LastCopies, RemovalPlan};
+use crate::admin::operations::removal::{CancelRemoval, LastCopies, RemovalPlan, tolerance_warning};
 use crate::admin::{Reason, Refusal, identity};
 use crate::args::WhichNode;
+use crate::cli::question::confirm;
 
 #[derive(Args, Debug)]
 pub struct ClusterRemove {
@@ -30,11 +31,14 @@ pub struct ClusterRemove {
     /// Remove the node even if it has the only copy of archived messages or files
     #[arg(long)]
     pub accept_loss: bool,
+    /// Remove the node without a question, even if the cluster then survives no failure
+    #[arg(long)]
+    pub yes: bool,
     /// Print the moves and change nothing; exit with 1 if the removal could not begin now
     #[arg(long, conflicts_with = "wait")]
     pub dry_run: bool,
     /// Make a node that is being removed a member again, while it still has a shard
-    #[arg(long, conflicts_with_all = ["wait", "accept_loss", "dry_run"])]
+    #[arg(long, conflicts_with_all = ["wait", "accept_loss", "yes", "dry_run"])]
     pub cancel: bool,
 }
 
@@ -45,19 +49,20 @@ pub struct ClusterRemove {
 pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = asked.node;
     if asked.cancel {
-        return obey(which, &CancelRemoval(RemoveNode { node: number }), out);
+        return obey(which, &CancelRemoval(RemoveNode::unconfirmed(number)), out);
     }
     if asked.dry_run {
         return dry_run(asked, which, out);
     }
     let Clearance { plan, accepts_loss } = await_clearance(asked, which, out)?;
     warn(&plan, out)?;
+    let is_confirmed = plan.ends_tolerance && is_confirmed(asked)?;
 
     let wait = asked.wait.then(|| Timeout::of(asked.timeout));
     let dir = which.directory()?;
     let has_left = || identity::removed(&dir) == Some(number);
     let said = format!("node {number} is being removed; delete its directory when `conclave cluster status` no longer lists it");
-    let request = RemoveNode { node: number };
+    let request = RemoveNode { node: number, is_confirmed };
     let accepted = if accepts_loss { obtain(which, &RemoveAcceptingLoss(request)) } else { obtain(which, &request) };
     match (accepted.and_then(|_| say(out, &said)), wait) {
         // The removal succeeded, but the node exited before it answered. That can happen if it had no replicas to hand over.
@@ -67,6 +72,16 @@ pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Wr
         (Ok(()), Some(timeout)) => await_end(number, timeout, which, out)?,
     }
     say(out, &format!("node {number} is removed; its directory can be deleted"))
+}
+
+/// Without a terminal and the flag, the node refuses the request and names the flag.
+fn is_confirmed(asked: &ClusterRemove) -> Result<bool, CliError> {
+    if asked.yes || !io::stdin().is_terminal() {
+        return Ok(asked.yes);
+    }
+
+    confirm(&format!("{}. Remove it?", tolerance_warning(asked.node)))?;
+    Ok(true)
 }
 
 fn dry_run(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
@@ -132,7 +147,7 @@ fn delays(asked: &ClusterRemove, plan: &RemovalPlan) -> Result<Vec<String>, CliE
 
 /// `None` if the node's version cannot plan a removal.
 fn ask_plan(number: u32, which: &WhichNode) -> Result<Option<RemovalPlan>, CliError> {
-    match connect(which)?.ask(&PlanRemoval(RemoveNode { node: number }))? {
+    match connect(which)?.ask(&PlanRemoval(RemoveNode::unconfirmed(number)))? {
         Ok(plan) => Ok(Some(plan)),
         Err(Refusal::Refused { reason: Reason::Malformed, .. }) => Ok(None),
         Err(refusal) => Err(refusal.into()),
