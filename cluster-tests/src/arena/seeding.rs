@@ -42,7 +42,7 @@ pub(super) fn import(arena: &Arena, accounts: &[String], rooms: &[OldRoom]) -> R
 }
 
 fn account_file(name: &str) -> String {
-    let user = format!("<user name='{name}' password='password'/>");
+    let user = format!("<user name='{name}' password='password'><archive xmlns='urn:xmpp:pie:0#mam'/></user>");
     format!("<server-data xmlns='urn:xmpp:pie:0'><host jid='{SERVER}'>{user}</host></server-data>")
 }
 

@@ -81,13 +81,15 @@ async def run(server: str, lab: Lab) -> None:
     await manual.follow(server)
     await manual.follow(FETCH)
     expect(await manual.shell("! conclave import move 2>&1"), "nothing was imported", "--source password|ldap")
-    expect(await manual.follow(SECTION), " new\n", "rooms: 1 new\n")
+    # ejabberd exports no personal archives.
+    import_files = partial(manual.follow, SECTION, accepts_loss=server == "ejabberd")
+    expect(await import_files(), " new\n", "rooms: 1 new\n")
 
     manage("ldapdelete", f"uid=early,{BASE}")
     # A new export of ejabberd would leave that account out.
     if server == "prosody":
         await manual.follow(server)
-    expect(await manual.follow(SECTION), " unchanged\n", "the directory lacks the name", f"  early@{people.DOMAIN}\n")
+    expect(await import_files(), " unchanged\n", "the directory lacks the name", f"  early@{people.DOMAIN}\n")
 
     mira = await people.log_in("mira", has_moved=True)
     contacts = await mira.result("get", None, people.ROSTER.format(""))

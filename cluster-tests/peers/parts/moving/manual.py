@@ -1,6 +1,7 @@
 """The settings and commands of docs/moving-in.md."""
 
 import asyncio
+import re
 
 from ... import manual
 from ...lab import call
@@ -14,6 +15,9 @@ async def shell(script: str) -> str:
     return await asyncio.to_thread(call, "bash", "-ec", script)
 
 
-async def follow(heading: str) -> str:
+async def follow(heading: str, accepts_loss: bool = False) -> str:
     """Returns the output of the section's last block."""
-    return [await shell(script) for script in blocks(heading, "sh")][-1]
+    scripts = blocks(heading, "sh")
+    if accepts_loss:
+        scripts = [re.sub(r"(?m)^conclave import .*", r"\g<0> --accept-loss", script) for script in scripts]
+    return [await shell(script) for script in scripts][-1]

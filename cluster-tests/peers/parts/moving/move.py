@@ -4,6 +4,7 @@ import asyncio
 import math
 import os
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 from ... import certificates
@@ -84,8 +85,10 @@ async def run(name: str, lab: Lab) -> None:
     await manual.follow(name)
     await needs_tls_beyond_loopback()
     expect(await failed_fetch("move/rooms.txt", f"<(echo gardne@{people.SERVICE})"), "no such room")
-    expect(await manual.follow(FETCH), "rooms: 2 written, 1 skipped\n", f"messages: {first} new\n")
-    expect(await manual.follow("Import"), "accounts: 4 new\n", "rooms: 2 new\n", f"messages: {first} new\n")
+    # One room is temporary, and ejabberd exports no personal archives.
+    import_files = partial(manual.follow, "Import", accepts_loss=name == "ejabberd")
+    expect(await manual.follow(FETCH, accepts_loss=True), "rooms: 2 written, 1 skipped\n", f"messages: {first} new\n")
+    expect(await import_files(), "accounts: 4 new\n", "rooms: 2 new\n", f"messages: {first} new\n")
 
     await people.go_on(mira)
     archives = await people.archives(mira)
@@ -95,8 +98,8 @@ async def run(name: str, lab: Lab) -> None:
     await stop_during_a_fetch(old)
     await old.start()
     await manual.follow(name)
-    expect(await manual.follow(FETCH), "rooms: 2 written", messages)
-    report = await manual.follow("Import")
+    expect(await manual.follow(FETCH, accepts_loss=True), "rooms: 2 written", messages)
+    report = await import_files()
     print(report, end="")
     expect(report, "accounts: 1 new, 4 unchanged\n", "rooms: 1 changed, 1 unchanged\n", messages)
     if direct:

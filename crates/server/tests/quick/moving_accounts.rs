@@ -15,6 +15,7 @@ use crate::common::outside::{REFUSED, Site};
 use crate::common::{CONCLAVE, RawClient, between};
 
 const SITE: &str = include_str!("moving_accounts/site.xml");
+const NO_MESSAGES: &str = "<archive xmlns='urn:xmpp:pie:0#mam'/>";
 const SHA_1: &str = "sasl_mechanisms = ['SCRAM-SHA-1', 'PLAIN']";
 
 /// Runs a command on a folder or file, which its output calls PATH.
@@ -67,11 +68,11 @@ fn accounts_keep_their_passwords_and_data_through_two_moves() {
     let (site, folder) = (Site::start(one.path(), ""), one.path());
     site.user("del local").success();
     put(folder, "site.xml", SITE.replace("LARGE", &large_text()));
-    let refusal = run(&site, "import", folder);
+    let refusal = run(&site, "import --accept-loss", folder);
     CONCLAVE
         .run(&site.node.dir, &["settings", "set", "sasl_mechanisms", &between(&refusal, "sasl_mechanisms \"", "\"")])
         .success();
-    let dry = run(&site, "import --dry-run", folder);
+    let dry = run(&site, "import --accept-loss --dry-run", folder);
     expect![[r#"
         dry run: nothing was changed
         warning: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
@@ -95,13 +96,13 @@ fn accounts_keep_their_passwords_and_data_through_two_moves() {
     "#]]
     .assert_eq(&dry);
     assert_eq!(site.user("list").success(), "");
-    assert!(dry.ends_with(&run(&site, "import", folder)));
+    assert!(dry.ends_with(&run(&site, "import --accept-loss", folder)));
     for name in ["ann", "bob"] {
         assert_eq!([site.plain(name, "pencil"), site.plain(name, "pen")], [name, REFUSED]);
         assert_eq!(scram(&site, name, "pencil"), Ok(()));
     }
-    assert!(run(&site, "import", folder).ends_with("accounts: 3 unchanged\noffline messages: 1 skipped\n"));
-    let first = exported(&site, "export", &folder.join("first"));
+    assert!(run(&site, "import --accept-loss", folder).ends_with("accounts: 3 unchanged\noffline messages: 1 skipped\n"));
+    let first = exported(&site, "export --no-personal-archives", &folder.join("first"));
     expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick/moving_accounts/exported.txt")]
         .assert_eq(&first.replace(&large_text(), "LARGE"));
     assert!(exported(&site, "export --for ejabberd", &folder.join("twice")).contains(&STANDARD.encode("QSXCR+Q6sek8bf92")));
@@ -110,11 +111,12 @@ fn accounts_keep_their_passwords_and_data_through_two_moves() {
     let mut ann = site.session("ann", "pencil");
     ann.send("<message type='chat' to='bob@localhost'><body>Private</body></message>");
     request(&mut ann, "set", "<vCard xmlns='vcard-temp'/>");
-    assert!(exported(&site, "export --personal-archives", &folder.join("all")).contains("<body>Private"));
-    let (second, next) = (exported(&site, "export", &folder.join("second")), Site::start(other.path(), SHA_1));
+    assert!(exported(&site, "export", &folder.join("all")).contains("<body>Private"));
+    let (second, next) =
+        (exported(&site, "export --no-personal-archives", &folder.join("second")), Site::start(other.path(), SHA_1));
     next.user("del local").success();
     assert!(!run(&next, "import", &folder.join("second")).contains("left out"));
-    assert_eq!(exported(&next, "export", &folder.join("third")), second);
+    assert_eq!(exported(&next, "export --no-personal-archives", &folder.join("third")), second);
 }
 
 #[test]
@@ -128,7 +130,7 @@ fn only_unused_imported_accounts_follow_their_files() {
         put(dir.path(), "site.xml", host(&users.concat()));
         run(&site, words, dir.path())
     };
-    assert!(import("import", "old").contains("4 new, 1 refused"));
+    assert!(import("import --accept-loss", "old").contains("4 new, 1 refused"));
     let mut busy = site.session("busy", "old");
     for words in ["passwd reset", "suspend idle", "source ldap ldap"] {
         site.user(words).success();
@@ -146,21 +148,26 @@ fn only_unused_imported_accounts_follow_their_files() {
           reset@localhost (PATH/accounts/site.xml)
         accounts: 1 changed, 4 refused
         conclave: not everything was accepted; see the lines that begin with "refused"
-    "#]].assert_eq(&import("import", "new"));
+    "#]].assert_eq(&import("import --accept-loss", "new"));
     assert_eq!([scram(&site, "idle", "new"), scram(&site, "idle", "old")].map(Result::unwrap_err), ["account-disabled", REFUSED]);
     assert_eq!(["busy", "local", "reset"].map(|name| site.plain(name, "new")), [REFUSED; 3]);
-    assert!(import("import --replace-accounts --dry-run", "new").contains("the file replaces this account"));
-    assert!(import("import --replace-accounts=reset,nobody", "new").contains("names \"nobody\", but no complete file"));
-    assert!(import("import --replace-accounts=", "new").contains("names \"\", but no complete file"));
-    assert!(import("import --replace-accounts=Reset,ldap@localhost", "new").contains("2 changed, 1 unchanged, 2 refused"));
+    assert!(import("import --accept-loss --replace-accounts --dry-run", "new").contains("the file replaces this account"));
+    assert!(
+        import("import --accept-loss --replace-accounts=reset,nobody", "new").contains("names \"nobody\", but no complete file")
+    );
+    assert!(import("import --accept-loss --replace-accounts=", "new").contains("names \"\", but no complete file"));
+    assert!(
+        import("import --accept-loss --replace-accounts=Reset,ldap@localhost", "new")
+            .contains("2 changed, 1 unchanged, 2 refused")
+    );
     assert_eq!([site.plain("reset", "new"), site.plain("local", "new")], ["reset", REFUSED]);
-    assert!(import("import --replace-accounts", "new").ends_with("2 changed, 3 unchanged\n"));
+    assert!(import("import --accept-loss --replace-accounts", "new").ends_with("2 changed, 3 unchanged\n"));
     busy.until("<stream:error>");
     assert_eq!([site.plain("local", "new"), site.plain("ldap", "new")], ["local", REFUSED]);
     let roster = request(&mut site.session("busy", "new"), "get", "<query xmlns='jabber:iq:roster'/>");
     assert!(roster.contains("new@") && !roster.contains("old@"), "{roster}");
-    assert!(import("import --replace-accounts", "local").contains("left out: the password of the file"));
-    assert!(import("import", "local").ends_with("accounts: 5 unchanged\n"));
+    assert!(import("import --accept-loss --replace-accounts", "local").contains("left out: the password of the file"));
+    assert!(import("import --accept-loss", "local").ends_with("accounts: 5 unchanged\n"));
     assert_eq!(site.plain("local", "new"), "local");
 }
 
@@ -188,7 +195,7 @@ fn bad_input_is_named_and_costs_no_other_account() {
         put(dir.path(), name, content);
     }
     put(dir.path(), "latin.xml", host(&user("ren\u{e9}e")).chars().map(|one| one as u8).collect::<Vec<_>>());
-    let mut said = run(&site, "import", dir.path());
+    let mut said = run(&site, "import --accept-loss", dir.path());
     put(
         dir.path(),
         "staff.csv",
@@ -218,8 +225,8 @@ fn includes_are_followed_and_each_field_is_converted_or_reported() {
         put(dir.path(), name, host("<user name='other' password='secret'/>"));
     }
 
-    let mut said = run(&site, "import", dir.path());
-    assert!(run(&site, "import", dir.path()).contains("accounts: 1 unchanged"));
+    let mut said = run(&site, "import --accept-loss", dir.path());
+    assert!(run(&site, "import --accept-loss", dir.path()).contains("accounts: 1 unchanged"));
     assert_eq!([site.plain("zoë", "sly-🦊"), site.plain("zoë", "sly-🌱")], ["zoë", REFUSED]);
 
     let stored = exported(&site, "export", &dir.path().join("out"));
@@ -236,13 +243,15 @@ fn a_directory_stays_in_charge_of_the_accounts_that_move_to_it() {
     let users = ["romeo", "gone", "used", "root"].map(|name| format!("<user name='{name}' password='cached'>{roster}</user>"));
     put(dir.path(), "site.xml", host(&users.concat()));
 
-    for (words, refusal) in [("import --dry-run", "--source password|ldap."), ("import --source token", "`token_issuer`")] {
+    for (words, refusal) in
+        [("import --accept-loss --dry-run", "--source password|ldap."), ("import --accept-loss --source token", "`token_issuer`")]
+    {
         assert!(run(&site, words, dir.path()).contains(refusal), "{words}");
     }
     assert_eq!(site.user("list").success(), "local@localhost\n");
 
     // The operator makes the wrong choice first.
-    assert!(run(&site, "import --source password", dir.path()).ends_with("accounts: 4 new\n"));
+    assert!(run(&site, "import --accept-loss --source password", dir.path()).ends_with("accounts: 4 new\n"));
     let _used = site.session("used", "cached");
     expect![[r#"
         warning: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
@@ -255,7 +264,7 @@ fn a_directory_stays_in_charge_of_the_accounts_that_move_to_it() {
           used@localhost (PATH/accounts/site.xml)
         accounts: 2 changed, 2 refused
         conclave: not everything was accepted; see the lines that begin with "refused"
-    "#]].assert_eq(&run(&site, "import --source ldap", dir.path()));
+    "#]].assert_eq(&run(&site, "import --accept-loss --source ldap", dir.path()));
 
     assert_eq!(["romeo", "gone"].map(|name| site.plain(name, "cached")), [REFUSED; 2]);
     assert!(request(&mut site.session("romeo", "secret"), "get", "<query xmlns='jabber:iq:roster'/>").contains("friend@"));
@@ -275,5 +284,42 @@ fn an_export_without_accounts_is_reported() {
         warning: the folder has no account. prosody-migrator writes none that logs in by LDAP; export with the module of `conclave import prosody-module`
           PATH/accounts
         rooms: 1 new
-    "#]].assert_eq(&run(&site, "import", dir.path()));
+    "#]].assert_eq(&run(&site, "import --accept-loss", dir.path()));
+}
+
+#[test]
+fn lost_data_stops_an_import_but_an_option_without_an_equivalent_does_not() {
+    let dir = tempfile::tempdir().unwrap();
+    let site = Site::start(dir.path(), "password_iterations = 4096");
+    let import = |content: &str| {
+        put(dir.path(), "site.xml", host(&format!("<user name='ann' password='pencil'>{content}</user>")));
+        run(&site, "import", dir.path())
+    };
+
+    let contact = "<query xmlns='jabber:iq:roster'><item jid='@'/></query>";
+    for content in [String::new(), format!("{contact}{NO_MESSAGES}")] {
+        let said = import(&content);
+        assert!(said.starts_with("loss: ") && said.contains("nothing was imported"), "{said}");
+        assert!(!site.user("list").success().contains("ann"));
+    }
+
+    let said = import(&format!("<motto xmlns='urn:example'/>{NO_MESSAGES}"));
+    assert!(said.starts_with("left out: the element <motto") && said.ends_with("accounts: 1 new\n"), "{said}");
+}
+
+#[test]
+fn an_import_names_the_unused_accounts_that_its_files_no_longer_have() {
+    let dir = tempfile::tempdir().unwrap();
+    let site = Site::start(dir.path(), "password_iterations = 4096");
+    let import = |names: &[&str]| {
+        let users = names.iter().map(|name| format!("<user name='{name}' password='pencil'>{NO_MESSAGES}</user>"));
+        put(dir.path(), "site.xml", host(&String::from_iter(users)));
+        run(&site, "import", dir.path())
+    };
+
+    import(&["stays", "left", "busy"]);
+    site.session("busy", "pencil").ask("<presence/>", "<presence");
+    expect![[r#"
+    "#]]
+    .assert_eq(&import(&["stays"]));
 }

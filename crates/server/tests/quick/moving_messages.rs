@@ -106,7 +106,7 @@ fn an_archive_keeps_its_ids_and_times_and_a_second_run_adds_what_is_new() {
         accounts: 1 unchanged
         direct messages: 300 unchanged, 2 skipped
     "#]]
-    .assert_eq(&import("import", 0..302));
+    .assert_eq(&import("import --accept-loss", 0..302));
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn offline_messages_follow_the_newest_file_and_arrive_once() {
         run(&site, "import", dir.path())
     };
     let waiting = |name: &str| {
-        run(&site, "export --personal-archives", &dir.path().join(name));
+        run(&site, "export", &dir.path().join(name));
         let files = fs::read_dir(dir.path().join(name).join("accounts")).unwrap();
         bodies(&files.map(|file| fs::read_to_string(file.unwrap().path()).unwrap()).collect::<String>())
     };
@@ -197,7 +197,7 @@ fn a_bad_message_is_named_and_costs_no_other() {
         direct messages: 2 new, 1 skipped, 5 refused
         offline messages: 500 written, 107 skipped
         conclave: not everything was accepted; see the lines that begin with "refused"
-    "#]].assert_eq(&run(&site, "import", dir.path()));
+    "#]].assert_eq(&run(&site, "import --accept-loss", dir.path()));
 
     let mut ann = site.session("ann", "secret");
     assert_eq!(bodies(&page(&mut ann, "")), ["text", "sent"]);

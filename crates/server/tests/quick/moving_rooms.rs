@@ -203,3 +203,45 @@ fn the_limits_of_the_service_are_checked_before_anything_is_written() {
         assert_eq!(server.dev.on(1, &["room", "list"]).contains('@'), value == "90");
     }
 }
+
+#[test]
+fn an_import_that_would_lose_old_messages_writes_nothing_unless_that_is_accepted() {
+    let server = DevServer::start_with(&[("CONCLAVE_ARCHIVE_DAYS", "90"), ("CONCLAVE_SHARDS", "2")]);
+    for flags in [&[][..], &["--dry-run"], &["--merge"]] {
+        let said = import(&server, &[HARBOUR], flags);
+        assert!(said.starts_with("exit status: 1") && said.contains("loss: messages older than 90 days"), "{said}");
+        assert!(said.contains("--accept-loss") && !server.dev.on(1, &["room", "list"]).contains("harbour"), "{said}");
+    }
+
+    assert!(import(&server, &[HARBOUR], &["--accept-loss"]).starts_with("exit status: 0"));
+    let said = import(&server, &[HARBOUR], &["--merge"]);
+    assert!(said.starts_with("exit status: 1") && said.contains("loss: messages older than 90 days"), "{said}");
+}
+
+#[test]
+fn an_export_stops_at_a_temporary_room() {
+    let server = server();
+    let mut owner = server.bind("user", "r");
+    owner.create_room("meeting", "Romeo");
+
+    let export = format!("export {}", server.dir().join("out").display());
+    server.dev.admin(1).fails(&export, "loss: temporary rooms\n  meeting@");
+    server.dev.admin(1).succeeds(&format!("{export} --accept-loss"), "loss: temporary rooms");
+}
+
+#[test]
+fn a_merge_names_the_purged_messages_that_it_does_not_bring_back() {
+    let server = server();
+    let admin = server.dev.admin(1);
+    admin.run("room create harbour").success();
+    let mut author = server.bind("user", "r");
+    author.enter("harbour", "Romeo");
+    author.say("harbour", "regretted");
+
+    let folder = server.dir().join("before").display().to_string();
+    admin.run(&format!("export {folder}")).success();
+    admin.run("room purge harbour --sender user@localhost --since 1h --yes").success();
+
+    let said = admin.succeeds(&format!("import --merge {folder}"), "left out: messages that were retracted or purged here");
+    assert!(said.contains("messages: 1 skipped") && !export(&server).contains("regretted"), "{said}");
+}

@@ -32,8 +32,10 @@ const KNOWN: [(&str, &str); 11] = [
 pub struct AccountPlan {
     pub(super) account: BareJid,
     pub(super) decision: Decision,
-    /// What the file has and the account will lack.
+    /// The user's data that the file has and the account will lack, such as contacts, blocks, bookmarks and keys.
     pub losses: BTreeSet<String>,
+    /// What else the account will lack, such as options without an equivalent.
+    pub omissions: BTreeSet<String>,
 }
 
 /// The directory of a plan, whose stanzas go nowhere.
@@ -83,7 +85,9 @@ impl AccountPlan {
     pub fn of(account: BareJid, user: &Element, now: Timestamp, feature_level: u32) -> AccountPlan {
         let (serial, directory) = (Serial::default(), Arc::new(NoAccounts::default()));
         let at = Circumstances { now, clock: 0, serial, index: 0, node: 0, disk_full: false, feature_level, directory };
-        let mut plan = AccountPlan { account, decision: Decision::new(Default::default(), at), losses: BTreeSet::new() };
+        let decision = Decision::new(Default::default(), at);
+        let mut plan = AccountPlan { account, decision, losses: BTreeSet::new(), omissions: BTreeSet::new() };
+
         for item in inside(user, "query", ns::ROSTER) {
             plan.take(&format!("the contact {}", item.attribute("jid").unwrap_or_default()), |plan| plan.add_contact(item));
         }
@@ -94,12 +98,12 @@ impl AccountPlan {
                     plan.take(&what, |plan| plan.add_request(child));
                 }
                 ("query", PRIVACY) => plan.add_blocks(child),
-                ("prefs", ns::MAM) => plan.take("the archive preferences", |plan| plan.set(child.clone())),
+                ("prefs", ns::MAM) => plan.take_option("the archive preferences", |plan| plan.set(child.clone())),
                 _ => {}
             }
         }
         plan.add_storage(user);
-        plan.losses.extend(unread::losses(user));
+        plan.omissions.extend(unread::omissions(user));
         plan
     }
 
@@ -129,12 +133,23 @@ impl AccountPlan {
 
     /// Runs `rule`. If it fails, undoes it and notes the loss of `what`.
     pub(super) fn take(&mut self, what: &str, rule: impl FnOnce(&mut AccountPlan) -> Result<(), StanzaError>) {
+        let failure = self.attempt(what, rule);
+        self.losses.extend(failure);
+    }
+
+    /// Like [`AccountPlan::take`], for what is not the user's data.
+    pub(super) fn take_option(&mut self, what: &str, rule: impl FnOnce(&mut AccountPlan) -> Result<(), StanzaError>) {
+        let failure = self.attempt(what, rule);
+        self.omissions.extend(failure);
+    }
+
+    fn attempt(&mut self, what: &str, rule: impl FnOnce(&mut AccountPlan) -> Result<(), StanzaError>) -> Option<String> {
         let (state, steps) = (self.decision.state.clone(), self.decision.steps.len());
-        if let Err(error) = rule(self) {
-            self.decision.state = state;
-            self.decision.steps.truncate(steps);
-            self.losses.insert(format!("{what}: {}", error.text.as_deref().unwrap_or(error.condition.as_str())));
-        }
+        let error = rule(self).err()?;
+
+        self.decision.state = state;
+        self.decision.steps.truncate(steps);
+        Some(format!("{what}: {}", error.text.as_deref().unwrap_or(error.condition.as_str())))
     }
 
     /// Decides an IQ set of the account itself.
@@ -155,10 +170,10 @@ impl AccountPlan {
         let (jid, state) = (jid_of(&self.decision, item)?, item.attribute("subscription"));
         let listed = spellings::as_listed(&self.decision, &self.account, &jid.to_bare());
         if jid.resource().is_none() && self.data().contacts.get(&listed).is_some() {
-            self.losses.insert(format!("all roster items of {listed} but the last"));
+            self.omissions.insert(format!("all roster items of {listed} but the last"));
         }
         if let Some(state) = state.filter(|state| !matches!(*state, "none" | "to" | "from" | "both")) {
-            self.losses.insert(format!("the unknown subscription \"{state}\" of {listed}"));
+            self.omissions.insert(format!("the unknown subscription \"{state}\" of {listed}"));
         }
 
         let plain = Element::new("item", ns::ROSTER).with("jid", jid.as_str()).with_some("name", item.attribute("name"));
@@ -187,7 +202,7 @@ impl AccountPlan {
 
             let stored = subscription::encoded(&from, &sent);
             if stored != Stanza::Presence(sent).relayed_from(from.as_str()) {
-                self.losses.insert(format!("the text of the subscription request of {from}: it is too long"));
+                self.omissions.insert(format!("the text of the subscription request of {from}: it is too long"));
             }
             self.decision.change(&self.account, DataChange::Request(from, Some(stored)));
         }
@@ -205,7 +220,7 @@ impl AccountPlan {
                         Element::new("block", ns::BLOCKING).with_child(Element::new("item", ns::BLOCKING).with("jid", jid));
                     self.take(&format!("the block of {jid}"), |plan| plan.set(block));
                 }
-                _ => drop(self.losses.insert("privacy rules other than blocks".to_owned())),
+                _ => drop(self.omissions.insert("privacy rules other than blocks".to_owned())),
             }
         }
     }

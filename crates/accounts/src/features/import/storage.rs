@@ -34,7 +34,7 @@ impl AccountPlan {
             }
         }
         for photo in &photos {
-            self.take("the photo of the vCard", |plan| plan.add_photo(photo));
+            self.take_option("the photo of the vCard", |plan| plan.add_photo(photo));
         }
         for element in inside(user, "query", ns::PRIVATE).chain(items(user, ns::BOOKMARKS_OLD).flat_map(Element::children)) {
             let element = if element.is("storage", ns::BOOKMARKS_OLD) { self.merged(user, element) } else { element.clone() };
@@ -48,13 +48,13 @@ impl AccountPlan {
         let level = self.decision.at.feature_level;
         let (mut config, refused) =
             NodeConfig::imported(node, of_node(user, "configure", node).next(), items(user, node).count(), level);
-        self.losses.extend(refused.iter().map(|option| format!("the value of {option} in the PEP node {node}")));
+        self.omissions.extend(refused.iter().map(|option| format!("the value of {option} in the PEP node {node}")));
         let is_owner = |one: &Element| jid_of(&self.decision, one).is_ok_and(|jid| jid.to_bare().is_same(&self.account));
         for other in of_node(user, "affiliations", node).filter(|one| !is_owner(one)) {
             if other.attribute("affiliation") == Some("outcast") {
                 config.access = Access::Whitelist;
             }
-            self.losses.insert(format!("the affiliations of the PEP node {node}; a ban makes the node private"));
+            self.omissions.insert(format!("the affiliations of the PEP node {node}; a ban makes the node private"));
         }
 
         // The items of the file stay, even if the node stores no further ones.
@@ -74,7 +74,7 @@ impl AccountPlan {
             self.losses.insert(format!("all but the last {} items of the PEP node {node}", config.max_items));
         }
         for one in of_node(user, "subscriptions", node).filter(|one| one.attribute("subscription") != Some("none")) {
-            self.take(&format!("a subscriber of the PEP node {node}"), |plan| {
+            self.take_option(&format!("a subscriber of the PEP node {node}"), |plan| {
                 if let Some(state) = one.attribute("subscription").filter(|state| *state != "subscribed") {
                     return Err(bad_request(format!("the subscription is {state}")));
                 }
@@ -96,9 +96,10 @@ impl AccountPlan {
             let room = entry.attribute("jid").unwrap_or_default();
             if !entry.is("conference", ns::BOOKMARKS_OLD) || (!is_outdated && jid_of(&self.decision, entry).is_ok()) {
                 list.push(entry.clone());
+            } else if !is_outdated {
+                self.losses.insert(format!("the bookmark of {room}: the address is invalid"));
             } else if data.item(ns::BOOKMARKS, room).is_none() {
-                let why = if is_outdated { "only the outdated list of XEP-0048 has it" } else { "the address is invalid" };
-                self.losses.insert(format!("the bookmark of {room}: {why}"));
+                self.omissions.insert(format!("the bookmark of {room}: only the outdated list of XEP-0048 has it"));
             }
         }
         list

@@ -18,18 +18,18 @@ const BOOKMARK: Schema = Schema { what: "a bookmark", attributes: &["jid", "name
 const PREFERENCES: Schema = Schema { what: "the archive preferences", attributes: &["default"], children: &["always", "never"] };
 const NODES: Schema = Schema { what: "PEP", attributes: &[], children: &["configure", "affiliations", "subscriptions"] };
 
-pub(super) fn losses(user: &Element) -> Vec<String> {
+pub(super) fn omissions(user: &Element) -> Vec<String> {
     let named = |name: &'static str, namespace: &'static str| user.children().filter(move |child| child.is(name, namespace));
     let lists = inside(user, "query", ns::PRIVATE).chain(items(user, ns::BOOKMARKS_OLD).flat_map(Element::children));
     let bookmarks = lists.flat_map(Element::children).filter(|entry| entry.is("conference", ns::BOOKMARKS_OLD));
 
-    let mut losses = unused_keys(user);
-    losses.extend(inside(user, "query", ns::ROSTER).flat_map(|item| CONTACT.excess(item)));
-    losses.extend(bookmarks.flat_map(|bookmark| BOOKMARK.excess(bookmark)));
-    losses.extend(named("prefs", ns::MAM).flat_map(|prefs| PREFERENCES.excess(prefs)));
-    losses.extend(named("pubsub", ns::PUBSUB_OWNER).flat_map(|nodes| NODES.excess(nodes)));
-    losses.extend(named("vCard", ns::VCARD).nth(1).map(|_| "all vCards but the first".to_owned()));
-    losses
+    let mut omissions = unused_keys(user);
+    omissions.extend(inside(user, "query", ns::ROSTER).flat_map(|item| CONTACT.excess(item)));
+    omissions.extend(bookmarks.flat_map(|bookmark| BOOKMARK.excess(bookmark)));
+    omissions.extend(named("prefs", ns::MAM).flat_map(|prefs| PREFERENCES.excess(prefs)));
+    omissions.extend(named("pubsub", ns::PUBSUB_OWNER).flat_map(|nodes| NODES.excess(nodes)));
+    omissions.extend(named("vCard", ns::VCARD).nth(1).map(|_| "all vCards but the first".to_owned()));
+    omissions
 }
 
 impl Schema {

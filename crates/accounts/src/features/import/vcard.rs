@@ -51,13 +51,13 @@ impl AccountPlan {
         let (config, _) = NodeConfig::imported(VCARD4_NODE, form, 1, self.decision.at.feature_level);
         let has_ban = of_node(user, "affiliations", VCARD4_NODE).any(|one| one.attribute("affiliation") == Some("outcast"));
         if config.access != Access::Open || has_ban {
-            self.losses.insert("the vCard, which anybody could read here; the private vCard4 stays in PEP".to_owned());
+            self.omissions.insert("the vCard, which anybody could read here; the private vCard4 stays in PEP".to_owned());
             return Vec::new();
         }
 
         let conversion = vcard4::convert(vcard);
-        let loss = |name| format!("the field {name} of the vCard; the vCard4 in PEP keeps it");
-        self.losses.extend(conversion.unconverted.iter().map(loss));
+        let omission = |name| format!("the field {name} of the vCard; the vCard4 in PEP keeps it");
+        self.omissions.extend(conversion.unconverted.iter().map(omission));
         conversion.fields
     }
 }

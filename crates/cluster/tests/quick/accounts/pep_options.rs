@@ -199,7 +199,7 @@ fn an_export_and_an_import_keep_all_options() {
 
     let earlier = plan(&exported, 14);
     has(&earlier.pages()[1].xml, "<value>whitelist</value>");
-    assert_eq!(earlier.losses.len(), OF_LEVEL_15.len() + 1);
+    assert_eq!(earlier.omissions.len(), OF_LEVEL_15.len() + 1);
 }
 
 #[test]
@@ -212,6 +212,6 @@ fn too_many_groups_are_refused_and_close_an_imported_node() {
         let plan = plan(&as_owner(&format!("<configure node='n'>{}</configure>", form("node_config", &options))), 15);
         has(&plan.pages()[1].xml, "<value>roster</value>");
         lacks(&plan.pages()[1].xml, "roster_groups_allowed");
-        assert_eq!(plan.losses.len(), 1);
+        assert_eq!(plan.omissions.len(), 1);
     }
 }

@@ -37,7 +37,11 @@ pub struct AccountImport {
     pub differs: bool,
     /// The mechanisms of `sasl_mechanisms`, each with whether the account has the keys that it needs.
     pub mechanisms: Vec<(String, bool)>,
+    /// The user's data that the account lacks of its file.
     pub losses: Vec<String>,
+    /// What else it lacks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub omissions: Vec<String>,
     pub warnings: Vec<String>,
     /// The account's generation after the request. Null: it does not exist, or the node is too old to tell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -63,6 +67,18 @@ pub struct LookUpName {
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct NameLookedUp {
     pub is_in_directory: bool,
+}
+
+/// Finds those of some accounts that an import has created, and that nobody has used here.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct FindUnusedImports {
+    pub names: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct UnusedImports {
+    pub names: Vec<String>,
 }
 
 /// Reads the first page of [`UserExport`], with the account's keys. The HTTP API does not have this request.
@@ -103,6 +119,24 @@ impl Query for LookUpName {
         let node = context.node();
         let found = node.outside.is_in_directory(&node.accounts.account(&self.name)?).await;
         Ok(NameLookedUp { is_in_directory: found.map_err(|cause| AdminError::unavailable(cause.to_string()))? })
+    }
+}
+
+impl Query for FindUnusedImports {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<UnusedImports> {
+        let node = context.node();
+        let mut unused = Vec::new();
+        for name in self.names {
+            let jid = node.accounts.account(&name)?;
+            let Some(present) = node.accounts.get(&jid) else { continue };
+
+            match check_unused(node, &jid, &present).await {
+                Ok(()) => unused.push(name),
+                Err(AdminError { reason: Reason::Exists, .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(UnusedImports { names: unused })
     }
 }
 
@@ -171,6 +205,7 @@ impl Operation for ImportAccount {
             differs,
             mechanisms: service.sasl_mechanisms.iter().map(|one| (one.as_str().to_owned(), works(*one))).collect(),
             losses: shortened(&Vec::from_iter(plan.losses)),
+            omissions: shortened(&Vec::from_iter(plan.omissions)),
             warnings: warnings.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect(),
             generation,
         })
@@ -184,12 +219,12 @@ impl ImportAccount {
         let feature_level = node.hub.service().feature_level;
         let planned = spawn_blocking(move || -> Result<_, String> {
             let user = stanza_text::element(self.user.as_bytes()).map_err(|fault| format!("invalid XML: {}", fault.0))?;
-            let (account, loss) = login::read(&jid, &user, present.as_ref(), fresh)?;
+            let (account, omission) = login::read(&jid, &user, present.as_ref(), fresh)?;
             let mut plan = AccountPlan::of(jid, &user, ticks::wall_clock(), feature_level);
-            plan.losses.extend(loss);
+            plan.omissions.extend(omission);
 
             let full_name = read_full_name(&user, feature_level).unwrap_or_else(|cause| {
-                plan.losses.insert(format!("the full name: {cause}"));
+                plan.omissions.insert(format!("the full name: {cause}"));
                 None
             });
             Ok(Planned { account, full_name, plan })

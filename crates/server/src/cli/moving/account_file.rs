@@ -49,7 +49,9 @@ pub struct User {
     /// The same for its `<offline-messages/>`.
     pub offline: Option<u64>,
     /// Describes the other children and attributes.
-    pub losses: Vec<String>,
+    pub omissions: Vec<String>,
+    /// What the file says that it lacks.
+    pub warnings: Vec<String>,
     /// The files from which children were included.
     pub included: Vec<PathBuf>,
 }
@@ -154,8 +156,8 @@ impl AccountReader {
 
     fn user(&mut self, name: String, start: &Element, visitor: Visitor) -> Result<Entry, DocumentError> {
         let unread = start.attributes().iter().filter(|attribute| !matches!(attribute.name.as_str(), "name" | "password"));
-        let losses = unread.map(|attribute| format!("the attribute {:.64} of the account", attribute.name.as_str())).collect();
-        let mut user = User { name, password: start.attribute("password").map(str::to_owned), losses, ..User::default() };
+        let omissions = unread.map(|attribute| format!("the attribute {:.64} of the account", attribute.name.as_str())).collect();
+        let mut user = User { name, password: start.attribute("password").map(str::to_owned), omissions, ..User::default() };
 
         // XEP-0227 §5: only a child of `<user/>` counts as an include. A deeper one is the user's own data.
         while let Some(child) = self.file.enter()? {
@@ -207,7 +209,7 @@ impl User {
             "offline-messages" => *self.offline.get_or_insert(0) += self.pass_messages(MessageList::Offline, file, visitor)?,
             // `conclave backup extract` names what it cannot write.
             "left-out" if child.namespace() == login::NAMESPACE => {
-                self.losses.push(format!("{:.400}", file.complete(child)?.text()))
+                self.warnings.push(format!("the file lacks {:.400}", file.complete(child)?.text()))
             }
             _ if AccountPlan::reads(&child) && self.keys.len() + self.data.len() <= USER_BYTES_MAX => {
                 self.has_source |= child.is("login", login::NAMESPACE);
@@ -216,7 +218,7 @@ impl User {
             }
             _ => {
                 file.skip()?;
-                self.losses.push(described(&child));
+                self.omissions.push(described(&child));
             }
         }
         Ok(())

@@ -12,10 +12,19 @@ use super::message_import::{Receiver, Receivers};
 use super::report::{Fate, Kind, Remark, Report};
 use super::sources::DirectoryCheck;
 use super::{Failure, ask, in_parallel, progress};
-use crate::admin::call::CliError;
-use crate::admin::operations::account_moves::{AccountImport, ImportAccount, LoginSource};
+use crate::admin::call::{CliError, obtain};
+use crate::admin::operations::account_moves::{AccountImport, FindUnusedImports, ImportAccount, LoginSource};
+use crate::admin::operations::accounts::UserList;
 use crate::admin::operations::room_moves::ImportTerms;
+use crate::admin::operations::suspensions::UserLines;
 use crate::args::WhichNode;
+use crate::cli::listing;
+
+/// The node asks a home about each name, and that many of the longest names fit into one request.
+const NAMES_PER_REQUEST: usize = 20;
+
+const MISSING: &str = "an earlier import has created the account, but these files lack it. If the old server has deleted it, run \
+`conclave user del`";
 
 /// What the operator has chosen for the accounts.
 #[derive(Clone, Copy)]
@@ -87,7 +96,26 @@ pub(super) fn check<'a>(
         }
         checked.check(jid, user)
     })?;
+
+    // Conclave's own files are often those of a few accounts from a backup.
+    if survey.traits.lacks_source {
+        note_missing_accounts(node, |jid| copies.contains_key(&Some(jid)), report)?;
+    }
     Ok(checked)
+}
+
+/// An account that the old server has deleted since an earlier run would go on taking its old password here.
+fn note_missing_accounts(node: &WhichNode, has_file: impl Fn(BareJid) -> bool, report: &Report) -> Result<(), CliError> {
+    let lines = listing::all(node, |after| UserLines(UserList { after, prefix: None, or_name: None }))?;
+    let missing = lines.into_iter().filter(|line| !line.suspended && !has_file(BareJid::from_stored(&line.account)));
+    let missing: Vec<String> = missing.map(|line| line.account).collect();
+
+    in_parallel(missing.chunks(NAMES_PER_REQUEST), |names| {
+        for name in obtain(node, &FindUnusedImports { names: names.to_vec() })?.names {
+            report.note(Remark::Warning, name, MISSING);
+        }
+        Ok(())
+    })
 }
 
 /// A file may have the other spelling of the cluster's `domain`.
@@ -136,14 +164,15 @@ impl CheckedAccounts<'_> {
     }
 
     fn check(&self, jid: BareJid, user: &User) -> Result<(), Failure> {
-        let AccountImport { is_new, differs, mechanisms, losses, warnings, generation } = self.send(user, true)?;
+        let AccountImport { is_new, differs, mechanisms, losses, omissions, warnings, generation } = self.send(user, true)?;
         if self.source == Some(LoginSource::Ldap) && !user.has_source {
             self.directory.look_up(self.node, &user.name, self.report);
         }
         self.note_messages(jid, user, generation);
 
-        losses.iter().chain(&user.losses).for_each(|loss| self.report.note(Remark::Loss, &user.name, loss));
-        warnings.iter().for_each(|warning| self.report.note(Remark::Warning, &user.name, warning));
+        losses.iter().for_each(|loss| self.report.note(Remark::Loss, &user.name, loss));
+        omissions.iter().chain(&user.omissions).for_each(|text| self.report.note(Remark::Omission, &user.name, text));
+        warnings.iter().chain(&user.warnings).for_each(|warning| self.report.note(Remark::Warning, &user.name, warning));
         for (name, has_keys) in mechanisms {
             *self.mechanisms.locked().entry(name).or_default() += u64::from(!has_keys);
         }

@@ -108,7 +108,7 @@ fn read(file: &AccountFile, report: &Report) -> Result<Contents, String> {
             }
             Entry::Include(Ok(target)) => contents.includes.push(target),
             Entry::Include(Err(why)) => report.note(Remark::Refusal, file.path.display(), why),
-            Entry::Unknown(element) => report.note(Remark::Loss, file.path.display(), element),
+            Entry::Unknown(element) => report.note(Remark::Omission, file.path.display(), element),
         }
     }
     Ok(contents)

@@ -26,7 +26,7 @@ use crate::cli::{ban, listing};
 const HELP: &str = "The files hold password keys and private messages. Rooms and accounts are read one after the other, so an \
 export is not a snapshot; `conclave backup create` makes one.";
 
-const WITHOUT_MESSAGES: &str = "personal archives and offline messages; --personal-archives writes them";
+const WITHOUT_MESSAGES: &str = "personal archives and offline messages, because of --no-personal-archives";
 
 #[derive(Args, Debug)]
 #[command(after_help = HELP)]
@@ -36,9 +36,15 @@ pub struct ExportArgs {
     /// Write the password keys as this server needs them
     #[arg(long = "for", value_name = "SERVER")]
     reader: Option<Server>,
-    /// Also write the direct messages of each account: its archive, and its offline messages
-    #[arg(long)]
+    /// Write the direct messages of each account: its archive, and its offline messages. This is the default
+    #[arg(long, conflicts_with = "no_personal_archives")]
     personal_archives: bool,
+    /// Leave the direct messages out
+    #[arg(long)]
+    no_personal_archives: bool,
+    /// Export the rest, although groups, bans or temporary rooms would be lost
+    #[arg(long)]
+    accept_loss: bool,
     #[command(flatten)]
     node: WhichNode,
 }
@@ -57,11 +63,34 @@ pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
     }
     let terms = terms(&asked.node)?;
     let report = Report::default();
-    note_groups_and_bans(&asked.node, &report)?;
+    let ended = export(asked, &terms, &report);
+    report.print(ended, out)
+}
+
+fn export(asked: &ExportArgs, terms: &ImportTerms, report: &Report) -> Result<(), CliError> {
+    note_groups_and_bans(&asked.node, report)?;
+    persistent_rooms(&asked.node, report)?;
+    report.check_losses(asked.accept_loss, "nothing was exported, because data would be lost")?;
 
     let disk = NodeDisk::of(&asked.node)?;
-    let ended = export_accounts(asked, &terms, &disk, &report).and_then(|()| export_rooms(asked, &disk, &report));
-    report.print(ended, out)
+    export_accounts(asked, terms, &disk, report)?;
+    export_rooms(asked, &disk, report)?;
+
+    // A client may have created a temporary room meanwhile.
+    report.check_losses(asked.accept_loss, "the export is incomplete")
+}
+
+/// Notes the other rooms as losses.
+fn persistent_rooms(node: &WhichNode, report: &Report) -> Result<Vec<String>, CliError> {
+    let mut persistent = Vec::new();
+    for row in listing::all(node, |after| RoomList { after, prefix: None })? {
+        if row.persistent {
+            persistent.push(row.room);
+        } else {
+            report.note(Remark::Loss, row.room, "temporary rooms");
+        }
+    }
+    Ok(persistent)
 }
 
 fn note_groups_and_bans(node: &WhichNode, report: &Report) -> Result<(), CliError> {
@@ -101,12 +130,12 @@ fn export_account(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, name
 
     if terms.takes_direct_messages {
         let offline = ask(&asked.node, &UserExport { name: name.to_owned(), page: Some(ExportCursor::Offline.to_string()) })?;
-        if asked.personal_archives {
+        if !asked.no_personal_archives {
             // An empty list makes an import remove the messages of an earlier export, which the user has read since.
             let is_needed = offline.xml.is_empty() && asked.reader.is_none();
             file.write(if is_needed { "\n<offline-messages/>" } else { &offline.xml })?;
         } else if !offline.xml.is_empty() {
-            report.note(Remark::Loss, name, WITHOUT_MESSAGES);
+            report.note(Remark::Omission, name, WITHOUT_MESSAGES);
         }
     }
 
@@ -115,13 +144,13 @@ fn export_account(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, name
     while page.next.is_some() {
         page = ask(&asked.node, &UserExport { name: name.to_owned(), page: page.next })?;
         if skips && page.xml != end {
-            report.note(Remark::Loss, name, WITHOUT_MESSAGES);
+            report.note(Remark::Omission, name, WITHOUT_MESSAGES);
             file.write(&end)?;
             break;
         }
         file.write(&page.xml)?;
         // The messages begin with the third page.
-        skips = !asked.personal_archives;
+        skips = asked.no_personal_archives;
     }
     file.keep()?;
     report.count(Kind::Accounts, Fate::Written, 1);
@@ -129,11 +158,9 @@ fn export_account(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, name
 }
 
 fn export_rooms(asked: &ExportArgs, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
-    let rooms = listing::all(&asked.node, |after| RoomList { after, prefix: None })?;
-    in_parallel(progress::bar("exporting rooms", rooms.len() as u64).wrap_iter(rooms.iter()), |row| {
-        if !row.persistent {
-            report.note(Remark::Loss, &row.room, "temporary rooms");
-        } else if let Some(messages) = report.settle(Kind::Rooms, &row.room, export_room(asked, disk, &row.room))? {
+    let rooms = persistent_rooms(&asked.node, report)?;
+    in_parallel(progress::bar("exporting rooms", rooms.len() as u64).wrap_iter(rooms.iter()), |room| {
+        if let Some(messages) = report.settle(Kind::Rooms, room, export_room(asked, disk, room))? {
             report.count(Kind::Rooms, Fate::Written, 1);
             report.count(Kind::Messages, Fate::Written, messages);
         }

@@ -54,6 +54,9 @@ pub struct FetchArgs {
     /// How long the old server may take for an answer
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
     timeout: u32,
+    /// Exit with 0 although temporary rooms were skipped
+    #[arg(long)]
+    accept_loss: bool,
 }
 
 struct Fetch<'a> {
@@ -73,7 +76,8 @@ pub fn run(asked: &FetchArgs, out: &mut impl Write) -> Result<(), CliError> {
     let ended = room_list::read(&asked.rooms, &report).and_then(|rooms| {
         let server = OldServer::log_in(asked)?;
         let bar = progress::bar("fetching rooms", rooms.len() as u64);
-        Fetch { server, folder: &asked.folder, report: &report, bar }.rooms(&rooms)
+        Fetch { server, folder: &asked.folder, report: &report, bar }.rooms(&rooms)?;
+        report.check_losses(asked.accept_loss, "not all rooms were fetched")
     });
     report.print(ended, out)
 }

@@ -10,7 +10,7 @@ use super::account_survey::{Survey, survey};
 use super::fetch::{self, FetchArgs};
 use super::folder::{ACCOUNTS, ROOMS, files_in, unlisted};
 use super::report::{Remark, Report};
-use super::room_merge::RoomMerger;
+use super::room_merge::{RoomFiles, RoomMerger};
 use super::{account_import, message_import, room_import, sources, terms};
 use crate::admin::call::CliError;
 use crate::admin::operations::account_moves::LoginSource;
@@ -18,7 +18,7 @@ use crate::args::WhichNode;
 
 const HELP: &str = "FOLDER/accounts has files of XEP-0227, from `prosodyctl mod_conclave_export` or `ejabberdctl export_piefxis`. FOLDER/rooms \
 has the files of `conclave import fetch`. Run the command again to continue after an interruption, or to bring over what has \
-changed. Exits with 1 if anything is refused.";
+changed. Exits with 1 if anything is refused, or would be lost.";
 
 /// Prosody's migrator leaves out blocklists, offline messages, and all accounts without a stored password.
 const PROSODY_MODULE: &str = include_str!("../../../../../deploy/prosody/mod_conclave_export.lua");
@@ -46,6 +46,9 @@ pub struct ImportArgs {
     /// with all messages. It keeps its options and affiliations, so its present readers can read the older messages
     #[arg(long)]
     merge: bool,
+    /// Import the rest, although messages, contacts, blocks, bookmarks or keys would be lost
+    #[arg(long)]
+    accept_loss: bool,
     #[command(flatten)]
     node: WhichNode,
 }
@@ -75,7 +78,7 @@ pub fn run(asked: &ImportArgs, out: &mut impl Write) -> Result<(), CliError> {
 
 fn import(asked: &ImportArgs, folder: &Path, report: &Report) -> Result<(), CliError> {
     std::fs::read_dir(folder).map_err(|cause| unlisted(folder, &cause))?;
-    let (account_files, mut room_files) = (files_in(&folder.join(ACCOUNTS))?, files_in(&folder.join(ROOMS))?);
+    let (account_files, room_files) = (files_in(&folder.join(ACCOUNTS))?, files_in(&folder.join(ROOMS))?);
     if account_files.is_empty() && room_files.is_empty() {
         return Err(CliError::Refused(format!(
             "{} has no files in {ACCOUNTS}/ or {ROOMS}/; name the folder that holds these two",
@@ -94,20 +97,26 @@ fn import(asked: &ImportArgs, folder: &Path, report: &Report) -> Result<(), CliE
     let choices = Choices { replaced: asked.replace_accounts.as_deref(), source: asked.source };
     let accounts = account_import::check(node, &terms, &survey, choices, report)?;
     let messages = message_import::check(node, &terms, &survey, &accounts.receivers(), report)?;
-    if asked.merge {
-        room_files = RoomMerger::new(node, &terms, folder, report)?.merge_used_rooms(room_files, asked.dry_run)?;
-    }
 
-    let rooms = room_import::check(node, &terms, &room_files, report)?;
+    let merger = RoomMerger::new(node, &terms, folder, report)?;
+    let RoomFiles { merges, others } =
+        if asked.merge { merger.check(room_files)? } else { RoomFiles { merges: Vec::new(), others: room_files } };
+    let rooms = room_import::check(node, &terms, &others, report)?;
     rooms.check_space(&terms, messages.bytes())?;
+
     if asked.dry_run {
         accounts.count();
         messages.count();
+        merger.count(&merges)?;
         rooms.count();
-        return accounts.check_mechanisms();
+    }
+    accounts.check_mechanisms()?;
+    report.check_losses(asked.accept_loss, "nothing was imported, because data would be lost")?;
+    if asked.dry_run {
+        return Ok(());
     }
 
-    accounts.check_mechanisms()?;
+    merger.merge(&merges)?;
     let imported = accounts.import().and_then(|()| messages.import(&accounts.receivers())).and_then(|()| rooms.import());
     imported.map_err(|cause| CliError::Refused(format!("{cause}\nThe import has stopped. Run it again to continue")))
 }
@@ -123,5 +132,5 @@ fn note_missing_data(dir: &Path, survey: &Survey, is_empty: bool, report: &Repor
     } else {
         return;
     };
-    report.note(Remark::Warning, dir.display(), text);
+    report.note(Remark::Loss, dir.display(), text);
 }

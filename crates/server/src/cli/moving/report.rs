@@ -50,7 +50,9 @@ pub(in crate::cli) enum Fate {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::cli) enum Remark {
     Warning,
-    /// Something was left out, for example because it has no equivalent here.
+    /// Something was left out that is nobody's data, such as an option without an equivalent.
+    Omission,
+    /// Somebody's data is left out: messages, contacts, blocks, bookmarks or keys. [`Report::check_losses`] finds it.
     Loss,
     /// Makes the exit status 1.
     Refusal,
@@ -94,13 +96,28 @@ impl Report {
         }
     }
 
+    /// Fails if a loss has been noted, unless the operator accepts it. `outcome` says what the command has done so far.
+    pub fn check_losses(&self, is_accepted: bool, outcome: &str) -> Result<(), CliError> {
+        if is_accepted || !self.has(Remark::Loss) {
+            return Ok(());
+        }
+        Err(CliError::Refused(format!(
+            "{outcome}; see the lines that begin with \"loss\". To go without that data, add --accept-loss"
+        )))
+    }
+
+    fn has(&self, remark: Remark) -> bool {
+        self.remarks.locked().keys().any(|(noted, _)| *noted == remark)
+    }
+
     /// Prints the report. Returns the error that has `ended` the command early, or one for the refusals.
     pub fn print(self, ended: Result<(), CliError>, out: &mut impl Write) -> Result<(), CliError> {
-        let (remarks, mut lines) = (self.remarks.locked(), Vec::new());
-        for ((remark, text), subjects) in remarks.iter() {
+        let mut lines = Vec::new();
+        for ((remark, text), subjects) in self.remarks.locked().iter() {
             lines.push(match remark {
                 Remark::Warning => format!("warning: {text}"),
-                Remark::Loss => format!("left out: {text}"),
+                Remark::Omission => format!("left out: {text}"),
+                Remark::Loss => format!("loss: {text}"),
                 Remark::Refusal => format!("refused: {text}"),
             });
             lines.extend(subjects.iter().map(|subject| format!("  {subject}")));
@@ -111,7 +128,7 @@ impl Report {
         }
         let printed = lines.iter().try_for_each(|line| out.write_all(terminal::line(line).as_bytes()));
         ended.and(printed.map_err(CliError::Output))?;
-        if remarks.keys().any(|(remark, _)| *remark == Remark::Refusal) {
+        if self.has(Remark::Refusal) {
             return Err(CliError::Refused("not everything was accepted; see the lines that begin with \"refused\"".to_owned()));
         }
         Ok(())

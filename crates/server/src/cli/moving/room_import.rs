@@ -108,7 +108,7 @@ fn check_room<'a>(
     }
 
     let messages = check_messages(&head.jid, reader, &present, terms, report)?;
-    present.losses.iter().for_each(|loss| report.note(Remark::Loss, &head.jid, loss));
+    present.losses.iter().for_each(|loss| report.note(Remark::Omission, &head.jid, loss));
     for danger in &present.dangers {
         report.note(Remark::Refusal, &head.jid, format!("{danger}. The room stays hidden and members-only"));
     }
@@ -146,7 +146,7 @@ fn check_messages(
                 continue;
             }
         };
-        ImportedMessage::losses(&result).into_iter().for_each(|loss| report.note(Remark::Loss, room, loss));
+        ImportedMessage::losses(&result).into_iter().for_each(|loss| report.note(Remark::Omission, room, loss));
         if message.time.0 + CLOCK_ERROR_MS_MAX < time {
             let text = "messages follow one whose time is over a day later, and get that time; correct it if it is wrong";
             report.note(Remark::Warning, format!("{room}: {}", Timestamp(time)), text);
@@ -165,7 +165,7 @@ fn check_messages(
     report.count(Kind::Messages, Fate::Skipped, expired);
     report.count(Kind::Messages, Fate::Unchanged, ids.len() as u64 - expired - new.count);
     if expired > 0 {
-        report.note(Remark::Warning, format!("{room}: {expired}"), expiry_warning(terms));
+        report.note(Remark::Loss, format!("{room}: {expired}"), expiry_loss(terms));
     }
     if !is_after_last {
         report.note(
@@ -177,9 +177,9 @@ fn check_messages(
     Ok(new)
 }
 
-pub(super) fn expiry_warning(terms: &ImportTerms) -> String {
+pub(super) fn expiry_loss(terms: &ImportTerms) -> String {
     format!(
-        "messages older than {} days are skipped, and no later run adds them. To keep them, raise `archive_days` before the first \
+        "messages older than {} days, which no later run adds. To keep them, raise `archive_days` before the first \
          import; 0 keeps all",
         terms.archive_days
     )

@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 
 use conclave_muc::moving::{ImportedMessage, RoomHead};
 use conclave_node::seed;
-use conclave_xmpp::{BareJid, Element, Timestamp};
+use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 
 use super::export::{read_head, write_room};
 use super::folder::{ROOMS, path_of};
 use super::report::{Fate, Kind, Remark, Report};
 use super::room_file::{RoomReader, RoomWriter};
-use super::room_import::{self, RECORD_BYTES, check_limit, check_message, take_step};
+use super::room_import::{self, RECORD_BYTES, check_limit, check_message, expiry_loss, take_step};
 use super::{Failure, ask};
 use crate::admin::call::CliError;
 use crate::admin::operations::occupants::{RoomKick, RoomOccupants};
@@ -42,6 +42,31 @@ const REASON: &str = "The room is getting its older messages back. Join it again
 
 const WARNING: &str = "the room's present readers can read the older messages too. The room keeps its options and \
 affiliations. It loses its invitation links, hats, mutes and groups. Authors can no longer retract their earlier messages";
+
+const RETRACTED: &str = "messages that were retracted or purged here. No merge brings them back, but the file has their text";
+
+/// The files of rooms, by the way in which they are imported.
+pub(super) struct RoomFiles {
+    pub merges: Vec<Merge>,
+    /// Those for an ordinary import.
+    pub others: Vec<PathBuf>,
+}
+
+/// A room that has passed the check.
+pub(super) struct Merge {
+    room: BareJid,
+    file: PathBuf,
+    work: Work,
+}
+
+/// What is left to do for a room.
+enum Work {
+    Whole {
+        added: u64,
+    },
+    /// An earlier run has done all other steps.
+    Import,
+}
 
 pub(super) struct RoomMerger<'a> {
     node: &'a WhichNode,
@@ -70,6 +95,10 @@ struct Union {
     /// The messages that the room lacks.
     added: u64,
     bytes: u64,
+    /// The messages that it lacks too, but that are older than `archive_days`.
+    expired: u64,
+    /// The messages of which the room has only a tombstone.
+    retracted: u64,
 }
 
 /// A file, with its next message.
@@ -83,6 +112,7 @@ struct Message {
     id: String,
     time: Timestamp,
     bytes: u64,
+    is_tombstone: bool,
 }
 
 impl<'a> RoomMerger<'a> {
@@ -90,20 +120,44 @@ impl<'a> RoomMerger<'a> {
         Ok(RoomMerger { node, terms, report, disk: NodeDisk::of(node)?, work: folder.join(WORK) })
     }
 
-    /// Returns the files that are left for an ordinary import.
-    pub fn merge_used_rooms(&self, files: Vec<PathBuf>, is_dry_run: bool) -> Result<Vec<PathBuf>, CliError> {
-        let mut left = Vec::new();
+    /// Finds the rooms that lack messages of their files. Changes no room.
+    pub fn check(&self, files: Vec<PathBuf>) -> Result<RoomFiles, CliError> {
+        let mut found = RoomFiles { merges: Vec::new(), others: Vec::new() };
         for file in files {
             let Some(room) = self.room_to_merge(&file)? else {
-                left.push(file);
+                found.others.push(file);
                 continue;
             };
 
-            let merged = self.merge(&room, &file, is_dry_run);
+            let checked = self.check_room(&room, &file);
             self.delete(&room, &[Stage::Present, Stage::Trial]);
-            self.report.settle(Kind::Rooms, &room, merged)?;
+            if let Some(work) = self.report.settle(Kind::Rooms, &room, checked)?.flatten() {
+                found.merges.push(Merge { room, file, work });
+            }
         }
-        Ok(left)
+        Ok(found)
+    }
+
+    /// Counts what [`RoomMerger::merge`] would do.
+    pub fn count(&self, merges: &[Merge]) -> Result<(), CliError> {
+        for Merge { room, work, .. } in merges {
+            if let Work::Whole { added } = work {
+                self.report.count(Kind::Rooms, Fate::Changed, 1);
+                self.report.count(Kind::Messages, Fate::New, *added);
+            } else {
+                self.report.settle(Kind::Rooms, room, self.import(room, true))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub fn merge(&self, merges: &[Merge]) -> Result<(), CliError> {
+        for merge in merges {
+            let merged = self.merge_room(merge);
+            self.delete(&merge.room, &[Stage::Present]);
+            self.report.settle(Kind::Rooms, &merge.room, merged)?;
+        }
+        Ok(())
     }
 
     /// `None` if the room does not exist here. The ordinary import also says what is wrong with a file or its address.
@@ -118,25 +172,41 @@ impl<'a> RoomMerger<'a> {
         }
     }
 
-    fn merge(&self, room: &BareJid, file: &Path, is_dry_run: bool) -> Result<(), Failure> {
-        if !self.is_import_begun(room)? {
+    /// `None` if the file adds nothing.
+    fn check_room(&self, room: &BareJid, file: &Path) -> Result<Option<Work>, Failure> {
+        if self.is_import_begun(room)? {
+            return Ok(Some(Work::Import));
+        }
+
+        let head = self.open_head(room)?;
+        self.check_head(&head)?;
+        let trial = self.unite(&head, file, Stage::Trial)?;
+        self.note_skipped(room, trial.expired, Remark::Loss, &expiry_loss(self.terms));
+        self.note_skipped(room, trial.retracted, Remark::Omission, RETRACTED);
+
+        let is_closed = self.path(room, Stage::Head).exists();
+        if trial.added == 0 && !is_closed {
+            self.report.count(Kind::Rooms, Fate::Unchanged, 1);
+            return Ok(None);
+        }
+
+        check_limit("archive_bytes_max", trial.bytes, self.terms.archive_bytes_left.unwrap_or(u64::MAX))?;
+        self.report.note(Remark::Warning, room, WARNING);
+        Ok(Some(Work::Whole { added: trial.added }))
+    }
+
+    fn note_skipped(&self, room: &BareJid, count: u64, remark: Remark, text: &str) {
+        if count > 0 {
+            self.report.count(Kind::Messages, Fate::Skipped, count);
+            self.report.note(remark, format!("{room}: {count}"), text);
+        }
+    }
+
+    fn merge_room(&self, Merge { room, file, work }: &Merge) -> Result<(), Failure> {
+        if let Work::Whole { .. } = work {
+            // The check may be long ago, and an owner may have set a limit since.
             let head = self.open_head(room)?;
             self.check_head(&head)?;
-            let trial = self.unite(&head, file, Stage::Trial)?;
-            let is_closed = self.path(room, Stage::Head).exists();
-            if trial.added == 0 && !is_closed {
-                self.report.count(Kind::Rooms, Fate::Unchanged, 1);
-                return Ok(());
-            }
-
-            check_limit("archive_bytes_max", trial.bytes, self.terms.archive_bytes_left.unwrap_or(u64::MAX))?;
-            self.report.note(Remark::Warning, room, WARNING);
-            if is_dry_run {
-                self.report.count(Kind::Rooms, Fate::Changed, 1);
-                self.report.count(Kind::Messages, Fate::New, trial.added);
-                return Ok(());
-            }
-
             RoomWriter::create(&self.folder(Stage::Head), &head, &self.disk)?.keep()?;
             self.close(room)?;
 
@@ -146,7 +216,7 @@ impl<'a> RoomMerger<'a> {
             self.trash(room)?;
         }
 
-        self.import(room, is_dry_run)
+        self.import(room, false)
     }
 
     /// Whether an earlier run has moved the room to the trash, and nobody has used the address since.
@@ -256,8 +326,10 @@ impl<'a> RoomMerger<'a> {
         let present = self.path(room, Stage::Present);
 
         let mut known = HashSet::new();
+        let mut tombstones = HashSet::new();
         let mut own = Source::open(&present, room)?;
         while let Some(message) = own.take(room)? {
+            tombstones.extend(message.is_tombstone.then(|| message.id.clone()));
             known.insert(message.id);
         }
 
@@ -270,7 +342,11 @@ impl<'a> RoomMerger<'a> {
         let mut union = Union::default();
         while let Some(at) = earliest(&sources) {
             let Some(message) = sources[at].take(room)? else { break };
-            let is_added = at > 0 && message.time.0 >= self.terms.archives_since && known.insert(message.id);
+            union.retracted += u64::from(!message.is_tombstone && tombstones.remove(&message.id));
+
+            let is_new = at > 0 && known.insert(message.id);
+            let is_added = is_new && message.time.0 >= self.terms.archives_since;
+            union.expired += u64::from(is_new && !is_added);
             if at == 0 || is_added {
                 writer.push(&message.result)?;
                 union.added += u64::from(is_added);
@@ -325,12 +401,19 @@ impl Source {
         let read = |result: Element| {
             let ImportedMessage { message, .. } = check_message(room, &result, &mut HashSet::new())?;
             let bytes = RECORD_BYTES + message.content.as_str().len() as u64;
-            Ok::<_, String>(Message { id: message.stanza_id.to_string(), time: message.time, bytes, result })
+            let is_tombstone = is_tombstone(&result);
+            Ok::<_, String>(Message { id: message.stanza_id.to_string(), time: message.time, bytes, is_tombstone, result })
         };
 
         let following = self.reader.next_result()?.map(read).transpose().map_err(|why| self.reader.here(why))?;
         Ok(std::mem::replace(&mut self.next, following))
     }
+}
+
+/// XEP-0424 §4.
+fn is_tombstone(result: &Element) -> bool {
+    let stanza = result.child("forwarded", ns::FORWARD).and_then(|forwarded| forwarded.child("message", ns::CLIENT));
+    stanza.is_some_and(|stanza| stanza.child("retracted", ns::RETRACT).is_some())
 }
 
 /// The form of a `closed` room, with the closing options as they were `before`. A password that an owner has set since then stays.

@@ -42,7 +42,7 @@ pub fn run(UserImport { file }: &UserImport, node: &WhichNode, out: &mut impl Wr
 
             // The account works without it, and an older cluster stores none.
             if let Err(why) = add_full_name(node, account) {
-                report.note(Remark::Loss, &line, why);
+                report.note(Remark::Omission, &line, why);
             }
             Ok(())
         });

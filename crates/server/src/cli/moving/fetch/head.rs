@@ -11,14 +11,14 @@ const LISTS: [(&str, &str); 4] = [("owner", "owners"), ("admin", "admins"), ("me
 
 /// The head without the subject. `None` if the room does not move; the report then says why.
 pub(super) fn read(server: &mut OldServer, room: &BareJid, report: &Report) -> Result<Option<RoomHead>, Failure> {
-    let skip = |why| {
-        report.note(Remark::Loss, room, why);
+    let skip = |remark, why| {
+        report.note(remark, room, why);
         Ok(None)
     };
     // ejabberd creates a room when it is asked for the form of one that does not exist.
     match server.get(room, Element::new("query", ns::DISCO_INFO))? {
         // Prosody lists the tombstones of rooms too.
-        Err(error) if error.condition == Condition::Gone => return skip("the room has been destroyed"),
+        Err(error) if error.condition == Condition::Gone => return skip(Remark::Omission, "the room has been destroyed"),
         Err(error) if error.condition == Condition::ItemNotFound => return Err(error.failure("the old server has no such room")),
         answer => answer.map_err(|error| error.failure("cannot find the room"))?,
     };
@@ -31,7 +31,7 @@ pub(super) fn read(server: &mut OldServer, room: &BareJid, report: &Report) -> R
     let form = query.and_then(|query| query.into_children().find(|child| child.is("x", ns::DATA)));
     let form = form.ok_or_else(|| "the room has sent no configuration form".to_owned())?;
     if matches!(option(&form, "persistentroom").as_deref(), Some("" | "0" | "false")) {
-        return skip("the room is temporary; make it persistent to move it");
+        return skip(Remark::Loss, "the room is temporary; make it persistent to move it");
     }
     let mut items = Vec::new();
     for (affiliation, name) in LISTS {

@@ -12,7 +12,7 @@ use crate::admin::operations::message_moves::{DirectBatch, DirectImport};
 use crate::cli::moving::Failure;
 use crate::cli::moving::account_file::{FileMessage, MessageList};
 use crate::cli::moving::report::{Fate, Kind, Remark};
-use crate::cli::moving::room_import::{RECORD_BYTES, expiry_warning};
+use crate::cli::moving::room_import::{RECORD_BYTES, expiry_loss};
 
 /// What an account lacks of its file.
 #[derive(Default)]
@@ -76,10 +76,10 @@ impl<'a> MailboxCheck<'a> {
         self.expired += u64::from(is_expired);
     }
 
-    fn leave_out(&self, kind: Kind, count: u64, text: &str) {
+    fn leave_out(&self, remark: Remark, kind: Kind, count: u64, text: &str) {
         if count > 0 {
             self.all.report.count(kind, Fate::Skipped, count);
-            self.all.report.note(Remark::Loss, format!("{}: {count}", self.name), text);
+            self.all.report.note(remark, format!("{}: {count}", self.name), text);
         }
     }
 
@@ -92,15 +92,13 @@ impl<'a> MailboxCheck<'a> {
             report.note(Remark::Warning, format!("{}: {known}", self.name), text);
         }
 
-        self.leave_out(Kind::DirectMessages, self.of_other_kinds, "errors and messages of rooms in personal archives");
-        report.count(Kind::DirectMessages, Fate::Skipped, self.expired);
-        if self.expired > 0 {
-            report.note(Remark::Warning, format!("{}: {}", self.name, self.expired), expiry_warning(self.all.terms));
-        }
+        let text = "errors and messages of rooms in personal archives";
+        self.leave_out(Remark::Omission, Kind::DirectMessages, self.of_other_kinds, text);
+        self.leave_out(Remark::Loss, Kind::DirectMessages, self.expired, &expiry_loss(self.all.terms));
 
         if self.present.is_closed {
             let text = "archived messages, because the account has sent or received a later one here";
-            self.leave_out(Kind::DirectMessages, self.new.archived, text);
+            self.leave_out(Remark::Loss, Kind::DirectMessages, self.new.archived, text);
             self.new = NewMessages::default();
         }
     }
@@ -110,12 +108,12 @@ impl<'a> MailboxCheck<'a> {
         let kept = std::mem::take(&mut self.offline).into_messages().len() as u64;
         if self.present.is_in_use {
             let text = "offline messages, because the account has been online here, and may have got them already";
-            return self.leave_out(Kind::OfflineMessages, kept + excess, text);
+            return self.leave_out(Remark::Loss, Kind::OfflineMessages, kept + excess, text);
         }
 
         let text = "offline messages above the limits of offline storage: first those without a text, then the oldest of the \
                     sender with the most";
-        self.leave_out(Kind::OfflineMessages, excess, text);
+        self.leave_out(Remark::Loss, Kind::OfflineMessages, excess, text);
         self.new.offline = kept;
     }
 }
