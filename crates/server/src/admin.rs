@@ -3,6 +3,7 @@
 //! The socket is in the node's directory, and only the node's user can open it. A program that can open it may do everything.
 
 pub mod addresses;
+pub(crate) mod archive_limit;
 pub mod backup;
 pub mod call;
 pub(crate) mod changes;

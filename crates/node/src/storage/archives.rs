@@ -108,6 +108,7 @@ pub struct Archives {
     pub refill: Refill,
     disk_bytes: Arc<AtomicU64>,
     ceiling: Arc<AtomicU64>,
+    evictions: Arc<AtomicU64>,
     disk_reserve: Arc<AtomicU64>,
     sync_timer: SyncTimer,
 }
@@ -133,6 +134,7 @@ impl Archives {
         let mut files = Files::new(dir.clone());
         let disk_bytes = files.freeing.total.clone();
         let ceiling = files.freeing.ceiling.published.clone();
+        let evictions = files.freeing.evictions.clone();
         let sync_timer = files.sync_timer.clone();
         let writer =
             thread::Builder::new().name("archives".to_owned()).spawn(move || write(&mut files, &received))?.thread().clone();
@@ -152,6 +154,7 @@ impl Archives {
             refill: Refill::default(),
             disk_bytes,
             ceiling,
+            evictions,
             disk_reserve: Arc::default(),
             sync_timer,
         })

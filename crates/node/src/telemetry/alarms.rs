@@ -26,6 +26,8 @@ pub enum Alarm {
     ArchiveDamaged,
     /// Two replicas have different archived records at one position.
     ArchiveConflict,
+    /// The archives take most of `archive_bytes_max`, above which the node evicts messages.
+    ArchiveLimitNear,
     /// A repair or another move of replicas cannot go on. Only the leader of meta raises it.
     MovesBlocked,
     /// A command waits until a node can be stopped safely.
@@ -66,13 +68,14 @@ pub enum Alarm {
     MemoryHigh,
 }
 
-const NAMES: [(Alarm, &str); 34] = [
+const NAMES: [(Alarm, &str); 35] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::DiskStalled, "disk_stalled"),
     (Alarm::CheckpointSlow, "checkpoint_slow"),
     (Alarm::SnapshotRefused, "snapshot_refused"),
     (Alarm::ArchiveDamaged, "archive_damaged"),
     (Alarm::ArchiveConflict, "archive_conflict"),
+    (Alarm::ArchiveLimitNear, "archive_limit_near"),
     (Alarm::MovesBlocked, "moves_blocked"),
     (Alarm::StopWaits, "stop_waits"),
     (Alarm::BackupIncomplete, "backup_incomplete"),

@@ -50,6 +50,8 @@ pub(super) struct Freeing {
     bytes: BTreeMap<u16, u64>,
     /// The total size of all archives: the sum of the values in `bytes`.
     pub total: Arc<AtomicU64>,
+    /// How many steps of eviction have deleted something since the start.
+    pub evictions: Arc<AtomicU64>,
     /// The sizes of the archives that are on disk, but not yet open. Without them, each start would lower the ceiling.
     unopened: BTreeMap<u16, u64>,
     /// The shards that have got a copy since the last step of cleanup.
@@ -146,6 +148,11 @@ impl Archives {
     /// The size above which this node evicts, while copies keep it above `archive_bytes_max`.
     pub fn ceiling(&self) -> Option<u64> {
         Some(self.ceiling.load(Ordering::Relaxed)).filter(|bytes| *bytes > 0)
+    }
+
+    /// A count that grows whenever this node evicts messages.
+    pub fn evictions(&self) -> u64 {
+        self.evictions.load(Ordering::Relaxed)
     }
 
     /// While a move is pending, evictions do not lower the ceiling.
@@ -264,6 +271,8 @@ impl Files {
         self.freeing.retry_above = 0;
         if !has_evicted {
             self.freeing.pause_eviction();
+        } else if !planted::is(Bug::EvictionUnrecorded) {
+            self.freeing.evictions.fetch_add(1, Ordering::Relaxed);
         }
         has_evicted
     }
