@@ -122,9 +122,9 @@ backup:
   timeZone: Etc/UTC
   # A job deletes older backups after it has verified the new one, or earlier if it needs their space.
   keepDays: 14
-  # Keeps a backup also if it lacks messages or files that no node can read. Set this only if they are lost for good.
+  # Keeps a backup also if it lacks data that no node can read, or files that do not fit. Set this only if they are lost for good.
   acceptLoss: false
-  # Adds the uploaded files if they fit on the volume. If not, the node raises the alarm `backup_incomplete`.
+  # Adds the uploaded files. If they do not fit on the volume, the backup is incomplete, and the job fails.
   files: true
   # A job that hangs would block all later ones.
   activeDeadlineSeconds: 21600

@@ -220,6 +220,7 @@ tests:
       - {series: 'conclave_alarm{job="conclave",instance="a",alarm="push_failing"}', values: '1x9 0'}
       - {series: 'conclave_alarm{job="conclave",instance="a",alarm="ban_list_stale"}', values: '1x9 0'}
       - {series: 'conclave_alarm{job="conclave",instance="a",alarm="backup_incomplete"}', values: '1x9 0'}
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="archive_limit_near"}', values: '1x9 0'}
     promql_expr_test:
       - {eval_time: 90s, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - eval_time: 6m
@@ -235,6 +236,7 @@ tests:
           - {labels: '{alertname="ConclaveBanListStale",severity="ticket"}', value: 1}
           - {labels: '{alertname="ConclavePushFails",severity="ticket"}', value: 1}
           - {labels: '{alertname="ConclaveBackupIncomplete",severity="ticket"}', value: 1}
+          - {labels: '{alertname="ConclaveArchiveLimitNear",severity="ticket"}', value: 1}
       - {eval_time: 10m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
 
   - name: a backend that fails or is missing pages, and waived verdicts leave a ticket

@@ -217,7 +217,7 @@ groups:
             `conclave cluster status` names the node. Check its network, its CPU and its volume.
 
       - alert: ConclaveAlarm
-        expr: conclave_alarm{alarm!~"stop_waits|backup_incomplete|erasure_pending|ban_list_stale|.*_failing"} == 1
+        expr: conclave_alarm{alarm!~"stop_waits|backup_incomplete|archive_limit_near|erasure_pending|ban_list_stale|.*_failing"} == 1
         for: 1m
         labels: {severity: page}
         annotations:
@@ -292,9 +292,9 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "the last backup is {{ $value | humanizeDuration }} old"
+          summary: "the cluster has had no backup for over 26 hours"
           description: >-
-            Look at the timer or the job that runs `conclave backup create`. A cluster that never had a backup raises no alert.
+            Set up a timer or a job that runs `conclave backup create`, or look why it fails.
 
       - alert: ConclaveDataUnverified
         expr: time() - (conclave_verified_timestamp_seconds > 0) > 21 * 86400
@@ -323,6 +323,15 @@ groups:
           description: >-
             `conclave cluster status` says how much space it needs. Enlarge the backups' volume or keep fewer of them, and back up
             again.
+
+      - alert: ConclaveArchiveLimitNear
+        expr: max by (namespace, job) (conclave_alarm{alarm="archive_limit_near"}) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the archives are near `archive_bytes_max`, above which the oldest messages are deleted"
+          description: >-
+            `conclave cluster status` names the largest archives. Stop the flood, raise the limit, or use `archive_days`.
 
       - alert: ConclaveErasurePending
         expr: max by (namespace, job) (conclave_alarm{alarm="erasure_pending"}) == 1

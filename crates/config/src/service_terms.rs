@@ -23,6 +23,9 @@ const SHARDS: &str = "shards";
 /// The key of the list that only grows.
 pub const MORE_SERVICE_DOMAINS: &str = "more_service_domains";
 
+/// The key of the setting that a restore turns off.
+pub const FILES_S3_DELETES: &str = "files_s3_deletes";
+
 impl Settings {
     /// This node's own values for the cluster-wide settings, by key.
     pub fn of_the_service(&self) -> ServiceSettings {
@@ -94,6 +97,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         ("events", _) => Some(Feature::EventFeed),
         ("guarded_joins" | "guarded_messages", _) => Some(Feature::Guards),
         ("files_url", _) => Some(Feature::Files),
+        (FILES_S3_DELETES, "false") => Some(Feature::KeepingDefaults),
         ("web_url", _) => Some(Feature::WebLinks),
         ("backend_unreachable", "allow") => Some(Feature::Guards),
         ("shard_replicas", "5") => Some(Feature::ReplicaCount),

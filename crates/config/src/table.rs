@@ -112,6 +112,9 @@ settings! {
     /// Whether the node reaches `files_s3` through the proxy in the variable `HTTPS_PROXY`, or in `HTTP_PROXY` for an http URL.
     /// `NO_PROXY` applies
     pub files_s3_use_proxy: bool = false, switch(), Node, Files + 1;
+    /// Whether the cluster deletes the objects of ended files from the bucket. A restore sets it to false, because the old cluster
+    /// may still serve those objects
+    pub files_s3_deletes: bool = true, switch(), Service, Files + 1;
     /// Addresses to serve /metrics, /healthz and /readyz on, from the moment the node starts. There is no TLS: use an address
     /// that only monitoring can reach. Metrics are in the Prometheus text format, or in OpenMetrics for clients that accept it
     /// [default: none]
@@ -502,7 +505,7 @@ settings! {
     undo_hours: u32 = 72, number(0..=720, "hours; 0 for erasure at once"), Service, Rooms + 1;
     /// Number of Raft log entries that a shard keeps before its last checkpoint. Unless you set this, a shard also keeps all
     /// entries of the last 30 minutes. A replica that lags further behind gets a snapshot instead. A node that is short of disk
-    /// space keeps fewer.
+    /// space keeps fewer. Entries expire after a day or two, unless you set more than 1000.
     log_entries_kept: u64 = 1_000, number(0..=10_000_000, "entries"), Node, Failover + 1;
     /// Memory for the recent deliveries of each shard with a replica on this node. The clients of a crashed node resume from them.
     /// Allow 1 KiB for each short message that a shard gets until their sessions are adopted: about 20 s, or longer with

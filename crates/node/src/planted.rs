@@ -23,6 +23,8 @@ switch::bugs! {
         DamagedCopiesIgnored = "damaged-copies-ignored",
         /// Planted bug: a lowered `archive_bytes_max` evicts at once.
         EvictsAtOnce = "evicts-at-once",
+        /// Planted bug: an eviction leaves no row in the audit trail.
+        EvictionUnrecorded = "eviction-unrecorded",
         /// Planted bug: a node deletes segments as soon as their messages are hidden.
         HiddenSegmentsDeleted = "hidden-segments-deleted",
         /// Planted bug: a backup counts as whole although it lacks messages.
@@ -39,6 +41,8 @@ switch::bugs! {
         RestoreReusesIndexes = "restore-reuses-indexes",
         /// Planted bug: a node with a low score keeps its homes, and stays ready.
         ScoresIgnored = "scores-ignored",
+        /// Planted bug: a backup counts as whole although the uploaded files did not fit.
+        UnfitFilesUncounted = "unfit-files-uncounted",
         /// Planted bug: a replica counts as whole although it lacks archived messages or files.
         WholeByLogAlone = "whole-by-log-alone",
         /// Planted bug: an upload slot outlives a lockout.

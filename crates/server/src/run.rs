@@ -249,6 +249,7 @@ impl Running {
         vital::spawn("the drain watcher", drain::follow(running.node.clone()));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::backup::alarm::follow(running.node.clone())));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::disk_pressure::relieve(running.node.clone())));
+        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::archive_limit::watch(running.node.clone())));
         tasks::spawn(admin::events::record(running.node.clone()));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(memory::watch(running.node.metrics.alarms.clone())));
         tasks::spawn(

@@ -77,6 +77,12 @@ spec:
                     case $help in *--accept-loss*) flag="$flag --accept-loss" ;; esac
                     {{- end }}
                     create $flag - >"$PART" && exit
+                    # An incomplete backup is better than none, so it stays if it is undamaged.
+                    if kubectl exec -i "$pod" -c conclave -- conclave backup check --accept-loss - <"$PART" >/dev/null; then
+                      sync "$PART"
+                      mv -v "$PART" "{{ $name }}.$(date -u +%Y%m%dT%H%M%SZ).backup.incomplete"
+                      exit 1
+                    fi
                   done
                   echo "no node has made a backup" >&2
                   exit 1

@@ -147,6 +147,11 @@ impl Transfers {
     async fn forget_ended(self: Arc<Self>) {
         loop {
             sleep_until(ticks::next(FORGET_EVERY)).await;
+            // The records stay, so that their objects go once that is allowed.
+            if self.files.spares_bucket() {
+                continue;
+            }
+
             let this = &self;
             let forget = |(id, shard)| async move {
                 // The next round finds the record again.

@@ -40,6 +40,7 @@ use crate::shards::probes::Probes;
 use crate::storage::archives::Archives;
 use crate::storage::erasure::Erasure;
 use crate::storage::files::{Files, ReplicaFiles};
+use crate::telemetry::alarms::Alarm;
 use crate::telemetry::metrics::{Metrics, Refused};
 use crate::{tasks, ticks, vital};
 use commits::AfterBatch;
@@ -145,7 +146,7 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
         proposed_at: VecDeque::new(),
         bounced: VecDeque::new(),
         rests: false,
-        tend_at: Instant::now() + TEND,
+        tend_at: Instant::now() + FIRST_TEND,
     };
     vital::spawn("the replica task of a shard", task.run(receiver, applied));
 }
@@ -201,8 +202,11 @@ pub(crate) const EVENTS_AT_ONCE: usize = 256;
 const TICK: Duration = Duration::from_millis(driver::TICK);
 const REST: Duration = Duration::from_millis(driver::REST);
 
-/// How often a replica expires old messages and verifies one archive segment (32 MiB). Verifying 5 GB thus takes a week.
+/// How often a replica expires old messages.
 const TEND: Duration = Duration::from_secs(60 * 60);
+
+/// When that first happens after a start, by which time the shard has a home. A node may never run for a whole hour.
+const FIRST_TEND: Duration = Duration::from_secs(10);
 
 impl ShardTask {
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<ToShard>, mut applied: Applied) {
@@ -388,9 +392,16 @@ impl ShardTask {
 
     /// The expiry cutoff: archived messages from before this time are deleted. `None` if messages never expire.
     ///
-    /// A wall clock that is ahead would delete messages too early. So the current time is capped at the shard's last change.
+    /// A wall clock that is ahead would delete messages too early. A jump waits for `undo_hours`, so a quiet shard can go by the
+    /// clock too. Without that wait, or with a doubtful clock, the current time is capped at the shard's last change.
     fn forgotten_before(&self, cutoffs: Cutoffs) -> Option<Erasable> {
-        let now = ticks::wall_clock().min(last_change(self.driver.replica().shard()));
+        let alarms = &self.shared.metrics.alarms;
+        let is_doubtful = alarms.is_raised(Alarm::ClockWrong) || alarms.is_raised(Alarm::TimeAhead);
+
+        let mut now = ticks::wall_clock();
+        if is_doubtful || self.shared.erasure.period().is_zero() {
+            now = now.min(last_change(self.driver.replica().shard()));
+        }
         cutoffs.messages(self.shared.terms.borrow().service.archives_since(now))
     }
 

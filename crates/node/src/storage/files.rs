@@ -27,7 +27,8 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use conclave_accounts::files::{CopyFate, FileId, FileRecord, FileRecords, FileStage, LogPosition};
-use conclave_config::{Need, Settings};
+use conclave_cluster::meta::Meta;
+use conclave_config::{FILES_S3_DELETES, Need, Settings};
 use conclave_files::{Blob, Bucket, BucketSettings, Space, Store};
 use conclave_raft::directory::Volume;
 use conclave_raft::fatal::explained;
@@ -156,6 +157,12 @@ impl Files {
 
     pub(crate) fn is_home(&self, shard: u16) -> bool {
         self.replicas.locked().get(&shard).is_some_and(|state| state.is_home)
+    }
+
+    /// Whether this node has a bucket from which it must delete nothing.
+    pub fn spares_bucket(&self) -> bool {
+        let is_off = |meta: &Meta| meta.service().get(FILES_S3_DELETES).is_some_and(|value| value == "false");
+        self.bucket.is_some() && is_off(&self.cluster.meta().borrow())
     }
 
     /// Up to `max` ended records of each shard whose home is here.

@@ -14,6 +14,7 @@ use conclave_cluster::meta::{
     Acme, Authority as SignedBy, Meta, MetaChange, MetaRefusal, NamesInShards, NewCluster, Reconciled, UnixSeconds,
     as_recoverable, node_in, with_archive,
 };
+use conclave_config::FILES_S3_DELETES;
 use conclave_files::restore_piece;
 use conclave_raft::{GroupId, OpenError, Pair, Restoring};
 use conclave_xmpp::Feature;
@@ -168,6 +169,9 @@ fn fill(
         meta.check_level(Feature::Acme)?;
         meta.apply(&MetaChange::Acme(acme.clone().into()));
     }
+
+    // This may be a trial with the bucket of a cluster that still runs.
+    meta.apply(&MetaChange::Service([(FILES_S3_DELETES.to_owned(), false.to_string())].into()));
 
     let cluster = cluster_name();
     let authority = Authority::new(&cluster).map_err(IdentityError::Certificate)?;

@@ -72,6 +72,7 @@ pub struct Metrics {
     pub remote_ghosts: Counter,
     pub remote_removals: Counter,
     pub messages_dropped: Counter,
+    pub reports: Counter,
     pub reports_skipped: Counter,
     pub verdicts_waived: Counter,
     pub unconfirmed_age_seconds: Gauge,
@@ -279,6 +280,7 @@ impl Metrics {
                 "Messages of strangers that were dropped, because an error would tell who is offline",
                 &self.messages_dropped,
             ),
+            ("reports", "Valid reports of spam", &self.reports),
             ("reports_skipped", "Reports of spam that were malformed or repeated, or missed a receiver", &self.reports_skipped),
             ("verdicts_waived", "Guarded messages that were allowed because the backend failed", &self.verdicts_waived),
         ] {

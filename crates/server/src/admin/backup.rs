@@ -1,8 +1,8 @@
 //! Sends the bytes of a backup over the admin socket.
 //!
-//! They follow `backup_follows`, in the format of `proto/backup.proto`, so the client can detect truncation. When the
-//! client has stored the backup, it sends [`KEPT`]. The node then records the time in meta and closes the connection. If the
-//! uploaded files did not fit, it first says so in one line of text.
+//! They follow `backup_follows`, in the format of `proto/backup.proto`, so the client can detect truncation. If the
+//! client counts the backup as made, it sends [`KEPT`], and the node records the time in meta. Otherwise it closes its side. If
+//! the uploaded files did not fit, the node then says so in one line of text.
 
 pub(crate) mod alarm;
 
@@ -108,12 +108,16 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads
     }
     match collected.await.map_err(io::Error::other)? {
         Ok(Collected { time, shortage }) => {
-            if timeout(SILENCE_MAX, read_line(&mut stream)).await?? == Some(KEPT.into()) {
+            let is_kept = timeout(SILENCE_MAX, read_line(&mut stream)).await?? == Some(KEPT.into());
+            if is_kept || shortage.is_some() {
                 alarm::record(node, time, shortage.as_deref());
+            }
+            if is_kept {
                 note(node, time).await;
-                if let Some(shortage) = shortage {
-                    timeout(SILENCE_MAX, stream.write_all(format!("{shortage}\n").as_bytes())).await??;
-                }
+            }
+
+            if let Some(shortage) = shortage {
+                timeout(SILENCE_MAX, stream.write_all(format!("{shortage}\n").as_bytes())).await??;
             }
             Ok(())
         }

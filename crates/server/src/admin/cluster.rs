@@ -229,6 +229,10 @@ pub struct NodeFigures {
     /// The node's raised alarms, as a map from alarm name to message.
     #[serde(default)]
     pub alarms: std::collections::BTreeMap<String, String>,
+    /// How many reports of spam the homes on the node have taken.
+    #[serde(default, skip_serializing)]
+    #[schemars(skip)]
+    pub abuse_reports: u64,
     /// Whether the node has yet to adopt sessions of a node that has stopped or died.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(skip)]

@@ -24,6 +24,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(100);
 /// How many recent failovers the cluster status lists. `conclave cluster events` lists older ones too.
 const FAILOVERS_SHOWN: usize = 3;
 
+const SPARED_BUCKET: &str = "deleted and expired files stay in the bucket, because `files_s3_deletes` is false, as after a \
+    restore; if no other cluster uses the bucket, run `conclave settings set files_s3_deletes true`";
+
 #[tonic::async_trait]
 impl Membership for Node {
     async fn status(&self) -> Result<ClusterStatus, String> {
@@ -78,8 +81,20 @@ fn complete(mut status: ClusterStatus, node: &Node, events: &[NodeEvent]) -> Clu
     status.warnings.extend(obstacle.map(|why| format!("`shard_replicas` is 5, but {why}")));
 
     status.warnings.extend(crate::upload_host::present_warning(node).map(|text| format!("this node: {text}")));
+    status.warnings.extend(node.transfers.files.spares_bucket().then(|| SPARED_BUCKET.to_owned()));
+    status.warnings.extend(unread_reports(&status, &meta));
     status.failovers = events::failovers(events, FAILOVERS_SHOWN);
     status
+}
+
+/// A site whose users report nothing needs no receiver.
+fn unread_reports(status: &ClusterStatus, meta: &Meta) -> Option<String> {
+    let has_reports = status.nodes.iter().filter_map(|line| line.figures.as_ref()).any(|figures| figures.abuse_reports > 0);
+    let has_receiver = meta.reports_to().is_some() || meta.accounts().admins().next().is_some();
+
+    let text = "users have reported spam, and no account gets the reports; look for `abuse_reported` in the nodes' logs, and set \
+                `reports_to` or run `conclave user admin NAME`";
+    (has_reports && !has_receiver).then(|| text.to_owned())
 }
 
 /// Returns the current cluster status and the nodes' newest events. The parameter `events` limits the events per node.

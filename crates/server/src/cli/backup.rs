@@ -28,7 +28,7 @@ const HELP: &str = "A backup contains the password keys of all accounts, so cons
   conclave backup create - | age -r KEY > FILE
   age -d -i IDENTITY FILE | conclave backup restore - --dir DIR
 
-A backup contains accounts, settings, rooms with their affiliations and history, and the uploaded files if they fit, but no \
+A backup contains accounts, settings, rooms with their affiliations and history, and the uploaded files, but no \
 sessions. A restored cluster gets a new name and a new CA, so nodes of the old cluster cannot join it.";
 
 #[derive(Args, Debug)]
@@ -46,7 +46,7 @@ pub enum BackupCommand {
     Check {
         /// The backup file; - for standard input
         file: PathBuf,
-        /// Exit with 0 also if the backup lacks messages or files that no node could read
+        /// Exit with 0 also if the backup is incomplete
         #[arg(long)]
         accept_loss: bool,
     },
@@ -56,7 +56,7 @@ pub enum BackupCommand {
         file: PathBuf,
         #[command(flatten)]
         retention: Retention,
-        /// Count the backups as whole also if they lack messages or files that no node could read
+        /// Count incomplete backups as whole
         #[arg(long)]
         accept_loss: bool,
     },
@@ -104,12 +104,12 @@ pub enum BackupCommand {
 
 #[derive(Args, Debug)]
 pub struct CreateArgs {
-    /// The output file, created readable only by its owner; - for standard output
+    /// The output file, created readable only by its owner; - for standard output. An existing file must be a backup
     pub file: PathBuf,
     #[command(flatten)]
     pub files: FileOptions,
-    /// Count the backup as made also if it lacks messages or files that no node could read. By default, it becomes
-    /// FILE.incomplete, and the command exits with 1
+    /// Count the backup as made also if it lacks data that no node could read, or files that did not fit. By default, it
+    /// becomes FILE.incomplete, and the command exits with 1
     #[arg(long)]
     pub accept_loss: bool,
     #[command(flatten)]
@@ -120,7 +120,7 @@ pub struct CreateArgs {
 
 #[derive(Args, Debug)]
 pub struct FileOptions {
-    /// Add the uploaded files without checking the free space. By default, the backup has them if they fit
+    /// Add the uploaded files without checking the free space. By default, a backup is incomplete if they do not fit
     #[arg(long, conflicts_with_all = ["no_files", "free_bytes"])]
     pub files: bool,
     /// Leave the uploaded files out

@@ -13,6 +13,7 @@ use conclave_cluster::meta::NodeEntry;
 use conclave_node::membership::Cluster;
 use conclave_node::shards::shard_task::{ReplicaFigures, Replicas};
 use conclave_node::telemetry::metrics::{Metrics, ShardFigures};
+use conclave_xmpp::Feature;
 
 pub use readiness::{Health, StartStage};
 
@@ -33,8 +34,11 @@ pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
     metrics.register_cluster(cluster.meta().borrow().topology().cluster());
 
     let meta = cluster.meta();
-    let help = "Time of the cluster's last backup, in seconds since the Unix epoch";
-    metrics.register_seconds("backup_timestamp", help, move || meta.borrow().topology().last_backup().map(|time| time.0));
+    let help = "Time of the cluster's last backup, in seconds since the Unix epoch; 0 if it never had one";
+    metrics.register_seconds("backup_timestamp", help, move || {
+        let meta = meta.borrow();
+        meta.has(Feature::BackupTimes).then(|| meta.topology().last_backup().unwrap_or_default().0)
+    });
 
     let meta = cluster.meta();
     let help = "The feature level of the cluster";

@@ -98,6 +98,9 @@ fn a_restore_has_the_backup_s_bans_and_an_export_names_them_as_left_out() {
     cluster.start([1]);
     assert_eq!(admin.run("ban list").success(), bans);
 
-    let report = admin.command("export").arg(cluster.root().join("export")).execute().success();
+    let folder = cluster.root().join("export");
+    let report = admin.fails(&format!("export {}", folder.display()), "nothing was exported");
+    assert!(!folder.exists());
+    admin.succeeds(&format!("export --accept-loss {}", folder.display()), "loss: bans");
     assert!(report.contains("bans of remote addresses") && report.contains("eve@example.net"), "{report}");
 }

@@ -49,6 +49,34 @@ fn a_deleted_file_leaves_the_bucket_and_the_quota() {
 }
 
 #[test]
+fn a_restored_cluster_deletes_no_object_until_it_is_allowed_to() {
+    let [dir, trial_dir] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let bucket = MockBucket::start();
+    let node = serve(dir.path(), &bucket.settings(dir.path()), &[]);
+    let mut client = uploader(&node);
+    let [shared, own] = [(); 2].map(|()| client.upload(web(&node), b"note"));
+
+    let backup = dir.path().join("backup").display().to_string();
+    node.admin().run(&format!("backup create {backup}")).success();
+    CONCLAVE.run(&trial_dir.path().join("data"), &["backup", "restore", &backup]).success();
+    let trial = serve(trial_dir.path(), &bucket.settings(trial_dir.path()), &[]);
+    trial.admin().succeeds("cluster status", "files_s3_deletes");
+    trial.admin().run(&format!("file delete {}", shared.url)).success();
+
+    // Both clusters look for ended files at the same moments, so the trial has had its turn afterwards.
+    for slot in [own, client.upload(web(&node), b"note")] {
+        let count = bucket.state().objects.len();
+        node.admin().run(&format!("file delete {}", slot.url)).success();
+        within(STEP_LIMIT, "the deletion of the object", || (bucket.state().objects.len() < count).then_some(()));
+    }
+    shared.get(web(&node)).has(b"note");
+
+    trial.admin().run("settings set files_s3_deletes true").success();
+    within(STEP_LIMIT, "the deletion by the trial", || bucket.state().objects.is_empty().then_some(()));
+    assert!(!trial.admin().run("cluster status").success().contains("files_s3_deletes"));
+}
+
+#[test]
 fn new_keys_apply_at_once_and_an_unusable_file_leaves_the_last_ones() {
     let (dir, bucket) = (tempfile::tempdir().unwrap(), MockBucket::start());
     let node = serve(dir.path(), &bucket.settings(dir.path()), &[]);

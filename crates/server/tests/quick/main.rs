@@ -9,6 +9,7 @@ mod common;
 mod addresses;
 mod administering;
 mod api;
+mod backups;
 mod bans;
 mod bucket;
 mod budgets;

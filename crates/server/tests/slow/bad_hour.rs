@@ -46,7 +46,7 @@ fn a_node_confirms_its_own_removal() {
     let mut cluster = CONCLAVE.cluster_of_seeds(3, SETTINGS);
     let third = cluster.admin(3);
     let three = cluster.node_number(3);
-    third.succeeds(&format!("cluster remove {three} --wait --timeout 60"), "its directory can be deleted");
+    third.succeeds(&format!("cluster remove {three} --yes --wait --timeout 60"), "its directory can be deleted");
     assert!(cluster[3].await_exit().success());
     third.fails("cluster status", "was removed from its cluster");
 }

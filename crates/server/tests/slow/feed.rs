@@ -71,7 +71,7 @@ fn the_feed_outlives_a_killed_home_and_its_disk() {
     say("door");
     cluster.await_log_purged(&[second, third], "door", "wind", say);
 
-    cluster.run(second, &format!("cluster remove {home_number}")).success();
+    cluster.run(second, &format!("cluster remove {home_number} --yes")).success();
     cluster[home].lose_disk();
     cluster.start_unbalanced([home]);
     cluster.node(home).await_said("the archive is complete again");

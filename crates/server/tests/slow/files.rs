@@ -8,12 +8,12 @@ use conclave_preload::{Disk, LimitedVolume, Orders};
 use conclave_server::admin::client::AdminClient;
 use conclave_server::admin::cluster::ClusterStatus;
 use conclave_server::admin::operations::cluster::RemoveNode;
-use conclave_testkit::{Execute, STEP_LIMIT, Serving, within};
+use conclave_testkit::{Cluster, Execute, STEP_LIMIT, Serving, assert_fails_with, within};
 use rustix::process::Signal;
 
-use crate::common::files::{Response, bytes, on_disk, serve, uploader, web};
+use crate::common::files::{Response, WITH_UPLOADS, bytes, on_disk, serve, uploader, web};
 use crate::common::monitor::{Monitor, WITH_METRICS};
-use crate::common::{Bystanders, CONCLAVE, DevServer};
+use crate::common::{Bystanders, CONCLAVE, DevServer, plant};
 use crate::huge_pages::NO_HUGE_PAGES;
 
 const MIB: usize = 1024 * 1024;
@@ -129,7 +129,7 @@ fn an_upload_during_a_move_needs_a_majority_of_the_future_voters() {
     // The move cannot end while only one future voter has this file.
     client.upload(web, b"before");
     let slot = client.slot(6, "").unwrap();
-    AdminClient::connect(&dir(staying)).unwrap().obtain(&RemoveNode { node: leaving as u32 }).unwrap();
+    AdminClient::connect(&dir(staying)).unwrap().obtain(&RemoveNode::unconfirmed(leaving as u32)).unwrap();
     server.dev.admin(staying).await_status(&format!("a move from {leaving} to {new}"), |status: &ClusterStatus| {
         // The new replica is a learner only for a moment.
         let shard = &status.groups[1];
@@ -247,7 +247,7 @@ fn a_backup_spares_the_nodes_reserve_and_files_that_do_not_fit_raise_an_alarm() 
     assert!(fs::read_dir(dir.path()).unwrap().flatten().all(|entry| !entry.file_name().to_string_lossy().contains("backup")));
 
     let (is_made, said) = back_up(&["--free-bytes", "2000000"]);
-    assert!(is_made && said.contains("2 MB of uploaded files did not fit") && said.contains("with 0 of 1 uploaded"), "{said}");
+    assert!(!is_made && said.contains("2 MB of uploaded files did not fit") && said.contains("--no-files"), "{said}");
     Monitor::of(&node).await_alarm("backup_incomplete", true);
 
     node.end(Signal::TERM);
@@ -259,12 +259,39 @@ fn a_backup_spares_the_nodes_reserve_and_files_that_do_not_fit_raise_an_alarm() 
 }
 
 #[test]
+fn a_backup_whose_files_do_not_fit_expires_no_whole_one() {
+    fn story(bug: Option<&'static str>) {
+        let mut cluster = Cluster::new(CONCLAVE, 1, WITH_UPLOADS);
+        plant(&mut cluster, bug);
+        cluster.start([1]);
+        uploader(cluster.node(1)).upload(web(cluster.node(1)), &bytes(MIB));
+
+        let path = |day: u32| cluster.root().join(format!("chat-2027-01-0{day}.backup"));
+        let back_up = |day, flag| cluster.run(1, &format!("backup create --keep 1 {flag} {}", path(day).display()));
+        back_up(1, "--files").success();
+        let made = cluster.admin(1).status().unwrap()["last_backup"].clone();
+
+        let (is_made, said) = back_up(2, "--free-bytes=2000000").outcome();
+        assert!(path(1).exists(), "the only backup with the files has expired");
+        assert!(!is_made && said.contains("02.backup.incomplete"), "{said}");
+        assert_eq!(cluster.admin(1).status().unwrap()["last_backup"], made);
+        CONCLAVE.command(&["backup", "check"]).arg(path(2).with_extension("backup.incomplete")).execute().failure();
+
+        back_up(3, "--no-files").success();
+        assert!(!path(1).exists());
+    }
+
+    story(None);
+    assert_fails_with(&["the only backup with the files has expired"], || story(Some("unfit-files-uncounted")));
+}
+
+#[test]
 fn a_backup_at_another_node_ends_the_alarm_of_an_incomplete_one() {
     let server = DevServer::start_in(tempfile::tempdir().unwrap(), 2, &[("CONCLAVE_SHARDS", "1")]);
     server.bind("user", "files").upload(server.web(1), &bytes(MIB));
     let back_up = |node, free_bytes| server.dev.on(node, &["backup", "create", "/dev/null", "--free-bytes", free_bytes]);
 
-    assert!(back_up(1, "2000000").contains("with 0 of 1 uploaded"));
+    server.dev.admin(1).succeeds("backup create /dev/null --free-bytes 2000000 --accept-loss", "with 0 of 1 uploaded");
     server.dev.admin(2).await_status_with("backup_incomplete");
 
     // Backups of the same second count as one.

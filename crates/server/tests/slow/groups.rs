@@ -68,8 +68,8 @@ fn a_group_gives_and_takes_contacts_and_rooms_and_survives_a_restore_a_snapshot_
     leaver.until("code='321'");
     check_removed(server.bind("user2", "later"));
 
-    let report = server.dev.on(1, &["export", &export]);
-    assert!(report.contains("left out: groups") && report.contains(NAME), "{report}");
+    let report = server.dev.on(1, &["export", "--accept-loss", &export]);
+    assert!(report.contains("loss: groups") && report.contains(NAME), "{report}");
 
     server.dev.on(2, &["backup", "create", &backup]);
     drop(server);

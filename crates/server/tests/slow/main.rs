@@ -29,6 +29,8 @@ mod demo;
 mod dependencies;
 mod dev;
 mod events;
+mod evictions;
+mod expiry;
 mod fast;
 mod faulty_disk;
 mod federation;

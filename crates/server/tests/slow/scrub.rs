@@ -86,7 +86,7 @@ fn a_removal_keeps_the_last_intact_copies_although_nobody_has_met_the_damage() {
     fs::remove_file(upload_at(&cluster[2])).unwrap();
     (1..=2).for_each(|machine| damage_message(&cluster[machine]));
 
-    cluster.run(1, "cluster remove 3 --wait --timeout 90").success();
+    cluster.run(1, "cluster remove 3 --yes --wait --timeout 90").success();
     for node in [cluster.node(1), cluster.node(2)] {
         slot.get(web(node)).has(&bytes(FILE_BYTES));
         assert_eq!(texts(&mut log_in(node)), "night rain door");

@@ -177,10 +177,10 @@ fn a_backup_without_the_messages_of_a_stopped_node_fails_and_replaces_nothing() 
     let (data, backup) = (cluster[1].data.clone(), cluster.root().join("backup"));
 
     let story = |mut command: Command| {
-        fs::write(&backup, "an earlier backup").unwrap();
+        fs::write(&backup, "conclave backup\nan earlier one").unwrap();
         let (is_made, said) = command.arg(&backup).execute().outcome();
 
-        assert!(fs::read(&backup).unwrap() == b"an earlier backup", "the earlier backup is replaced");
+        assert!(fs::read(&backup).unwrap() == b"conclave backup\nan earlier one", "the earlier backup is replaced");
         assert!(!is_made && said.contains("backup.incomplete"), "{said}");
     };
 

@@ -57,7 +57,10 @@ impl ShardTask {
             // If the queue is full, the home repeats the report later.
             Notice::Cleared(account, number) => _ = self.shared.cleared.try_send((account, number, self.shard)),
             Notice::AskMeta(request) => self.ask_meta(*request),
-            Notice::AbuseReported(report) => log_report(&report),
+            Notice::AbuseReported(report) => {
+                self.shared.metrics.reports.inc();
+                log_report(&report);
+            }
             Notice::PrivilegeUsed(used) => self.audit(*used),
         }
     }

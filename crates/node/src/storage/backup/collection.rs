@@ -11,6 +11,7 @@ use conclave_xmpp::Feature;
 use tokio::time::timeout;
 
 use super::{BackupHeader, Destination, META, Writer, files, group_of, name_of};
+use crate::planted::{self, Bug};
 use crate::storage::archives::{Archives, Copied, Copying};
 use crate::storage::files::Files;
 
@@ -27,7 +28,8 @@ pub struct Collected {
 
 /// Writes a backup of this node's cluster. It contains everything that was acknowledged before this call. The groups are copied
 /// one after the other, so their states may be seconds apart.
-/// With `uploads`, the backup also gets the bytes of the uploaded files, if they fit into the `destination`.
+/// With `uploads`, the backup also gets the bytes of the uploaded files, if they fit into the `destination`. If not, it is
+/// incomplete.
 ///
 /// Meta is copied first, because it tracks a deleted account only until the shards have removed the account's affiliations. If
 /// meta were copied last, the backup could have such affiliations but no record that they must be removed.
@@ -79,8 +81,10 @@ pub async fn collect<W: Write + Send + 'static>(
     }
 
     let shortage = destination.check(writer.written_bytes(), blobs.iter().map(|blob| blob.size).sum()).err();
-    // The files come last, so that the states stay seconds apart.
-    if let Some(uploads) = uploads.filter(|_| shortage.is_none()) {
+    if shortage.is_some() {
+        writer.note_unread_files(if planted::is(Bug::UnfitFilesUncounted) { 0 } else { blobs.len() as u64 });
+    } else if let Some(uploads) = uploads {
+        // The files come last, so that the states stay seconds apart.
         let written = files::write_all(writer, uploads, blobs).await;
         let unread;
         (writer, unread) = written.map_err(|cause| format!("a file could not be written: {cause}"))?;

@@ -52,7 +52,7 @@ pub struct Contents {
     pub files: u64,
     /// The number of uploaded files in a bucket. No backup has their bytes.
     pub files_in_bucket: u64,
-    /// The number of uploaded files that should be in the backup, but that no node could read.
+    /// The number of uploaded files that should be in the backup, but that did not fit, or that no node could read.
     pub files_unread: u64,
 }
 

@@ -35,7 +35,7 @@ pub use conclave_archive::Record;
 pub use contents::{BackupHeader, Contents};
 pub use destination::Destination;
 pub use extract::{BackedUpAccount, BackedUpRoom, Extract, extract, read_meta};
-pub use reader::{ArchiveChunk, BackupReader, BackupSection, FilePiece, GroupHeader};
+pub use reader::{ArchiveChunk, BackupReader, BackupSection, FilePiece, GroupHeader, begins_like_backup};
 pub use salvage::{Omissions, SalvageError, meta_in, salvage};
 pub use writer::Writer;
 

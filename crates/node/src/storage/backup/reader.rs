@@ -1,6 +1,6 @@
 //! Reads a backup, part by part, in constant memory.
 
-use std::io::Read;
+use std::io::{self, Read};
 
 use bytes::Bytes;
 use conclave_archive::Record;
@@ -192,4 +192,11 @@ impl<R: Read> BackupReader<R> {
     fn damaged(&self, reason: &str) -> BackupError {
         BackupError::Damaged { place: self.place.clone(), reason: reason.to_owned() }
     }
+}
+
+/// Whether `file` begins as a backup of any format does. The backup may be damaged or cut short.
+pub fn begins_like_backup(file: impl Read) -> io::Result<bool> {
+    let mut start = Vec::new();
+    file.take(MAGIC.len() as u64).read_to_end(&mut start)?;
+    Ok(start == MAGIC)
 }

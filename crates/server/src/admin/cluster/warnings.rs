@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use conclave_node::storage::space;
 use conclave_streams::tls::{WARN_BEFORE_MAX, days_or_hours};
-use conclave_xmpp::Timestamp;
+use conclave_xmpp::{Feature, Timestamp};
 
 use super::units::{DAY, HOUR, bytes};
 use super::{ClusterStatus, NodeFigures, NodeLine, NodeStands};
@@ -28,10 +28,7 @@ impl ClusterStatus {
         self.warnings.extend(self.by_text(|line, _| Vec::from_iter(self.gap_warning(line))));
         self.warnings.extend(self.gray_warnings());
         self.warnings.extend(self.placement_warnings());
-        if let Some(age) = last_backup.map(|last| time.saturating_sub(last)).filter(|age| *age >= BACKUP_AGE_MAX) {
-            let text = format!("the last backup is {} hours old; check that the backup job still runs", age / HOUR);
-            self.warnings.push(text);
-        }
+        self.warnings.extend(self.backup_warning());
         let oldest_scrub = self.last_scrubs().flatten().min();
         if let Some(age) = oldest_scrub.map(|last| time.saturating_sub(last)).filter(|age| *age >= SCRUB_AGE_MAX) {
             self.warnings.push(format!("some data has not been verified for {} days; run `conclave cluster verify`", age / DAY));
@@ -42,6 +39,17 @@ impl ClusterStatus {
             );
             self.warnings.push(text);
         }
+    }
+
+    fn backup_warning(&self) -> Option<String> {
+        let Some(last) = self.last_backup else {
+            let text = "the cluster has no backup; run `conclave backup create FILE`, and set up a daily job";
+            return Feature::BackupTimes.exists_at(self.feature_level).then(|| text.to_owned());
+        };
+
+        let age = self.time.saturating_sub(last);
+        (age >= BACKUP_AGE_MAX)
+            .then(|| format!("the last backup is {} hours old; check that the backup job still runs", age / HOUR))
     }
 
     /// For each shard: when the oldest of its running replicas' last scrubs began, in Unix seconds. A new replica counts only

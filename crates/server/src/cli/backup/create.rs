@@ -1,7 +1,9 @@
 //! `conclave backup create`: receives a backup from the node, and verifies it while writing it.
 
 use std::cell::Cell;
-use std::io::{self, BufRead, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
 
 use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
 use conclave_xmpp::Feature;
@@ -34,37 +36,47 @@ pub(super) fn create(asked: &CreateArgs, out: &mut impl Write) -> Result<(), Cli
 
     if !contents.is_whole() && !asked.accept_loss {
         let kept = output.keep_as(INCOMPLETE)?;
-        complain_with_advice(&contents, UNREAD_ADVICE);
+        let shortage = close(stream);
+        complain_with_advice(&contents, shortage.as_deref().unwrap_or(UNREAD_ADVICE));
         retention.prune(file, &disk)?;
 
         let place = kept.map(|path| format!(", and lies in {}", path.display())).unwrap_or_default();
-        return Err(refused(format!(
-            "the backup is incomplete{place}. Start all nodes, and back up again; if the data is lost for good, add --accept-loss"
-        )));
+        let remedy = match shortage {
+            Some(_) if contents.lacks.is_empty() => "If the backups shall lack the uploaded files, add --no-files",
+            _ => "Start all nodes, and back up again; if the data is lost for good, add --accept-loss",
+        };
+        return Err(refused(format!("the backup is incomplete{place}. {remedy}")));
     }
     output.spare_replaced(&head, &contents)?;
     output.keep()?;
 
     // Confirm the backup to the node, which records the time and closes the connection. Ignore errors, because the backup is
     // already stored.
-    let told = stream.get_mut().write_all(format!("{KEPT}\n").as_bytes());
-    let mut shortage = String::new();
-    let _ = told.and_then(|()| stream.read_line(&mut shortage));
+    let _ = stream.get_mut().write_all(format!("{KEPT}\n").as_bytes());
+    let shortage = close(stream);
 
     let advice = match uploads {
         Uploads::Never => "to add them, back up with `--files`; in the Helm chart, set `backup.files`",
-        _ if !shortage.is_empty() => shortage.trim_end(),
         _ if contents.files_unread > 0 => UNREAD_ADVICE,
         _ if Feature::UnreadFileCounts.exists_at(head.feature_level) => "they have expired or were deleted meanwhile",
         _ => "they have just expired, or no running node can read them; look for `file_failed` in the nodes' logs",
     };
-    complain_with_advice(&contents, advice);
+    complain_with_advice(&contents, shortage.as_deref().unwrap_or(advice));
     retention.prune(file, &disk)?;
 
     if is_standard(file) {
         return Ok(());
     }
     writeln!(out, "{} contains {}", file.display(), summary(&head, &contents)).map_err(CliError::Output)
+}
+
+/// Waits until the node has recorded the backup. Returns its reason, if the uploaded files did not fit.
+fn close(mut stream: BufReader<UnixStream>) -> Option<String> {
+    let _ = stream.get_ref().shutdown(Shutdown::Write);
+
+    let mut shortage = String::new();
+    stream.read_line(&mut shortage).ok()?;
+    (!shortage.is_empty()).then(|| shortage.trim_end().to_owned())
 }
 
 fn wanted_uploads(options: &FileOptions, measured: Option<Space>) -> Uploads {

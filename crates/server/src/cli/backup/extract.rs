@@ -62,7 +62,7 @@ pub(super) fn run(file: &Path, folder: &Path, names: &[String], out: &mut impl W
     report.print(ended, out)
 }
 
-/// Writes what `conclave export --personal-archives` would have written at the time of the backup.
+/// Writes what `conclave export` would have written at the time of the backup.
 fn write_account(found: Option<&BackedUpAccount>, folder: &Path, disk: &NodeDisk, report: &Report) -> Result<(), Failure> {
     let found = found.ok_or_else(|| "the backup has no such account".to_owned())?;
     let mut file = NewFile::create(&folder.join(ACCOUNTS), &found.jid, disk)?;
@@ -70,7 +70,7 @@ fn write_account(found: Option<&BackedUpAccount>, folder: &Path, disk: &NodeDisk
     let mut page = found.page(ExportCursor::Contacts)?;
     page.xml.push_str(&login::write(&found.login, found.full_name.as_ref(), false));
     for text in LEFT_OUT {
-        report.note(Remark::Loss, &found.jid, text);
+        report.note(Remark::Warning, &found.jid, format!("the file lacks {text}"));
         Element::new("left-out", login::NAMESPACE).with_text(text).write(&mut page.xml, ns::PIE);
     }
     file.write(&page.xml)?;

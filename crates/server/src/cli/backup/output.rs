@@ -6,7 +6,7 @@ use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 
 use conclave_config::Need;
-use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
+use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents, begins_like_backup};
 use conclave_xmpp::Timestamp;
 
 use super::{is_standard, no_terminal, refused};
@@ -32,7 +32,7 @@ enum To {
 }
 
 impl Output {
-    /// Opens `file` as the destination of a backup. An existing file is replaced only when the new backup is complete.
+    /// Opens `file` as the destination of a backup. An existing backup is replaced only when the new one is complete.
     pub fn open(file: &Path, disk: &NodeDisk) -> Result<Output, CliError> {
         let name = if is_standard(file) { "standard output".to_owned() } else { file.display().to_string() };
         let to =
@@ -113,6 +113,9 @@ fn open(file: &Path, disk: &NodeDisk) -> io::Result<To> {
         Ok(there) if there.is_dir() => return Err(io::Error::other("it is a directory; specify a file")),
         // A device or a pipe must not be replaced.
         Ok(there) if !there.is_file() => return through(no_terminal(File::options().write(true).open(file)?)?),
+        Ok(there) if there.len() > 0 && !begins_like_backup(File::open(file)?)? => {
+            return Err(io::Error::other("it exists, and is not a backup; choose another name, or delete it first"));
+        }
         // Replace the target of a symlink, not the symlink.
         Ok(_) => fs::canonicalize(file)?,
         Err(_) => file.to_owned(),

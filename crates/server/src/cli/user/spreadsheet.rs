@@ -74,7 +74,7 @@ impl SheetArgs {
     fn choose<'a>(&self, rows: &'a [PreviewRow], saved: &SavedLinks, report: &Report) -> Vec<&'a PreviewRow> {
         let skip = |row, why: &str| {
             report.count(Kind::Invitations, Fate::Skipped, 1);
-            report.note(Remark::Loss, subject(row), why);
+            report.note(Remark::Omission, subject(row), why);
         };
         let unsaved = format!("an invitation is open, but {} lacks its link; --renew replaces it", self.out.display());
 

@@ -123,3 +123,20 @@ fn closed_reports_leave_the_list_until_they_are_reopened() {
         assert!(refused["detail"].as_str().unwrap().contains("your own account"), "{refused}");
     }
 }
+
+#[test]
+fn the_status_warns_of_reports_that_reach_no_account() {
+    const WARNING: &str = "no account gets the reports";
+
+    let api = Api::start();
+    let admin = api.node.admin();
+    let warns = || admin.status().unwrap()["warnings"].to_string().contains(WARNING);
+    ["ann", "desk"].into_iter().for_each(|name| add_user(&admin, name));
+    assert!(!warns());
+
+    api.node.bind("ann", "phone").send(&block("eve@far.example", ""));
+    admin.await_status_with(WARNING);
+
+    admin.run("settings set reports_to desk@localhost").success();
+    assert!(!warns());
+}
