@@ -44,6 +44,7 @@ mod spam;
 mod spectator;
 mod spread;
 mod teams;
+mod temporary_rooms;
 mod web;
 
 use std::error::Error;
@@ -127,6 +128,9 @@ enum What {
     Day(day::Day),
     /// Memory and disk of three nodes during hours of logins, resumptions, guests, temporary rooms, searches and uploads
     Churn(day::Churn),
+    /// Memory and CPU time while clients create 100,000 temporary rooms, say one message in each, and leave. Fails if they displace
+    /// a persistent room from the trash
+    TemporaryRooms(temporary_rooms::TemporaryRooms),
     /// Memory per session with contacts and rooms, after talk, on Conclave, ejabberd and Prosody
     SessionCost(day::SessionCost),
     /// The working day on 3, 6 and 9 nodes, with the same load for each node
@@ -210,6 +214,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Site(site) => site.measure(&clusters, rounds(1)).await.map(drop),
             What::Day(day) => day.measure(&clusters, rounds(1)).await.map(drop),
             What::Churn(churn) => churn.measure(&clusters).await,
+            What::TemporaryRooms(rooms) => rooms.measure(&clusters).await,
             What::SessionCost(cost) => cost.measure(&clusters).await,
             What::ScaleOut(scale_out) => scale_out.measure(&clusters, rounds(1)).await,
             What::Backend(backend) => backend.measure(&clusters).await,

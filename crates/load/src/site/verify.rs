@@ -48,7 +48,7 @@ pub async fn measure(cluster: &mut SiteCluster, table: &mut Table) -> Result<()>
 
     // The other parts measure a site without files.
     for url in urls {
-        cluster.ask(1, &["file", "delete", &url]).await?;
+        cluster.ask(1, &["file", "delete", &url, "--now"]).await?;
     }
     Ok(())
 }

@@ -177,6 +177,6 @@ impl Writer {
             destroy_room(&mut self.requester.client, &self.to).await?;
         }
         self.requester.client.close().await?;
-        cluster.ask(1, &["user", "del", &name(self.account)]).await.map(drop)
+        cluster.ask(1, &["user", "del", &name(self.account), "--now"]).await.map(drop)
     }
 }
