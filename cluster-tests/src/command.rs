@@ -139,7 +139,8 @@ struct SoakArguments {
 
 #[derive(Args, Debug)]
 struct OperateArguments {
-    /// The seeds, separated by commas. A seed selects the number of nodes and the steps.
+    /// The seeds, separated by commas. A seed selects the number of nodes and the steps. Those from 10000 on give typos, and those
+    /// from 20000 on follow the fates of marked items.
     #[arg(long, value_delimiter = ',', default_value = "1")]
     seed: Vec<u64>,
     /// Plays this many consecutive seeds from each given one.
@@ -249,7 +250,7 @@ fn operate(arguments: OperateArguments) -> Result<bool, String> {
     let operator = Operator { programs: common.programs(), planted, dir: common.dir };
     if let Some(path) = plan {
         let name = format!("operator-{}", path.file_stem().unwrap_or_default().display());
-        return Ok(operator.play_and_print(&name, &Plan::read(&path)?, shrink));
+        return Ok(operator.play_and_print(&name, &Plan::read(&path)?, shrink).is_ok());
     }
 
     let seeds: Vec<u64> = seed.into_iter().flat_map(|first| first..first.saturating_add(runs)).collect();

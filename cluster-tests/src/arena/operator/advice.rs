@@ -183,7 +183,7 @@ impl Site {
     fn delete_lost_files(&mut self) -> Result<(), Finding> {
         for item in self.ledger.items.clone().into_values().filter(|item| item.duty == Duty::MayLose) {
             if let Kind::File(slot) = item.kind {
-                self.run("file delete", &[&format!("{ORIGIN}{}", slot.get_path)])?;
+                self.run("file delete", &[&format!("{ORIGIN}{}", slot.get_path), "--now"])?;
             }
         }
         Ok(())

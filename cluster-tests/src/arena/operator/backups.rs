@@ -92,7 +92,7 @@ impl Site {
         self.ledger = backup.ledger.clone();
         self.ledger.items.values_mut().for_each(|item| item.is_damaged = false);
 
-        let first = self.restore_first_node(&backup)?;
+        let first = self.restore_first_node(&backup.path())?;
         self.start(&[first])?;
         self.check_service()?;
         self.check_last_copies()?;
@@ -110,10 +110,10 @@ impl Site {
     }
 
     /// Returns the number of the node, which follows those of the old cluster.
-    fn restore_first_node(&mut self, backup: &Backup) -> Result<u32, Finding> {
+    pub fn restore_first_node(&mut self, backup: &str) -> Result<u32, Finding> {
         let peer = free_address();
         let dir = self.arena.dir().join("restored");
-        let arguments: [&str; 5] = [&backup.path(), "--peer", &peer.to_string(), "--dir", &dir.to_string_lossy()];
+        let arguments: [&str; 5] = [backup, "--peer", &peer.to_string(), "--dir", &dir.to_string_lossy()];
         self.run_without_node("backup restore", &arguments)?.demand()?;
 
         let node = IdentitySummary::read(&dir).ok_or_else(|| format!("{} has no identity", dir.display()))?.node;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use conclave_xmpp::ns;
 
-use super::console::{COMMAND_MAX, poll};
+use super::console::{COMMAND_MAX, Outcome, poll};
 use super::disks::items_in;
 use super::ledger::ItemId;
 use super::site::Site;
@@ -19,7 +19,7 @@ use crate::traffic::client::{SERVER, is_error};
 /// The room that the operator names by mistake. The examples of the API name it, and [`SPARE`], too.
 pub(super) const GARDEN: &str = "garden";
 
-/// The account that it names by mistake. It has no item, because the deletion of an account is final.
+/// The account that it names by mistake. It has no item, because the operator adds it again after a deletion, which erases it.
 pub(super) const SPARE: &str = "romeo";
 
 pub(super) const ADMIN: &str = "admin";
@@ -81,13 +81,23 @@ impl Site {
         id.text()
     }
 
+    pub fn export(&mut self, folder: &Path, flags: &[&str]) -> Result<Outcome, Finding> {
+        self.run_for(COMMAND_MAX, "export", &[&[&folder.to_string_lossy(), "--personal-archives"], flags].concat())
+    }
+
     pub fn check_belongings(&mut self) -> Result<(), Finding> {
         if self.ledger.belongings.is_empty() {
             return Ok(());
         }
 
         let folder = tempfile::tempdir().map_err(|error| format!("cannot make a directory for an export: {error}"))?;
-        self.run_for(COMMAND_MAX, "export", &[&folder.path().to_string_lossy(), "--personal-archives"])?.demand()?;
+        let mut outcome = self.export(folder.path(), &[])?;
+        if outcome.asks_for("--accept-loss") {
+            // An export has no groups, so the run asks for their list.
+            outcome = self.export(folder.path(), &["--accept-loss"])?;
+        }
+        outcome.demand()?;
+
         let mut found = items_by_holder(folder.path());
         found.insert(GROUPS.to_owned(), items_in(self.run("group list", &[])?.output.as_bytes()).into_keys().collect());
 

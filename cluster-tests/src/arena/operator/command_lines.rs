@@ -17,7 +17,8 @@ const WITHOUT_CLUSTER: [&str; 5] = ["dev", "demo", "prepare", "setup", "generate
 const OF_OTHER_STEPS: [&str; 3] = ["serve", "cluster roll", "backup salvage"];
 
 /// With these, the operator accepts a loss or an outage. I38 is about all other commands and flags.
-const FORCED: [&str; 7] = ["trash erase", "--now", "--yes", "--force", "--accept-loss", "--accept-clocks", "--replace-accounts"];
+const FORCED: [&str; 8] =
+    ["trash erase", "--now", "--erase-files", "--yes", "--force", "--accept-loss", "--accept-clocks", "--replace-accounts"];
 
 /// The run adds the node's directory by itself.
 const OF_EVERY_COMMAND: [&str; 3] = ["--dir", "--config", "--help"];

@@ -43,6 +43,11 @@ impl Outcome {
         self.code == Some(0)
     }
 
+    /// Whether the command has refused, and names the flag with which it would go on.
+    pub fn asks_for(&self, flag: &str) -> bool {
+        self.code == Some(1) && self.output.contains(flag)
+    }
+
     /// The lines of a command that has not succeeded. There is at least one.
     pub fn complaints(self) -> Vec<String> {
         if self.is_ok() { Vec::new() } else { self.output.split('\n').map(str::to_owned).collect() }
@@ -89,7 +94,7 @@ impl Site {
             if start.elapsed() >= DOWNLOAD_DELAY && site.troubles.delayed.is_some() {
                 site.delay_downloads(None)?;
             }
-            if talked.elapsed() >= TALK_EVERY {
+            if talked.elapsed() >= TALK_EVERY && !site.setup.has_fates {
                 site.chat();
                 talked = Instant::now();
             }

@@ -56,6 +56,20 @@ fn files_in(dir: &Path) -> Vec<PathBuf> {
     fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
 
+/// The intact items in a file, or in all files below a directory.
+pub(super) fn ids_below(path: &Path) -> BTreeSet<ItemId> {
+    if path.is_dir() {
+        return files_in(path).iter().flat_map(|below| ids_below(below)).collect();
+    }
+
+    // A running node may have deleted the file meanwhile.
+    ids_in(fs::read(path).unwrap_or_default())
+}
+
+pub(super) fn ids_in(bytes: impl AsRef<[u8]>) -> BTreeSet<ItemId> {
+    items_in(bytes.as_ref()).into_keys().collect()
+}
+
 /// The intact items in these bytes, with their offsets.
 pub(super) fn items_in(bytes: &[u8]) -> BTreeMap<ItemId, u64> {
     let mut found = BTreeMap::new();

@@ -17,10 +17,16 @@ const EPISODES: u32 = 3;
 /// The seeds from here on give plans of wrong names, values and clocks, which begin with one to five nodes.
 pub(super) const FIRST_TYPO_SEED: u64 = 10_000;
 
+/// The seeds from here on give plans about the fates of items, also on one to five nodes.
+pub(super) const FIRST_FATE_SEED: u64 = 20_000;
+
 impl Plan {
     /// With `upgrades`, the operator finishes a rolling upgrade before the last episode.
     pub fn generate(seed: u64, upgrades: bool) -> Plan {
         let mut generator = Generator { dice: Dice::new(seed), steps: Vec::new() };
+        if seed >= FIRST_FATE_SEED {
+            return generator.plan_of_fates(1 + (seed % 5) as u32, upgrades);
+        }
         if seed >= FIRST_TYPO_SEED {
             return generator.plan_of_typos(1 + (seed % 5) as u32);
         }
@@ -31,7 +37,7 @@ impl Plan {
             repairs: generator.chance(30),
             has_zones: generator.chance(20),
             reuses_addresses: seed.is_multiple_of(3),
-            has_typos: false,
+            ..Setup::default()
         };
 
         for episode in 1..=EPISODES {
@@ -53,15 +59,15 @@ impl Plan {
     }
 }
 
-struct Generator {
-    dice: Dice,
-    steps: Vec<Step>,
+pub(super) struct Generator {
+    pub dice: Dice,
+    pub steps: Vec<Step>,
 }
 
 impl Generator {
     fn plan_of_typos(mut self, nodes: u32) -> Plan {
         let purges_logs = self.chance(50);
-        let setup = Setup { nodes, purges_logs, repairs: false, has_zones: false, reuses_addresses: false, has_typos: true };
+        let setup = Setup { nodes, purges_logs, has_typos: true, ..Setup::default() };
 
         if nodes == 1 && self.chance(60) {
             let small_disk = self.chance(30);
@@ -235,22 +241,22 @@ impl Generator {
         self.weighted(&[(3, special), (2, sound), (1, Target::MetaLeader)])
     }
 
-    fn sound_node(&mut self) -> Target {
+    pub fn sound_node(&mut self) -> Target {
         Target::Sound(self.dice.below(u8::MAX))
     }
 
-    fn maybe(&mut self, percent: u32, step: impl FnOnce(&mut Generator) -> Step) {
+    pub fn maybe(&mut self, percent: u32, step: impl FnOnce(&mut Generator) -> Step) {
         if self.chance(percent) {
             let step = step(self);
             self.steps.push(step);
         }
     }
 
-    fn chance(&mut self, percent: u32) -> bool {
+    pub fn chance(&mut self, percent: u32) -> bool {
         self.dice.below(100) < percent
     }
 
-    fn weighted<T: Copy>(&mut self, choices: &[(usize, T)]) -> T {
+    pub fn weighted<T: Copy>(&mut self, choices: &[(usize, T)]) -> T {
         let lots: Vec<T> = choices.iter().flat_map(|(weight, choice)| std::iter::repeat_n(*choice, *weight)).collect();
         *self.dice.pick(&lots)
     }

@@ -92,7 +92,15 @@ impl Site {
         // This fails if the node does not run, which does not matter.
         let _ = self.arena.expect_end(node);
 
-        let outcome = self.run("cluster remove", &[&[node.to_string().as_str()], options].concat())?;
+        let number = node.to_string();
+        let mut arguments = [&[number.as_str()], options].concat();
+        let mut outcome = self.run("cluster remove", &arguments)?;
+        if outcome.asks_for("--yes") {
+            // The operator gives up fault tolerance, but still accepts no loss and no outage.
+            arguments.push("--yes");
+            outcome = self.run("cluster remove", &arguments)?;
+        }
+
         if !outcome.is_ok() && !was_leaving && !self.is_being_removed(node)? {
             self.troubles.leaving.remove(&node);
         }

@@ -2,6 +2,8 @@
 //!
 //! A seed gives a [`Plan`] of commands, mistakes and faults. A fault comes only if the cluster should survive it, but a command
 //! comes whether it is safe or not. So the program is to blame whenever a room stops.
+//!
+//! Other plans follow the fates of marked items through deletions, retractions, limits and time.
 
 mod advice;
 mod backups;
@@ -10,6 +12,7 @@ mod command_lines;
 mod console;
 mod damage;
 mod disks;
+mod fates;
 mod faults;
 mod generator;
 mod ledger;
@@ -30,7 +33,7 @@ mod user;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-pub use oracle::{Finding, Violation};
+pub use oracle::{Finding, Findings, Violation};
 pub use plan::Plan;
 pub use search::shrink;
 
@@ -53,25 +56,34 @@ pub struct Operator {
 
 impl Operator {
     /// Plays a plan, ends all faults, follows the advice of the status, and audits the cluster.
-    pub fn play(&self, name: &str, plan: &Plan) -> Result<(), Finding> {
-        let dir = self.dir.join(name);
-        empty_dir(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
-        plan.write(&dir.join("plan.json"))?;
+    pub fn play(&self, name: &str, plan: &Plan) -> Result<(), Findings> {
+        let mut site = self.prepare(name, plan).map_err(|finding| Findings(vec![finding]))?;
 
-        let mut site = Site::create(self, plan.setup, &dir)?;
         for (number, step) in (1..).zip(plan.steps.iter().chain([&Step::Audit])) {
-            let title = format!("step {number}, {step:?}");
-            site.note(&title);
+            site.step = format!("step {number}, {step:?}");
+            site.note(&site.step);
 
             let outcome = site.take(*step);
             // A node's exit explains whatever else has gone wrong.
             if let Err(finding) = site.check_lives().and(outcome) {
-                site.note(&format!("{finding}\n{:#?}", site.arena.status()));
-                return Err(Finding { text: format!("{title}: {}", finding.text), ..finding });
+                site.report(finding);
+                site.note(&format!("{:#?}", site.arena.status()));
+                break;
             }
+        }
+
+        if !site.findings.is_empty() {
+            return Err(Findings(site.findings));
         }
         site.note("passed");
         Ok(())
+    }
+
+    fn prepare(&self, name: &str, plan: &Plan) -> Result<Site, Finding> {
+        let dir = self.dir.join(name);
+        empty_dir(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
+        plan.write(&dir.join("plan.json"))?;
+        Site::create(self, plan.setup, &dir)
     }
 }
 
@@ -115,9 +127,15 @@ impl Site {
             Step::WrongClocks { adds_node } => self.set_clocks_wrong(adds_node),
             Step::Retract { shard } => self.retract(shard),
             Step::Upload { shard } => self.upload(shard).or_else(|why| self.skip(&why)),
+            Step::Fate(step) => self.take_fate_step(step),
             Step::Recover => self.recover(),
+            Step::Audit if self.setup.has_fates => return self.audit_fates(),
             Step::Audit => return self.audit(),
         }?;
+
+        if self.setup.has_fates {
+            return self.check_fates();
+        }
 
         // The next command may come before the cluster has noticed a fault.
         if step.is_fault() {

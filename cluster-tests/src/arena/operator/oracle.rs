@@ -16,12 +16,15 @@ use crate::arena::wait::LIMIT;
 use crate::traffic::client::SERVER;
 
 /// A group that takes no write for this long has stopped. Homes leave a hung disk within 15 s.
-const OUTAGE_MAX: Duration = Duration::from_secs(40);
+pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(40);
 
 /// The time that a replica gets to write what it has acknowledged from its log into its archive.
 const APPLY_MAX: Duration = Duration::from_secs(8);
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// The start of a warning that says nothing about the nodes.
+const NO_BACKUP: &str = "the cluster has no backup";
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Violation {
     /// Acknowledged data is gone, although the faults have left a copy.
     Loss,
@@ -35,6 +38,14 @@ pub enum Violation {
     Exit,
     /// A client or the operator was told something false.
     WrongAnswer,
+    /// The trash does not give back what should wait there.
+    NoUndo,
+    /// What waits in the trash has reached a reader or an export.
+    Exposure,
+    /// What is erased is still in some place.
+    Remnant,
+    /// An export or a backup has claimed success, but lacks an item.
+    Omission,
 }
 
 /// Why a run has not passed.
@@ -43,6 +54,16 @@ pub struct Finding {
     /// `None` if the run could not go on for a reason of its own.
     pub violation: Option<Violation>,
     pub text: String,
+}
+
+/// All findings of a run, the earliest first. There is at least one.
+#[derive(Debug)]
+pub struct Findings(pub Vec<Finding>);
+
+impl Findings {
+    pub fn violations(&self) -> impl Iterator<Item = Violation> {
+        self.0.iter().filter_map(|finding| finding.violation)
+    }
 }
 
 impl Violation {
@@ -66,12 +87,32 @@ impl fmt::Display for Finding {
     }
 }
 
+/// Several findings get a line each, sorted by their kinds.
+impl fmt::Display for Findings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let [only] = &self.0[..] {
+            return only.fmt(f);
+        }
+
+        let mut sorted = Vec::from_iter(&self.0);
+        sorted.sort_by_key(|finding| finding.violation);
+        write!(f, "{} findings", sorted.len())?;
+        sorted.iter().try_for_each(|finding| write!(f, "\n  {finding}"))
+    }
+}
+
 /// As [`poll`], but the error does not read like a timeout, after which CI would repeat the test.
 fn once_applied<T>(mut check: impl FnMut() -> Result<T, String>) -> Result<T, String> {
     poll(APPLY_MAX, "", &mut check).or_else(|_| check())
 }
 
 impl Site {
+    /// Records a finding of the present step. The run may go on.
+    pub fn report(&mut self, finding: Finding) {
+        self.note(&finding.to_string());
+        self.findings.push(Finding { text: format!("{}: {}", self.step, finding.text), ..finding });
+    }
+
     pub fn check_lives(&self) -> Result<(), Finding> {
         match self.arena.deaths().first() {
             Some(death) => Err(Violation::Exit.found(format!("node {} ended by itself: {}", death.node, death.how))),
@@ -126,7 +167,8 @@ impl Site {
 
     fn await_moves(&mut self) -> Result<Vec<String>, Finding> {
         // After a fault, a node may get no homes for minutes. The status warns of that.
-        let balanced = (self.can_verify() && self.status()?.warnings.is_empty()).then_some("--balanced");
+        let has_no_warning = self.status()?.warnings.iter().all(|warning| warning.starts_with(NO_BACKUP));
+        let balanced = (self.can_verify() && has_no_warning).then_some("--balanced");
         Ok(self.run("cluster wait", balanced.as_slice())?.complaints())
     }
 

@@ -5,13 +5,15 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use super::fates::FateStep;
+
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Plan {
     pub(super) setup: Setup,
     pub(super) steps: Vec<Step>,
 }
 
-#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Setup {
     pub nodes: u32,
     /// Whether a new replica begins with a snapshot and fetches its archive. Otherwise it replays the whole log.
@@ -24,6 +26,12 @@ pub(super) struct Setup {
     /// Whether the site has an API, an admin, and data of every kind for wrong names and values to hit.
     #[serde(default)]
     pub has_typos: bool,
+    /// Whether the run follows the fates of marked items, and leaves the retention settings at their defaults.
+    #[serde(default)]
+    pub has_fates: bool,
+    /// Whether `rooms_max` is so low that a flood fills the trash.
+    #[serde(default)]
+    pub has_small_trash: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
@@ -78,6 +86,7 @@ pub(super) enum Step {
     Upload {
         shard: u16,
     },
+    Fate(FateStep),
     /// Ends all faults, and follows the advice of the status until the cluster is healthy.
     Recover,
     /// Recovers, and compares all disks and answers with the ledger.

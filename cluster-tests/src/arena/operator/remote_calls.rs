@@ -60,7 +60,7 @@ fn path_segment(segment: &str) -> Result<String, String> {
         "{room}" | "{item}" => GARDEN.to_owned(),
         "{account}" | "{nick}" => SPARE.to_owned(),
         "{jid}" | "{session}" => format!("{SPARE}@{SERVER}"),
-        // The first group is in the ledger, and its deletion would be final.
+        // The first group is in the ledger, and the operator undoes no deletion of a group.
         "{group}" => "2".to_owned(),
         "{id}" | "{invitation}" => "5f1c0a7be2d94e63".to_owned(),
         "{key}" => "files_days".to_owned(),

@@ -1,9 +1,10 @@
 //! Plays many seeds, and shrinks the plans that fail.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Instant;
 
-use super::{Operator, Plan, Violation};
+use super::{Findings, Operator, Plan, Violation};
 use crate::arena::flow::lock;
 
 impl Operator {
@@ -11,11 +12,17 @@ impl Operator {
     pub fn search(&self, seeds: &[u64], abreast: usize, shrinks: bool) -> bool {
         let waiting = Mutex::new(seeds.iter().copied());
         let passed = Mutex::new(0);
+        let failed: Mutex<BTreeMap<Violation, BTreeSet<u64>>> = Mutex::default();
         let work = || {
             for seed in std::iter::from_fn(|| lock(&waiting).next()) {
                 let plan = Plan::generate(seed, self.programs.released.is_some());
-                if self.play_and_print(&format!("operator-{seed}"), &plan, shrinks) {
-                    *lock(&passed) += 1;
+                match self.play_and_print(&format!("operator-{seed}"), &plan, shrinks) {
+                    Ok(()) => *lock(&passed) += 1,
+                    Err(findings) => {
+                        for violation in findings.violations() {
+                            lock(&failed).entry(violation).or_default().insert(seed);
+                        }
+                    }
                 }
             }
         };
@@ -25,31 +32,36 @@ impl Operator {
             }
         });
 
+        for (violation, seeds) in lock(&failed).iter() {
+            println!("{violation:?}: seeds {seeds:?}");
+        }
+
         let passed = *lock(&passed);
         println!("{passed} of {} seeds passed; the transcripts are in {}", seeds.len(), self.dir.display());
         passed == seeds.len()
     }
 
-    /// Returns whether the plan passed.
-    pub fn play_and_print(&self, name: &str, plan: &Plan, shrinks: bool) -> bool {
+    /// A plan with several findings shrinks by the kind of its first violation.
+    pub fn play_and_print(&self, name: &str, plan: &Plan, shrinks: bool) -> Result<(), Findings> {
         let start = Instant::now();
         let outcome = self.play(name, plan);
         let run = format!("I38 {name} on {} nodes, {} s", plan.setup.nodes, start.elapsed().as_secs());
-        let Err(finding) = outcome else {
+        let Err(findings) = outcome else {
             println!("{run}: pass");
-            return true;
+            return Ok(());
         };
 
-        println!("{run}: {finding}");
-        if let Some(violation) = finding.violation.filter(|_| shrinks) {
+        println!("{run}: {findings}");
+        if let Some(violation) = findings.violations().next().filter(|_| shrinks) {
             self.print_shrunk(name, plan, violation);
         }
-        false
+        Err(findings)
     }
 
     fn print_shrunk(&self, name: &str, plan: &Plan, violation: Violation) {
         let attempt = format!("{name}/shrinking");
-        let shrunk = shrink(plan, |shorter| self.play(&attempt, shorter).is_err_and(|again| again.violation == Some(violation)));
+        let is_alike = |again: Findings| again.violations().any(|found| found == violation);
+        let shrunk = shrink(plan, |shorter| self.play(&attempt, shorter).is_err_and(is_alike));
 
         let path = self.dir.join(name).join("shrunk.json");
         match shrunk.write(&path) {

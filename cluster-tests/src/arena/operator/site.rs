@@ -9,6 +9,7 @@ use conclave_server::admin::cluster::ClusterStatus;
 
 use super::backups::Backup;
 use super::console::poll;
+use super::fates::Fates;
 use super::ledger::{Duty, Kind, Ledger};
 use super::plan::{Download, Impairment, Setup, Target};
 use super::space::{RESERVE_BYTES, ROOMY};
@@ -46,6 +47,11 @@ pub(super) struct Site {
     pub turn: usize,
     /// By node. Empty unless the plan has typos.
     pub apis: BTreeMap<u32, SocketAddr>,
+    /// Empty unless the plan has fates.
+    pub fates: Fates,
+    /// The title of the present step.
+    pub step: String,
+    pub findings: Vec<Finding>,
 }
 
 /// What has happened to the nodes of one cluster. A restore ends all of it.
@@ -95,6 +101,9 @@ impl Site {
             has_verify: false,
             turn: 0,
             apis,
+            fates: Fates::default(),
+            step: String::new(),
+            findings: Vec::new(),
         };
         site.has_verify = site.run_without_node("cluster verify", &["--help"])?.is_ok();
         site.place(1, free_address())?;
@@ -102,6 +111,11 @@ impl Site {
         site.grow_to(setup.nodes as usize)?;
         site.arena.await_serving(1, START_LIMIT)?;
         site.await_placed()?;
+
+        if setup.has_fates {
+            site.begin_fates()?;
+            return Ok(site);
+        }
 
         site.fill()?;
         if setup.has_typos {
@@ -228,13 +242,19 @@ fn ground(operator: &Operator, setup: Setup) -> Ground {
         .with_side_ports()
         .with("CONCLAVE_SHARDS", &SHARDS.to_string())
         .with("CONCLAVE_FILES_URL", FILES_URL)
-        .with("CONCLAVE_ARCHIVE_DAYS", "0")
         .with("CONCLAVE_NODE_SILENT_MS", "3000")
         .with("CONCLAVE_REPAIR_AFTER_SECONDS", if setup.repairs { "2" } else { "0" })
         .with("CONCLAVE_DISK_RESERVE_BYTES", &RESERVE_BYTES.to_string())
         // At a real site, archives and files dwarf the log. Here one new segment of the log would fill a small volume.
         .with("FORGETFUL_UNCOUNTED", "/raft/");
 
+    if !setup.has_fates {
+        // The imported messages are older than the default of a release.
+        ground = ground.with("CONCLAVE_ARCHIVE_DAYS", "0");
+    }
+    if setup.has_small_trash {
+        ground = ground.with("CONCLAVE_ROOMS_MAX", "100");
+    }
     if setup.purges_logs {
         ground = ground.with("CONCLAVE_LOG_ENTRIES_KEPT", "0");
     }

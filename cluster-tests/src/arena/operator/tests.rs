@@ -6,7 +6,7 @@ use conclave_muc::config::FIELDS;
 use super::advice::{Remedy, remedies};
 use super::command_lines::{self, Words};
 use super::disks::items_in;
-use super::generator::FIRST_TYPO_SEED;
+use super::generator::{FIRST_FATE_SEED, FIRST_TYPO_SEED};
 use super::ledger::{Duty, ItemId, Kind, Ledger};
 use super::plan::{Interface, Step};
 use super::remote_calls::api_calls;
@@ -18,6 +18,18 @@ fn hundred_plans() -> impl Iterator<Item = Plan> {
 
 fn plans_of_typos() -> impl Iterator<Item = Plan> {
     (FIRST_TYPO_SEED..).take(50).map(|seed| Plan::generate(seed, false))
+}
+
+fn plans_of_fates() -> impl Iterator<Item = Plan> {
+    (FIRST_FATE_SEED..).take(30).map(|seed| Plan::generate(seed, false))
+}
+
+#[test]
+fn thirty_plans_of_fates_have_one_to_five_nodes_and_mostly_default_settings() {
+    assert_eq!(BTreeSet::from_iter(plans_of_fates().map(|plan| plan.setup.nodes)), (1..=5).collect());
+
+    let with_own_settings = plans_of_fates().filter(|plan| plan.setup.has_small_trash).count();
+    assert!((1..15).contains(&with_own_settings), "{with_own_settings}");
 }
 
 #[test]
@@ -55,7 +67,7 @@ fn seeds_bring_three_to_seven_nodes_with_purged_and_whole_logs() {
 #[test]
 fn a_written_plan_reads_back() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    for plan in hundred_plans().chain(plans_of_typos()) {
+    for plan in hundred_plans().chain(plans_of_typos()).chain(plans_of_fates()) {
         plan.write(file.path()).unwrap();
         assert_eq!(Plan::read(file.path()), Ok(plan));
     }

@@ -217,7 +217,7 @@ impl Site {
     }
 
     /// Asks the node of the last command, which has surely applied that. The transcript would only be cluttered by the rows.
-    fn rows(&mut self, command: &str, arguments: &[&str]) -> Result<Vec<Value>, Finding> {
+    pub fn rows(&self, command: &str, arguments: &[&str]) -> Result<Vec<Value>, Finding> {
         let node = self.last_node()?;
         let words: Vec<&str> = command.split(' ').chain(arguments.iter().copied()).chain(["--json"]).collect();
 

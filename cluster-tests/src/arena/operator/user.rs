@@ -16,7 +16,7 @@ use crate::arena::wait::LIMIT;
 use crate::traffic::client::{SERVER, SERVICE, is_error, is_groupchat};
 use crate::traffic::phones::http::{Response, Slot};
 
-const RSM: &str = "http://jabber.org/protocol/rsm";
+pub(super) const RSM: &str = "http://jabber.org/protocol/rsm";
 
 const MESSAGE_BYTES: u16 = 8;
 const FILE_BYTES: u16 = 5_000;

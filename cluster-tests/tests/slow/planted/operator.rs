@@ -46,7 +46,7 @@ fn found_by_the_operator(name: &str) {
     for proof in known.proofs {
         let Proof::Operator { seed } = proof else { continue };
         let plan = Plan::generate(*seed, false);
-        let finds = |_| with_bug.play(name, &plan).is_err_and(|finding| finding.violation.is_some());
+        let finds = |_| with_bug.play(name, &plan).is_err_and(|findings| findings.violations().next().is_some());
 
         assert!((0..RUNS).any(finds), "inconclusive: the operator does not find {name}");
         without_bug.play(name, &plan).unwrap_or_else(|finding| panic!("without {name}: {finding}"));
