@@ -163,6 +163,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 108, "I4"), judged(Whispers, 25, "I4")],
     },
     Planted {
+        name: "eviction-unrecorded",
+        what: "An eviction leaves no row in the audit trail.",
+        proofs: &[Proof::Test { promise: "no eviction in silence", command: "--test slow a_flood_raises_an_alarm" }],
+    },
+    Planted {
         name: "evicts-at-once",
         what: "A lowered `archive_bytes_max` evicts at once.",
         proofs: &[Proof::Test { promise: "I38", command: "--test slow a_lowered_size_evicts" }],
@@ -345,6 +350,11 @@ pub const PLANTED: &[Planted] = &[
         name: "limit-erases-at-once",
         what: "A lowered limit erases at once.",
         proofs: &[Proof::Test { promise: "I38", command: "--test quick a_mistyped_limit" }],
+    },
+    Planted {
+        name: "log-age-reset",
+        what: "The entries of the log count as new after each start.",
+        proofs: &[Proof::Test { promise: "no erased text in the log", command: "--test slow the_log_of_a_node_that_restarts" }],
     },
     Planted {
         name: "message-skipped",
@@ -548,6 +558,11 @@ pub const PLANTED: &[Planted] = &[
         name: "unavailable-unsent",
         what: "Contacts are not told when a session ends without an unavailable presence.",
         proofs: &[Proof::Test { promise: "I27", command: "--test quick a_dead_nodes_sessions" }],
+    },
+    Planted {
+        name: "unfit-files-uncounted",
+        what: "A backup counts as whole although the uploaded files did not fit.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test slow a_backup_whose_files_do_not_fit" }],
     },
     Planted {
         name: "unread-counts-as-taken",

@@ -8,6 +8,7 @@ mod error;
 pub mod health;
 pub(crate) mod huge_pages;
 pub(crate) mod memory;
+pub(crate) mod mounts;
 pub mod notify;
 pub mod open_files;
 mod parts;

@@ -40,7 +40,9 @@ pub(super) fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
     conclave_raft::fatal::diagnose_refusals(move || run::data_directory::check(&dir).err());
     // Fail if the data directory is empty and the settings forbid creating a new node. If `seeds` is not set, no later step of
     // the startup checks this.
-    conclave_node::membership::member(&settings)?;
+    if conclave_node::membership::member(&settings)?.is_none() {
+        run::mounts::check(&settings.dir)?;
+    }
 
     run::memory::configure();
     let runtime = Runtime::new()?;

@@ -31,6 +31,7 @@ use crate::admin::{Done, Exported, Page, SocketRequest};
 use crate::args::{AsJson, ListArgs, NodeArgs, WhichNode, WithJson};
 use crate::cli::moving::user_import::{self, UserImport};
 use crate::cli::{first_line, listing};
+use crate::complaint::complain;
 use crate::terminal::escaped;
 
 const PASSWORD_VARIABLE: &str = "CONCLAVE_PASSWORD";
@@ -64,6 +65,9 @@ pub enum UserCommand {
     /// List the unread counts and last messages of an account's bookmarked rooms, or of its direct chats
     Conversations(WithJson<UserConversations>),
     /// Write the contacts, stored data and messages of an account to standard output, as XML (XEP-0227)
+    ///
+    /// The document lacks the account's messages in rooms. `conclave room purge --sender JID --since 1970-01-01T00:00:00Z --json`
+    /// lists those, and changes nothing.
     Export(UserExport),
     /// Show or set who verifies the logins of an account: its password, LDAP, or the issuer of tokens
     Source(WithJson<WithSource>),
@@ -197,10 +201,18 @@ fn export(mut request: UserExport, node: &WhichNode, out: &mut impl Write) -> Re
         let Exported { xml, next } = obtain(node, &request)?;
         out.write_all(xml.as_bytes()).map_err(CliError::Output)?;
         if next.is_none() {
-            return out.flush().map_err(CliError::Output);
+            break;
         }
         request.page = next;
     }
+    out.flush().map_err(CliError::Output)?;
+
+    complain(&format!(
+        "the export lacks the messages in rooms; `conclave room purge --sender {} --since 1970-01-01T00:00:00Z --json` lists them, \
+         and changes nothing",
+        escaped(&request.name)
+    ));
+    Ok(())
 }
 
 /// How many times the user must type a password. A new password is typed twice to catch typos, since it is not echoed.

@@ -32,6 +32,8 @@ fn an_export_has_all_data_of_the_account() {
     assert!(user(&document).is("user", "urn:xmpp:pie:0"));
     expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick/export.xml")]
         .assert_eq(&document.replace(&large_text(), "LARGE"));
+    assert!(export("user").outcome().1.contains("`conclave room purge --sender user --since 1970-01-01T00:00:00Z --json` lists"));
+    node.admin().run("room purge --sender user --since 1970-01-01T00:00:00Z --json").success();
     assert!(export("nobody").failure().contains("nobody@localhost"));
 }
 

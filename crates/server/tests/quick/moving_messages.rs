@@ -145,7 +145,7 @@ fn offline_messages_follow_the_newest_file_and_arrive_once() {
 #[test]
 fn a_bad_message_is_named_and_costs_no_other() {
     let dir = tempfile::tempdir().unwrap();
-    let site = Site::start(dir.path(), "password_iterations = 4096");
+    let site = Site::start(dir.path(), "password_iterations = 4096\nlimits.archive_days = 90");
     let (now, text) = (conclave_node::ticks::wall_clock().0, from_tybalt("<body>text</body>"));
     let of_others = message("from='tybalt@example.net' to='bob@localhost'", "");
 

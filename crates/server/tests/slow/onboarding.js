@@ -68,13 +68,17 @@ const inConsole = {
   async changeRetention() {
     await visit("Settings");
     await find("h2", "Uploaded files");
-    await find(".retention", "Messages are kept for 90 days.");
+    await find(".retention", "Messages are kept forever.");
+    await find(".retention", "Uploaded files are kept as long as messages.");
     await find(".retention", "at most 2 GiB or 5,000 files");
 
     await press("Change the retention of messages");
     await audit();
-    await submit("Save", { value: "forever" });
-    await find(".retention", "Messages are kept forever.");
+    const lowered = submit("Save", { value: "90 days" });
+    await find("dialog h2", "Lower archive_days to 90 days?");
+    await press("Lower and delete");
+    await lowered;
+    await find(".retention", "Messages are kept for 90 days.");
 
     await press("Edit files_days");
     const saved = submit("Save", { value: "2 weeks" });

@@ -2,7 +2,7 @@
 
 const MINUTE: u64 = 60;
 pub(super) const HOUR: u64 = 60 * MINUTE;
-pub(super) const DAY: u64 = 24 * HOUR;
+pub(in crate::admin) const DAY: u64 = 24 * HOUR;
 
 /// Formats a duration in at most two units.
 pub fn span(seconds: u64) -> String {

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
-use conclave_cluster::meta::{Acme, Reconciled};
+use conclave_cluster::meta::{Acme, FEATURE_LEVEL, Reconciled};
 use conclave_node::storage::backup::meta_in;
 use conclave_node::storage::restore::{self, Extras, Restored};
 use conclave_xmpp::Timestamp;
@@ -39,10 +39,11 @@ pub(super) fn restore(
          Start its service, or `conclave serve` as the directory's owner, with the domains {domain} and {service_domain}.\n\
          Other nodes join with empty directories.\n\
          Do not restore the backup on them, and do not run any node of the old cluster again.\n\
-         If the nodes have the setting `cluster`, change it to the new id on each.\n\n\
+         If the nodes have the setting `cluster`, change it to the new id on each.{upgrade}\n\n\
          {access}{names}",
         names = reconciled_names(&restored.reconciled),
         access = access(&restored),
+        upgrade = upgrade_advice(head.feature_level),
         dir = dir.display(),
         node = restored.node,
         cluster = restored.cluster,
@@ -51,6 +52,17 @@ pub(super) fn restore(
         service_domain = head.service_domain,
     )
     .map_err(CliError::Output)
+}
+
+/// A restore keeps the level, so that the backup's own version can still run the cluster.
+fn upgrade_advice(level: u32) -> String {
+    if level >= FEATURE_LEVEL {
+        return String::new();
+    }
+    format!(
+        "\nThe cluster has the backup's feature level, {level}. Once it runs, raise that to {FEATURE_LEVEL} with `conclave cluster \
+         upgrade`; until then, some deletions skip the trash."
+    )
 }
 
 /// An open order and the record of failures belong to the old cluster.

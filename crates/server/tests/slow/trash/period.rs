@@ -78,11 +78,11 @@ impl Site {
     }
 
     fn limits(&self) -> BTreeMap<Limit, u64> {
-        let limit = |line: &str| {
-            let (key, value) = line.split_once(' ')?;
-            Some((Limit::named(key)?, value.trim().parse().unwrap()))
-        };
-        self.run("settings list").lines().filter_map(limit).collect()
+        let list = self.run("settings list");
+        let lines = list.lines().filter_map(|line| line.split_once(' '));
+        let settings = lines.map(|(key, value)| (key.to_owned(), value.trim().to_owned())).collect();
+
+        Limit::ALL.into_iter().map(|limit| (limit, limit.value_in(&settings).unwrap())).collect()
     }
 
     #[track_caller]

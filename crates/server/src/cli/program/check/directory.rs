@@ -12,6 +12,7 @@ use super::Findings;
 use crate::admin;
 use crate::run::StartError;
 use crate::run::data_directory::{self, nearest};
+use crate::run::mounts;
 
 const TOPIC: &str = "directory";
 
@@ -26,6 +27,10 @@ pub(super) fn check(settings: &Settings, findings: &mut Findings) -> Option<Memb
         return None;
     }
     let member = conclave_node::membership::member(settings).map_err(|cause| findings.fail(TOPIC, cause)).ok()?;
+    if member.is_none() {
+        mounts::check(&settings.dir).map_err(|why| findings.fail(TOPIC, why)).ok()?;
+    }
+
     let dir = settings.dir.display();
     match (&member, &settings.entering) {
         (Some(Member { cluster, node, .. }), _) => match settings.cluster.as_ref().filter(|named| *named != cluster) {
