@@ -97,6 +97,7 @@
       (printf "Keep replicas at %v, or remove their nodes first:" .replicas)
       (printf "  1. Find their node numbers by their addresses: %s exec %s-0 -- conclave cluster status" $kubectl $name)
       (printf "  2. For one after the other: %s exec %s-0 -- conclave cluster remove NODE --wait" $kubectl $name)
+      "     Add --yes if fewer than three nodes remain."
       "  3. Repeat this upgrade."
       (printf "  4. Delete their volumes: %s delete pvc data-%s" $kubectl (join " data-" $serving))
       | join "\n" | fail }}
