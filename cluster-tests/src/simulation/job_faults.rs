@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use conclave_cluster::edge::PATIENCE_MS;
 use conclave_cluster::home::{Job, JobResult};
+use conclave_muc::archive::LookedUp;
 use conclave_muc::consent::NoVerdict;
 use conclave_xmpp::StanzaError;
 
@@ -113,7 +114,7 @@ impl JobFaults {
             Job::Read(reading) => JobResult::Read(reading, Err(unreadable)),
             Job::ReadFeed(read) => JobResult::ReadFeed(read, None),
             Job::ReadAccount(read) => JobResult::ReadAccount(read, Err(unreadable)),
-            Job::LookUp(asked) => JobResult::LookUp(asked, Vec::new()),
+            Job::LookUp(asked) => JobResult::LookUp(asked, LookedUp::Failed),
             Job::Count(asked) => JobResult::Count { asked, answers: Vec::new(), rooms_max: u64::MAX },
             Job::Consult(asked) => JobResult::Consult(asked.id, Err(*self.0.borrow_mut().dice.pick(&NO_VERDICTS))),
             Job::ConfirmSettings { epoch } => JobResult::ConfirmSettings { epoch, settings: None, entry_rules: None },

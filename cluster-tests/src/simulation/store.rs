@@ -8,7 +8,7 @@ use conclave_cluster::home::{ReadJob, ReadResult};
 use conclave_cluster::replica::driver::ReplicaDriver;
 use conclave_cluster::shard::stored::RecordChange;
 use conclave_cluster::shard::values;
-use conclave_muc::archive::{Archived, ArchivedMessage, InMemory, Lookup, Query, Revision, answer, both_archives, look_up};
+use conclave_muc::archive::{Archived, ArchivedMessage, InMemory, LookedUp, Lookup, Query, answer, both_archives, look_up};
 use conclave_xmpp::archive::{AccountMessage, Retention};
 use conclave_xmpp::{Encoded, Fragment};
 
@@ -88,7 +88,7 @@ impl Store {
     }
 
     /// Finds the revisions of a message.
-    pub fn look_up(&self, lookup: &Lookup) -> Vec<Revision> {
+    pub fn look_up(&self, lookup: &Lookup) -> LookedUp {
         let Ok(revisions) = look_up(lookup, &both_archives(lookup.archive).map(|archive| self.source(archive)));
         revisions
     }

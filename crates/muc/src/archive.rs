@@ -21,7 +21,7 @@ use crate::render::occupant_id;
 pub use crate::stanza_id::place_of;
 pub use feed_only::{both_archives, feed_only_archive, room_archive};
 pub use kept::{Archived, ArchivedMessage, Sender, Tombstone};
-pub use revisions::{Lookup, Revision, look_up};
+pub use revisions::{LookedUp, Lookup, Revision, look_up};
 pub use search::{MessageSearch, SearchPage};
 use with_history::WithHistory;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::access::Sanctions;
 use conclave_xmpp::{Attachment, Condition, Element, Feature, Iq, Message, Session, Stanza, Timestamp};
 
-use crate::archive::Revision;
+use crate::archive::LookedUp;
 use crate::budgets::Budgets;
 use crate::clock::ClockTime;
 use crate::config::RoomDefaults;
@@ -30,7 +30,7 @@ pub struct RoomRequest {
     /// What the session asks of the room.
     pub what: RequestBody,
     /// The result of the archive lookup that [`crate::Outcome::LookUp`] asked for; `None` before the lookup.
-    pub revisions: Option<Vec<Revision>>,
+    pub revisions: Option<LookedUp>,
     /// Whether the room needs the backend's consent, and has it.
     pub guard: Guard,
 }

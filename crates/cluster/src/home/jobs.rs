@@ -3,7 +3,7 @@
 //! The home serves on while a job runs. So a result can arrive after later entries, after the results of later jobs, or in a later
 //! activation. The node must end each job with one result, even if the job fails.
 
-use conclave_muc::archive::Revision;
+use conclave_muc::archive::LookedUp;
 use conclave_muc::consent::{NoVerdict, Verdict};
 use conclave_muc::{BackendSettings, Context, EntryRules};
 use conclave_xmpp::{Encoded, StanzaError};
@@ -47,8 +47,8 @@ pub enum JobResult {
     ReadFeed(Box<FeedRead>, Option<ShardPage>),
     /// What the node has read, or why it could not.
     ReadAccount(Box<AccountRead>, Result<ReadResult, StanzaError>),
-    /// The message and its corrections; empty if the archive could not be read.
-    LookUp(LookingUp, Vec<Revision>),
+    /// The message and its corrections, or why they were not found.
+    LookUp(LookingUp, LookedUp),
     /// The rooms of the other nodes.
     Count {
         /// The count that has ended.

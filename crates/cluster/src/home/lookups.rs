@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use conclave_muc::Context;
-use conclave_muc::archive::{Lookup, Revision};
+use conclave_muc::archive::{LookedUp, Lookup};
 use conclave_muc::consent::{NoVerdict, Question, Verdict};
 use conclave_xmpp::{BareJid, StanzaError};
 
@@ -21,7 +21,7 @@ use crate::room_quota::{Claim, CountQuery, ReplicaCount, RoomCount};
 use crate::shard::Shard;
 
 /// The timeout of a retraction's archive lookup, in milliseconds. When it expires, the room looks for the message only in its
-/// recent history. The edge's request timeout is longer, so the sender gets no error.
+/// recent history. The edge's request timeout is longer, so the sender gets the room's own answer.
 const LOOKUP_MS_MAX: u64 = 3_000;
 
 /// An archive search for a retraction. It finds the retracted message and its corrections. The home's node runs the search.
@@ -44,7 +44,7 @@ pub struct Counting {
 /// What a request has waited for.
 #[derive(Default)]
 pub(super) struct Found {
-    pub revisions: Option<Vec<Revision>>,
+    pub revisions: Option<LookedUp>,
     pub counted: Option<(RoomCount, Claim)>,
     pub verdict: Option<Result<Verdict, NoVerdict>>,
 }
@@ -207,16 +207,15 @@ impl Parts {
             for Held { from, request, context, verdict, .. } in home.shared.lookups.0.remove(&session).unwrap_or_default() {
                 // An earlier request of the queue may be waiting by now, or for `EdgeEnds` another session.
                 if !self.holds_back(home, from, &request, &context) {
-                    let found = Found { revisions: Some(Vec::new()), counted: None, verdict: verdict.map(Ok) };
+                    let found = Found { revisions: Some(LookedUp::Failed), counted: None, verdict: verdict.map(Ok) };
                     self.judge(home, from, &request, found, &context);
                 }
             }
         }
     }
 
-    /// Decides the retraction that waited for the archive lookup `asked`. `revisions` is the lookup's result; it is empty if the
-    /// archive could not be read.
-    pub fn looked_up(&mut self, home: &mut HomeContext, asked: &LookingUp, revisions: Vec<Revision>) {
+    /// Decides the retraction that waited for the archive lookup `asked`.
+    pub fn looked_up(&mut self, home: &mut HomeContext, asked: &LookingUp, revisions: LookedUp) {
         let first = home.shared.lookups.0.get(&asked.session).and_then(|held| held.first());
         if first.is_some_and(|first| first.request.number == asked.number) && !home.shared.consultations.has(asked.session) {
             self.go_on(home, asked.session, Found { revisions: Some(revisions), ..Found::default() });

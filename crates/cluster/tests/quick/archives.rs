@@ -6,8 +6,10 @@ use std::sync::Arc;
 
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::edge::{Edge, PATIENCE_MS};
-use conclave_cluster::home::HomeSettings;
+use conclave_cluster::home::{HomeOutput, HomeSettings, Job, JobResult};
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
+use conclave_muc::archive::{ArchivedMessage, InMemory, LookedUp, Lookup, look_up};
+use conclave_muc::effect::GroupchatMessage;
 use conclave_xmpp::{Element, Jid, Session, Stanza, Timestamp, ns};
 
 use crate::bench::table::RecordedSessions;
@@ -229,4 +231,40 @@ fn a_disk_that_hangs_holds_a_retraction_up_for_seconds_only() {
     }
     bench.commit_all();
     assert!(bench.kept()[0].message.content.as_str().starts_with("<retracted"));
+}
+
+#[test]
+fn a_retraction_that_would_leave_the_text_is_refused() {
+    for (result, refusal) in [(LookedUp::Failed, "type='wait'"), (LookedUp::OutOfReach, "<item-not-found")] {
+        let mut bench = Bench::new();
+        bench.ask_each("ann", [join("Ann"), configure("muc#roomconfig_historylength", "0"), say("one").with("id", "1")]);
+
+        let retraction = say("retracted").with_child(Element::new("retract", ns::RETRACT).with("id", "1"));
+        let mut out = Vec::new();
+        bench.replica.request(HERE, &request("ann", 100, to_room(retraction)), &bench.context, &mut out);
+        bench.replica.barrier_ended(true, &mut out);
+        let Some(HomeOutput::Job(Job::LookUp(asked))) = out.pop() else { panic!("no lookup") };
+
+        let sent = bench.finish(JobResult::LookUp(asked, result));
+        assert!(bench.log.is_empty() && sent.concat().contains(refusal), "{sent:?}");
+    }
+}
+
+#[test]
+fn a_lookup_by_the_senders_id_says_when_it_has_not_seen_all_messages() {
+    let mut bench = Bench::new();
+    bench.ask_each("ann", [join("Ann"), open(), say("one").with("id", "1"), say("two")]);
+    let [first, later] = <[_; 2]>::try_from(bench.kept().to_vec()).unwrap();
+    let given_by = first.message.occupant_id.clone();
+    let lookup = Lookup { room: bench.room.clone(), archive: first.archive, id: "1".into(), given_by };
+
+    let later =
+        ArchivedMessage { message: Arc::new(GroupchatMessage { occupant_id: None, ..(*later.message).clone() }), ..later };
+    for (count, is_found) in [(9_999, true), (10_000, false)] {
+        let rest = (0..count).map(|number| ArchivedMessage { index: later.index + number, ..later.clone() });
+        let Ok(result) = look_up(&lookup, &[InMemory(&Vec::from_iter([first.clone()].into_iter().chain(rest)))]);
+
+        assert_eq!(matches!(&result, LookedUp::Found(found) if found.len() == 1), is_found);
+        assert_eq!(result == LookedUp::OutOfReach, !is_found);
+    }
 }

@@ -14,8 +14,7 @@ use crate::change::Retracted;
 use crate::effect::GroupchatMessage;
 use crate::message_view::is_tombstone;
 
-/// The search limit for a retraction that names its target by a client-assigned id. It counts messages, newest first. The limit
-/// is low because any occupant can force a full search with an unknown id.
+/// How many of the newest messages a search by a client-assigned id reads first. It goes further only if these lack the id.
 const RECENT_MAX: usize = 1000;
 
 /// The maximum number of revisions (a message and its corrections) that one retraction wipes. Their ids must fit into one log
@@ -33,6 +32,17 @@ pub struct Lookup {
     pub id: CompactString,
     /// The sender's occupant id, if `id` is client-assigned; `None` if `id` is a stanza id.
     pub given_by: Option<Arc<str>>,
+}
+
+/// The result of a [`Lookup`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum LookedUp {
+    /// The message, followed by its other revisions. Empty if the archive lacks it.
+    Found(Vec<Revision>),
+    /// The search has reached its limit without finding the id. An older message may have it.
+    OutOfReach,
+    /// The archive could not be read, or not in time.
+    Failed,
 }
 
 /// The metadata of a message or of one of its corrections.
@@ -56,25 +66,22 @@ pub struct Revision {
 ///
 /// # Errors
 /// Fails if a source cannot be read.
-pub fn look_up<S: MessageSource<Record = ArchivedMessage>>(lookup: &Lookup, sources: &[S]) -> Result<Vec<Revision>, S::Damage> {
+pub fn look_up<S: MessageSource<Record = ArchivedMessage>>(lookup: &Lookup, sources: &[S]) -> Result<LookedUp, S::Damage> {
     let mut all = Vec::new();
-    let mut search = |wanted: Wanted, max: usize, sender: &Option<Arc<str>>| {
-        let mut note = |kept: &ArchivedMessage| {
-            if sender.is_some() && kept.message.occupant_id == *sender {
-                // The search holds thousands of revisions, so it reads the contents again for the few that it finds.
-                all.push(Revision { mentioning: None, ..Revision::of(&kept.message) });
-            }
-        };
-        sources.iter().try_for_each(|source| scan(wanted, max, |wanted| source.page(wanted), &mut note).map(drop))
-    };
-
     if lookup.given_by.is_some() {
-        search(Wanted { newest: true, ..Wanted::default() }, RECENT_MAX, &lookup.given_by)?;
+        let newest = Wanted { newest: true, ..Wanted::default() };
+        let mut is_settled = |max| {
+            let is_complete = collect(sources, newest, max, &lookup.given_by, &mut all)?;
+            Ok::<_, S::Damage>(is_complete || all.iter().any(|revision| lookup.names(revision)))
+        };
+        if !is_settled(RECENT_MAX)? && !is_settled(LOOKED_AT_MAX)? {
+            return Ok(LookedUp::OutOfReach);
+        }
     } else if let Some(named) = message_at(&lookup.id, sources)? {
         let (revision, sender, place) = (Revision::of(&named.message), &named.message.occupant_id, Some(named.index));
-        search(Wanted { after: place, ..Wanted::default() }, LOOKED_AT_MAX, sender)?;
+        collect(sources, Wanted { after: place, ..Wanted::default() }, LOOKED_AT_MAX, sender, &mut all)?;
         if revision.corrects.is_some() {
-            search(Wanted { before: place, newest: true, ..Wanted::default() }, LOOKED_AT_MAX, sender)?;
+            collect(sources, Wanted { before: place, newest: true, ..Wanted::default() }, LOOKED_AT_MAX, sender, &mut all)?;
         }
         all.push(revision);
     }
@@ -86,7 +93,29 @@ pub fn look_up<S: MessageSource<Record = ArchivedMessage>>(lookup: &Lookup, sour
         revision.mentioning =
             kept.filter(|kept| kept.message.stanza_id == *id).and_then(|kept| Revision::of(&kept.message).mentioning);
     }
-    Ok(found)
+    Ok(LookedUp::Found(found))
+}
+
+/// Adds to `all` the revisions of `sender` among `max` messages of each source. Returns whether those were all in `wanted`.
+fn collect<S: MessageSource<Record = ArchivedMessage>>(
+    sources: &[S],
+    wanted: Wanted,
+    max: usize,
+    sender: &Option<Arc<str>>,
+    all: &mut Vec<Revision>,
+) -> Result<bool, S::Damage> {
+    let mut note = |kept: &ArchivedMessage| {
+        if sender.is_some() && kept.message.occupant_id == *sender {
+            // The search holds thousands of revisions, so it reads the contents again for the few that it finds.
+            all.push(Revision { mentioning: None, ..Revision::of(&kept.message) });
+        }
+    };
+
+    let mut is_complete = true;
+    for source in sources {
+        is_complete &= scan(wanted, max, |wanted| source.page(wanted), &mut note)?;
+    }
+    Ok(is_complete)
 }
 
 /// The message at the log index that the stanza id `id` names.
@@ -102,11 +131,7 @@ impl Lookup {
         // Stanza ids sort in log order.
         all.sort_by(|one, other| one.message.stanza_id.cmp(&other.message.stanza_id));
         all.dedup_by(|one, other| one.message.stanza_id == other.message.stanza_id);
-        let is_named = |revision: &Revision| match &self.given_by {
-            Some(sender) => revision.message.occupant_id.as_ref() == Some(sender) && revision.ids().any(|id| *id == self.id),
-            None => revision.message.stanza_id == self.id,
-        };
-        let Some(named) = all.iter().rposition(is_named) else { return Vec::new() };
+        let Some(named) = all.iter().rposition(|revision| self.names(revision)) else { return Vec::new() };
         let originals = originals(&all);
         let is_other = |place: &usize| *place != named && originals[*place] == originals[named];
         let mut others: Vec<usize> = (0..all.len()).rev().filter(is_other).collect();
@@ -114,6 +139,13 @@ impl Lookup {
         // corrections.
         others.sort_by_key(|place| all[*place].is_wiped);
         std::iter::once(named).chain(others).take(REVISIONS_MAX).map(|place| all[place].clone()).collect()
+    }
+
+    fn names(&self, revision: &Revision) -> bool {
+        match &self.given_by {
+            Some(sender) => revision.message.occupant_id.as_ref() == Some(sender) && revision.ids().any(|id| *id == self.id),
+            None => revision.message.stanza_id == self.id,
+        }
     }
 }
 

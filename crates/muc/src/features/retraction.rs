@@ -7,10 +7,10 @@ use std::sync::Arc;
 use compact_str::CompactString;
 use conclave_xmpp::content::retracted_id;
 use conclave_xmpp::{
-    BareJid, Condition, Element, Feature, Fragment, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns,
+    BareJid, Condition, Element, ErrorKind, Feature, Fragment, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns,
 };
 
-use crate::archive::{Lookup, Revision, Tombstone, place_of};
+use crate::archive::{LookedUp, Lookup, Revision, Tombstone, place_of};
 use crate::change::{Change, Entry, Retracted, Retraction, Said, Slowed};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::{admin, correction, history, mention, message};
@@ -75,7 +75,11 @@ pub(super) fn lookup(room: &Room, existing: &RoomState, id: &str) -> Lookup {
 ///
 /// An uncommitted revision may still get a different stanza id. Wiping the id listed here then erases nothing.
 pub(super) fn revisions(existing: &RoomState, lookup: &Lookup, request: &RoomRequest) -> Option<Vec<Revision>> {
-    let archived = request.revisions.clone().or_else(|| existing.archive.is_none().then(Vec::new))?;
+    let archived = match &request.revisions {
+        Some(LookedUp::Found(found)) => found.clone(),
+        None if existing.archive.is_some() => return None,
+        None | Some(LookedUp::OutOfReach | LookedUp::Failed) => Vec::new(),
+    };
     let recent = existing.history.iter().chain(existing.subject.as_ref().map(|subject| &subject.message));
     let mut revisions = lookup.among(recent.map(|message| Revision::of(message)).chain(archived).collect());
 
@@ -83,6 +87,30 @@ pub(super) fn revisions(existing: &RoomState, lookup: &Lookup, request: &RoomReq
         revision.is_wiped |= is_noted_as_retracted(existing, &revision.message.stanza_id);
     }
     Some(revisions)
+}
+
+/// Refuses a retraction that would succeed and leave text, because its lookup has not seen all that it had to.
+pub(super) fn check_looked_up(
+    existing: &RoomState,
+    lookup: &Lookup,
+    found: &[Revision],
+    request: &RoomRequest,
+) -> Result<(), Refusal> {
+    let digest = correction::digest(existing, lookup.given_by.as_deref().unwrap_or_default(), &lookup.id);
+    if !found.is_empty() || existing.retracted.iter().any(|known| *known == digest) {
+        return Ok(());
+    }
+
+    match request.revisions {
+        Some(LookedUp::OutOfReach) => {
+            Err(Refusal::item_not_found("no recent message of yours has this id; use the stanza-id that the room assigned"))
+        }
+        Some(LookedUp::Failed) => {
+            let text = "the room's archive cannot be read now, so nothing was retracted; retry later";
+            Err(Refusal::new(Condition::InternalServerError, text).kind(ErrorKind::Wait))
+        }
+        Some(LookedUp::Found(_)) | None => Ok(()),
+    }
 }
 
 /// The archive does not show every earlier retraction: a room may have none, it may have a gap, or that retraction may be in
@@ -157,6 +185,8 @@ pub(crate) fn decide_own(
         return Ok(Outcome::Log(Change::Message(Said { slowed: turn?, ..said })));
     }
     let Some(revisions) = revisions(existing, &lookup, request) else { return Ok(Outcome::LookUp(Box::new(lookup))) };
+    check_looked_up(existing, &lookup, &revisions, request)?;
+
     // Always archive the retraction, even if its target is not found: offline clients must learn of it (XEP-0424 §5).
     let mut said = Said { historic: true, skips_history: false, ..said };
     let named = revisions.first();
@@ -254,6 +284,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 
     let lookup = lookup(room, existing, id);
     let Some(found) = revisions(existing, &lookup, request) else { return Ok(Outcome::LookUp(Box::new(lookup))) };
+    check_looked_up(existing, &lookup, &found, request)?;
     wipes_a_message(&found, context)?;
     Ok(log_unless_repeated(iq, retraction, found))
 }

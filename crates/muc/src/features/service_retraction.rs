@@ -24,6 +24,7 @@ pub(super) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 
     let lookup = retraction::lookup(room, existing, id);
     let Some(found) = retraction::revisions(existing, &lookup, request) else { return Ok(Outcome::LookUp(Box::new(lookup))) };
+    retraction::check_looked_up(existing, &lookup, &found, request)?;
 
     if found.first().is_some_and(is_notice) {
         return Ok(iq.result(None));

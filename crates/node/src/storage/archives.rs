@@ -43,7 +43,7 @@ use conclave_cluster::Shard;
 use conclave_cluster::erasure::{Cutoffs, Erasable};
 use conclave_cluster::home::{ArchiveJob, ReadResult};
 use conclave_muc::archive::{
-    Archived, Lookup, MessageSource, Query, Retention, Revision, answer, both_archives, feed_only_archive, look_up,
+    Archived, LookedUp, Lookup, MessageSource, Query, Retention, answer, both_archives, feed_only_archive, look_up,
 };
 use conclave_raft::fatal::{Cause, explained};
 use conclave_raft::{Pair, SyncTimer};
@@ -245,14 +245,13 @@ impl Archives {
         self.read_for(shard, readers, &requester, read).await
     }
 
-    /// Finds a message and its corrections, for a retraction. If the archive is damaged, returns an empty list instead of an
-    /// error. The retraction then erases only the message itself.
-    pub async fn look_up(&self, shard: u16, lookup: Lookup) -> Vec<Revision> {
+    /// Finds a message and its corrections, for a retraction.
+    pub async fn look_up(&self, shard: u16, lookup: Lookup) -> LookedUp {
         let read = move |reader: ArchiveReader| {
             let source = |archive| Source { reader: reader.clone(), owner: Room(&lookup.room), archive };
             look_up(&lookup, &both_archives(lookup.archive).map(source))
         };
-        self.read(shard, &self.looking_up, read).await.unwrap_or_default()
+        self.read(shard, &self.looking_up, read).await.unwrap_or(LookedUp::Failed)
     }
 
     /// `None` for the queries that share `reading`.

@@ -1,7 +1,7 @@
 //! The messages that are stored for the feed alone.
 
 use conclave_cluster::erasure::Cutoffs;
-use conclave_muc::archive::{Archived, ArchivedMessage, Lookup, PagePosition, Selection, feed_only_archive};
+use conclave_muc::archive::{Archived, ArchivedMessage, LookedUp, Lookup, PagePosition, Selection, feed_only_archive};
 use conclave_xmpp::Timestamp;
 
 use super::{DAY_MS, kept, message, reply, room, start};
@@ -16,7 +16,7 @@ async fn a_retraction_finds_such_a_message_but_a_query_does_not() {
     archives.keep(7, &[kept(3, "aloud"), aside(4)]);
 
     let lookup = Lookup { room: room(), archive: 3, id: message(4, "").stanza_id, given_by: None };
-    assert_eq!(archives.look_up(7, lookup).await.len(), 1);
+    assert!(matches!(archives.look_up(7, lookup).await, LookedUp::Found(found) if found.len() == 1));
 
     let answer = reply(&archives, Selection::default()).await.unwrap();
     assert!(answer.contains("<count>1</count>") && !answer.contains("hush"), "{answer}");
