@@ -14,6 +14,7 @@ mod isolation;
 mod log;
 pub mod loopback;
 pub mod mock_backend;
+pub mod mock_bucket;
 pub mod mock_directory;
 pub mod mock_issuer;
 pub mod name_server;

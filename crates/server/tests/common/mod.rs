@@ -11,7 +11,6 @@ pub mod fetching;
 pub mod files;
 pub mod hall;
 pub mod invitations;
-pub mod mock_bucket;
 pub mod monitor;
 pub mod outside;
 pub mod peer;

@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::Path;
 
+use conclave_testkit::mock_bucket::{Fault, MockBucket};
 use conclave_testkit::{Execute, STEP_LIMIT, WITHOUT_TLS, within};
 
 use crate::common::CONCLAVE;
 use crate::common::files::{bytes, serve, uploader, web};
-use crate::common::mock_bucket::{Fault, MockBucket};
 
 /// The report of a `serve --check` that exits with 0.
 fn check(dir: &Path, settings: &str, environment: &[(&str, &str)]) -> String {

@@ -7,6 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use conclave_cluster::erasure::{Limit, UndoWindow};
 use conclave_muc::{ClockGaps, ClockTime};
 use conclave_preload::{Clock, Orders};
+use conclave_testkit::mock_bucket::MockBucket;
 use conclave_testkit::{CLUSTER_LIMIT, Cluster, assert_fails_with, within};
 use conclave_xmpp::Timestamp;
 
@@ -14,7 +15,6 @@ use super::is_stored;
 use crate::archive::{log_in, make_room, texts};
 use crate::common::account::ARCHIVE;
 use crate::common::files::{Slot, WITH_UPLOADS, on_disk, web};
-use crate::common::mock_bucket::MockBucket;
 use crate::common::{CONCLAVE, Reach, plant};
 use crate::faulty_disk;
 
