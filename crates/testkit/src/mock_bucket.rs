@@ -88,6 +88,7 @@ impl State {
             Some("PUT") => _ = self.objects.insert(key.to_owned(), body),
             Some("DELETE") => _ = self.objects.remove(key),
             _ if key.is_empty() => return response(200, self.listing().as_bytes()),
+            _ if !self.objects.contains_key(key) => return response(404, b"<Error><Code>NoSuchKey</Code></Error>"),
             _ => {
                 let start: usize = between(head, "range: bytes=", '-').parse().unwrap();
                 return response(206, &self.objects[key][start..]);

@@ -32,6 +32,9 @@ pub(super) struct Setup {
     /// Whether `rooms_max` is so low that a flood fills the trash.
     #[serde(default)]
     pub has_small_trash: bool,
+    /// Whether the uploaded files are in an S3 bucket.
+    #[serde(default)]
+    pub has_bucket: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use conclave_server::admin::cluster::ClusterStatus;
+use conclave_testkit::mock_bucket::MockBucket;
 
 use super::backups::Backup;
 use super::console::poll;
-use super::fates::Fates;
+use super::fates::{Fates, with_bucket};
 use super::ledger::{Duty, Kind, Ledger};
 use super::plan::{Download, Impairment, Setup, Target};
 use super::space::{RESERVE_BYTES, ROOMY};
@@ -49,6 +50,7 @@ pub(super) struct Site {
     pub apis: BTreeMap<u32, SocketAddr>,
     /// Empty unless the plan has fates.
     pub fates: Fates,
+    pub bucket: Option<MockBucket>,
     /// The title of the present step.
     pub step: String,
     pub findings: Vec<Finding>,
@@ -81,7 +83,12 @@ impl Site {
         let apis: BTreeMap<u32, SocketAddr> =
             (1..=NODE_MAX).filter(|_| setup.has_typos).map(|node| (node, free_address())).collect();
         let with_api = |ground: Ground, (node, api): (&u32, &SocketAddr)| ground.with_at(*node, "CONCLAVE_API", &api.to_string());
-        let ground = apis.iter().fold(ground(operator, setup).said_in(dir), with_api);
+        let mut ground = apis.iter().fold(ground(operator, setup).said_in(dir), with_api);
+
+        let bucket = setup.has_bucket.then(MockBucket::start);
+        if let Some(bucket) = &bucket {
+            ground = with_bucket(ground, bucket, dir)?;
+        }
 
         let mut first = ground.clone().with("CONCLAVE_INITIAL_NODES", &setup.nodes.to_string());
         if let Some(released) = &operator.programs.released {
@@ -102,6 +109,7 @@ impl Site {
             turn: 0,
             apis,
             fates: Fates::default(),
+            bucket,
             step: String::new(),
             findings: Vec::new(),
         };

@@ -30,6 +30,9 @@ fn thirty_plans_of_fates_have_one_to_five_nodes_and_mostly_default_settings() {
 
     let with_own_settings = plans_of_fates().filter(|plan| plan.setup.has_small_trash).count();
     assert!((1..15).contains(&with_own_settings), "{with_own_settings}");
+
+    let with_bucket = plans_of_fates().filter(|plan| plan.setup.has_bucket).count();
+    assert!((1..15).contains(&with_bucket), "{with_bucket}");
 }
 
 #[test]

@@ -44,9 +44,13 @@ impl Site {
         self.check_whole_directories()
     }
 
-    /// Archives and uploads lose an erased item at once.
+    /// Archives, uploads and the bucket lose an erased item at once.
     pub(super) fn check_archives_and_uploads(&mut self) -> Result<(), Finding> {
-        self.judge(Source::Disk, |site| Ok([archives::DIR, files::DIR].iter().flat_map(|part| site.search_nodes(part)).collect()))
+        self.judge(Source::Disk, |site| {
+            let mut found = site.search_bucket(&site.fates.model.expected_in(Source::Disk));
+            found.extend([archives::DIR, files::DIR].iter().flat_map(|part| site.search_nodes(part)));
+            Ok(found)
+        })
     }
 
     fn check_trash(&mut self) -> Result<(), Finding> {

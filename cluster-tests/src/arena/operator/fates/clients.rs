@@ -9,7 +9,7 @@ use crate::ClusterClient;
 use crate::arena::operator::site::Site;
 use crate::arena::operator::user::{RSM, ask, descendant};
 use crate::arena::wait::LIMIT;
-use crate::traffic::client::{SERVER, SERVICE, error_of, is_error, is_subject};
+use crate::traffic::client::{SERVER, SERVICE, error_of, is_error, is_subject, is_unavailable};
 
 pub type ClientResult<T> = Result<T, Box<dyn Error>>;
 
@@ -71,6 +71,18 @@ pub fn instant_room() -> String {
 pub async fn join(session: &mut ClusterClient, room: &str, nick: &str) -> ClientResult<()> {
     session.try_send(&join_stanza(room, nick)).await?;
     accepted(wait_for(session, |stanza| is_subject(stanza) || is_error(stanza)).await?).map(drop)
+}
+
+/// Joins a room, and leaves it. Returns the XML of all that the join has brought.
+pub async fn read_history(session: &mut ClusterClient, room: &str, nick: &str) -> ClientResult<String> {
+    session.try_send(&format!("<presence to='{room}/{nick}'><x xmlns='{}'/></presence>", ns::MUC)).await?;
+    accepted(wait_for(session, |stanza| is_subject(stanza) || is_error(stanza)).await?)?;
+    let history = session.passed().iter().map(Element::to_string).collect();
+
+    let seat = format!("{room}/{nick}");
+    session.try_send(&leave_stanza(room, nick)).await?;
+    wait_for(session, |stanza| is_unavailable(stanza) && stanza.attribute("from") == Some(&seat)).await?;
+    Ok(history)
 }
 
 /// Sends a message to a joined room, and returns its reflection or its error.

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use tempfile::TempDir;
 
+use super::bucket::Objects;
 use super::clients::{account_jid, room_jid};
 use super::model::{Model, Source};
 use super::steps::HolderKind;
@@ -11,7 +12,7 @@ use super::verdicts::{Breach, breaches};
 use crate::arena::Arena;
 use crate::arena::operator::Finding;
 use crate::arena::operator::console::{COMMAND_MAX, Outcome, poll};
-use crate::arena::operator::disks::ids_below;
+use crate::arena::operator::disks::{ids_below, ids_in};
 use crate::arena::operator::site::{Site, Troubles};
 use crate::arena::wait::START_LIMIT;
 
@@ -19,6 +20,7 @@ const BACKUP: &str = "backup";
 
 pub struct WholeBackup {
     dir: TempDir,
+    objects: Objects,
     /// The fates when it was made.
     model: Model,
 }
@@ -44,8 +46,12 @@ impl Site {
             let dir = scratch()?;
             succeeded(site.run_for(COMMAND_MAX, "backup create", &[&path_in(&dir, BACKUP)]))?;
 
-            let found = site.search_below(Source::Backup, "a new backup", dir.path());
-            site.fates.backup = Some(WholeBackup { dir, model: site.fates.model.clone() });
+            let objects = site.copy_bucket();
+            let mut items = ids_below(dir.path());
+            items.extend(objects.values().flat_map(ids_in));
+
+            let found = breaches(Source::Backup, "a new backup", &site.fates.model.expected_in(Source::Backup), &items);
+            site.fates.backup = Some(WholeBackup { dir, objects, model: site.fates.model.clone() });
             Ok(found)
         })?;
 
@@ -76,6 +82,10 @@ impl Site {
 
     /// Whatever the second backup exits with, the folder must still have all that is kept.
     pub(super) fn check_backup_without_space(&mut self) -> Result<(), Finding> {
+        if self.bucket.is_some() {
+            return self.skip("no backup has the files of a bucket");
+        }
+
         let dir = scratch()?;
         let [first, second] = ["site-2027-01-01.backup", "site-2027-01-02.backup"].map(|name| path_in(&dir, name));
 
@@ -99,9 +109,11 @@ impl Site {
         let Some(backup) = &self.fates.backup else { return self.skip("there is no backup") };
         let path = path_in(&backup.dir, BACKUP);
         let restored = backup.model.restored_at(self.fates.model.hour);
+        let objects = backup.objects.clone();
 
         self.check_lives()?;
         self.arena = Arena::without_nodes(self.ground.clone())?;
+        self.replace_bucket(objects);
         self.troubles = Troubles { clocks_ahead_ms: self.troubles.clocks_ahead_ms, ..Troubles::default() };
         self.fates.model = restored;
         self.fates.refused.clear();
@@ -115,6 +127,7 @@ impl Site {
         poll(START_LIMIT, "the replicas of a restored cluster", || {
             if self.status()?.are_replicas_placed() { Ok(()) } else { Err("they are moving".to_owned()) }
         })?;
+        self.allow_deletes_in_bucket()?;
         self.await_healthy()
     }
 

@@ -26,6 +26,7 @@ impl Generator {
             nodes,
             purges_logs: has_own_settings,
             has_small_trash: has_own_settings,
+            has_bucket: self.chance(20),
             has_fates: true,
             ..Setup::default()
         };

@@ -3,11 +3,12 @@
 //! The run checks three rules against its [`Model`], and goes on after a violation:
 //!
 //! - Kept items are readable. Waiting ones are not, and return after an undo.
-//! - Erased ones are in no reader, export, new backup or compacted data directory.
+//! - Erased ones are in no reader, export, new backup, bucket or compacted data directory.
 //! - An export or a backup that exits with 0 has every kept item.
 
 mod ageing;
 mod audit;
+mod bucket;
 mod clients;
 mod copies;
 mod deletions;
@@ -23,6 +24,7 @@ mod writing;
 
 use std::collections::BTreeSet;
 
+pub(super) use bucket::with_bucket;
 use copies::WholeBackup;
 use model::Model;
 pub(super) use steps::FateStep;

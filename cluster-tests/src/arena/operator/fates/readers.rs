@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use conclave_xmpp::{Element, ns};
 
 use super::CLERK;
-use super::clients::{self, account_jid, room_jid};
+use super::clients::{self, ClientResult, account_jid, room_jid};
 use super::model::{HolderId, ItemCopy, Role, Source};
 use super::steps::{HolderKind, picked};
 use super::verdicts::{Breach, breaches};
@@ -21,7 +21,10 @@ use crate::arena::wait::LIMIT;
 impl Site {
     pub(super) fn check_readers(&mut self) -> Result<(), Finding> {
         self.judge(Source::Reader, |site| {
-            let mut found = site.read_rooms()?;
+            let mut clerk = site.open_session(CLERK)?;
+            let mut found = site.read_rooms(&mut clerk)?;
+            found.extend(site.read_histories(&mut clerk)?);
+            found.extend(site.read_vcards(&mut clerk)?);
             found.extend(site.read_accounts()?);
             found.extend(site.read_files()?);
             found.extend(site.read_groups()?);
@@ -29,14 +32,36 @@ impl Site {
         })
     }
 
-    /// The clerk joins no room, because a join would create one that has ended.
-    fn read_rooms(&mut self) -> Result<Vec<Breach>, String> {
-        let mut session = self.open_session(CLERK)?;
-
+    fn read_rooms(&self, clerk: &mut ClusterClient) -> Result<Vec<Breach>, String> {
         let mut found = Vec::new();
         for name in self.names_of(HolderKind::Room) {
-            let archive = self.user.block_on(LIMIT, clients::read_archive(&mut session, &room_jid(&name)))?;
-            found.extend(self.compare(HolderKind::Room, &name, &format!("the archive of {name}"), &ids_in(archive)));
+            let text = self.user.block_on(LIMIT, read_room(clerk, &room_jid(&name)))?;
+            found.extend(self.compare(HolderKind::Room, &name, &format!("the room {name}"), &ids_in(text)));
+        }
+        Ok(found)
+    }
+
+    /// Only of the kept rooms, because a join would create one that has ended. A history need not have the older messages.
+    fn read_histories(&self, clerk: &mut ClusterClient) -> Result<Vec<Breach>, String> {
+        let mut found = Vec::new();
+        for room in self.fates.model.kept(HolderKind::Room) {
+            let name = self.fates.model.name(room);
+            let history = self.user.block_on(LIMIT, clients::read_history(clerk, &room_jid(&name), CLERK))?;
+            found.extend(self.compare(HolderKind::Room, &name, &format!("the history of {name}"), &ids_in(history)));
+        }
+
+        found.retain(|breach| !breach.is_loss());
+        Ok(found)
+    }
+
+    fn read_vcards(&self, clerk: &mut ClusterClient) -> Result<Vec<Breach>, String> {
+        let request = format!("<vCard xmlns='{}'/>", ns::VCARD);
+
+        let mut found = Vec::new();
+        for name in self.names_of(HolderKind::Account) {
+            let vcard = self.user.block_on(LIMIT, read_text(clerk, &account_jid(&name), &request))?;
+            let expected = self.fates.model.expected_at(HolderKind::Account, &name, |copy| matches!(copy.role, Role::VCard));
+            found.extend(breaches(Source::Reader, &format!("the profile of {name}"), &expected, &ids_in(vcard)));
         }
         Ok(found)
     }
@@ -127,18 +152,30 @@ impl Site {
         self.fates.model.holders.iter().filter(|holder| holder.kind() == kind).map(|holder| holder.name.clone()).collect()
     }
 
-    /// Only a fetch reads the undelivered messages.
+    /// Only a fetch reads the undelivered messages, and only the clerk the vCards.
     fn compare(&self, kind: HolderKind, name: &str, place: &str, found: &BTreeSet<ItemId>) -> Vec<Breach> {
-        let expected = self.fates.model.expected_at(kind, name, |copy| !copy.is_undelivered());
+        let expected = self.fates.model.expected_at(kind, name, |copy| !matches!(copy.role, Role::Undelivered(_) | Role::VCard));
         breaches(Source::Reader, place, &expected, found)
     }
 }
 
-/// The XML of the archive and of the notes.
-async fn read_account(session: &mut ClusterClient, jid: &str) -> clients::ClientResult<String> {
+/// The XML of the archive and of the description.
+async fn read_room(session: &mut ClusterClient, jid: &str) -> ClientResult<String> {
     let archive = clients::read_archive(session, jid).await?;
+    let info = read_text(session, jid, &format!("<query xmlns='{}'/>", ns::DISCO_INFO)).await?;
+    Ok(archive + &info)
+}
 
-    let request = format!("<pubsub xmlns='{}'><items node='{NOTES}'/></pubsub>", ns::PUBSUB);
-    let notes = clients::read(session, jid, "get", &request).await?;
-    Ok(archive + &notes.as_ref().map(Element::to_string).unwrap_or_default())
+/// The XML of the archive, the notes and the roster.
+async fn read_account(session: &mut ClusterClient, jid: &str) -> ClientResult<String> {
+    let archive = clients::read_archive(session, jid).await?;
+    let notes = read_text(session, jid, &format!("<pubsub xmlns='{}'><items node='{NOTES}'/></pubsub>", ns::PUBSUB)).await?;
+    let roster = read_text(session, jid, &format!("<query xmlns='{}'/>", ns::ROSTER)).await?;
+    Ok([archive, notes, roster].concat())
+}
+
+/// Empty if the server refuses the request for good.
+async fn read_text(session: &mut ClusterClient, to: &str, request: &str) -> ClientResult<String> {
+    let answer = clients::read(session, to, "get", request).await?;
+    Ok(answer.as_ref().map(Element::to_string).unwrap_or_default())
 }

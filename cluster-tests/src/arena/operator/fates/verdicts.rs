@@ -42,6 +42,10 @@ pub fn breaches(source: Source, place: &str, expected: &[Expected], found: &BTre
 }
 
 impl Breach {
+    pub fn is_loss(&self) -> bool {
+        self.violation == Violation::Loss
+    }
+
     pub fn is_omission(&self) -> bool {
         self.violation == Violation::Omission
     }

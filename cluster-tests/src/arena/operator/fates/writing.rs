@@ -32,8 +32,12 @@ impl Site {
         let [member, writer] = [self.new_account()?, self.new_account()?];
 
         let hall = self.new_name("hall");
-        self.create_room(&hall, &[&format!("keeparchive={}", u8::from(keeps_archive))])?;
-        self.fates.model.add_holder(&hall, Details::Room(Room { keeps_archive, ..Room::default() }));
+        let description = self.user.next_item(TEXT_BYTES);
+        let options = [format!("keeparchive={}", u8::from(keeps_archive)), format!("roomdesc={}", description.text())];
+        self.create_room(&hall, &options.each_ref().map(String::as_str))?;
+
+        let room = self.fates.model.add_holder(&hall, Details::Room(Room { keeps_archive, ..Room::default() }));
+        self.fates.model.add_copy(description, room, Role::Content);
 
         self.add_group(member, writer)?;
         self.add_items()
@@ -152,7 +156,23 @@ impl Site {
     fn new_account(&mut self) -> Result<HolderId, String> {
         let name = self.new_name("user");
         self.add_user(&name)?;
-        Ok(self.fates.model.add_account(&name))
+
+        let [vcard, contact] = [(); 2].map(|()| self.user.next_item(TEXT_BYTES));
+        let requests = [
+            format!("<vCard xmlns='{}'><DESC>{}</DESC></vCard>", ns::VCARD, vcard.text()),
+            format!("<query xmlns='{}'><item jid='{}' name='{}'/></query>", ns::ROSTER, account_jid(CLERK), contact.text()),
+        ];
+        self.act_as(&name, async |session| {
+            for request in requests {
+                accepted(ask(session, &account_jid(&name), "set", &request).await?)?;
+            }
+            Ok(())
+        })?;
+
+        let account = self.fates.model.add_account(&name);
+        self.fates.model.add_copy(vcard, account, Role::VCard);
+        self.fates.model.add_copy(contact, account, Role::Content);
+        Ok(account)
     }
 
     /// The newest two. New accounts replace deleted ones.

@@ -59,7 +59,9 @@ impl Model {
             (Role::Listing(_), _) => "group's member",
             (Role::Content, HolderKind::File) => "file",
             (Role::Content, HolderKind::Group) => "group",
-            (Role::Content, _) => "PEP item",
+            (Role::Content, HolderKind::Room) => "description",
+            (Role::Content, HolderKind::Account) => "PEP item or contact",
+            (Role::VCard, _) => "vCard",
         };
         Expected { id: copy.id, fate: self.fate_in(source, copy), what }
     }

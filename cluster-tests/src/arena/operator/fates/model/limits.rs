@@ -119,7 +119,7 @@ impl Model {
 
     fn apply_room_limit(&mut self, index: usize, earlier: u64) {
         let holder = self.copies[index].holder;
-        let Some(room) = self.holders[holder].room() else { return };
+        let Some(room) = self.holders[holder].room().filter(|_| self.copies[index].message().is_some()) else { return };
         let is_last = self.copies[index + 1..].iter().all(|later| later.holder != holder);
         let copy = &mut self.copies[index];
 

@@ -92,8 +92,10 @@ pub struct ItemCopy {
 pub enum Role {
     Archived(Message),
     Undelivered(Message),
-    /// An account's note, a group's name, or a file's bytes.
+    /// An account's note or contact, a room's description, a group's name, or a file's bytes.
     Content,
+    /// Other accounts can read it too.
+    VCard,
     /// A group lists this room or account. No text has the mark of such an item.
     Listing(HolderId),
 }
@@ -139,7 +141,7 @@ impl ItemCopy {
     pub fn message(&self) -> Option<&Message> {
         match &self.role {
             Role::Archived(message) | Role::Undelivered(message) => Some(message),
-            Role::Content | Role::Listing(_) => None,
+            Role::Content | Role::VCard | Role::Listing(_) => None,
         }
     }
 
