@@ -98,16 +98,22 @@ def lints() -> list[Step]:
 
 
 def upgrade(name: str, commit: str = "") -> list[Step]:
-    """Without a commit, `chaos` takes the newest release."""
+    """Without a commit, `chaos` takes the newest release, and also follows the fates of items through the upgrade."""
     released = Step(f"build-{name}", Queue.COMPUTE, f"target/debug/chaos build {commit}", [BUILD])
     command = f"target/debug/chaos upgrade --program {OPTIMISED_PROGRAM} --dir target/chaos/{name}"
     if commit:
         command += f" --from {commit}"
 
-    return [
+    steps = [
         Step(f"{name}-scenarios", Queue.LIGHT_TESTS, f"{command} --only-scenarios", [OPTIMISED, released]),
         Step(f"{name}-timed", Queue.ALONE, f"{command} --no-scenarios", [OPTIMISED, released]),
     ]
+
+    if not commit:
+        programs = f'--old "$(target/debug/chaos build)" --program {OPTIMISED_PROGRAM}'
+        fates = f"target/debug/chaos operate --seed 20002 {programs} --dir target/chaos/{name}"
+        steps.append(Step(f"{name}-fates", Queue.LIGHT_TESTS, fates, [OPTIMISED, released]))
+    return steps
 
 
 def peers() -> list[Step]:

@@ -29,6 +29,10 @@ jobs:
             command: >-
               cargo build --locked --release --bin conclave &&
               target/debug/chaos operate --runs 100 --abreast 3 --program target/release/conclave
+          - name: fates
+            command: >-
+              cargo build --locked --release --bin conclave &&
+              target/debug/chaos operate --seed 20000 --runs 100 --abreast 3 --program target/release/conclave
           - name: simulation
             command: target/debug/chaos simulate --for 10m --seed "$GITHUB_RUN_ID"
     runs-on: ubuntu-24.04

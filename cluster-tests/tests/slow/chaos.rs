@@ -22,6 +22,9 @@ const ABREAST: usize = 2;
 /// Short plans. Two have full disks, a tight limit, damage in all copies, replacements and removals. The third has typos.
 const OPERATOR_SEEDS: [u64; 3] = [1, 6, 10_003];
 
+/// One node, and three.
+const FATE_SEEDS: [u64; 2] = [20_000, 20_002];
+
 /// Plays the runs marked `always`. With `CONCLAVE_EVERY_RUN=1` it also plays those marked `asked`.
 #[test]
 fn what_runs_found_once_stays_mended() {
@@ -70,13 +73,13 @@ fn users_with_two_devices_stay_in_their_rooms_when_a_node_freezes_or_dies() {
 /// `chaos operate --runs 100` plays many more seeds.
 #[test]
 fn no_command_of_the_generated_operator_loses_data_or_stops_a_room() {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
-    let operator = Operator { programs: Programs::only(Path::new(PROGRAM)), planted: None, dir };
+    operate(&OPERATOR_SEEDS);
+}
 
-    for seed in OPERATOR_SEEDS {
-        let played = operator.play(&format!("operator-{seed}"), &Plan::generate(seed, false));
-        played.unwrap_or_else(|finding| panic!("seed {seed}, in {}: {finding}", operator.dir.display()));
-    }
+/// `chaos operate --seed 20000 --runs 30` plays more seeds.
+#[test]
+fn every_item_has_one_fate() {
+    operate(&FATE_SEEDS);
 }
 
 /// One of the shortest outages. `chaos soak --outage` plays them all.
@@ -86,6 +89,16 @@ fn ready_nodes_serve_while_a_drained_nodes_clients_log_in_anew() {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
     let passed = run_and_judge(&order, &Programs::only(Path::new(PROGRAM)), &dir);
     assert!(passed, "all that is known of it is in {}", dir.display());
+}
+
+fn operate(seeds: &[u64]) {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
+    let operator = Operator { programs: Programs::only(Path::new(PROGRAM)), planted: None, dir };
+
+    for seed in seeds {
+        let played = operator.play(&format!("operator-{seed}"), &Plan::generate(*seed, false));
+        played.unwrap_or_else(|finding| panic!("seed {seed}, in {}: {finding}", operator.dir.display()));
+    }
 }
 
 /// Plays a run. Returns a description of the old fault if the run fails again.
