@@ -165,7 +165,6 @@ protocol::requests! {
     "ban_show": bans::BanShow => bans::BanShown as "ban";
     "list_bans": bans::ListBans => Page<bans::BanLine> as "bans";
     "trash_list": trash::TrashItems => Page<trash::TrashLine> as "trash";
-    "trash_list_whole": trash::TrashList => Page<trash::TrashLine> as "trash";
     "trash_undo": trash::TrashUndo => Obeyed as "obeyed";
     "trash_erase": trash::TrashErase => Obeyed as "obeyed";
     "token_add": tokens::TokenAdd => NewToken as "token_made";

@@ -70,13 +70,7 @@ pub struct TrashItems {
 }
 
 impl Query for TrashItems {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<TrashLine>> {
-        self.page(context, false).await
-    }
-}
-
-impl TrashItems {
-    async fn page(mut self, context: &AdminContext<'_>, needs_all_nodes: bool) -> AdminResult<Page<TrashLine>> {
+    async fn read(mut self, context: &AdminContext<'_>) -> AdminResult<Page<TrashLine>> {
         let node = with_trash(context)?;
         if let Some(room) = &self.room {
             self.name = Some(node.domains().room(room)?.to_string());
@@ -94,26 +88,12 @@ impl TrashItems {
 
             let after = self.after.as_deref().filter(|_| position == first);
             let wanted = PAGE_ITEMS + 1 - rows.len();
-            rows.extend(kind.list(node, &Selection { after, name: self.name.as_deref(), wanted, needs_all_nodes }).await?);
+            rows.extend(kind.list(node, &Selection { after, name: self.name.as_deref(), wanted }).await?);
         }
 
         let mut page = Page { rows, more: false };
         page.shorten(PAGE_ITEMS);
         Ok(page)
-    }
-}
-
-/// Like [`TrashItems`], but fails unless all nodes answer. Only they together know what a limit hides.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct TrashList {
-    pub after: Option<String>,
-    pub room: Option<String>,
-}
-
-impl Query for TrashList {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<TrashLine>> {
-        TrashItems { after: self.after, room: self.room, ..TrashItems::default() }.page(context, true).await
     }
 }
 

@@ -18,10 +18,11 @@ use super::room_file::{RoomReader, RoomWriter};
 use super::room_import::{self, RECORD_BYTES, check_limit, check_message, expiry_loss, take_step};
 use super::{Failure, ask};
 use crate::admin::call::CliError;
+use crate::admin::operations::cluster::GetClusterStatus;
 use crate::admin::operations::occupants::{RoomKick, RoomOccupants};
 use crate::admin::operations::room_moves::{ImportStep, ImportTerms, ROOM_IN_USE};
 use crate::admin::operations::rooms::{RoomDestroy, RoomOptions, RoomSet, RoomShow};
-use crate::admin::operations::trash::TrashList;
+use crate::admin::operations::trash::TrashItems;
 use crate::admin::rooms::OptionLine;
 use crate::args::WhichNode;
 use crate::cli::bulk::NodeDisk;
@@ -266,7 +267,13 @@ impl<'a> RoomMerger<'a> {
             return Ok(());
         }
 
-        let trash = listing::all(self.node, |after| TrashList { after, room: None })?;
+        // Only all nodes together know what `archive_days` hides.
+        let nodes = ask(self.node, &GetClusterStatus {})?.nodes;
+        if let Some(away) = nodes.iter().find(|line| line.is_away()) {
+            return Err(format!("no answer from node {}; start or remove it, and try again", away.node).into());
+        }
+
+        let trash = listing::all(self.node, |after| TrashItems { after, ..TrashItems::default() })?;
         if trash.iter().any(|item| item.id == "archive_days" && item.bytes > 0) {
             return Err("the merge would erase what `archive_days` hides; first undo or erase that in the trash"
                 .to_owned()

@@ -2,9 +2,8 @@
 
 use conclave_cluster::meta::ApiRight;
 use conclave_node::Node;
-use conclave_node::storage::erasure::{ArchiveAt, Described};
 
-use super::{PAGE_ITEMS, TrashLine, silent};
+use super::{PAGE_ITEMS, TrashLine};
 use crate::admin::{AdminContext, AdminResult};
 
 #[tonic::async_trait]
@@ -26,7 +25,7 @@ pub(super) trait Kind: Sync {
 
     /// The items that an operator may mean by `name`.
     async fn named(&self, node: &Node, name: &str) -> AdminResult<Vec<TrashLine>> {
-        self.list(node, &Selection { after: None, name: Some(name), wanted: PAGE_ITEMS, needs_all_nodes: false }).await
+        self.list(node, &Selection { after: None, name: Some(name), wanted: PAGE_ITEMS }).await
     }
 
     /// Returns what was done, and what the admin must still do.
@@ -44,17 +43,4 @@ pub(super) struct Selection<'a> {
     pub name: Option<&'a str>,
     /// How many items the page has space for. Further ones are dropped.
     pub wanted: usize,
-    /// Whether the list fails if a node does not answer.
-    pub needs_all_nodes: bool,
-}
-
-impl Selection<'_> {
-    /// Asks all nodes for the sizes of `archives`, and with `limits` also for the data that limits hide.
-    pub async fn measure(&self, node: &Node, limits: bool, archives: &[ArchiveAt]) -> AdminResult<Described> {
-        let described = node.erasure.describe(limits, archives).await;
-        if self.needs_all_nodes && !described.silent.is_empty() {
-            return Err(silent(&described.silent));
-        }
-        Ok(described)
-    }
 }

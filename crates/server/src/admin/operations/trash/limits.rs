@@ -34,7 +34,7 @@ impl Kind for Limits {
             return Ok(Vec::new());
         }
 
-        let described = selection.measure(node, true, &[]).await?;
+        let described = node.erasure.describe(true, &[]).await;
         let lines = described.overdue.values().filter(|overdue| is_wanted(&overdue.limit)).filter_map(|one| line(node, one));
         Ok(lines.map(|line| TrashLine { silent_nodes: described.silent.clone(), ..line }).collect())
     }

@@ -54,7 +54,7 @@ impl Kind for Rooms {
             return Ok(lines);
         }
 
-        let described = selection.measure(node, false, &archives).await?;
+        let described = node.erasure.describe(false, &archives).await;
         let with_archives = lines.iter_mut().zip(&trashed).filter(|(_, trashed)| trashed.archive().is_some());
         for ((line, _), bytes) in with_archives.zip(described.archive_bytes) {
             line.bytes = bytes;
