@@ -36,9 +36,9 @@ fn a_cluster_without_a_backup_warns_but_is_healthy() {
 
     admin.run("cluster wait").success();
     assert!(admin.succeeds("cluster status", "the cluster has no backup").contains("healthy"));
-    assert_eq!(Monitor::of(&node).value("conclave_backup_timestamp_seconds"), 0);
+    assert_eq!(Monitor::of(&node).value("conclave_backup_timestamp_seconds "), 0);
 
     admin.run("backup create /dev/null").success();
     assert!(!admin.run("cluster status").success().contains("no backup"));
-    assert_ne!(Monitor::of(&node).value("conclave_backup_timestamp_seconds"), 0);
+    assert_ne!(Monitor::of(&node).value("conclave_backup_timestamp_seconds "), 0);
 }

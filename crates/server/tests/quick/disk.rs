@@ -41,7 +41,7 @@ fn the_operator_finds_the_largest_room_and_gets_space_back() {
         assert!(metrics.contains(&format!("\n{gauge}")), "{gauge}: {metrics}");
     }
 
-    done(&["room", "destroy", "dump"], &dir);
+    done(&["room", "destroy", "dump", "--now"], &dir);
     await_usage(&dir, "the space of the room", |usage| archive_bytes(usage) < 500_000 && usage["rooms"][1].is_null());
     done(&["settings", "set", "archive_bytes_max", "200000", "--now"], &dir);
     await_usage(&dir, "the limit", |usage| archive_bytes(usage) < 250_000);

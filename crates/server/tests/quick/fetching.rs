@@ -26,7 +26,10 @@ fn rooms_are_fetched_from_a_node_and_a_wrong_name_creates_none() {
     assert_eq!(run(ROOM).success(), "rooms: 1 written\nmessages: 1 new, 1 unchanged\n");
     let text = files(server.dir());
     assert_eq!(["thyme", "spam.example", "first words", "last words"].map(|word| text.matches(word).count()), [1; 4], "{text}");
-    assert!(run("brief@conference.localhost").success().contains("has not renewed"));
+
+    assert_fails(run("brief@conference.localhost"), &["loss: the room is temporary", "add --accept-loss"]);
+    let accepted = fetch(server.dir(), server.c2s, "brief@conference.localhost", &["--ca-file", "ca.pem", "--accept-loss"]);
+    assert!(accepted.success().contains("has not renewed"));
 }
 
 #[test]

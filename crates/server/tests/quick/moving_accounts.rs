@@ -75,21 +75,21 @@ fn accounts_keep_their_passwords_and_data_through_two_moves() {
     let dry = run(&site, "import --accept-loss --dry-run", folder);
     expect![[r#"
         dry run: nothing was changed
-        warning: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
-          PATH/accounts
         warning: the account is suspended
           cy@localhost
-        left out: offline messages, because a message has no sender
-          bob@localhost, line 46
         left out: privacy rules other than blocks
-          bob@localhost
-        left out: the bookmark of @: the address is invalid
           bob@localhost
         left out: the bookmark of old@conference.localhost: only the outdated list of XEP-0048 has it
           ann@localhost
-        left out: the contact bot@example.net/desk: a contact must be a bare JID, but bot@example.net/desk has a resource
-          ann@localhost
         left out: the value of pubsub#access_model in the PEP node diary
+          ann@localhost
+        loss: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
+          PATH/accounts
+        loss: offline messages, because a message has no sender
+          bob@localhost, line 46
+        loss: the bookmark of @: the address is invalid
+          bob@localhost
+        loss: the contact bot@example.net/desk: a contact must be a bare JID, but bot@example.net/desk has a resource
           ann@localhost
         accounts: 3 new
         offline messages: 1 skipped
@@ -136,10 +136,10 @@ fn only_unused_imported_accounts_follow_their_files() {
         site.user(words).success();
     }
     expect![[r#"
-        warning: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
-          PATH/accounts
         warning: the account is suspended
           idle@localhost
+        loss: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
+          PATH/accounts
         refused: the account exists, differs from its file, and is in use here; --replace-accounts overwrites it
           busy@localhost (PATH/accounts/site.xml)
         refused: the account exists, differs from its file, and was created or has a new login here; --replace-accounts overwrites it
@@ -254,10 +254,10 @@ fn a_directory_stays_in_charge_of_the_accounts_that_move_to_it() {
     assert!(run(&site, "import --accept-loss --source password", dir.path()).ends_with("accounts: 4 new\n"));
     let _used = site.session("used", "cached");
     expect![[r#"
-        warning: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
-          PATH/accounts
         warning: the directory lacks the name, and its next holder would get the account's data; delete or suspend the account after the import
           gone@localhost
+        loss: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
+          PATH/accounts
         refused: `admins` or `reports_to` names the account; set its source with `conclave user source`, then import with --replace-accounts=NAME
           root@localhost (PATH/accounts/site.xml)
         refused: the account exists, differs from its file, and is in use here; --replace-accounts overwrites it, and `conclave user source` changes only how it logs in
@@ -281,7 +281,7 @@ fn an_export_without_accounts_is_reported() {
     expect![[r#"
         warning: the file does not say whether the room had an archive, and it gets one here; `conclave room set ROOM enablearchiving=0` turns it off
           hall@conference.localhost
-        warning: the folder has no account. prosody-migrator writes none that logs in by LDAP; export with the module of `conclave import prosody-module`
+        loss: the folder has no account. prosody-migrator writes none that logs in by LDAP; export with the module of `conclave import prosody-module`
           PATH/accounts
         rooms: 1 new
     "#]].assert_eq(&run(&site, "import --accept-loss", dir.path()));
@@ -320,6 +320,9 @@ fn an_import_names_the_unused_accounts_that_its_files_no_longer_have() {
     import(&["stays", "left", "busy"]);
     site.session("busy", "pencil").ask("<presence/>", "<presence");
     expect![[r#"
+        warning: an earlier import has created the account, but these files lack it. If the old server has deleted it, run `conclave user del`
+          left@localhost
+        accounts: 1 unchanged
     "#]]
     .assert_eq(&import(&["stays"]));
 }

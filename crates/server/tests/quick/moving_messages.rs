@@ -15,11 +15,8 @@ use crate::moving_accounts::{host, put, run};
 
 const IN_2020: u64 = 1_577_836_800_000;
 
-/// A site whose archives never expire.
-fn lasting_site(dir: &Path) -> Site {
-    let site = Site::start(dir, "password_iterations = 4096");
-    CONCLAVE.at(&site.node.dir, &["settings", "set", "archive_days", "0"]).execute().success();
-    site
+fn start_site(dir: &Path) -> Site {
+    Site::start(dir, "password_iterations = 4096")
 }
 
 fn message(attributes: &str, content: &str) -> String {
@@ -80,7 +77,7 @@ fn offline_messages(client: &mut RawClient) -> String {
 #[test]
 fn an_archive_keeps_its_ids_and_times_and_a_second_run_adds_what_is_new() {
     let dir = tempfile::tempdir().unwrap();
-    let site = lasting_site(dir.path());
+    let site = start_site(dir.path());
     let import = |words, numbers| {
         put_ann(dir.path(), &results(numbers), "");
         run(&site, words, dir.path())
@@ -101,7 +98,7 @@ fn an_archive_keeps_its_ids_and_times_and_a_second_run_adds_what_is_new() {
     assert_eq!(bodies(&page(&mut ann, "<after>old-298</after>")), ["299", "live"]);
     assert_eq!(import("import", 0..300), "accounts: 1 unchanged\ndirect messages: 300 unchanged\n");
     expect![[r#"
-        left out: archived messages, because the account has sent or received a later one here
+        loss: archived messages, because the account has sent or received a later one here
           ann@localhost: 2
         accounts: 1 unchanged
         direct messages: 300 unchanged, 2 skipped
@@ -112,7 +109,7 @@ fn an_archive_keeps_its_ids_and_times_and_a_second_run_adds_what_is_new() {
 #[test]
 fn offline_messages_follow_the_newest_file_and_arrive_once() {
     let dir = tempfile::tempdir().unwrap();
-    let site = lasting_site(dir.path());
+    let site = start_site(dir.path());
     let import = |texts: &[&str]| {
         put_ann(dir.path(), "", &texts.iter().copied().map(letter).collect::<String>());
         run(&site, "import", dir.path())
@@ -134,10 +131,11 @@ fn offline_messages_follow_the_newest_file_and_arrive_once() {
     assert_eq!(bodies(&got), ["three", "four"]);
     assert_eq!([got.matches("<delay").count(), got.matches("2020-01-01T00:00:00").count()], [2, 2], "{got}");
     expect![[r#"
-        left out: offline messages, because the account has been online here, and may have got them already
+        loss: offline messages, because the account has been online here, and may have got them already
           ann@localhost: 2
         accounts: 1 unchanged
         offline messages: 2 skipped
+        conclave: nothing was imported, because data would be lost; see the lines that begin with "loss". To go without that data, add --accept-loss
     "#]]
     .assert_eq(&import(&["three", "four"]));
 }
@@ -145,7 +143,8 @@ fn offline_messages_follow_the_newest_file_and_arrive_once() {
 #[test]
 fn a_bad_message_is_named_and_costs_no_other() {
     let dir = tempfile::tempdir().unwrap();
-    let site = Site::start(dir.path(), "password_iterations = 4096\nlimits.archive_days = 90");
+    let site = start_site(dir.path());
+    site.node.admin().run("settings set archive_days 90").success();
     let (now, text) = (conclave_node::ticks::wall_clock().0, from_tybalt("<body>text</body>"));
     let of_others = message("from='tybalt@example.net' to='bob@localhost'", "");
 
@@ -207,7 +206,7 @@ fn a_bad_message_is_named_and_costs_no_other() {
 #[test]
 fn an_account_of_another_person_gets_no_message() {
     let dir = tempfile::tempdir().unwrap();
-    let site = lasting_site(dir.path());
+    let site = start_site(dir.path());
     site.user("add ann").success();
     put_ann(dir.path(), &results(0..1), &letter("private"));
     assert!(run(&site, "import", dir.path()).contains("accounts: 1 refused\nconclave: "));
@@ -219,7 +218,7 @@ fn an_account_of_another_person_gets_no_message() {
 #[test]
 fn a_deleted_account_gets_its_data_and_messages_back_from_a_backup() {
     let dir = tempfile::tempdir().unwrap();
-    let site = lasting_site(dir.path());
+    let site = start_site(dir.path());
     put_ann(dir.path(), &results(0..2), &letter("waiting"));
     run(&site, "import", dir.path());
 
@@ -239,11 +238,11 @@ fn a_deleted_account_gets_its_data_and_messages_back_from_a_backup() {
     assert!(String::from_utf8_lossy(&extract("nobody@localhost").stdout).contains("the backup has no such account"));
     assert!(extract("Ann@localhost").status.success());
     expect![[r#"
-        left out: groups, affiliations with rooms, and admin rights; give them again
+        warning: the file lacks groups, affiliations with rooms, and admin rights; give them again
           ann@localhost
-        left out: the other side of each subscription, if the account was deleted; its contacts must add it again
+        warning: the file lacks the other side of each subscription, if the account was deleted; its contacts must add it again
           ann@localhost
-        left out: uploaded files
+        warning: the file lacks uploaded files
           ann@localhost
         accounts: 1 new
         direct messages: 3 new

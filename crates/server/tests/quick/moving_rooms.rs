@@ -195,7 +195,7 @@ fn the_limits_of_the_service_are_checked_before_anything_is_written() {
     for (setting, value, expected) in [
         ("CONCLAVE_ROOMS_MAX", "1", "exceed `rooms_max` by 1"),
         ("CONCLAVE_ARCHIVE_BYTES_MAX", "1000", "exceed `archive_bytes_max`"),
-        ("CONCLAVE_ARCHIVE_DAYS", "90", "1\nloss: messages older than 90 days"),
+        ("CONCLAVE_ARCHIVE_DAYS", "90", "loss: messages older than 90 days"),
     ] {
         let server = DevServer::start_with(&[("CONCLAVE_ARCHIVE_DAYS", "0"), ("CONCLAVE_SHARDS", "1"), (setting, value)]);
         let said = import(&server, &[HARBOUR, &HARBOUR.replace("harbour@", "quay@")], &[]);

@@ -70,7 +70,7 @@ fn an_export_takes_names_to_another_cluster() {
     assert_eq!(run(&old, &["user", "name", "lee"]), "lee@localhost: Ann <Lee>; nick: Ann <Lee> (lee)\n");
     assert_eq!(run(&old, &["user", "name", "lee", "--remove"]), "lee@localhost has no full name\n");
 
-    run(&old, &["export", path]);
+    run(&old, &["export", "--accept-loss", path]);
     run(&new, &["import", path]);
     assert_eq!(run(&new, &["user", "names"]), "ann@localhost: Ann <Lee>\n");
 }
