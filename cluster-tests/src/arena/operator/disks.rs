@@ -56,14 +56,15 @@ fn files_in(dir: &Path) -> Vec<PathBuf> {
     fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
 
+/// The file itself, or all files below a directory.
+pub(super) fn files_below(path: &Path) -> Vec<PathBuf> {
+    if path.is_dir() { files_in(path).iter().flat_map(|below| files_below(below)).collect() } else { vec![path.to_owned()] }
+}
+
 /// The intact items in a file, or in all files below a directory.
 pub(super) fn ids_below(path: &Path) -> BTreeSet<ItemId> {
-    if path.is_dir() {
-        return files_in(path).iter().flat_map(|below| ids_below(below)).collect();
-    }
-
-    // A running node may have deleted the file meanwhile.
-    ids_in(fs::read(path).unwrap_or_default())
+    // A running node may have deleted a file meanwhile.
+    files_below(path).iter().flat_map(|file| ids_in(fs::read(file).unwrap_or_default())).collect()
 }
 
 pub(super) fn ids_in(bytes: impl AsRef<[u8]>) -> BTreeSet<ItemId> {

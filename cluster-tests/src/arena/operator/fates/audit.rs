@@ -1,27 +1,23 @@
 //! Searches the disks, and ends a run: it takes back all that can be taken back, and then looks for erased items everywhere.
 
-use std::path::Path;
 use std::time::Duration;
 
 use conclave_node::membership::raft_dir;
 use conclave_node::storage::{archives, files};
 
-use super::model::{DAY_HOURS, Expected, Source};
+use super::model::{DAY_HOURS, Source};
 use super::steps::HolderKind;
 use super::verdicts::{Breach, breaches};
 use crate::arena::operator::Finding;
 use crate::arena::operator::console::poll;
-use crate::arena::operator::disks::{ids_below, ids_in};
+use crate::arena::operator::disks::{files_below, ids_below, ids_in};
 use crate::arena::operator::site::Site;
 
 /// The log keeps an entry for two days at most.
 const LOG_HOURS: u64 = 2 * DAY_HOURS + 1;
 
-/// A node that has skipped those days may need one start to write a checkpoint, one to purge, and one to close its segment.
-const LOG_ROUNDS_MAX: u32 = 3;
-
-/// The time that a node gets for that after each start.
-const PURGE_MAX: Duration = Duration::from_secs(4);
+/// After those days, a node writes a checkpoint within ten seconds. Then it purges its log, and replaces the log's files.
+const PURGE_MAX: Duration = Duration::from_secs(40);
 
 /// Below the directory of Raft.
 const LOG_DIR: &str = "log";
@@ -64,43 +60,40 @@ impl Site {
     fn check_whole_directories(&mut self) -> Result<(), Finding> {
         // What is erased only during the next days may still be in the log after them.
         let expected = self.fates.model.expected_in(Source::Disk);
-        self.age_logs(&expected)?;
+        self.age_logs()?;
 
         let nodes = self.arena.node_dirs();
         nodes.keys().try_for_each(|node| self.kill(*node))?;
 
-        let mut found = Vec::new();
         for (node, dir) in nodes {
             self.run_at(node, "disk", &["--compact"])?.demand()?;
-            found.extend(self.remnants(&expected, &dir, &format!("the compacted directory of node {node}")));
+
+            for file in files_below(&dir) {
+                let place = format!("{} of the compacted node {node}", file.strip_prefix(&dir).unwrap_or(&file).display());
+                let found = breaches(Source::Disk, &place, &expected, &ids_below(&file));
+                self.report_breaches(Source::Disk, &self.unreported(Source::Disk, found));
+            }
         }
-        self.report_breaches(Source::Disk, &found);
         Ok(())
     }
 
-    /// Lets days pass until the logs lack the erased items, or should lack them.
-    fn age_logs(&mut self, expected: &[Expected]) -> Result<(), Finding> {
-        let check_logs = |site: &Site| {
-            site.arena.node_dirs().into_iter().try_for_each(|(node, dir)| {
-                let is_purged = site.remnants(expected, &raft_dir(&dir).join(LOG_DIR), "the log").is_empty();
-                if is_purged { Ok(()) } else { Err(format!("the log of node {node} has erased items")) }
-            })
-        };
+    /// Lets two days pass, and waits for the new files of the logs. They also show that the checkpoints have all erasures.
+    fn age_logs(&mut self) -> Result<(), Finding> {
+        let dirs = self.arena.node_dirs().into_values();
+        let old = Vec::from_iter(dirs.flat_map(|dir| files_below(&raft_dir(&dir).join(LOG_DIR))));
 
-        let mut outcome = check_logs(self);
-        for _ in 0..LOG_ROUNDS_MAX {
-            let Err(why) = outcome else { break };
+        self.age(LOG_HOURS)?;
+        self.check_fates()?;
+
+        let replaced = poll(PURGE_MAX, "the logs' new files", || {
+            old.iter().find(|file| file.exists()).map_or(Ok(()), |file| Err(format!("{} is still there", file.display())))
+        });
+
+        // Only an erased item in such a file is a finding.
+        if let Err(why) = replaced {
             self.note(&why);
-
-            self.age(LOG_HOURS)?;
-            self.check_fates()?;
-            outcome = poll(PURGE_MAX, "the purge", || check_logs(self));
         }
         Ok(())
-    }
-
-    fn remnants(&self, expected: &[Expected], path: &Path, place: &str) -> Vec<Breach> {
-        self.unreported(Source::Disk, breaches(Source::Disk, place, expected, &ids_below(path)))
     }
 
     fn search_nodes(&self, part: &str) -> Vec<Breach> {
