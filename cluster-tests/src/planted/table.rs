@@ -143,6 +143,11 @@ pub const PLANTED: &[Planted] = &[
         ],
     },
     Planted {
+        name: "direct-retraction-unwiped",
+        what: "A retracted direct message stays in both archives, and is still delivered.",
+        proofs: &[Proof::Test { promise: "I34", command: "--test quick a_retraction_wipes_both_archives" }],
+    },
+    Planted {
         name: "duplicate-check-off",
         what: "A retried request is decided again, although it is in the log.",
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 4, "I4"), judged(Whispers, 0, "I4")],
@@ -287,11 +292,6 @@ pub const PLANTED: &[Planted] = &[
         name: "hidden-history-trimmed",
         what: "The home trims the history of a room as soon as it is hidden.",
         proofs: &[Proof::Test { promise: "I38", command: "--test quick a_hidden_history_waits" }],
-    },
-    Planted {
-        name: "hidden-offline-dropped",
-        what: "A login drops the offline messages that are only hidden.",
-        proofs: &[Proof::Test { promise: "I38", command: "--test slow a_hidden_offline_message" }],
     },
     Planted {
         name: "hidden-segments-deleted",
@@ -558,6 +558,11 @@ pub const PLANTED: &[Planted] = &[
         name: "unavailable-unsent",
         what: "Contacts are not told when a session ends without an unavailable presence.",
         proofs: &[Proof::Test { promise: "I27", command: "--test quick a_dead_nodes_sessions" }],
+    },
+    Planted {
+        name: "undelivered-expires",
+        what: "An undelivered direct message expires with the archive.",
+        proofs: &[Proof::Test { promise: "I34", command: "--test quick an_undelivered_message_outlasts" }],
     },
     Planted {
         name: "unfit-files-uncounted",

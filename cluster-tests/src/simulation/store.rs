@@ -49,6 +49,12 @@ impl Store {
                 Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => {
                     self.account_archives.entry(archive).or_default().push(*message)
                 }
+                Archived::WipedOfAccount { tombstone, .. } => {
+                    let mut messages = self.account_archives.get_mut(&archive).into_iter().flatten();
+                    if let Some(message) = messages.find(|message| message.index == tombstone.index) {
+                        *message = *tombstone;
+                    }
+                }
                 Archived::Event(_) => {}
                 Archived::Ended { .. } => {
                     self.archives.retain(|id, _| !both_archives(archive).contains(id));

@@ -15,6 +15,7 @@ use crate::features::pep::{Item, NodeConfig};
 use crate::features::push::{self, PhoneRooms, PushRegistration, PushTarget};
 use crate::features::roster::Contact;
 use crate::features::teams::BookmarkOrigin;
+use crate::features::wipes::{DueWipe, WipeKey};
 use crate::lazy_roster::LazyRoster;
 use crate::shared_map::SharedMap;
 
@@ -59,6 +60,8 @@ pub struct AccountData {
     pub tracked_since: Option<u64>,
     /// The log index of the last Bind2 login. Its client fetches all earlier messages from the archive.
     pub synced: Option<u64>,
+    /// The wipes that the home has yet to carry out. Since feature level 22.
+    pub wipes: SharedMap<WipeKey, DueWipe>,
     /// The last unavailable presence.
     pub last_activity: Option<LastActivity>,
 }
@@ -93,6 +96,8 @@ pub enum DataChange {
     /// Since feature level 15.
     TrackedSince(Option<u64>),
     Synced(Option<u64>),
+    /// Since feature level 22.
+    Wipe(WipeKey, Option<DueWipe>),
     LastActivity(Option<LastActivity>),
 }
 
@@ -127,6 +132,7 @@ impl AccountData {
             DataChange::Pending(index, pending) => self.pending.set(&index, pending),
             DataChange::TrackedSince(index) => self.tracked_since = index,
             DataChange::Synced(index) => self.synced = index,
+            DataChange::Wipe(key, due) => self.wipes.set(&key, due),
             DataChange::LastActivity(activity) => self.last_activity = activity,
         }
     }
@@ -155,6 +161,7 @@ impl AccountData {
             pending,
             tracked_since,
             synced,
+            wipes,
             last_activity,
         } = target;
         let mut all = Vec::from_iter(changed(&self.vcard, vcard).map(DataChange::VCard));
@@ -178,6 +185,7 @@ impl AccountData {
         all.extend(self.pending.changes_to(pending).map(|(index, pending)| DataChange::Pending(index, pending)));
         all.extend(changed(&self.tracked_since, tracked_since).map(DataChange::TrackedSince));
         all.extend(changed(&self.synced, synced).map(DataChange::Synced));
+        all.extend(self.wipes.changes_to(wipes).map(|(key, due)| DataChange::Wipe(key, due)));
         all.extend(changed(&self.last_activity, last_activity).map(DataChange::LastActivity));
         all
     }

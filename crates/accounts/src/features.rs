@@ -31,6 +31,7 @@ pub(crate) mod spellings;
 pub mod subscription;
 pub mod teams;
 pub mod vcard;
+pub mod wipes;
 
 use conclave_xmpp::{Condition, Element, Jid, Session, StanzaError, ns};
 

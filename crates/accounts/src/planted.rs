@@ -15,6 +15,8 @@ switch::bugs! {
         BookmarksShared = "bookmarks-shared",
         /// Planted bug: a session that moves to another node or incarnation loses its carbons.
         CarbonsForgotten = "carbons-forgotten",
+        /// Planted bug: a retracted direct message stays in both archives, and is still delivered.
+        DirectRetractionUnwiped = "direct-retraction-unwiped",
         /// Planted bug: a FAST token stays valid after its client has invalidated it.
         FastInvalidationLost = "fast-invalidation-lost",
         /// Planted bug: FAST tokens outlive a password change.

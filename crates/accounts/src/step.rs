@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use conclave_xmpp::archive::AccountMessage;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, StanzaName};
 
 use crate::features::import::archive::ImportedMessage;
@@ -51,6 +52,8 @@ pub enum AccountStep {
     Message(Box<FiledMessage>),
     /// Archives a message of another server. An entry with this step has no other message. Since feature level 21.
     Import(BareJid, Box<ImportedMessage>),
+    /// Wipes a message of an account's archive, and puts this tombstone in its place. Since feature level 22.
+    Wipe(Box<AccountMessage>),
     /// Changes an account's pending messages. Since feature level 15.
     Pending(BareJid, PendingChange),
     /// Puts an envelope for this shard into the outbox.
@@ -124,6 +127,10 @@ impl AccountStep {
                 AccountStep::State(.., state) => state.bytes(),
                 AccountStep::Seat(session, change) => session.jid.as_str().len() + change.bytes(),
                 AccountStep::Pending(account, _) => account.as_str().len(),
+                AccountStep::Wipe(tombstone) => {
+                    let addresses = [tombstone.account.as_str(), tombstone.from.as_str(), tombstone.to.as_str()];
+                    addresses.map(str::len).iter().sum::<usize>() + tombstone.stanza_id.len() + tombstone.stanza.rest.len()
+                }
                 AccountStep::Data(_, DataChange::Push((service, node), Some(push))) => {
                     service.as_str().len() + node.len() + push.options.as_str().len()
                 }
@@ -161,7 +168,7 @@ impl BoundSessions {
             AccountStep::Post(shard, envelope) => self.outbox.post(*shard, envelope.clone()),
             AccountStep::Heard(shard, number) => self.outbox.note_heard(*shard, *number),
             AccountStep::Delivered(shard, number) => self.outbox.note_delivered(*shard, *number),
-            AccountStep::Value(..) | AccountStep::Send(..) => {}
+            AccountStep::Value(..) | AccountStep::Send(..) | AccountStep::Wipe(_) => {}
         }
         Vec::new()
     }

@@ -36,8 +36,8 @@ switch::bugs! {
         HiddenFilesEnded = "hidden-files-ended",
         /// Planted bug: the home trims the history of a room as soon as it is hidden.
         HiddenHistoryTrimmed = "hidden-history-trimmed",
-        /// Planted bug: a login drops the offline messages that are only hidden.
-        HiddenOfflineDropped = "hidden-offline-dropped",
+        /// Planted bug: an undelivered direct message expires with the archive.
+        UndeliveredExpires = "undelivered-expires",
         /// Planted bug: the end of a tombstone erases the archive that it kept.
         KeptArchiveErased = "kept-archive-erased",
         /// Planted bug: a cluster from before the trash has none after its upgrade.

@@ -8,8 +8,9 @@ use std::fmt;
 use conclave_xmpp::archive::{AccountMessage, MessageSource, Retention, Wanted};
 use conclave_xmpp::delay::delay;
 use conclave_xmpp::ns::PIE;
-use conclave_xmpp::{BareJid, Element, Encoded, Jid, StanzaName, Timestamp, ns};
+use conclave_xmpp::{BareJid, Element, Encoded, Jid, Timestamp, ns};
 
+use super::messages::stored_message;
 use super::pending::Fallback;
 use super::pep::{self, NodeConfig};
 use super::reports::listing::ReportCursor;
@@ -110,8 +111,7 @@ impl ExportPage {
             if let Fallback::Wait { serial, to, time } = &unarchived.fallback
                 && let Some(stored) = payloads.value(*serial)
             {
-                let stanza = Encoded { name: StanzaName::Message, rest: stored.as_str().to_owned().into() };
-                write_offline(new_line(&mut xml), &stanza, to, *time);
+                write_offline(new_line(&mut xml), &stored_message(&stored), to, *time);
             }
         }
 

@@ -1,7 +1,10 @@
 //! Direct messages: which sessions get them (RFC 6121 §8.5), which get a carbon, and which the archive takes.
 
 use conclave_xmpp::archive::AccountMessage;
-use conclave_xmpp::{BareJid, Element, Encoded, Feature, Jid, Message, MessageKind, Session, StanzaError, Timestamp, ns};
+use conclave_xmpp::{
+    BareJid, Element, Encoded, Feature, Fragment, Jid, Message, MessageKind, Session, Stanza, StanzaError, StanzaName, Timestamp,
+    ns,
+};
 
 use super::pending::Tracking;
 use super::{archive, carbons};
@@ -55,6 +58,8 @@ pub(crate) fn file_sent(
 ) -> Result<(), StanzaError> {
     check_disk(decision, message)?;
     let account = from.to_bare();
+    decision.note_retraction(&account, from, to, message)?;
+
     let is_archived = archive::is_storable(message) && decision.data(&account).archives(to);
     let carbons = decision.sessions(&account, |bound| carbons::goes_to(bound, from, message));
     if is_archived || !carbons.is_empty() {
@@ -76,6 +81,8 @@ pub(crate) fn file_received(
 ) -> Result<(), StanzaError> {
     check_disk(decision, message)?;
     let account = to.to_bare();
+    decision.note_retraction(&account, from, to, message)?;
+
     let has =
         |which: &dyn Fn(&BoundSession) -> bool| decision.state.of(&account).any(|bound| which(bound) && !bound.is_orphaned());
     let is_for_session = has(&|bound| bound.session.jid == *to);
@@ -164,6 +171,19 @@ pub(crate) fn with_stanza_id(record: &AccountMessage) -> Encoded {
     record
         .stanza
         .with_child(&Element::new("stanza-id", ns::STANZA_ID).with("by", record.account.as_str()).with("id", &record.stanza_id))
+}
+
+/// The message in a value of the state store.
+pub(crate) fn stored_message(value: &Fragment) -> Encoded {
+    Encoded { name: StanzaName::Message, rest: value.as_str().to_owned().into() }
+}
+
+/// Parses a message that was sent to `to`.
+pub(crate) fn parse(stanza: &Encoded, to: &Jid) -> Option<Message> {
+    match Stanza::from_text(&stanza.for_receiver(to.as_str())) {
+        Ok(Stanza::Message(message)) => Some(message),
+        _ => None,
+    }
 }
 
 impl FiledMessage {

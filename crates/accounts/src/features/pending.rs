@@ -7,6 +7,7 @@
 //! Replicas run the code of this file, so changing what it does needs a feature level.
 
 mod offline_page;
+mod rescue;
 pub(super) mod rules;
 
 use std::ops::RangeInclusive;
@@ -212,6 +213,11 @@ impl AccountData {
         self.limit_ranges();
     }
 
+    /// Whether the message of the entry at `index` waits in the state store.
+    pub(super) fn waits_unarchived(&self, index: u64) -> bool {
+        self.pending.get(&index).is_some_and(|pending| pending.tracking.value().is_some())
+    }
+
     /// The entry whose range has `index`.
     fn pending_at(&self, index: u64) -> Option<&(u64, Pending)> {
         let entries = self.pending.entries();
@@ -278,6 +284,15 @@ impl BoundSessions {
     pub fn has_offline(&self, account: &BareJid) -> bool {
         self.stored_data(account).is_some_and(|data| !data.offline.entries().is_empty())
             || self.unheld(account).any(|(_, pending)| pending.can_wait())
+    }
+
+    /// Whether offline messages wait for `account` in its archive.
+    pub fn has_archived_offline(&self, account: &BareJid) -> bool {
+        self.offline_ranges(account).next().is_some()
+    }
+
+    fn offline_ranges<'a>(&'a self, account: &BareJid) -> impl Iterator<Item = &'a (u64, Pending)> + use<'a> {
+        self.unheld(account).filter(|(_, pending)| pending.is_archived())
     }
 
     fn pending(&self, account: &BareJid) -> &[(u64, Pending)] {

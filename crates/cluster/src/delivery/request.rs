@@ -9,6 +9,7 @@ use conclave_accounts::features::import::messages::MessageImport;
 use conclave_accounts::features::offline::Untaken;
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::features::remote_rooms::Gap;
+use conclave_accounts::features::wipes::Undelivered;
 use conclave_accounts::files::{FileAction, FileId};
 use conclave_accounts::{AccountIq, Envelope, RemoteStanza, SessionRequest};
 use conclave_muc::{RequestBody, RoomQuery};
@@ -119,6 +120,8 @@ pub enum RequestKind {
     Trash(Box<TrashRequest>),
     /// Stores direct messages from an account's file. Since feature level 21.
     ImportMessages(Box<MessageImport>),
+    /// Wipes the direct messages of a sender that no client has taken. Since feature level 22.
+    PurgeUndelivered(Undelivered),
 }
 
 /// One room of a list of conversations.
@@ -198,6 +201,7 @@ impl RequestKind {
             | RequestKind::Export(..)
             | RequestKind::Import(_)
             | RequestKind::ImportMessages(_)
+            | RequestKind::PurgeUndelivered(_)
             | RequestKind::RemoteSessions(_)
             | RequestKind::Gap(_)
             | RequestKind::Events(_)

@@ -39,7 +39,11 @@ impl EventsInMemory {
             Archived::Event(record) => _ = self.events.insert((record.index, record.part), EventRecord::clone(record)),
             Archived::Kept(message) => _ = self.messages.insert(message.index, message.clone()),
             Archived::Retracted(tombstone) => _ = self.messages.remove(&tombstone.of),
-            Archived::Imported(_) | Archived::OfAccount(_) | Archived::ImportedOfAccount(_) | Archived::Ended { .. } => {}
+            Archived::Imported(_)
+            | Archived::OfAccount(_)
+            | Archived::ImportedOfAccount(_)
+            | Archived::WipedOfAccount { .. }
+            | Archived::Ended { .. } => {}
         }
     }
 }

@@ -19,8 +19,10 @@ mod outbox;
 mod pending_messages;
 mod pushes;
 pub(super) mod queries;
+mod rescues;
 mod traces;
 mod vcards;
+mod wipes;
 
 use std::collections::VecDeque;
 
@@ -40,7 +42,9 @@ use inbox::Confirmation;
 use offline_messages::Fetches;
 use outbox::Sending;
 use pushes::Pushes;
+use rescues::Rescues;
 use traces::TraceSearch;
+use wipes::Wipes;
 
 /// What a home knows about its accounts beyond the log.
 #[derive(Debug, Default)]
@@ -52,6 +56,8 @@ pub(super) struct Accounts {
     confirmations: VecDeque<Confirmation>,
     gathering: Gathering,
     fetches: Fetches,
+    wipes: Wipes,
+    rescues: Rescues,
     /// When to look at the accounts whose pending messages have lost their holders.
     reviews: Deadlines,
     pushes: Pushes,
@@ -92,6 +98,7 @@ impl Accounts {
             self.note_items(home, commit.change);
             self.repairs.note(commit.change);
             self.note_ended_holders(home, commit.change);
+            self.note_marks(home, commit.change);
         }
 
         self.open_gathered(home);
@@ -105,6 +112,7 @@ impl Accounts {
         self.tend_bookkeeping(home, now);
         self.tend_outbox(home);
         self.inherit_timers(home);
+        self.start_wipes(home);
         self.review_pending(home);
         self.tend_pushes(home);
         self.expire_items(home);
@@ -119,6 +127,8 @@ impl Accounts {
         let Accounts {
             sending,
             bookkeeping,
+            wipes,
+            rescues,
             reviews,
             pushes,
             item_expiries,
@@ -138,6 +148,7 @@ impl Accounts {
         if !sending.is_idle() || bookkeeping.has_reports() || !deleted_accounts.is_empty() || timer_scan.is_running() {
             return Some(NEXT_TICK);
         }
-        [reviews.next(), pushes.deadlines.next(), item_expiries.next(), repairs.due].into_iter().flatten().min()
+        let of_messages = [reviews.next(), wipes.next_deadline(), rescues.next_deadline()];
+        of_messages.into_iter().chain([pushes.deadlines.next(), item_expiries.next(), repairs.due]).flatten().min()
     }
 }

@@ -39,6 +39,11 @@ impl Deadlines {
         }
     }
 
+    /// Whether `jid` has a deadline.
+    pub fn contains(&self, jid: &BareJid) -> bool {
+        self.by_jid.contains_key(jid)
+    }
+
     /// The earliest deadline.
     pub fn next(&self) -> Option<ClockTime> {
         self.by_time.first().map(|(end, _)| *end)

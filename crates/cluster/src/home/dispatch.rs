@@ -86,6 +86,7 @@ impl Parts {
             RequestKind::Export(account, page) => self.accounts.query(home, Query::Export(account.clone(), *page), asking),
             RequestKind::Import(request) => self.accounts.import_account(home, request, asking, context),
             RequestKind::ImportMessages(request) => self.accounts.import_messages(home, request, asking, context),
+            RequestKind::PurgeUndelivered(purged) => self.accounts.purge_undelivered(home, purged, asking, context),
             RequestKind::SetVCard(vcard) => {
                 self.accounts.set_vcard(home, &request.session.jid.to_bare(), vcard.clone(), asking, context)
             }

@@ -80,6 +80,12 @@ impl Home {
         self.parts.accounts.expire_files(home, days);
     }
 
+    /// Keeps the offline messages that are about to expire.
+    pub fn rescue_undelivered(&mut self, shard: &Shard, service: &Service, out: &mut Vec<HomeOutput>) {
+        let home = &mut self.shared.context(shard, out);
+        self.parts.accounts.rescue_undelivered(home, service);
+    }
+
     /// Records that the node of `first` has no session from before that incarnation, because its process has stopped since.
     pub fn note_restart(&mut self, first: Incarnation) {
         self.parts.sessions.note_restart(first);

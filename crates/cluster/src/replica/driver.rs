@@ -270,6 +270,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             home.end_forbidden_seats(shard, &self.service, &mut self.decided);
             home.trim_histories(shard, &self.service, at.now, &mut self.decided);
             home.expire_files(shard, self.service.uploads.days, &mut self.decided);
+            home.rescue_undelivered(shard, &self.service, &mut self.decided);
             // The state store grows before it reuses the space of the old records.
             if !at.disk_full {
                 home.pack_lists(shard, at.now, &mut self.decided);

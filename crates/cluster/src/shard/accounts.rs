@@ -43,6 +43,9 @@ impl Shard {
                     let record = imported.record(account, &self.sessions, index, time);
                     applied.archived.extend(record.map(Box::new).map(Archived::ImportedOfAccount));
                 }
+                AccountStep::Wipe(tombstone) => {
+                    applied.archived.push(Archived::WipedOfAccount { index, time, tombstone: tombstone.clone() });
+                }
                 _ => {}
             }
         }
@@ -117,6 +120,7 @@ impl Shard {
             | AccountStep::Heard(..)
             | AccountStep::Delivered(..)
             | AccountStep::Value(..)
+            | AccountStep::Wipe(_)
             | AccountStep::Send(..) => {}
         }
     }

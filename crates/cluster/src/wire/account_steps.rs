@@ -6,6 +6,7 @@ mod pending;
 mod records;
 pub(crate) mod roster;
 mod seats;
+pub(super) mod wipes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -90,6 +91,7 @@ fn encode_step(step: &AccountStep, stanzas: &mut Stanzas) -> proto::Step {
             of(account, To::Message(proto::Filed { from, to, stanza, salt: *salt, waits: *waits, receivers, carbons, tracking }))
         }
         AccountStep::Import(account, imported) => of(account, To::Import(imports::encode_imported(imported))),
+        AccountStep::Wipe(tombstone) => of(&tombstone.account, To::Wipe(wipes::encode_tombstone(tombstone))),
         AccountStep::Pending(account, change) => of(account, To::Pending(pending::encode_change(change))),
         AccountStep::Post(shard, envelope) => with(shard, To::Post(encode_envelope(envelope, stanzas))),
         AccountStep::Heard(shard, number) => with(shard, To::Heard(*number)),
@@ -125,6 +127,7 @@ fn decode_step(step: proto::Step, stanzas: &[Encoded]) -> Decoded<AccountStep> {
             AccountStep::Message(Box::new(FiledMessage { account, from, to, stanza, salt, waits, receivers, carbons, tracking }))
         }
         From::Import(moved) => AccountStep::Import(account(), Box::new(imports::decode_imported(moved))),
+        From::Wipe(tombstone) => AccountStep::Wipe(Box::new(wipes::decode_tombstone(account(), tombstone)?)),
         From::Pending(change) => AccountStep::Pending(account(), pending::decode_change(change)?),
         From::Post(envelope) => AccountStep::Post(shard, decode_envelope(envelope, stanzas)?),
         From::Heard(number) => AccountStep::Heard(shard, number),

@@ -25,6 +25,15 @@ pub enum Archived {
     ImportedOfAccount(Box<AccountMessage>),
     /// A retracted message is wiped from the archive, and a placeholder replaces it.
     Retracted(Tombstone),
+    /// A message is wiped from the archive of an account.
+    WipedOfAccount {
+        /// The log index of the entry that wipes it.
+        index: u64,
+        /// When it is wiped.
+        time: Timestamp,
+        /// Replaces the message. It has that message's log index and stanza id.
+        tombstone: Box<AccountMessage>,
+    },
     /// An event is added to the shard's feed.
     Event(Box<EventRecord>),
     /// The room or account has ceased to exist, and all its archived messages are wiped.
@@ -88,6 +97,7 @@ impl Archived {
             | Archived::Retracted(Tombstone { archive, .. })
             | Archived::Ended { archive, .. } => *archive,
             Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => message.archive,
+            Archived::WipedOfAccount { tombstone, .. } => tombstone.archive,
             Archived::Event(_) => EVENTS_ARCHIVE,
         }
     }
@@ -98,6 +108,7 @@ impl Archived {
             Archived::Kept(ArchivedMessage { index, .. })
             | Archived::Imported(ArchivedMessage { index, .. })
             | Archived::Retracted(Tombstone { index, .. })
+            | Archived::WipedOfAccount { index, .. }
             | Archived::Ended { index, .. } => *index,
             Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => message.index,
             Archived::Event(record) => record.index,
@@ -108,7 +119,7 @@ impl Archived {
     pub fn apply_to(self, messages: &mut Vec<ArchivedMessage>) {
         match self {
             Archived::Kept(kept) | Archived::Imported(kept) => messages.push(kept),
-            Archived::OfAccount(_) | Archived::ImportedOfAccount(_) | Archived::Event(_) => {}
+            Archived::OfAccount(_) | Archived::ImportedOfAccount(_) | Archived::WipedOfAccount { .. } | Archived::Event(_) => {}
             Archived::Retracted(Tombstone { archive, message, .. }) => {
                 let is_meant = |kept: &&mut ArchivedMessage| {
                     room_archive(kept.archive) == archive && kept.message.stanza_id == message.stanza_id

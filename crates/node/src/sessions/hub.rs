@@ -12,6 +12,7 @@ mod signals;
 pub mod team_logins;
 pub mod teams;
 mod trash;
+mod wipes;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -86,6 +86,7 @@ impl ShardHoldings {
                     self.messages.insert(message(encode_of_account(direct)));
                 }
                 Archived::Retracted(tombstone) => self.messages.retain(|message| message.index != tombstone.of),
+                Archived::WipedOfAccount { tombstone, .. } => self.messages.retain(|message| message.index != tombstone.index),
                 Archived::Event(_) => {}
                 Archived::Ended { .. } => self.messages.retain(|message| message.archive != archive),
             }

@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Element, Stanza, Timestamp, ns};
+use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 
 use super::messages::{MovedMessage, direct_message, stamp_of};
 use crate::features::export;
-use crate::features::messages::FiledMessage;
+use crate::features::messages::{FiledMessage, parse};
 use crate::features::pending::rules::{BYTES_MAX, MESSAGES_MAX};
 use crate::features::pending::{Fallback, PendingChange, Quota, Tracking, Unarchived};
 use crate::{AccountStep, Decision};
@@ -92,8 +92,7 @@ impl Decision {
     }
 
     fn waiting(&mut self, account: &BareJid, MovedMessage { time, from, to, stanza }: MovedMessage) -> FiledMessage {
-        let parsed = Stanza::from_text(&stanza.for_receiver(to.as_str()));
-        let is_talk = matches!(parsed, Ok(Stanza::Message(message)) if message.is_talk());
+        let is_talk = parse(&stanza, &to).is_some_and(|message| message.is_talk());
         let unarchived = Unarchived {
             quota: Quota { is_talk, is_of_stranger: self.is_stranger(account, &from) },
             bytes: stanza.rest.len() as u32,

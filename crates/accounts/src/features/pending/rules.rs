@@ -58,12 +58,14 @@ impl Decision {
 
     /// Whether the account has no room for this message outside the archive.
     pub(crate) fn exceeds_quota(&self, filed: &FiledMessage, message: &Message, is_fetched: bool) -> bool {
-        let quota = self.quota(filed, message);
-        let present = self.state.pending(&filed.account).iter().filter_map(|(_, pending)| pending.tracking.unarchived.as_deref());
-        let sizes = present.filter(|other| other.quota == quota).map(|other| other.bytes as usize);
-        let sizes = sizes.chain([filed.stanza.rest.len()]);
+        self.is_quota_full(&filed.account, self.quota(filed, message), filed.stanza.rest.len(), is_fetched || !filed.waits)
+    }
 
-        let is_online = is_fetched || !filed.waits;
+    pub(super) fn is_quota_full(&self, account: &BareJid, quota: Quota, bytes: usize, is_online: bool) -> bool {
+        let present = self.state.pending(account).iter().filter_map(|(_, pending)| pending.tracking.unarchived.as_deref());
+        let sizes = present.filter(|other| other.quota == quota).map(|other| other.bytes as usize);
+        let sizes = sizes.chain([bytes]);
+
         let factor = if is_online { ONLINE_FACTOR } else { 1 };
         sizes.clone().count() > factor * MESSAGES_MAX || sizes.sum::<usize>() > factor * BYTES_MAX
     }

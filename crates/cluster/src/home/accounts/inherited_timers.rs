@@ -16,6 +16,9 @@ impl Accounts {
             if data.next_item_expiry().is_some() {
                 self.schedule_expiry(home, account);
             }
+            if !data.wipes.entries().is_empty() {
+                self.wipes.schedule(account);
+            }
             if !data.pending.entries().is_empty() {
                 self.review_later(home, account, REPEATED_REPORTS_MS);
             }

@@ -11,10 +11,8 @@ use conclave_xmpp::{BareJid, TieBreaker};
 use super::Accounts;
 use super::decisions::BATCH_BYTES;
 use super::queries::{ArchiveJob, ArchiveWanted, ReadJob, Reader};
-use crate::erasure::Cutoffs;
 use crate::home::answers::{Asking, origin};
 use crate::home::context::HomeContext;
-use crate::planted::{self, Bug};
 
 /// The maximum number of accounts that fetch at once. Each can put 1 MiB into the log.
 const RUNNING_MAX: usize = 8;
@@ -57,7 +55,14 @@ impl Accounts {
         }
     }
 
+    /// A retracted message must not be delivered, so the account's wipes go first.
     pub(super) fn fetch_offline(&mut self, home: &mut HomeContext, account: BareJid) {
+        if !self.fetches_after_wipes(home, &account) {
+            self.start_fetch(home, account);
+        }
+    }
+
+    pub(super) fn start_fetch(&mut self, home: &mut HomeContext, account: BareJid) {
         if self.fetches.running.contains_key(&account) || self.fetches.queued.contains(&account) {
             return;
         }
@@ -78,16 +83,14 @@ impl Accounts {
         let data = home.shard.sessions.data(&account);
         let listed = data.offline.entries();
         let now = home.shared.clock.0;
-        let cutoffs = if planted::is(Bug::HiddenOfflineDropped) { Cutoffs::IMMEDIATE } else { home.shared.cutoffs };
-        let kept_since = cutoffs.messages_kept_since();
 
         let wanted = if listed.is_empty() && data.tracked_since.is_some() {
             let is_allowed = self.charges.allows_page(&account, now);
-            is_allowed.then(|| ArchiveWanted::Offline(OfflinePage::of(&home.shard.sessions, &account, kept_since)))
+            is_allowed.then(|| ArchiveWanted::Offline(OfflinePage::of(&home.shard.sessions, &account)))
         } else {
             let bytes = listed.iter().map(|(_, bytes)| u64::from(*bytes)).sum();
             let is_allowed = self.charges.allows_offline(&account, bytes, now);
-            is_allowed.then(|| ArchiveWanted::Indexes { indexes: listed.iter().map(|(index, _)| *index).collect(), kept_since })
+            is_allowed.then(|| ArchiveWanted::Indexes(listed.iter().map(|(index, _)| *index).collect()))
         };
         let Some(wanted) = wanted else { return self.end_fetch(home, &account) };
 
@@ -181,7 +184,7 @@ impl Accounts {
     fn start_next_fetch(&mut self, home: &mut HomeContext, finished: &BareJid) {
         self.fetches.running.remove(finished);
         if let Some(next) = self.fetches.queued.pop_front() {
-            self.fetch_offline(home, next);
+            self.start_fetch(home, next);
         }
     }
 }

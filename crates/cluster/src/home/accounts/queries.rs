@@ -8,11 +8,13 @@ use conclave_accounts::features::direct_chats::DirectChats;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::pending::OfflinePage;
 use conclave_accounts::features::reports::listing::ReportCursor;
+use conclave_accounts::features::wipes::{WipeSearch, WipesFound, is_tombstone};
 use conclave_accounts::{AccountIq, Payloads, QueryOutcome, Serial};
 use conclave_xmpp::archive::{self, AccountMessage, ArchiveRequest, InMemory, MessageSource, Retention};
 use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Jid, Session, Stanza, StanzaError, Timestamp};
 
 use super::Accounts;
+use super::rescues::{LEAD_MS, Rescue};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::home::Job;
 use crate::home::answers::{Asking, direct};
@@ -71,6 +73,9 @@ pub(in crate::home) enum Reader {
     Query(Box<OpenQuery>),
     Offline(BareJid),
     OfflineValues(Box<OfflinePage>),
+    Wipes(BareJid),
+    WipeValues(Box<WipeSearch>),
+    Rescue(Rescue),
 }
 
 /// Something that the home's node must read from its disk.
@@ -105,12 +110,12 @@ pub struct ArchiveJob {
 pub(super) enum ArchiveWanted {
     Page(Box<AccountIq>, ArchiveRequest),
     DirectChats(Box<DirectChats>),
-    /// Offline messages. An expired one from `kept_since` on is left out, so that it stays listed.
-    Indexes {
-        indexes: Vec<u64>,
-        kept_since: Timestamp,
-    },
+    /// The offline messages from before feature level 15.
+    Indexes(Vec<u64>),
     Offline(OfflinePage),
+    /// The offline messages that are about to expire.
+    Expiring(OfflinePage),
+    Wipes(Box<WipeSearch>),
     ExportAfter(u64),
     Reports(ReportCursor),
 }
@@ -126,6 +131,8 @@ pub enum ReadResult {
     Messages(Vec<(u64, Option<AccountMessage>)>),
     /// The archived messages of a page of offline messages.
     Offline(OfflinePage),
+    /// The messages to wipe.
+    Wipes(WipesFound),
     /// Each wanted serial, with its value if the store still has it.
     Values(Vec<(Serial, Option<Fragment>)>),
 }
@@ -155,17 +162,15 @@ impl ArchiveJob {
             ArchiveWanted::DirectChats(asked) => asked.answer(source, retention).map(|list| ReadResult::Page(vec![list])),
             ArchiveWanted::ExportAfter(after) => ExportPage::archive(source, *after, retention).map(ReadResult::Exported),
             ArchiveWanted::Reports(cursor) => cursor.read(source, retention).map(ReadResult::Exported),
-            ArchiveWanted::Offline(page) => page.clone().read(source, retention).map(ReadResult::Offline),
-            ArchiveWanted::Indexes { indexes, kept_since } => {
-                let mut messages = Vec::new();
-                for index in indexes {
-                    match source.at(*index)? {
-                        Some(message) if Some(message.time) >= retention.since => messages.push((*index, Some(message))),
-                        Some(hidden) if hidden.time >= *kept_since => {}
-                        _ => messages.push((*index, None)),
-                    }
-                }
-                Ok(ReadResult::Messages(messages))
+            ArchiveWanted::Offline(page) => page.clone().read(source, Timestamp(u64::MAX)).map(ReadResult::Offline),
+            ArchiveWanted::Expiring(page) => {
+                let until = retention.since.map(|since| since.plus(LEAD_MS)).unwrap_or_default();
+                page.clone().read(source, until).map(ReadResult::Offline)
+            }
+            ArchiveWanted::Wipes(search) => Ok(ReadResult::Wipes(search.run(source))),
+            ArchiveWanted::Indexes(indexes) => {
+                let read = |index: &u64| Ok((*index, source.at(*index)?.filter(|record| !is_tombstone(record))));
+                indexes.iter().map(read).collect::<Result<_, _>>().map(ReadResult::Messages)
             }
         }
     }
@@ -192,6 +197,9 @@ impl Accounts {
             Reader::Query(open) => self.run_query(home, open),
             Reader::Offline(account) => self.read_offline(home, account),
             Reader::OfflineValues(page) => self.complete_page(home, *page),
+            Reader::Wipes(account) => self.read_for_wipes(home, &account),
+            Reader::WipeValues(search) => self.search_archive(home, *search),
+            Reader::Rescue(rescue) => self.read_for_rescue(home, rescue),
         }
     }
 
@@ -226,6 +234,15 @@ impl Accounts {
                 self.deliver_page(home, *page);
             }
             (Reader::OfflineValues(page), _) => self.end_fetch(home, &page.account),
+            (Reader::Wipes(_), Ok(ReadResult::Wipes(found))) => self.log_wipes(home, &found),
+            (Reader::Wipes(account), _) => self.fail_search(home, &account),
+            (Reader::WipeValues(mut search), Ok(ReadResult::Values(values))) => {
+                search.fill_in(values);
+                self.search_archive(home, *search);
+            }
+            (Reader::WipeValues(search), _) => self.fail_search(home, &search.account),
+            (Reader::Rescue(_), Ok(ReadResult::Offline(page))) => self.log_rescue(home, &page),
+            (Reader::Rescue(_), _) => self.end_rescue(home),
             (Reader::Query(open), result) => self.continue_query(home, open, result),
         }
     }

@@ -9,12 +9,13 @@ use conclave_accounts::features::push::PushRegistration;
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::features::teams::{BookmarkOrigin, TeamMark};
+use conclave_accounts::features::wipes::WipeKey;
 use conclave_accounts::{DataChange, FullName, Serial};
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Nick, StanzaName, Timestamp};
 
 use super::proto::record::Value;
 use super::proto::{Kind, Nothing};
-use super::{fast_tokens, imports, jids, pending, proto, texts};
+use super::{fast_tokens, imports, jids, pending, proto, texts, wipes};
 use crate::wire::{Decoded, Undecodable};
 
 /// The position of each value is its number in the stored format.
@@ -71,6 +72,10 @@ pub(super) fn encode_record(change: &DataChange) -> proto::Record {
         }
         DataChange::TrackedSince(index) => single(Kind::TrackedSince, index.map(Value::Number)),
         DataChange::Synced(index) => single(Kind::Synced, index.map(Value::Number)),
+        DataChange::Wipe(key, due) => {
+            let due = due.as_ref().map(wipes::encode_mark).map(Value::DueWipe);
+            proto::Record { index: key.id, ..record(Kind::Wipe, "", &key.conversation.to_string(), due) }
+        }
         DataChange::LastActivity(last) => {
             let last = last.as_ref().map(|last| proto::LastActivity { time_ms: last.time.0, status: last.status.to_string() });
             single(Kind::LastActivity, last.map(Value::LastActivity))
@@ -111,6 +116,10 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
         Kind::Pending => DataChange::Pending(index, value!(Pending).map(pending::decode).transpose()?),
         Kind::TrackedSince => DataChange::TrackedSince(value!(Number)),
         Kind::Synced => DataChange::Synced(value!(Number)),
+        Kind::Wipe => {
+            let key = WipeKey { conversation: name.parse().map_err(Undecodable::garbled)?, id: index };
+            DataChange::Wipe(key, value!(DueWipe).map(wipes::decode_mark).transpose()?)
+        }
         Kind::LastActivity => DataChange::LastActivity(
             value!(LastActivity).map(|last| LastActivity { time: Timestamp(last.time_ms), status: last.status.into() }),
         ),

@@ -55,6 +55,7 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
         RequestKind::File(id, action) => To::File(file_records::encode_request(id, *action)),
         RequestKind::Import(request) => To::ImportAccount(accounts::encode_import(request)),
         RequestKind::ImportMessages(request) => To::ImportMessages(message_imports::encode(request)),
+        RequestKind::PurgeUndelivered(purged) => To::PurgeUndelivered(account_steps::wipes::encode_undelivered(purged)),
         RequestKind::Export(account, page) => To::Export(proto::Export { account: account.to_string(), page: page.to_string() }),
         RequestKind::Remote(remote) => {
             To::Remote(remote.stanza.relayed_from(remote.from.as_str()).for_receiver(remote.to.as_str()).into())
@@ -162,6 +163,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::File(request) => file_records::decode_request(request)?,
         From::ImportAccount(request) => accounts::decode_import(request)?,
         From::ImportMessages(request) => RequestKind::ImportMessages(Box::new(message_imports::decode(request))),
+        From::PurgeUndelivered(purged) => RequestKind::PurgeUndelivered(account_steps::wipes::decode_undelivered(&purged)),
         From::Export(export) => {
             RequestKind::Export(BareJid::from_stored(&export.account), accounts::decode_cursor(&export.page)?)
         }

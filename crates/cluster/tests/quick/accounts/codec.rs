@@ -16,10 +16,12 @@ use conclave_accounts::features::remote_rooms::{
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::features::teams::{BookmarkOrigin, TeamMark};
+use conclave_accounts::features::wipes::{DueWipe, Undelivered, WipeKey, WipeTarget};
 use conclave_accounts::{AccountStep, Content, DataChange, Delivery, Envelope, FullName, Serial, SessionChange, SessionState};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::log::{decode, encode};
+use conclave_xmpp::archive::AccountMessage;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Nick, Session, StanzaName, StanzaWriter, Timestamp};
 
 use super::random::Dice;
@@ -125,6 +127,12 @@ fn record(d: &mut Dice) -> DataChange {
             d.some(|d| Preferences { default, always: d.list(Dice::jid), never: d.list(Dice::jid) }.into()),
         ),
         10 => DataChange::Offline(d.number(), d.some(|d| d.number() as u32)),
+        11 if d.flag() => {
+            let retracted = WipeTarget::Retracted { by: d.some(Dice::text), is_thorough: d.flag() };
+            let purged = WipeTarget::Undelivered(Undelivered { sender: d.bare(), since: time, until: Timestamp(d.number()) });
+            let due = DueWipe { time, target: d.pick([retracted, purged]) };
+            DataChange::Wipe(WipeKey { conversation: d.number(), id: d.number() }, d.flag().then_some(due))
+        }
         11 => DataChange::Synced(d.some(Dice::number)),
         _ => DataChange::LastActivity(d.some(|d| LastActivity { time, status: d.text() })),
     }
@@ -257,6 +265,14 @@ fn step(d: &mut Dice, stanzas: &[Encoded; 3]) -> AccountStep {
             FiledMessage { account, from, to, stanza, salt, waits: flag, receivers, carbons, tracking: d.some(tracking) }.into(),
         ),
         11 => AccountStep::Pending(account, pending_change(d)),
+        13 if flag => {
+            let [archive, index, time] = [d.number(), d.number(), d.number()];
+            let stanza = d.stanza(StanzaName::Message);
+            let stanza_id = d.number().to_string();
+            AccountStep::Wipe(
+                AccountMessage { account, archive, index, time: Timestamp(time), stanza_id, from, to, stanza }.into(),
+            )
+        }
         13 => {
             let message = MovedMessage { time: Timestamp(d.number()), from, to, stanza: d.stanza(StanzaName::Message) };
             AccountStep::Import(account, ImportedMessage { id: d.text(), message }.into())

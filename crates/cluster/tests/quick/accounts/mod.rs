@@ -33,4 +33,5 @@ mod team_bookmarks;
 mod team_contacts;
 mod team_limits;
 mod team_names;
+mod wipes;
 mod world;

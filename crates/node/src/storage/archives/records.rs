@@ -3,7 +3,9 @@
 use std::ops::RangeInclusive;
 
 use conclave_archive::{NOBODY, Record, imported_part};
-use conclave_cluster::wire::archive::{decode, encode, encode_imported_of_account, encode_of_account};
+use conclave_cluster::wire::archive::{
+    AccountRecord, decode, decode_of_account, encode, encode_imported_of_account, encode_of_account,
+};
 use conclave_cluster::wire::events::encode_event;
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone, room_archive};
 use conclave_muc::events::EVENTS_ARCHIVE;
@@ -21,6 +23,9 @@ const _: () = assert!(EVENTS_ARCHIVE < WIPES, "repeating the wipes must not read
 pub(super) fn tombstones_of(index: u64) -> u64 {
     WIPES | index
 }
+
+/// The `Record::kind` of a tombstone in the archive of an account.
+const OF_ACCOUNT: u8 = 1;
 
 /// The `Record::owner` value of the records that mark the end of a room.
 const ENDINGS: u64 = u64::MAX;
@@ -56,6 +61,10 @@ fn record_of(change: &Archived) -> Record {
             let body = encode(&ArchivedMessage { archive: *archive, index: *of, message: message.clone(), sender: None });
             Record { time_ms: message.time.0, owner: tombstones_of(*of), body, ..wipe }
         }
+        Archived::WipedOfAccount { time, tombstone, .. } => {
+            let body = encode_imported_of_account(tombstone);
+            Record { time_ms: time.0, owner: tombstones_of(tombstone.index), kind: OF_ACCOUNT, body, ..wipe }
+        }
         Archived::Event(record) => Record {
             index: record.index,
             time_ms: record.time.0,
@@ -90,6 +99,8 @@ pub(super) fn stanza_id(record: &Record) -> String {
 pub(crate) enum Wipe {
     /// A message was retracted. The value has that message's archive and log index, and the tombstone that replaces its content.
     Message(ArchivedMessage),
+    /// The message at the log index `of` was wiped from the archive of an account.
+    OfAccount { archive: u64, of: u64, tombstone: AccountRecord },
     /// Wipes the messages of the archive with the id `archive`, because its room has ended at log index `index`.
     Room { archive: u64, index: u64 },
 }
@@ -100,6 +111,10 @@ impl Wipe {
     pub fn of(record: &Record) -> Option<Wipe> {
         match record.owner {
             ENDINGS => Some(Wipe::Room { archive: record.id_hash, index: record.index }),
+            WIPES.. if record.kind == OF_ACCOUNT => {
+                let tombstone = decode_of_account(&record.body).ok()?;
+                Some(Wipe::OfAccount { archive: record.id_hash, of: record.owner - WIPES, tombstone })
+            }
             // Decode with an empty room JID: the record does not store the JID, and a wipe does not need it.
             WIPES.. => {
                 decode(&record.body, &BareJid::from_stored(""), record.id_hash, record.owner - WIPES).ok().map(Wipe::Message)
@@ -115,6 +130,7 @@ impl Wipe {
                 (room_archive(record.owner), record.index) == (kept.archive, kept.index)
                     && kept.message.stanza_id == stanza_id(record)
             }
+            Wipe::OfAccount { archive, of, .. } => (record.owner, record.index) == (*archive, *of),
             Wipe::Room { archive, .. } if TOMBSTONES.contains(&record.owner) => record.id_hash == *archive,
             Wipe::Room { archive, .. } => room_archive(record.owner) == *archive,
         }

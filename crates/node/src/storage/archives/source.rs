@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use conclave_accounts::features::wipes::blank_tombstone;
 use conclave_archive::{ArchiveReader, Damage, Record, RecordPage, RecordQuery, imported_part};
 use conclave_cluster::wire::Undecodable;
 use conclave_cluster::wire::archive::{AccountRecord, CountedMessage, decode, decode_of_account, encode};
@@ -52,7 +53,8 @@ impl Decode for Source<Account<'_>> {
     type Counted = AccountMessage;
 
     fn read(&self, record: &Record) -> Result<AccountMessage, Unreadable> {
-        let AccountRecord { from, to, stanza, imported_id } = decode_of_account(&record.body).map_err(Unreadable::Record)?;
+        let body = if record.body.is_empty() { Ok(self.wiped(record)) } else { decode_of_account(&record.body) };
+        let AccountRecord { from, to, stanza, imported_id } = body.map_err(Unreadable::Record)?;
         Ok(AccountMessage {
             account: self.owner.0.clone(),
             archive: self.archive,
@@ -67,6 +69,23 @@ impl Decode for Source<Account<'_>> {
 
     fn read_to_count(&self, record: Record) -> Result<AccountMessage, Unreadable> {
         self.read(&record)
+    }
+}
+
+impl Source<Account<'_>> {
+    /// The tombstone of a wiped message.
+    fn wiped(&self, record: &Record) -> AccountRecord {
+        if let Some(Wipe::OfAccount { tombstone, .. }) = self.wipe_of(record) {
+            return tombstone;
+        }
+
+        let account = self.owner.0;
+        AccountRecord {
+            from: account.clone().into(),
+            to: account.clone().into(),
+            stanza: blank_tombstone(account),
+            imported_id: None,
+        }
     }
 }
 
@@ -104,10 +123,7 @@ impl Source<Room<'_>> {
             dated: false,
         };
         let empty = ArchivedMessage { archive: self.archive, index: record.index, message: message.into(), sender: None };
-        let (owner, after) = (tombstones_of(record.index), Some((record.index, u32::MAX)));
-        let found =
-            self.reader.page(&RecordQuery { owner, after, max: TOMBSTONES_MAX, ..RecordQuery::default() }).unwrap_or_default();
-        match found.records.iter().filter_map(Wipe::of).find(|wipe| wipe.concerns(record)) {
+        match self.wipe_of(record) {
             Some(Wipe::Message(tombstone)) => empty.replaced_by(&tombstone.message),
             _ => empty,
         }
@@ -115,6 +131,13 @@ impl Source<Room<'_>> {
 }
 
 impl<O> Source<O> {
+    /// The wipe that has erased `record`; `None` if it is unreadable.
+    fn wipe_of(&self, record: &Record) -> Option<Wipe> {
+        let (owner, after) = (tombstones_of(record.index), Some((record.index, u32::MAX)));
+        let found = self.reader.page(&RecordQuery { owner, after, max: TOMBSTONES_MAX, ..RecordQuery::default() }).ok()?;
+        found.records.iter().filter_map(Wipe::of).find(|wipe| wipe.concerns(record))
+    }
+
     fn records(&self, wanted: &Wanted) -> Result<RecordPage, Unreadable> {
         let query = RecordQuery {
             owner: self.archive,

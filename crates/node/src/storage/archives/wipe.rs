@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use conclave_archive::{Archive, OwnerWipe, Record};
+use conclave_archive::{Archive, OwnerWipe, Record, imported_part};
 use conclave_muc::archive::both_archives;
 
 use super::records::{TOMBSTONES, WIPES, Wipe};
@@ -84,6 +84,11 @@ pub(super) fn wipe(
                 for owner in both_archives(kept.archive) {
                     let message = archive.reader().find(owner, kept.index, 0)?;
                     records.extend(message.as_ref().filter(|record| wipe.concerns(record)).map(key_of));
+                }
+            }
+            Wipe::OfAccount { archive: owner, of, tombstone } => {
+                for part in [0].into_iter().chain(tombstone.imported_id.as_deref().map(imported_part)) {
+                    records.extend(archive.reader().find(owner, of, part)?.as_ref().map(key_of));
                 }
             }
             // A room's archive id (`room`) is the log index of its first message, so the range starts there.

@@ -2,6 +2,7 @@
 //! retracted message has no sender. So any node can take the next step, and repeating one is safe.
 
 mod scan;
+mod undelivered;
 
 use std::fmt;
 use std::time::Duration;
@@ -142,7 +143,9 @@ impl Operation for Purge {
             REASON.check(reason).map_err(|cause| AdminError::invalid(cause.to_string()))?;
         }
 
-        let mut scan = Scan::begin(self.messages, RETRACTIONS_MAX, context.node()).await?;
+        let mut scan = Scan::begin(self.messages.clone(), RETRACTIONS_MAX, context.node()).await?;
+        undelivered::wipe(&self.messages, context.node()).await?;
+
         let mut retracted = Vec::new();
         let outcome = retract_all(&mut scan, self.reason, &mut retracted, context.node()).await;
 

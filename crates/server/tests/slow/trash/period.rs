@@ -257,24 +257,16 @@ fn send_offline(site: &Site, text: &str) {
 }
 
 #[test]
-fn a_hidden_offline_message_comes_after_the_undo() {
-    fn story(bug: Option<&'static str>) {
-        let mut site = Site::start(1, None, bug);
-        site.run("user add user");
-        site.run("user add sender");
-        send_offline(&site, "old");
+fn a_shorter_period_hides_no_offline_message() {
+    let mut site = Site::start(1, None, None);
+    site.run("user add user");
+    site.run("user add sender");
+    send_offline(&site, "old");
 
-        site.run_for(AGE_HOURS);
-        site.run("settings set archive_days 1");
-        site.await_personal_archive(false);
-        assert!(!offline_messages_until(&site, "late").contains("<body>old<"), "a hidden message has come");
+    site.run_for(AGE_HOURS);
+    site.run("settings set archive_days 1");
+    site.await_personal_archive(false);
 
-        site.run("trash undo archive_days");
-        site.await_personal_archive(true);
-        let received = offline_messages_until(&site, "new");
-        assert!(received.contains("<body>old<") && !received.contains("<body>late<"), "the message waits: {received}");
-    }
-
-    story(None);
-    assert_fails_with(&["the message waits"], || story(Some("hidden-offline-dropped")));
+    let received = offline_messages_until(&site, "late");
+    assert_eq!(received.matches("<body>old<").count(), 1, "{received}");
 }

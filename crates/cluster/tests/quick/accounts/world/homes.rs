@@ -60,6 +60,7 @@ impl Group {
                 Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => {
                     drop(self.archives.insert(message.index, *message))
                 }
+                Archived::WipedOfAccount { tombstone, .. } => drop(self.archives.insert(tombstone.index, *tombstone)),
                 Archived::Ended { archive, .. } => self.archives.retain(|_, message| message.archive != archive),
                 other => panic!("there are no rooms: {other:?}"),
             }
@@ -67,11 +68,11 @@ impl Group {
         out
     }
 
-    fn read(&self, read: &AccountRead) -> ReadResult {
+    fn read(&self, read: &AccountRead, retention: Retention) -> ReadResult {
         match &read.job {
             ReadJob::Archive(job) => {
                 let messages: Vec<_> = self.archives.values().filter(|message| message.archive == job.archive).cloned().collect();
-                job.run(&InMemory(&messages), Retention::default()).unwrap()
+                job.run(&InMemory(&messages), retention).unwrap()
             }
             ReadJob::Values(serials) => {
                 let value = |serial| Some(Fragment::from_stored(str::from_utf8(self.store.get(&values::key(serial))?).unwrap()));
@@ -102,7 +103,8 @@ impl World {
             HomeOutput::AwaitBeat => self.later(shard, Lane::Beat, move |world| world.at_home(shard, Replica::beat)),
             HomeOutput::Frame(frame) => frame.nodes.iter().for_each(|node| self.send_frame(shard, *node, &frame)),
             HomeOutput::Job(Job::ReadAccount(read)) => self.later(shard, Lane::Disk, move |world| {
-                let result = world.homes[shard].read(&read);
+                let retention = Retention { since: world.context.service.archives_since(world.context.now), messages_max: None };
+                let result = world.homes[shard].read(&read, retention);
                 world.finish_job(shard, JobResult::ReadAccount(read.clone(), Ok(result)));
             }),
             // There is no gateway, so these stay in the outbox.

@@ -122,6 +122,7 @@ impl World {
             self.at_home(shard, |replica, out| {
                 if let Some((home, state)) = replica.home_mut() {
                     home.follow_teams(state, &context, out);
+                    home.rescue_undelivered(state, &context.service, out);
                 }
             });
         }

@@ -162,7 +162,7 @@ impl<'a> Scan<'a> {
 }
 
 /// An account, or another server as `@example.net`. The address of a room is refused, because as a filter it would match everybody.
-fn parse_sender(text: &str, node: &Node) -> Result<BareJid, AdminError> {
+pub(super) fn parse_sender(text: &str, node: &Node) -> Result<BareJid, AdminError> {
     let Some(server) = text.strip_prefix('@') else { return node.domains().account(text) };
     // An older home would find nothing.
     node.cluster.meta().borrow().check_level(Feature::SpamCleanup)?;
