@@ -137,7 +137,7 @@ impl TeamsPlay {
                 if self.admin.meta.deleted_accounts().awaits(&account, number, 0) =>
             {
                 self.checker.check_cleared(&account);
-                let cleared = Deletion { number, shards: vec![0] };
+                let cleared = Deletion { number, shards: vec![0], keeps_files: false };
                 self.admin.ask(&mut self.world, &MetaRequest::Cleared { account, cleared });
             }
             _ => {}

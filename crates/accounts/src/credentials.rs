@@ -1,5 +1,7 @@
 //! The credentials of all accounts. Meta's leader decides each request once and logs the decision; every replica applies it.
 
+mod trash;
+
 use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -10,13 +12,16 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use sha2::{Digest, Sha256};
 
 use crate::planted::{self, Bug};
+use trash::AccountTrash;
+pub use trash::Trashed;
 
 /// The committed state of all accounts. Clones are cheap, because they share unchanged data.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Accounts {
     secret: Option<Secret>,
     accounts: RedBlackTreeMapSync<BareJid, Account>,
-    /// An index into `accounts`: each standing that is not the default.
+    trash: AccountTrash,
+    /// An index into both tables: each standing that is not the default.
     standings: RedBlackTreeMapSync<BareJid, Standing>,
     /// Another index: the console admins that are not suspended.
     admins: AccountSet,
@@ -51,6 +56,8 @@ pub struct Account {
     pub locked_out_keys: Option<Arc<Credentials>>,
     /// Whether the outside source no longer knew the person, who has not logged in since. Since feature level 21.
     pub has_left_source: bool,
+    /// Its deletion, while it waits in the trash. Since feature level 22.
+    pub trashed: Option<Trashed>,
 }
 
 impl Account {
@@ -68,6 +75,7 @@ impl Account {
             reset_version: 0,
             locked_out_keys: None,
             has_left_source: false,
+            trashed: None,
         }
     }
 
@@ -76,9 +84,10 @@ impl Account {
         self.standing().allows(Grant::Login, login_version) || planted::is(Bug::OldLoginAccepted)
     }
 
-    /// What decides its sanctions.
+    /// What decides its sanctions. In the trash, it has those of a suspension.
     pub fn standing(&self) -> Standing {
-        Standing { is_suspended: self.is_suspended, login_version: self.login_version, reset_version: self.reset_version }
+        let is_suspended = self.is_suspended || self.trashed.is_some();
+        Standing { is_suspended, login_version: self.login_version, reset_version: self.reset_version }
     }
 }
 
@@ -151,6 +160,15 @@ pub enum AccountRefusal {
     /// The account does not exist.
     #[error("there is no account {0}")]
     Absent(BareJid),
+    /// The request needs an account that is in the trash.
+    #[error("there is no account {0}: it was deleted; `conclave trash undo {0}` brings it back")]
+    Deleted(BareJid),
+    /// The request needs a name that an account in the trash holds.
+    #[error(
+        "the deleted account {0} waits in the trash; `conclave trash undo {0}` brings it back, and `conclave trash erase {0}` \
+         frees the name"
+    )]
+    InTrash(BareJid),
     /// An account of this name was deleted, and some rooms still hold its affiliations. The name cannot be reused yet.
     #[error(
         "the account {0} was deleted, but some unreachable rooms still hold its affiliations, which a new \
@@ -213,6 +231,11 @@ impl Accounts {
         | SetSource(jid, ..)
         | SetSuspended(jid, _)
         | Import(jid, ..)) = request;
+        if self.trashed(jid).is_some() {
+            let needs_name = matches!(request, Add(..) | Admit(..) | Import(..));
+            return Err(if needs_name { AccountRefusal::InTrash(jid.clone()) } else { self.absence(jid) });
+        }
+
         let found = self.accounts.get(jid);
         let generation = found.map_or(next, |account| account.generation);
         let is_suspended = found.is_some_and(|account| account.is_suspended);
@@ -234,7 +257,7 @@ impl Accounts {
                 let is_suspended = is_suspended || file.is_suspended;
                 Ok(AccountChange::Put(
                     jid.clone(),
-                    Account { generation, is_suspended, is_admin, resets, is_imported: true, ..file.clone() },
+                    Account { generation, is_suspended, is_admin, resets, is_imported: true, trashed: None, ..file.clone() },
                 ))
             }
             (&SetSuspended(_, is_suspended), Some(account)) => {
@@ -259,11 +282,19 @@ impl Accounts {
         match change {
             AccountChange::Begin(secret) => self.secret = Some(secret.clone()),
             AccountChange::Put(jid, account) => {
-                self.accounts.insert_mut(jid.clone(), account.clone());
+                self.trash.remove(jid);
+                if let Some(Trashed { since, .. }) = account.trashed {
+                    self.accounts.remove_mut(jid);
+                    self.trash.insert(jid, account, since);
+                } else {
+                    self.accounts.insert_mut(jid.clone(), account.clone());
+                }
+
                 self.update_standing(jid, account.standing());
-                update_index(&mut self.admins, jid, account.is_admin && !account.is_suspended);
+                update_index(&mut self.admins, jid, account.is_admin && !account.standing().is_suspended);
             }
             AccountChange::Delete(jid) => {
+                self.trash.remove(jid);
                 self.accounts.remove_mut(jid);
                 self.update_standing(jid, Standing::default());
                 update_index(&mut self.admins, jid, false);
@@ -299,7 +330,7 @@ impl Accounts {
         self.get(account).map(|account| account.credentials.clone())
     }
 
-    /// An account, if it exists.
+    /// An account, if it exists and is not in the trash.
     pub fn get(&self, account: &BareJid) -> Option<&Account> {
         self.accounts.get(account)
     }
@@ -313,7 +344,7 @@ impl Accounts {
     /// The changes that build these accounts from an empty state.
     pub fn changes(&self) -> impl Iterator<Item = AccountChange> {
         let put = |(jid, account): (&BareJid, &Account)| AccountChange::Put(jid.clone(), account.clone());
-        self.beginning().into_iter().chain(self.accounts.iter().map(put))
+        self.beginning().into_iter().chain(self.accounts.iter().chain(&self.trash.by_name).map(put))
     }
 
     /// The change that sets the service's current master secret; `None` if there is no secret yet.

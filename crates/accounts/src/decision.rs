@@ -31,9 +31,11 @@ pub trait AccountDirectory: Send + Sync {
     fn is_remote(&self, jid: &Jid) -> bool;
     /// The shard of an account, or [`crate::remote::LANE`] if it is remote.
     fn shard_of(&self, account: &BareJid) -> u16;
-    /// The generation of an account; `None` if it does not exist.
+    /// The generation of an account, also of one in the trash; `None` if it does not exist.
     fn generation_of(&self, account: &BareJid) -> Option<u64>;
-    /// Whether the account is deleted, and some shard has yet to remove its traces.
+    /// Whether the account is deleted, and waits in the trash.
+    fn is_in_trash(&self, account: &BareJid) -> bool;
+    /// Whether the account is deleted, and waits in the trash or some shard has yet to remove its traces.
     fn is_being_deleted(&self, account: &BareJid) -> bool;
     /// The service's sanctions.
     fn sanctions(&self) -> &Sanctions;
@@ -242,6 +244,10 @@ impl Decision {
 impl BoundSessions {
     /// Whether an account of this shard exists. A bound session proves that, even if the directory has not heard of it yet.
     pub fn exists(&self, account: &BareJid, directory: &dyn AccountDirectory) -> bool {
+        if directory.is_in_trash(account) {
+            return false;
+        }
+
         let is_listed = directory.generation_of(account).is_some_and(|generation| !self.has_ended(account, generation));
         // A guest has a session, but no account that could store a message or a request.
         is_listed || (self.of(account).next().is_some() && !account.has_guest_name() && !directory.is_being_deleted(account))

@@ -33,7 +33,7 @@ pub type LogPosition = (u64, u64);
 /// What a shard knows of one file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FileRecord {
-    /// The uploader: an account, or the domain of a component.
+    /// The uploader: an account, or the domain of a component. After the erasure of the account, its domain.
     pub owner: BareJid,
     /// The version of the login that asked for the slot. Since feature level 21.
     pub login_version: u64,
@@ -85,6 +85,17 @@ pub enum FileAction {
 }
 
 impl Decision {
+    /// Gives the file of an erased account to the account's domain. So the next holder of the name neither pays for it nor ends it.
+    pub fn disown_file(&mut self, id: FileId) {
+        let Some(record) = self.state.files.get(&id) else { return };
+        if record.stage == FileStage::Slot {
+            return self.change_file(id, FileAction::End);
+        }
+
+        let owner = BareJid::from_stored(record.owner.domain());
+        self.push(AccountStep::File(id, Some(FileRecord { owner, ..record.clone() })));
+    }
+
     /// Carries out an action, if the record is at a stage that allows it.
     pub fn change_file(&mut self, id: FileId, action: FileAction) {
         let Some(record) = self.state.files.get(&id) else { return };

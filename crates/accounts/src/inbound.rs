@@ -89,7 +89,8 @@ impl Decision {
             Stanza::Presence(request) if request.kind == PresenceKind::Subscribe && !exists => {
                 subscription::refuse(self, &account, &from.to_bare(), &unavailable());
             }
-            Stanza::Presence(sent) if exists && subscription::is_one(sent) => {
+            // An undo must not bring back a subscription that the contact has ended meanwhile.
+            Stanza::Presence(sent) if (exists || self.at.directory.is_in_trash(&account)) && subscription::is_one(sent) => {
                 subscription::inbound(self, &account, &from.to_bare(), sent.kind, Some(encoded).filter(|_| !is_blocked));
             }
             // Anybody can name an author, so an error would tell whom the account blocks.

@@ -33,7 +33,7 @@ mod shared_map;
 mod step;
 
 pub use blocklist::{Blocklist, sender_of};
-pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret, Source};
+pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret, Source, Trashed};
 pub use data::{AccountData, DataChange, Profile};
 pub use decision::{AccountDirectory, Circumstances, Decision, disk_full};
 pub use features::vcard;

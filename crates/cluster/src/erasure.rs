@@ -47,6 +47,8 @@ pub enum Rule {
     ShardClock(u16),
     /// The same clock, as it ages the rooms in the trash. Erasing the overdue files must not shorten their wait.
     TrashClock(u16),
+    /// The wall clock, as it ages the accounts and groups in the trash.
+    TrashCalendar,
 }
 
 /// The settings that erase something when they are lowered.
@@ -100,6 +102,17 @@ pub struct Cutoffs {
     /// How long ended rooms stay in the trash. 0: they do not get there.
     pub(crate) period_ms: u64,
     pub(crate) trash_bounds: TrashBounds,
+}
+
+/// When the accounts and groups in the trash are due.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct TrashCalendar {
+    /// What the wall clock would show without the jumps of the period.
+    steady: Option<Timestamp>,
+    /// For how much longer a jump of the clock, or a new node, keeps `steady` back.
+    held_ms: u64,
+    period_ms: u64,
+    now: Timestamp,
 }
 
 /// What a shard's trash holds at most: of persistent rooms, and again of temporary ones.
@@ -166,7 +179,10 @@ impl Limit {
 impl Rule {
     /// A new node must not exceed its bounds, so it takes those as they are. It lets nothing expire for one period.
     fn begins_unknown(self) -> bool {
-        matches!(self, Rule::Limit(Limit::ArchiveDays | Limit::FilesDays) | Rule::ShardClock(_) | Rule::TrashClock(_))
+        matches!(
+            self,
+            Rule::Limit(Limit::ArchiveDays | Limit::FilesDays) | Rule::ShardClock(_) | Rule::TrashClock(_) | Rule::TrashCalendar
+        )
     }
 
     /// Whether this clock tells the ages that `limit` bounds.
@@ -189,6 +205,7 @@ impl UndoWindow {
         for limit in Limit::ALL {
             has_changed |= self.note(Rule::Limit(limit), limit.sample_of(value_of(limit)));
         }
+        has_changed |= self.note(Rule::TrashCalendar, signed(self.running_ms) - signed(now.0));
         self.expire();
 
         // A gap that a peer or the operator confirms ages all messages at once, like a jump.
@@ -245,6 +262,12 @@ impl UndoWindow {
                 creator_bytes: share(Limit::AccountMemoryBytesMax),
             },
         }
+    }
+
+    /// When the accounts and groups in the trash are due, as of `now`.
+    pub fn trash_calendar(&self, now: Timestamp) -> TrashCalendar {
+        let steady = self.slowest(Rule::TrashCalendar).map(Timestamp);
+        TrashCalendar { steady, held_ms: self.held_ms(Rule::TrashCalendar), period_ms: self.period_ms(), now }
     }
 
     /// Why `limit` erases less than its present value says. Of several causes, this is the one that an operator can undo.
@@ -366,6 +389,20 @@ impl Cutoffs {
         let by_clock = since.plus(self.period_ms).0.saturating_sub(now.0);
         let by_cutoff = self.rooms.map_or(u64::MAX, |cutoff| since.0.saturating_sub(cutoff.0));
         by_clock.max(by_cutoff.min(self.rooms_held_ms))
+    }
+}
+
+impl TrashCalendar {
+    /// Whether what has been in the trash `since` then may be erased.
+    pub fn is_due(&self, since: Timestamp) -> bool {
+        let deadline = since.plus(self.period_ms);
+        self.period_ms == 0 || (Some(deadline) <= self.steady && deadline <= self.now)
+    }
+
+    /// How long it takes until that is due, at the least.
+    pub fn left_ms(&self, since: Timestamp) -> u64 {
+        let left_at = |time: Timestamp| since.plus(self.period_ms).0.saturating_sub(time.0);
+        left_at(self.now).max(self.steady.map_or(u64::MAX, left_at).min(self.held_ms))
     }
 }
 

@@ -24,6 +24,10 @@ switch::bugs! {
     enum Bug {
         /// Planted bug: the archive of a temporary room ends with its last occupant.
         TemporaryRoomErased = "temporary-room-erased",
+        /// Planted bug: the erasure of an account that was undone hits its next deletion.
+        LateErasureHits = "late-erasure-hits",
+        /// Planted bug: a group in the trash keeps an erased member, so its undo admits the next holder of that name.
+        TrashedGroupKeepsMember = "trashed-group-keeps-member",
         /// Planted bug: the home treats its proposals as committed before Raft has committed them.
         AcknowledgeBeforeCommit = "acknowledge-before-commit",
         /// Planted bug: the home sends a page of an archive although the room was destroyed during the read.

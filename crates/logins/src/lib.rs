@@ -41,6 +41,9 @@ pub const SUBJECT_BYTES_MAX: usize = 255;
 pub enum LoginError {
     #[error("{0}")]
     Refused(String),
+    /// The source has verified the person, but the account takes no logins.
+    #[error("{0}")]
+    Disabled(String),
     /// The source gave no verdict.
     #[error("{0}")]
     TryLater(String),

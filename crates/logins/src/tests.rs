@@ -32,7 +32,7 @@ fn load(settings: &str, content: &str) -> Result<(Sources, TempDir), String> {
 fn assert_verdict<T>(verdict: Result<T, LoginError>, expected: &str) {
     let (kind, reason) = match verdict {
         Ok(_) => ("ok", String::new()),
-        Err(LoginError::Refused(reason)) => ("refused", reason),
+        Err(LoginError::Refused(reason) | LoginError::Disabled(reason)) => ("refused", reason),
         Err(LoginError::TryLater(reason)) => ("later", reason),
     };
     let (expected_kind, part) = expected.split_once(": ").unwrap_or((expected, ""));

@@ -12,12 +12,13 @@ pub mod outside_logins;
 mod teams;
 #[cfg(test)]
 mod tests;
+mod trash;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_accounts::{Account, AccountRefusal, AccountRequest, Source};
-use conclave_cluster::meta::{Actor, ConsoleRequest, Meta, MetaRefusal, MetaRequest};
+use conclave_cluster::meta::{Actor, Meta, MetaRefusal, MetaRequest};
 use conclave_xmpp::sasl::{Decoy, SALT_BYTES};
 use conclave_xmpp::{BareJid, Credentials, CredentialsError, Feature};
 use tokio::sync::{Semaphore, watch};
@@ -26,7 +27,6 @@ use tracing::info;
 
 use crate::membership::{Cluster, MetaError};
 use crate::seed;
-use crate::ticks;
 
 /// The maximum length of an account's JID in bytes. The JID is part of a key in the state store, which limits the length of keys.
 pub const ACCOUNT_BYTES_MAX: usize = 256;
@@ -80,6 +80,16 @@ impl AccountStore {
         self.meta.borrow().accounts().get(account).cloned()
     }
 
+    /// The account that holds a name, even if it is in the trash.
+    pub fn holder(&self, account: &BareJid) -> Option<Account> {
+        self.meta.borrow().accounts().holder(account).cloned()
+    }
+
+    /// The error for a name without an account.
+    pub fn absence(&self, account: &BareJid) -> AccountError {
+        AccountError::Refused(self.meta.borrow().accounts().absence(account))
+    }
+
     /// Fake credentials for unknown accounts, so that a login does not reveal which names exist. A restart does not change them.
     pub fn decoy(&self) -> Decoy {
         Decoy { secret: self.secret("decoy"), iterations: self.iterations }
@@ -98,7 +108,7 @@ impl AccountStore {
 
     pub fn find(&self, name: &str) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
-        if self.exists(&account) { Ok(account) } else { Err(AccountError::Refused(AccountRefusal::Absent(account))) }
+        if self.exists(&account) { Ok(account) } else { Err(self.absence(&account)) }
     }
 
     /// Whether the account can log in with this password. As at a login, the timing does not reveal whether the account exists.
@@ -121,10 +131,14 @@ impl AccountStore {
     pub async fn add(&self, name: &str, password: &str) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
         let credentials = self.derive(password).await?;
-        self.wait_until_forgotten(&account).await;
+        self.add_with(&account, credentials).await.map(|()| account)
+    }
+
+    async fn add_with(&self, account: &BareJid, credentials: Credentials) -> Result<(), AccountError> {
+        self.wait_until_forgotten(account).await;
         self.change(AccountRequest::Add(account.clone(), credentials)).await?;
         info!(name: "account_added", %account, "account added");
-        Ok(account)
+        Ok(())
     }
 
     /// Waits at most `FORGET_MAX` until the shards have cleaned up a deleted account of this name. The cleanup is quick unless a
@@ -189,24 +203,6 @@ impl AccountStore {
 
     pub(crate) fn meta(&self) -> Arc<Meta> {
         self.meta.borrow().clone()
-    }
-
-    /// Deletes an account. Every node ends the account's sessions when it learns of the deletion.
-    pub async fn delete(&self, name: &str, actor: &Actor) -> Result<BareJid, AccountError> {
-        let account = self.account(name)?;
-        let request = match self.meta().has(Feature::TokenDeletionTimes) {
-            // The source of an admin is never tokens, so meta needs no time.
-            _ if *actor == Actor::Socket && self.has_admin_flag(&account) => {
-                ConsoleRequest::Change(AccountRequest::Delete(account.clone())).into()
-            }
-            true => MetaRequest::DeleteAccount { account: account.clone(), now: ticks::unix_seconds() },
-            false => MetaRequest::Account(AccountRequest::Delete(account.clone())),
-        };
-
-        // This waits for no peer: a user who deletes the account must get the result before the session ends.
-        self.ask(request).await?;
-        info!(name: "account_deleted", %account, "account deleted");
-        Ok(account)
     }
 
     /// Parses an account name: `romeo`, or `romeo@` followed by the domain of this server.

@@ -33,6 +33,7 @@ pub(crate) mod scripted_node;
 pub mod startup;
 #[cfg(test)]
 mod tests;
+pub(crate) mod trash_expiry;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -251,6 +251,7 @@ impl Running {
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::backup::alarm::follow(running.node.clone())));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::disk_pressure::relieve(running.node.clone())));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::archive_limit::watch(running.node.clone())));
+        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::trash_expiry::follow(running.node.clone())));
         tasks::spawn(admin::events::record(running.node.clone()));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(memory::watch(running.node.metrics.alarms.clone())));
         tasks::spawn(

@@ -71,7 +71,10 @@ impl Meta {
     pub fn for_shard(&self, shard: u16) -> KnownAccounts {
         let mut deleted = OpenDeletions::default();
         for (account, Deletion { number, shards }) in &self.open_deletions {
-            deleted.set(account.clone(), meta::Deletion { number: *number, shards: shards.iter().copied().collect() });
+            deleted.set(
+                account.clone(),
+                meta::Deletion { number: *number, shards: shards.iter().copied().collect(), keeps_files: false },
+            );
         }
 
         let domains = OwnDomains {

@@ -8,6 +8,7 @@ use super::{Limit, Rule, UndoWindow};
 const CALENDAR: &str = "calendar";
 const SHARD: &str = "shard";
 const TRASH: &str = "trash";
+const TRASH_CALENDAR: &str = "trash_calendar";
 
 impl UndoWindow {
     /// The content of the file.
@@ -47,6 +48,7 @@ impl Rule {
         match self {
             Rule::Limit(limit) => limit.key().to_owned(),
             Rule::Calendar => CALENDAR.to_owned(),
+            Rule::TrashCalendar => TRASH_CALENDAR.to_owned(),
             Rule::ShardClock(shard) => format!("{SHARD}-{shard}"),
             Rule::TrashClock(shard) => format!("{TRASH}-{shard}"),
         }
@@ -58,6 +60,7 @@ impl Rule {
             Some((TRASH, shard)) => shard.parse().ok().map(Rule::TrashClock),
             Some(_) => None,
             None if name == CALENDAR => Some(Rule::Calendar),
+            None if name == TRASH_CALENDAR => Some(Rule::TrashCalendar),
             None => Limit::named(name).map(Rule::Limit),
         }
     }

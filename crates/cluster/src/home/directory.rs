@@ -59,11 +59,15 @@ impl AccountDirectory for Directory {
     }
 
     fn generation_of(&self, account: &BareJid) -> Option<u64> {
-        self.accounts.get(account).map(|account| account.generation)
+        self.accounts.holder(account).map(|account| account.generation)
+    }
+
+    fn is_in_trash(&self, account: &BareJid) -> bool {
+        self.accounts.trashed(account).is_some()
     }
 
     fn is_being_deleted(&self, account: &BareJid) -> bool {
-        self.being_deleted.get(account).is_some()
+        self.being_deleted.get(account).is_some() || self.is_in_trash(account)
     }
 
     fn sanctions(&self) -> &Sanctions {

@@ -80,6 +80,9 @@ impl Reconciliation {
         if matters {
             commit.applied.rooms.iter().for_each(|room| self.agenda.plan_room(&followed.teams, room));
         }
+        if let ShardChange::Trash(_) = commit.change {
+            self.requests.plan_review(followed);
+        }
     }
 
     /// Compares an account again whose data an import replaces.

@@ -6,6 +6,7 @@ mod first_logins;
 mod login_versions;
 mod resets;
 mod token_deletions;
+mod trash;
 
 use conclave_accounts::{AccountChange, Accounts};
 use conclave_xmpp::BareJid;
@@ -18,6 +19,7 @@ use token_deletions::TokenDeletions;
 pub use deleted_accounts::{Deletion, OpenDeletions};
 pub use first_logins::FirstLogin;
 pub use resets::OwnChange;
+pub use trash::{AccountTrashAction, AccountTrashRequest, DeleteOptions};
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct AccountTables {
@@ -66,8 +68,8 @@ impl Part for AccountTables {
         if let Some(secret) = accounts.beginning() {
             out.put(&SECRET, "", &MetaChange::Account(secret));
         }
-        for jid in out.keys(accounts.after(None), |changed| &changed.addresses) {
-            let Some(account) = accounts.get(jid) else { continue };
+        for jid in out.keys(accounts.holders(), |changed| &changed.addresses) {
+            let Some(account) = accounts.holder(jid) else { continue };
             out.put(&ACCOUNTS, jid.as_str(), &MetaChange::Account(AccountChange::Put(jid.clone(), account.clone())));
         }
 

@@ -64,6 +64,7 @@ impl Meta {
             }
             MetaRequest::BackedUp { seconds } => return Ok((self.topology.backed_up(*seconds), MetaDone::Done)),
             MetaRequest::Account(request) => return self.decide_account(request),
+            MetaRequest::AccountTrash(request) => return self.decide_account_trash(request),
             MetaRequest::Team(request) => return self.decide_team(request),
             MetaRequest::AdmitAll { logins, now } => return self.admit_all(logins, *now),
             MetaRequest::DeleteAccount { account, now } => return self.delete_account(account, *now),

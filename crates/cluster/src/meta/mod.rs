@@ -49,7 +49,7 @@ pub use access::{
     AccountInvitation, Actor, ApiRight, ApiToken, CheckedLogin, ConsoleLogin, ConsoleRequest, InvitationDigest, InvitationId,
     InvitationKind, InvitationUse, Issuer, Leaver, Lockout, LoginDigest, PendingInvitation, TOKENS_MAX,
 };
-pub use accounts::{Deletion, FirstLogin, OpenDeletions, OwnChange};
+pub use accounts::{AccountTrashAction, AccountTrashRequest, DeleteOptions, Deletion, FirstLogin, OpenDeletions, OwnChange};
 pub use acme::{
     ACME_NAMES_MAX, Acme, AcmeAccount, AcmeCause, AcmeCertificate, AcmeFailedOrder, AcmeFailure, AcmeKey, AcmeNames, AcmeOrder,
     AcmeRateLimit, AcmeTarget,
@@ -67,7 +67,9 @@ pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};
 pub use restore::{NewCluster, archived_in, as_recoverable, for_backup, is_account, is_room, last_change, node_in, with_archive};
 pub use service_settings::ServiceSettings;
 pub use stored::StoredMeta;
-pub use teams::{NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams};
+pub use teams::{
+    LostRoom, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams, TrashedTeam,
+};
 pub(crate) use topology::TopologyHead;
 pub use topology::{
     Absence, AbsenceTimers, Acquaintance, Authority, DiskBytes, DueAbsences, FEATURE_LEVEL, FEATURE_LEVEL_FIRST, Location, Move,

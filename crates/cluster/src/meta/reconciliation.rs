@@ -72,9 +72,9 @@ impl NamesInShards {
     fn note_deletion(&mut self, shard: u16, account: BareJid, number: u64) {
         self.last_deletions.entry(shard).and_modify(|last| *last = number.max(*last));
 
-        let last = self.deletions.entry(account).or_insert(Deletion { number, shards: Vec::new() });
+        let last = self.deletions.entry(account).or_insert(Deletion { number, ..Deletion::default() });
         if number > last.number {
-            *last = Deletion { number, shards: Vec::new() };
+            *last = Deletion { number, ..Deletion::default() };
         }
         if number == last.number {
             last.shards.push(shard);
@@ -96,7 +96,11 @@ impl Meta {
             };
             let missed: BTreeSet<u16> = names.last_deletions.iter().filter(has_missed).map(|(shard, _)| *shard).collect();
 
-            match self.accounts().get(account).cloned() {
+            // The shards do not record the choice, so the files stay unless meta knows better.
+            let erases_files = self.accounts().trashed(account).is_some_and(|trashed| trashed.erases_files);
+            let keeps_files = self.has(Feature::AccountTrash) && !erases_files;
+
+            match self.accounts().holder(account).cloned() {
                 // After an earlier restore, such a shard can have this holder's data instead of the former one's. So erase nothing.
                 Some(next_holder) if next_holder.generation >= finished.number => {
                     if !missed.is_empty() {
@@ -111,7 +115,7 @@ impl Meta {
                 }
                 None => {}
             }
-            self.reopen(account, finished.number, missed);
+            self.reopen(account, finished.number, missed, keeps_files);
         }
 
         for (owner, shard) in &names.owners {
@@ -135,13 +139,18 @@ impl Meta {
     }
 
     /// With no shard left, this only raises the count of deletions.
-    fn reopen(&mut self, account: &BareJid, number: u64, mut shards: BTreeSet<u16>) {
+    fn reopen(&mut self, account: &BareJid, number: u64, mut shards: BTreeSet<u16>, mut keeps_files: bool) {
         match self.deleted_accounts().get(account) {
             Some(open) if open.number > number => return,
-            Some(open) if open.number == number => shards.extend(&open.shards),
+            Some(open) if open.number == number => {
+                shards.extend(&open.shards);
+                keeps_files = open.keeps_files;
+            }
             _ => {}
         }
-        self.apply(&MetaChange::Deletion(account.clone(), Deletion { number, shards: shards.into_iter().collect() }));
+
+        let deletion = Deletion { number, shards: shards.into_iter().collect(), keeps_files };
+        self.apply(&MetaChange::Deletion(account.clone(), deletion));
     }
 
     fn put_suspended(&mut self, name: &BareJid, account: Account) {
@@ -154,7 +163,7 @@ impl Meta {
         let setting = |key: &str| self.service.get(key).map(String::as_str);
         let is_ours = setting("domain") == Some(jid.domain()) && setting("accounts") != Some("host");
 
-        is_ours && jid.local().is_some() && !jid.has_guest_name() && self.accounts().get(jid).is_none()
+        is_ours && jid.local().is_some() && !jid.has_guest_name() && self.accounts().holder(jid).is_none()
     }
 }
 

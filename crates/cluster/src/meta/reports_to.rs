@@ -24,7 +24,7 @@ impl Meta {
         }
 
         let account = BareJid::from_stored(value);
-        self.accounts().get(&account).map(drop).ok_or(AccountRefusal::Absent(account))
+        self.accounts().get(&account).map(drop).ok_or_else(|| self.accounts().absence(&account))
     }
 
     /// Clears the setting if it names this deleted account.

@@ -6,9 +6,9 @@ use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::{BareJid, Jid, Timestamp};
 
 use super::{
-    AccountInvitation, Acme, ApiToken, AuditRow, Authority, Ban, BanListEdit, ConsoleRequest, Deletion, FirstLogin,
-    InvitationDigest, InvitationId, InvitationUse, Leaver, Location, Lockout, Move, NodeRelays, OwnChange, ServiceSettings,
-    TeamRefusal, TeamRequest, UnixSeconds,
+    AccountInvitation, AccountTrashRequest, Acme, ApiToken, AuditRow, Authority, Ban, BanListEdit, ConsoleRequest, Deletion,
+    FirstLogin, InvitationDigest, InvitationId, InvitationUse, Leaver, Location, Lockout, Move, NodeRelays, OwnChange,
+    ServiceSettings, TeamRefusal, TeamRequest, UnixSeconds,
 };
 use crate::incarnation::Incarnation;
 
@@ -132,6 +132,8 @@ pub enum MetaRequest {
     },
     /// A request that concerns user accounts.
     Account(AccountRequest),
+    /// Deletes an account, undoes that, or erases it.
+    AccountTrash(AccountTrashRequest),
     /// A request that concerns teams.
     Team(TeamRequest),
     /// Creates the accounts of first logins, and skips the refused ones. The asking node finds the results in its replica.

@@ -75,10 +75,15 @@ impl StoredMeta {
 
         match change {
             MetaChange::Account(AccountChange::Put(jid, _) | AccountChange::Delete(jid))
-            | MetaChange::Team(TeamChange::Name(jid, _))
+            | MetaChange::Team(TeamChange::Name(jid, _) | TeamChange::Lost(jid, _))
             | MetaChange::Ban(jid, _)
             | MetaChange::TokenDeletion(jid, _) => _ = self.changed.addresses.insert(jid.clone()),
-            MetaChange::Team(TeamChange::Create(Team { id, .. }) | TeamChange::Edit(id, _) | TeamChange::Delete(id)) => {
+            MetaChange::Team(
+                TeamChange::Create(Team { id, .. })
+                | TeamChange::Edit(id, _)
+                | TeamChange::Delete(id)
+                | TeamChange::Trashed(id, _),
+            ) => {
                 self.changed.teams.insert(*id);
             }
             MetaChange::ClosedReports(address, _) => _ = self.changed.reported.insert(address.clone()),

@@ -5,6 +5,7 @@
 mod limits;
 mod names;
 mod requests;
+mod trash;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,11 +15,13 @@ use rpds::RedBlackTreeMapSync;
 
 use super::part::{MetaHead, Part, Records, Table};
 use super::{MetaChange, NewCluster};
-use crate::wire::meta::records::{NAMES, TEAMS};
+use crate::wire::meta::records::{LOST_ROOMS, NAMES, TEAMS, TRASHED_TEAMS};
 use names::Names;
+use trash::TeamTrash;
 
 pub use names::{NameRecord, Renames};
 pub use requests::{TeamRefusal, TeamRequest};
+pub use trash::{LostRoom, TrashedTeam};
 
 /// The id of a team: the revision that created it. So no id is reused.
 pub type TeamId = u64;
@@ -34,7 +37,7 @@ pub struct Team {
     pub has_contacts: bool,
     /// Whether each new LDAP account becomes a member.
     pub takes_ldap: bool,
-    /// The members. Each is an existing account.
+    /// The members. Each is an account that exists, or waits in the trash.
     pub members: BTreeSet<BareJid>,
     /// The rooms, each with its `created`. A later room of the same name is not the team's.
     pub rooms: BTreeMap<BareJid, Option<Timestamp>>,
@@ -66,12 +69,16 @@ pub struct TeamEdit {
 pub enum TeamChange {
     /// Adds a team.
     Create(Team),
-    /// Changes a team.
+    /// Changes a team, also one in the trash.
     Edit(TeamId, TeamEdit),
     /// Deletes a team.
     Delete(TeamId),
     /// Sets the record of an account's name, or deletes it with the account. Since feature level 20.
     Name(BareJid, Option<NameRecord>),
+    /// Puts a deleted team into the trash; `None` takes it out. Since feature level 22, like the next change.
+    Trashed(TeamId, Option<TrashedTeam>),
+    /// Sets the rooms that teams have lost at an address.
+    Lost(BareJid, Vec<LostRoom>),
     /// Sets the revision.
     Revision(u64),
 }
@@ -84,6 +91,7 @@ pub struct Teams {
     by_account: Index,
     by_room: Index,
     names: Names,
+    trash: TeamTrash,
 }
 
 /// The teams of each account or room that has any.
@@ -141,6 +149,8 @@ impl Teams {
             TeamChange::Edit(id, edit) => self.edit(*id, edit),
             TeamChange::Delete(id) => self.delete(*id),
             TeamChange::Name(account, record) => self.names.set(account, record.as_ref()),
+            TeamChange::Trashed(id, trashed) => self.trash.set_team(*id, trashed.as_ref()),
+            TeamChange::Lost(room, lost) => self.trash.set_lost(room, lost),
             TeamChange::Revision(revision) => {
                 debug_assert!(*revision >= self.revision, "the revision never falls");
                 self.revision = *revision;
@@ -160,7 +170,7 @@ impl Teams {
     }
 
     fn edit(&mut self, id: TeamId, edit: &TeamEdit) {
-        let Some(team) = self.by_id.get_mut(&id) else { return };
+        let Some(team) = self.by_id.get_mut(&id) else { return self.trash.edit_team(id, edit) };
         Arc::make_mut(team).edit(edit);
 
         self.by_account.insert(id, &edit.add);
@@ -214,11 +224,11 @@ impl Index {
 
 impl Part for Teams {
     fn tables(&self) -> &'static [Table] {
-        &[TEAMS, NAMES]
+        &[TEAMS, NAMES, TRASHED_TEAMS, LOST_ROOMS]
     }
 
     fn store(&self, out: &mut Records<'_>) {
-        let Teams { revision, by_id, by_account: _, by_room: _, names } = self;
+        let Teams { revision, by_id, by_account: _, by_room: _, names, trash } = self;
         out.head.team_revision = *revision;
 
         for id in out.keys(by_id.keys(), |changed| &changed.teams) {
@@ -229,14 +239,23 @@ impl Part for Teams {
             let Some(record) = names.by_account.get(account) else { continue };
             out.put(&NAMES, account.as_str(), &MetaChange::Team(TeamChange::Name(account.clone(), Some(record.clone()))));
         }
+
+        for id in out.keys(trash.teams.keys(), |changed| &changed.teams) {
+            let Some(trashed) = self.get_trashed(*id) else { continue };
+            out.put(&TRASHED_TEAMS, id.to_be_bytes(), &MetaChange::Team(TeamChange::Trashed(*id, Some(trashed.clone()))));
+        }
+        for room in out.keys(trash.lost_rooms.keys(), |changed| &changed.addresses) {
+            let Some(lost) = trash.lost_rooms.get(room) else { continue };
+            out.put(&LOST_ROOMS, room.as_str(), &MetaChange::Team(TeamChange::Lost(room.clone(), lost.clone())));
+        }
     }
 
     fn load(&mut self, head: &MetaHead) {
         self.revision = head.team_revision;
     }
 
-    /// Teams and names stay. A home whose shard has logged a later revision raises this one.
+    /// Teams, names and the trash stay. A home whose shard has logged a later revision raises this one.
     fn restore(&mut self, _new: &NewCluster) {
-        let Teams { revision: _, by_id: _, by_account: _, by_room: _, names: _ } = self;
+        let Teams { revision: _, by_id: _, by_account: _, by_room: _, names: _, trash: _ } = self;
     }
 }

@@ -1,7 +1,7 @@
 //! The protobuf encoding of account changes (`proto/accounts.proto`). Only this file uses the generated types.
 
-use conclave_accounts::{Account, AccountChange, Secret, Source};
-use conclave_xmpp::{BareJid, Credentials, ScramKeys};
+use conclave_accounts::{Account, AccountChange, Secret, Source, Trashed};
+use conclave_xmpp::{BareJid, Credentials, ScramKeys, Timestamp};
 use prost::Message;
 
 #[allow(missing_docs)]
@@ -63,6 +63,7 @@ fn encode_account(jid: &BareJid, account: &Account) -> proto::Account {
         reset_version: account.reset_version,
         locked_out_keys: account.locked_out_keys.as_deref().map(from_credentials),
         left_source: account.has_left_source,
+        trashed: account.trashed.map(from_trashed),
     }
 }
 
@@ -83,7 +84,16 @@ fn decode_account(account: proto::Account) -> Decoded<Account> {
         reset_version: account.reset_version,
         locked_out_keys: account.locked_out_keys.map(|keys| to_credentials(Some(keys))).transpose()?.map(Into::into),
         has_left_source: account.left_source,
+        trashed: account.trashed.map(to_trashed),
     })
+}
+
+fn from_trashed(Trashed { since, erases_files, is_by_user }: Trashed) -> proto::Trashed {
+    proto::Trashed { since_ms: since.0, erases_files, by_user: is_by_user }
+}
+
+fn to_trashed(proto::Trashed { since_ms, erases_files, by_user }: proto::Trashed) -> Trashed {
+    Trashed { since: Timestamp(since_ms), erases_files, is_by_user: by_user }
 }
 
 fn from_source(source: &Source) -> Option<proto::account::Source> {

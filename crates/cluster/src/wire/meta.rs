@@ -90,6 +90,9 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         From::TeamGone(id) => MetaChange::Team(TeamChange::Delete(id)),
         From::NameRecord(record) => MetaChange::Team(teams::decode_name(record)),
         From::NameGone(account) => MetaChange::Team(TeamChange::Name(BareJid::from_stored(&account), None)),
+        From::TrashedTeam(trashed) => MetaChange::Team(teams::decode_trashed(trashed)?),
+        From::TrashedTeamGone(id) => MetaChange::Team(TeamChange::Trashed(id, None)),
+        From::LostRooms(lost) => MetaChange::Team(teams::decode_lost(lost)),
         From::TeamRevision(revision) => MetaChange::Team(TeamChange::Revision(revision)),
         From::Service(service) => MetaChange::Service(decode_service(service.settings)),
         From::Departed(deleted) => {
@@ -210,12 +213,12 @@ fn decode_placement(place: proto::Place) -> Placement {
 
 fn encode_deletion(account: &BareJid, deletion: &Deletion) -> proto::Departed {
     let shards = deletion.shards.iter().copied().map(u32::from).collect();
-    proto::Departed { account: account.to_string(), shards, number: deletion.number }
+    proto::Departed { account: account.to_string(), shards, number: deletion.number, keeps_files: deletion.keeps_files }
 }
 
 fn decode_deletion(deleted: proto::Departed) -> Decoded<(BareJid, Deletion)> {
     let shards = deleted.shards.into_iter().map(shard).collect::<Decoded<_>>()?;
-    Ok((BareJid::from_stored(&deleted.account), Deletion { number: deleted.number, shards }))
+    Ok((BareJid::from_stored(&deleted.account), Deletion { number: deleted.number, shards, keeps_files: deleted.keeps_files }))
 }
 
 fn encode_api_token(name: &str, token: &ApiToken) -> proto::ApiToken {

@@ -173,7 +173,7 @@ fn further_deletions_take_no_more_steps_in_a_larger_shard() {
 fn a_home_repeats_only_its_oldest_reports_while_meta_lags() {
     let mut bench = Bench::new();
     let mut deletions = OpenDeletions::default();
-    (1..=300).for_each(|number| deletions.set(user(number), Deletion { number, shards: vec![0] }));
+    (1..=300).for_each(|number| deletions.set(user(number), Deletion { number, shards: vec![0], keeps_files: false }));
 
     let mut reports_at = |now: u64, deletions: &OpenDeletions| {
         bench.replica.note_deleted_accounts(deletions.clone());
@@ -183,6 +183,6 @@ fn a_home_repeats_only_its_oldest_reports_while_meta_lags() {
     assert_eq!(oldest.len(), 64);
     assert_eq!(reports_at(4000, &deletions), oldest);
 
-    (1..300).for_each(|number| deletions.set(user(number), Deletion { number, shards: Vec::new() }));
+    (1..300).for_each(|number| deletions.set(user(number), Deletion { number, shards: Vec::new(), keeps_files: false }));
     assert_eq!(reports_at(4100, &deletions), ["cleared: u300@h"]);
 }

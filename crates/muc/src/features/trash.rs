@@ -30,7 +30,7 @@ impl Room {
 
     /// This room as it would be if `ending` had not ended it: persistent, and without occupants.
     ///
-    /// It loses the members that it had from groups. Its groups let go of it, and could not take those back.
+    /// It loses the members that it had from groups. Its groups give them back when they take it again.
     pub fn for_trash(&self, ending: &Entry) -> Room {
         let mut kept = self.clone();
         if let Some(existing) = kept.existing.as_deref_mut() {

@@ -22,7 +22,7 @@ impl AccountStore {
         let meta = self.cluster.confirmed_meta().await.ok_or_else(|| AccountError::Unreachable(NO_LEADER.to_owned()))?;
         // An older leader could not decode the request.
         meta.check_level(Feature::Lockouts).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
-        let found = meta.accounts().get(jid).ok_or_else(|| AccountError::Refused(AccountRefusal::Absent(jid.clone())))?;
+        let found = meta.accounts().get(jid).ok_or_else(|| self.absence(jid))?;
 
         let token = new_token();
         let digest = ApiToken::digest_of(&token);

@@ -132,7 +132,7 @@ impl OutsideLogins {
 
     /// A stored password never leaves the node, no password goes to the issuer, and no JWT goes to the directory.
     async fn by_password(&self, jid: &BareJid, password: &str) -> Result<Verified, LoginError> {
-        match (self.accounts.get(jid).map(|account| account.source), is_jwt(password), self.directory()) {
+        match (self.accounts.holder(jid).map(|account| account.source), is_jwt(password), self.directory()) {
             (None | Some(Source::Ldap(_)), false, Some(directory)) => self.by_directory(directory, jid, password).await,
             (None | Some(Source::Token(_)), true, _) if self.has_tokens() => self.by_token(Some(jid), password).await,
             _ => self.by_stored_password(jid, password).await,
@@ -183,7 +183,8 @@ impl OutsideLogins {
 
     /// Finds or creates the account of a verified person. Only the first login, or the first after a return, needs meta's leader.
     async fn admit(&self, jid: &BareJid, source: Source, issued: Option<UnixSeconds>) -> Result<Account, LoginError> {
-        let is_new = match self.accounts.get(jid) {
+        let is_new = match self.accounts.holder(jid) {
+            Some(account) if account.trashed.is_some() => return Err(failure(self.accounts.absence(jid))),
             Some(account) if account.source == source && !account.has_left_source => return Ok(account),
             Some(account) if account.source.admits(&source) => false,
             Some(_) => return Err(failure(AccountError::Refused(AccountRefusal::OtherSource(jid.clone())))),
@@ -226,7 +227,7 @@ impl OutsideLogins {
     fn note(&self, error: &LoginError) {
         debug!("outside login failed: {error}");
         match error.clone() {
-            LoginError::Refused(reason) => self.refused.note(reason, |reason, number| {
+            LoginError::Refused(reason) | LoginError::Disabled(reason) => self.refused.note(reason, |reason, number| {
                 info!(name: "outside_login_refused", number, "outside login refused: {reason}");
             }),
             LoginError::TryLater(reason) => self.unavailable.note(reason, |reason, number| log_unavailable(reason, number)),
@@ -257,6 +258,7 @@ fn failure(error: AccountError) -> LoginError {
         AccountError::Unreachable(_) | AccountError::Refused(AccountRefusal::BeingDeleted(_)) => {
             LoginError::TryLater(error.to_string())
         }
+        AccountError::Refused(AccountRefusal::Deleted(_) | AccountRefusal::InTrash(_)) => LoginError::Disabled(error.to_string()),
         AccountError::Refused(AccountRefusal::OtherSource(jid)) => {
             LoginError::Refused(format!("{jid} has another source or subject; `conclave user source` shows and changes them"))
         }

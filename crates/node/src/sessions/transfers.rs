@@ -101,6 +101,11 @@ impl Transfers {
         let (id, shard) = self.locate(path)?;
         let record = self.look_up(id, shard).await?.ok_or(TransferError::Absent)?;
         let FileStage::Stored(content) = record.stage else { return Err(TransferError::Absent) };
+        let deletion = self.files.cluster.meta().borrow().accounts().trashed(&record.owner);
+        if deletion.is_some_and(|deletion| deletion.erases_files) {
+            return Err(TransferError::Absent);
+        }
+
         let blob = blob_of(shard, &record, content.hash);
         let permit = self.shares.take(Transfer { owner: record.owner.clone(), file: id, is_download: true })?;
         Ok(StoredFile { record, blob, object: content.is_in_bucket.then(|| object_key(id, &blob)), permit })

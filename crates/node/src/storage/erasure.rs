@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use conclave_accounts::files::expired_until;
-use conclave_cluster::erasure::{Cutoffs, Hold, HoldCause, Limit, UndoWindow};
+use conclave_cluster::erasure::{Cutoffs, Hold, HoldCause, Limit, TrashCalendar, UndoWindow};
 use conclave_cluster::meta::{Meta, ServiceSettings};
 use conclave_config::Settings;
 use conclave_muc::{ClockGaps, ClockTime, Service};
@@ -136,6 +136,11 @@ impl Erasure {
     /// For how long a mistake can be undone now.
     pub fn period(&self) -> Duration {
         Duration::from_millis(self.sample().window.period_ms())
+    }
+
+    /// When the accounts and groups in the trash are due.
+    pub fn trash_calendar(&self) -> TrashCalendar {
+        self.sample().window.trash_calendar(ticks::wall_clock())
     }
 
     fn sample(&self) -> MutexGuard<'_, State> {

@@ -11,7 +11,7 @@ use conclave_node::{Node, ticks};
 use tracing::warn;
 
 use super::changes;
-use super::operations::trash::rooms::{self, Trashed};
+use super::operations::trash::rooms::{self, Filter, Trashed};
 
 /// The pause between two steps. In that time the homes erase files, and the nodes remove their copies.
 const STEP: Duration = Duration::from_secs(5);
@@ -62,7 +62,7 @@ fn pressure(node: &Node) -> Pressure {
 async fn erase_largest_room(node: &Node) -> bool {
     let mut trashed = Vec::new();
     for shard in node.hub.shards().filter(|shard| node.replicas.get(*shard).is_some()) {
-        trashed.extend(rooms::of_shard(node, shard, 0, None, usize::MAX).await.unwrap_or_default());
+        trashed.extend(rooms::of_shard(node, shard, 0, Filter::ALL, usize::MAX).await.unwrap_or_default());
     }
     trashed.retain(|trashed| trashed.archive().is_some());
 

@@ -17,6 +17,7 @@ pub mod bans;
 pub mod certificate;
 pub mod cluster;
 pub mod conversations;
+pub mod deletions;
 pub mod feed;
 pub mod files;
 pub mod invitation_preview;
@@ -69,11 +70,12 @@ const ANSWER_MAX: Duration = Duration::from_secs(20);
 // Commands talk to nodes of other versions, so the names in quotes must stay.
 protocol::requests! {
     "status": upkeep::GetStatus => upkeep::NodeStatus as "status";
-    "user_add": accounts::UserAdd => Done as "done";
+    "user_add": accounts::UserAdd => deletions::AccountChanged as "done";
+    "user_add_new": deletions::UserAddNew => Done as "done";
     "user_passwd": accounts::UserPasswd => Done as "done";
     "grant_admin": admins::GrantAdmin => admins::Grant;
     "revoke_admin": admins::RevokeAdmin => Done as "done";
-    "user_del": accounts::UserDel => Done as "done";
+    "user_del": deletions::UserDel => deletions::AccountChanged as "done";
     "user_list": accounts::UserList => Page<String> as "accounts";
     "user_lines": suspensions::UserLines => Page<suspensions::AccountLine> as "account_lines";
     "user_suspend": suspensions::UserSuspend => Done as "done";

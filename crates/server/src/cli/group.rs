@@ -10,7 +10,7 @@ use crate::admin::operations::teams::{
     GroupAdd, GroupAttach, GroupCreate, GroupDelete, GroupDetach, GroupList, GroupRemove, GroupSet, GroupShow,
 };
 use crate::args::{AsJson, WhichNode};
-use crate::cli::listing;
+use crate::cli::{listing, trash};
 use crate::terminal;
 
 #[derive(Args, Debug)]
@@ -42,8 +42,8 @@ pub enum GroupCommand {
     Attach(GroupAttach),
     /// Take a room from the members; the room stays
     Detach(GroupAttach),
-    /// Delete a group; its accounts and rooms stay
-    Del(GroupShow),
+    /// Delete a group, which waits in the trash; its accounts and rooms stay
+    Del(GroupDelete),
 }
 
 pub fn run(args: &GroupArgs) -> Result<String, CliError> {
@@ -56,7 +56,7 @@ pub fn run(args: &GroupArgs) -> Result<String, CliError> {
         GroupCommand::Remove(request) => ask(&request, args),
         GroupCommand::Attach(request) => ask(&request, args),
         GroupCommand::Detach(request) => ask(&GroupDetach(request), args),
-        GroupCommand::Del(request) => ask(&GroupDelete(request), args),
+        GroupCommand::Del(request) => ask(&request, args),
     }
 }
 
@@ -67,6 +67,9 @@ fn list(request: &GroupList, args: &GroupArgs) -> Result<String, CliError> {
 
 fn ask(request: &impl SocketRequest<Output = GroupShown>, args: &GroupArgs) -> Result<String, CliError> {
     let group = obtain(&args.node, request)?;
+    if let GroupCommand::Del(GroupDelete { now: false, .. }) = args.command {
+        trash::advise_on_group(&args.node, &group.line);
+    }
     if args.json {
         return listing::json(&group);
     }

@@ -1,41 +1,60 @@
 //! `conclave trash`: lists, undoes and erases what waits for `undo_hours`.
 
-use clap::Subcommand;
+use std::io::{IsTerminal, stdin};
+
+use clap::{Args, Subcommand};
 use conclave_xmpp::Feature;
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::units::{bytes, span};
+use crate::admin::operations::teams::replies::GroupLine;
 use crate::admin::operations::trash::{TrashErase, TrashItems, TrashLine, TrashUndo};
 use crate::args::{AsJson, NodeArgs, WhichNode};
-use crate::cli::listing;
+use crate::cli::{listing, question};
 use crate::complaint::complain;
 use crate::terminal;
 
+/// The nodes report no size for these.
+const UNMEASURED_KINDS: [&str; 2] = ["account", "group"];
+
 #[derive(Subcommand, Debug)]
 pub enum TrashCommand {
-    /// List the rooms that have ended, and the data that limits hide
-    List(AsJson),
-    /// Bring a room back with its options, affiliations and messages, or set a lowered limit back
+    /// List what has ended or was deleted, and the data that limits hide
+    List(ListTrash),
+    /// Bring an item back with its data, or set a lowered limit back
     Undo(TrashUndo),
-    /// Erase a room, or what a limit hides, now. This is final
+    /// Erase an item, or what a limit hides, now. This is final
     Erase(TrashUndo),
+}
+
+#[derive(Args, Debug)]
+pub struct ListTrash {
+    /// Also list the temporary rooms, which end whenever their last occupant leaves
+    #[arg(long)]
+    temporary: bool,
+    #[command(flatten)]
+    form: AsJson,
 }
 
 pub fn run(NodeArgs { command, node }: &NodeArgs<TrashCommand>) -> Result<String, CliError> {
     match command {
-        TrashCommand::List(form) => listing::print(&list(node, None)?, form, "the trash is empty", describe),
+        TrashCommand::List(ListTrash { temporary, form }) => {
+            let lines = listing::all(node, |after| TrashItems { after, temporary: *temporary, ..TrashItems::default() })?;
+            listing::print(&lines, form, "the trash is empty", describe)
+        }
         TrashCommand::Undo(request) => Ok(terminal::line(&obtain(node, request)?.text)),
         TrashCommand::Erase(request) => Ok(terminal::line(&obtain(node, &TrashErase(request.clone()))?.text)),
     }
 }
 
-fn list(node: &WhichNode, room: Option<&str>) -> Result<Vec<TrashLine>, CliError> {
-    listing::all(node, |after| TrashItems { after, room: room.map(str::to_owned), ..TrashItems::default() })
+fn rooms_at(node: &WhichNode, room: &str) -> Result<Vec<TrashLine>, CliError> {
+    listing::all(node, |after| TrashItems { after, room: Some(room.to_owned()), ..TrashItems::default() })
 }
 
 fn describe(line: &TrashLine) -> String {
     let name = if line.id == line.name { line.id.clone() } else { format!("{} {}", line.id, line.name) };
-    format!("{name}: {}; {}, erased in {}", line.cause, size(line), span(line.seconds_left))
+    let size = if UNMEASURED_KINDS.contains(&line.kind.as_str()) { String::new() } else { format!("{}, ", size(line)) };
+    format!("{name}: {}; {size}erased in {}", line.cause, span(line.seconds_left))
 }
 
 fn size(line: &TrashLine) -> String {
@@ -47,6 +66,46 @@ fn size(line: &TrashLine) -> String {
     }
 }
 
+/// The items of one kind that had this name. An older node has none.
+fn named(node: &WhichNode, kind: &str, name: &str) -> Result<Vec<TrashLine>, CliError> {
+    let (kind, name) = (Some(kind.to_owned()), Some(name.to_owned()));
+    match listing::all(node, |after| TrashItems { after, kind: kind.clone(), name: name.clone(), ..TrashItems::default() }) {
+        Err(CliError::Refused(_)) => Ok(Vec::new()),
+        listed => listed,
+    }
+}
+
+/// At a terminal, asks before a new account erases a deleted one. Returns the output of the undo, if the operator prefers that.
+pub(super) fn offer_undo_of_account(node: &WhichNode, name: &str) -> Result<Option<String>, CliError> {
+    if !stdin().is_terminal() {
+        return Ok(None);
+    }
+    let Some(TrashLine { id, name, cause, .. }) = named(node, "account", name)?.pop() else { return Ok(None) };
+
+    if question::ask(&terminal::escaped(&format!("{name} was {cause}, and is in the trash. Bring it back instead?"))) {
+        return Ok(Some(terminal::line(&obtain(node, &TrashUndo { item: id })?.text)));
+    }
+    question::confirm("Erase it for ever, and create a new account?").map(|()| None)
+}
+
+/// Says how to undo the deletion of a group, or that nothing can.
+pub(super) fn advise_on_group(node: &WhichNode, group: &GroupLine) {
+    let Ok(lines) = named(node, "group", &group.name) else { return };
+
+    match lines.iter().find(|line| line.id == format!("group-{}", group.id)) {
+        Some(line) => advise(line),
+        None => {
+            let level = Feature::AccountTrash.level();
+            complain(&format!("the group is erased: `undo_hours` is 0, or the cluster is below feature level {level}"));
+        }
+    }
+}
+
+fn advise(TrashLine { id, kind, seconds_left, .. }: &TrashLine) {
+    let hours = seconds_left.div_ceil(3600);
+    complain(&format!("the {kind} waits in the trash for {hours} h: `conclave trash undo {id}`"));
+}
+
 /// Runs a command that destroys `room`, and says how to undo that, or that nothing can.
 pub(super) fn with_warning<T>(
     node: &WhichNode,
@@ -56,7 +115,7 @@ pub(super) fn with_warning<T>(
     let output = with_advice(node, room, command)?;
 
     let level = Feature::Trash.level();
-    if matches!(list(node, Some(room)), Err(CliError::Refused(text)) if text.contains("feature level")) {
+    if matches!(rooms_at(node, room), Err(CliError::Refused(text)) if text.contains("feature level")) {
         complain(&format!("below feature level {level}, the cluster has no trash, so the room is erased"));
     }
     Ok(output)
@@ -64,7 +123,7 @@ pub(super) fn with_warning<T>(
 
 /// Runs a command that may end `room`, and says how to undo that. An older cluster has no trash.
 pub(super) fn with_advice<T>(node: &WhichNode, room: &str, command: impl FnOnce() -> Result<T, CliError>) -> Result<T, CliError> {
-    let newest = || list(node, Some(room)).map(|mut lines| lines.pop());
+    let newest = || rooms_at(node, room).map(|mut lines| lines.pop());
     let before = newest().map(|line| line.map(|line| line.id));
     let output = command()?;
 
@@ -72,8 +131,7 @@ pub(super) fn with_advice<T>(node: &WhichNode, room: &str, command: impl FnOnce(
         && let Ok(Some(line)) = newest()
         && earlier.as_ref() != Some(&line.id)
     {
-        let hours = line.seconds_left.div_ceil(3600);
-        complain(&format!("the room waits in the trash for {hours} h: `conclave trash undo {}`", line.id));
+        advise(&line);
     }
     Ok(output)
 }

@@ -20,9 +20,10 @@ use conclave_config::Need;
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
 use crate::admin::operations::accounts::{
-    UserAdd, UserCheck, UserDel, UserExport, UserList, UserPasswd, UserPassword, UserRooms, WhichAccount,
+    UserAdd, UserCheck, UserExport, UserList, UserPasswd, UserPassword, UserRooms, WhichAccount,
 };
 use crate::admin::operations::conversations::UserConversations;
+use crate::admin::operations::deletions::{AccountChanged, UserDel};
 use crate::admin::operations::lockouts::UserLockout;
 use crate::admin::operations::logins::{SourceKind, UserSetSource, UserSource};
 use crate::admin::operations::names::UserNames;
@@ -30,7 +31,7 @@ use crate::admin::operations::suspensions::{UserLines, UserSuspend, UserUnsuspen
 use crate::admin::{Done, Exported, Page, SocketRequest};
 use crate::args::{AsJson, ListArgs, NodeArgs, WhichNode, WithJson};
 use crate::cli::moving::user_import::{self, UserImport};
-use crate::cli::{first_line, listing};
+use crate::cli::{first_line, listing, trash};
 use crate::complaint::complain;
 use crate::terminal::escaped;
 
@@ -38,7 +39,7 @@ const PASSWORD_VARIABLE: &str = "CONCLAVE_PASSWORD";
 
 #[derive(Subcommand, Debug)]
 pub enum UserCommand {
-    /// Create an account
+    /// Create an account. This erases a deleted account of that name; a terminal first offers to bring that back
     Add(WithPassword),
     /// Create the accounts of a CSV file. Existing accounts stay as they are. Exits with 1 if a row is refused
     Import(UserImport),
@@ -46,8 +47,8 @@ pub enum UserCommand {
     Passwd(WithPassword),
     /// Make an account a console admin, and create it if needed. Prints a link for its new password; without `web_url`, asks for one
     Admin(admins::UserAdmin),
-    /// Delete an account and close its sessions
-    Del(WhichAccount),
+    /// Delete an account and close its sessions. It waits in the trash
+    Del(UserDel),
     /// List all accounts, one per line
     List(ListArgs),
     /// Show or set the full name of an account, which its groups' members see
@@ -110,10 +111,13 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<UserCommand>, out: &mut impl Wr
     // connection, because it could time out while the user types.
     drop(connect(node)?);
     let text = match command {
-        UserCommand::Add(account) => change(&UserAdd(account.read(Typed::Twice)?), "added", node)?,
+        UserCommand::Add(account) => match trash::offer_undo_of_account(node, &account.name)? {
+            Some(undone) => undone,
+            None => with_notes(obtain(node, &UserAdd(account.read(Typed::Twice)?))?, "added"),
+        },
         UserCommand::Passwd(account) => change(&UserPasswd(account.read(Typed::Twice)?), "has a new password", node)?,
         UserCommand::Admin(asked) => admins::run(asked, node)?,
-        UserCommand::Del(request) => change(&UserDel(request.clone()), "deleted", node)?,
+        UserCommand::Del(request) => with_notes(obtain(node, request)?, "deleted"),
         UserCommand::Suspend(request) => change(&UserSuspend(request.clone()), "suspended", node)?,
         UserCommand::Unsuspend(request) => change(&UserUnsuspend(request.clone()), "can log in again", node)?,
         UserCommand::List(ListArgs { prefix, form }) if form.json => {
@@ -144,6 +148,11 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<UserCommand>, out: &mut impl Wr
 pub(super) fn change(request: &impl SocketRequest<Output = Done>, done: &str, node: &WhichNode) -> Result<String, CliError> {
     let Done { account } = obtain(node, request)?;
     Ok(format!("{} {done}\n", escaped(&account)))
+}
+
+fn with_notes(AccountChanged { account, notes }: AccountChanged, done: &str) -> String {
+    notes.iter().for_each(|note| complain(&escaped(note)));
+    format!("{} {done}\n", escaped(&account))
 }
 
 /// Checks an account's password. A wrong password is an error, so that scripts can use the exit status.

@@ -13,9 +13,10 @@ use super::members::NodeLayout;
 use super::{ACCOUNTS, ADMIN, DOMAIN, DevError, PASSWORD};
 use crate::admin::client::AdminClient;
 use crate::admin::cluster::{ClusterStatus, GroupLine};
-use crate::admin::operations::accounts::{UserAdd, UserList, UserPassword};
+use crate::admin::operations::accounts::{UserList, UserPassword};
 use crate::admin::operations::admins::GrantAdmin;
 use crate::admin::operations::cluster::GetClusterStatus;
+use crate::admin::operations::deletions::UserAddNew;
 use crate::admin::operations::settings::SetSetting;
 use crate::admin::{NodeStatus, Reason, Refusal, Response, SocketRequest};
 use crate::args::DevArgs;
@@ -75,7 +76,7 @@ fn grant_console(dir: &Path) -> Result<(), DevError> {
 }
 
 fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), DevError> {
-    match ask_leader(dir, &UserAdd(UserPassword { name: name.to_owned(), password: password.to_owned() }), until)? {
+    match ask_leader(dir, &UserAddNew(UserPassword { name: name.to_owned(), password: password.to_owned() }), until)? {
         Ok(_) | Err(Refusal::Refused { reason: Reason::Exists, .. }) => Ok(()),
         Err(refusal) => Err(DevError::Account(refusal.to_string())),
     }

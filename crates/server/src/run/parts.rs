@@ -244,7 +244,7 @@ async fn forget_deleted_accounts(cluster: Cluster, mut cleared: mpsc::Receiver<C
                 continue;
             }
 
-            let cleared = Deletion { number, shards: shards.into_iter().collect() };
+            let cleared = Deletion { number, shards: shards.into_iter().collect(), keeps_files: false };
             if let Err(error) = cluster.ask(MetaRequest::Cleared { account, cleared }).await {
                 debug!("cannot report the cleanup of a deleted account to meta: {error}; will retry");
             }

@@ -5,8 +5,8 @@ use std::ffi::OsString;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use conclave_cluster::meta::Actor;
 use conclave_cluster::meta::MetaRequest;
+use conclave_cluster::meta::{Actor, DeleteOptions};
 use conclave_config::SettingFlags;
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_xmpp::BareJid;
@@ -114,7 +114,7 @@ async fn the_sessions_of_a_deleted_account_end() {
     let (_dir, running) = lone_node().await;
     running.node.accounts.add("romeo", "secret").await.unwrap();
     let handle = running.node.sessions.begin(&BareJid::parse("romeo@localhost").unwrap(), 0, "phone").unwrap();
-    running.node.accounts.delete("romeo", &Actor::Socket).await.unwrap();
+    running.node.accounts.delete("romeo", DeleteOptions { is_final: true, erases_files: false }, &Actor::Socket).await.unwrap();
     assert_eq!(tokio::time::timeout(Duration::from_secs(10), handle.ended()).await.unwrap(), EndCause::AccountDeleted);
     running.stop().await;
 }

@@ -107,6 +107,7 @@ impl Connection {
         let check = async {
             outside.verify(proof).await.map_err(|error| match error {
                 LoginError::Refused(_) => Denial::Refused,
+                LoginError::Disabled(_) => Denial::Suspended,
                 LoginError::TryLater(_) => Denial::TryLater,
             })
         };

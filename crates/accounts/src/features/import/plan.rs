@@ -57,6 +57,10 @@ impl AccountDirectory for NoAccounts {
         None
     }
 
+    fn is_in_trash(&self, _: &BareJid) -> bool {
+        false
+    }
+
     fn is_being_deleted(&self, _: &BareJid) -> bool {
         false
     }

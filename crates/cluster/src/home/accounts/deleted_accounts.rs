@@ -165,11 +165,12 @@ impl Accounts {
             return true;
         }
 
+        let keeps_files = self.deleted_accounts.open.get(account).is_some_and(|deletion| deletion.keeps_files);
         let is_cleared = home.has_capacity()
             && self.clear_rooms(home, rooms, account)
             && rooms.clear_trash(home, account)
             && self.clear_contacts(home, account)
-            && self.clear_files(home, account);
+            && self.clear_files(home, account, keeps_files);
         if is_cleared {
             self.end_generation(home, account, number);
         }

@@ -1,7 +1,7 @@
 //! Logs the changes of the records of files. The rules are in `conclave_accounts::files`.
 
-use conclave_accounts::RemoteStanza;
 use conclave_accounts::files::{FileAction, FileId, FileRecord, FileStage, expired_until};
+use conclave_accounts::{Decision, RemoteStanza};
 use conclave_muc::{ClockTime, Context, Service};
 use conclave_xmpp::{BareJid, Iq, Jid, Stanza, upload};
 
@@ -13,7 +13,7 @@ use crate::home::context::HomeContext;
 use crate::home::proposals::too_large;
 use crate::planted::{self, Bug};
 
-/// How many files one entry ends. With the longest JIDs, they still fit.
+/// How many files one entry ends or disowns. With the longest JIDs and names, they still fit.
 const ENDS_PER_ENTRY: usize = 100;
 /// How many expired files one tick ends, so that a shorter `files_days` does not hold up the rooms.
 const ENDS_PER_TICK: usize = 1000;
@@ -82,18 +82,22 @@ impl Accounts {
         }
     }
 
-    /// Ends the files of a deleted account. Returns false if the log ran out of capacity.
-    pub(super) fn clear_files(&mut self, home: &mut HomeContext, deleted: &BareJid) -> bool {
+    /// Takes its files from a deleted account, and ends them unless it `keeps` them. Returns false if the log ran out of capacity.
+    pub(super) fn clear_files(&mut self, home: &mut HomeContext, deleted: &BareJid, keeps: bool) -> bool {
         let owned = home.speculative_accounts().files.owned_by(deleted).collect();
-        self.end_files(home, owned)
+        if keeps { self.change_files(home, owned, Decision::disown_file) } else { self.end_files(home, owned) }
     }
 
     fn end_files(&mut self, home: &mut HomeContext, ids: Vec<FileId>) -> bool {
+        self.change_files(home, ids, |decision, id| decision.change_file(id, FileAction::End))
+    }
+
+    fn change_files(&mut self, home: &mut HomeContext, ids: Vec<FileId>, change: fn(&mut Decision, FileId)) -> bool {
         for ids in ids.chunks(ENDS_PER_ENTRY) {
             if !home.has_capacity() {
                 return false;
             }
-            self.decide(home, |decision| ids.iter().for_each(|id| decision.change_file(*id, FileAction::End)));
+            self.decide(home, |decision| ids.iter().for_each(|id| change(decision, *id)));
         }
         true
     }

@@ -143,6 +143,8 @@ impl Meta {
             None if self.is_admin(account) || self.gets_reports(account) || is_held() => {
                 Err(AccountRefusal::Reserved(account.clone()))
             }
+            // The invitee must not learn of the trash.
+            _ if self.accounts().trashed(account).is_some() => Err(AccountRefusal::Exists(account.clone())),
             _ => self.check_target(account, invitation).map(|()| invitation),
         }
     }

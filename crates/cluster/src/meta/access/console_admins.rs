@@ -67,7 +67,7 @@ impl Meta {
                 _ => continue,
             };
 
-            let before = self.accounts().get(jid);
+            let before = self.accounts().holder(jid);
             let was_admin = before.is_some_and(|account| account.is_admin);
             if was_admin && !may_change_admins(request) {
                 return Err(AccountRefusal::ConsoleAdmin(jid.clone()).into());
@@ -98,7 +98,7 @@ impl Meta {
     }
 
     fn revoke_admin(&self, jid: &BareJid) -> Result<Vec<MetaChange>, AccountRefusal> {
-        let found = self.accounts().get(jid).ok_or_else(|| AccountRefusal::Absent(jid.clone()))?;
+        let found = self.accounts().get(jid).ok_or_else(|| self.accounts().absence(jid))?;
         Ok(if found.is_admin { self.put_admin(jid, Account { is_admin: false, ..found.clone() }) } else { Vec::new() })
     }
 
@@ -137,6 +137,7 @@ fn without_sessions(account: Account) -> Account {
 fn may_change_admins(request: &MetaRequest) -> bool {
     match request {
         MetaRequest::Console(_) => true,
+        MetaRequest::AccountTrash(request) => request.may_change_admins,
         // Only nodes ask for it.
         MetaRequest::LogOutLeaver(_) => true,
         // A first login by LDAP only sets the subject.

@@ -49,7 +49,7 @@ impl Meta {
 
     /// Removes the links of `account`, if `change` takes the console from it.
     pub(in crate::meta) fn end_links_of_dismissed(&self, account: &BareJid, change: &AccountChange) -> Vec<MetaChange> {
-        let stays = matches!(change, AccountChange::Put(_, after) if after.is_admin && !after.is_suspended);
+        let stays = matches!(change, AccountChange::Put(_, after) if after.is_admin && !after.standing().is_suspended);
         if stays || !self.is_console_admin(account) {
             return Vec::new();
         }

@@ -45,7 +45,7 @@ impl Meta {
         self.check_level(Feature::Lockouts)?;
         let jid = &lockout.account;
         let found = self.accounts().get(jid).filter(|found| found.generation == lockout.generation);
-        let found = found.ok_or_else(|| AccountRefusal::Absent(jid.clone()))?;
+        let found = found.ok_or_else(|| self.accounts().absence(jid))?;
 
         // The salt is random, so this is the retry of a request whose answer was lost.
         if *found.credentials == lockout.credentials {

@@ -33,7 +33,7 @@ impl Meta {
             }
         }
         let follows = match &change {
-            AccountChange::Delete(_) => self.deletion(&jid),
+            AccountChange::Delete(_) => self.deletion(&jid, false),
             AccountChange::Put(_, new) if matches!(new.source, Source::Ldap(_)) && self.accounts().get(&jid).is_none() => {
                 self.teams.add_new_account(&jid, &self.teams.for_ldap())
             }
@@ -53,6 +53,8 @@ impl Meta {
     pub fn check_free(&self, jid: &BareJid) -> Result<(), AccountRefusal> {
         if self.accounts().get(jid).is_some() {
             Err(AccountRefusal::Exists(jid.clone()))
+        } else if self.accounts().trashed(jid).is_some() {
+            Err(AccountRefusal::InTrash(jid.clone()))
         } else if self.is_being_deleted(jid) {
             Err(AccountRefusal::BeingDeleted(jid.clone()))
         } else if (jid.has_guest_name() || jid.local().is_some_and(is_dot_segment)) && self.has(Feature::OutsideLogins) {

@@ -10,12 +10,14 @@ use crate::meta::{Meta, MetaChange};
 pub(super) const ADMINS: &str = "admins";
 
 /// Tracks the deletion of an account until every shard has removed the account from its rooms.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Deletion {
     /// Distinguishes this deletion from those of earlier accounts of the same name.
     pub number: u64,
     /// The shards that have yet to remove the deleted account from their rooms, in ascending order.
     pub shards: Vec<u16>,
+    /// Whether the account's uploads outlive it. Since feature level 22.
+    pub keeps_files: bool,
 }
 
 /// The deletions that some shard has yet to finish. Clones share their memory, because every shard gets one at each change.
@@ -88,11 +90,11 @@ impl Meta {
     }
 
     /// The further changes to meta that deleting `account` requires.
-    pub(super) fn deletion(&self, account: &BareJid) -> Vec<MetaChange> {
+    pub(super) fn deletion(&self, account: &BareJid, keeps_files: bool) -> Vec<MetaChange> {
         // Notify only the shards that are placed on nodes. The others have no rooms yet.
         let shards: Vec<u16> = self.topology.placements().keys().copied().collect();
         let knows = self.has(Feature::AccountCleanup) && !shards.is_empty();
-        let deletion = Deletion { number: self.account_tables.deletions + 1, shards };
+        let deletion = Deletion { number: self.account_tables.deletions + 1, shards, keeps_files };
         let deleted = knows.then(|| MetaChange::Deletion(account.clone(), deletion));
         self.without_rights(account).into_iter().chain(deleted).collect()
     }

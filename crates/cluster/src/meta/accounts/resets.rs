@@ -1,7 +1,7 @@
 //! A reset is an invitation for an existing account. One entry spends it, sets the password, and raises `Account::resets`.
 
 use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest};
-use conclave_xmpp::{BareJid, Credentials};
+use conclave_xmpp::{BareJid, Credentials, Timestamp};
 
 use crate::meta::decide::Decided;
 use crate::meta::{AccountInvitation, Meta, MetaChange, MetaDone};
@@ -17,11 +17,13 @@ pub struct OwnChange {
     pub login_version: u64,
     /// The keys of the new password; `None` deletes the account.
     pub credentials: Option<Credentials>,
+    /// The asking node's time, if a deletion goes to the trash. Since feature level 22.
+    pub trashes_at: Option<Timestamp>,
 }
 
 impl Meta {
     pub(in crate::meta) fn check_resettable(&self, jid: &BareJid, reset: &AccountInvitation) -> Result<(), AccountRefusal> {
-        let account = self.accounts().get(jid).ok_or_else(|| AccountRefusal::Absent(jid.clone()))?;
+        let account = self.accounts().get(jid).ok_or_else(|| self.accounts().absence(jid))?;
         if account.is_admin && reset.issuer.is_some() {
             Err(AccountRefusal::ConsoleAdmin(jid.clone()))
         } else if account.source.is_outside() {
@@ -46,7 +48,7 @@ impl Meta {
 
     /// XEP-0077 asks for no old password, so a thief's session could otherwise undo a reset or an admin's new password.
     pub(in crate::meta) fn change_own_account(&self, change: &OwnChange) -> Decided {
-        let OwnChange { account, resets, login_version, credentials } = change;
+        let OwnChange { account, resets, login_version, credentials, trashes_at } = change;
         let found = self.accounts().get(account).ok_or_else(|| AccountRefusal::Absent(account.clone()))?;
 
         // The salt is random, so this is the retry of a request whose answer was lost.
@@ -60,9 +62,10 @@ impl Meta {
             return Err(AccountRefusal::OtherSource(account.clone()).into());
         }
 
-        self.decide_account(&match credentials {
-            Some(credentials) => AccountRequest::SetPassword(account.clone(), credentials.clone()),
-            None => AccountRequest::Delete(account.clone()),
-        })
+        match (credentials, trashes_at) {
+            (Some(credentials), _) => self.decide_account(&AccountRequest::SetPassword(account.clone(), credentials.clone())),
+            (None, Some(now)) => self.trash_own_account(account, found, *now),
+            (None, None) => self.decide_account(&AccountRequest::Delete(account.clone())),
+        }
     }
 }

@@ -65,12 +65,16 @@ impl Meta {
     pub(in crate::meta) fn delete_account(&self, account: &BareJid, now: UnixSeconds) -> Decided {
         self.check_level(Feature::TokenDeletionTimes)?;
         let (mut changes, done) = self.decide_account(&AccountRequest::Delete(account.clone()))?;
+        changes.extend(self.note_token_deletion(account, now));
+        Ok((changes, done))
+    }
 
+    pub(super) fn note_token_deletion(&self, account: &BareJid, now: UnixSeconds) -> Vec<MetaChange> {
         // The expiry comes first, because it may name the same account.
-        changes.extend(self.account_tables.token_deletions.expire(now));
-        if self.accounts().get(account).is_some_and(|deleted| matches!(deleted.source, Source::Token(_))) {
+        let mut changes = self.account_tables.token_deletions.expire(now);
+        if self.accounts().holder(account).is_some_and(|deleted| matches!(deleted.source, Source::Token(_))) {
             changes.push(MetaChange::TokenDeletion(account.clone(), Some(now)));
         }
-        Ok((changes, done))
+        changes
     }
 }

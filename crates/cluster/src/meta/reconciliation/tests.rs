@@ -23,7 +23,7 @@ fn meta_after(story: &str) -> Meta {
             _ => MetaRequest::DeleteAccount { account: ann(), now: UnixSeconds(0) },
         };
         meta.decide(&request).unwrap().0.iter().for_each(|change| meta.apply(change));
-        meta.apply(&MetaChange::Deletion(ann(), Deletion { number: number / 2, shards: Vec::new() }));
+        meta.apply(&MetaChange::Deletion(ann(), Deletion { number: number / 2, shards: Vec::new(), keeps_files: false }));
     }
     meta
 }

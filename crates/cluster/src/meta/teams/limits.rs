@@ -9,13 +9,13 @@ use conclave_xmpp::{BareJid, is_dot_segment};
 use super::{Team, TeamId, TeamRefusal, Teams};
 
 /// The maximum number of teams. Each change reads them all.
-const TEAMS_MAX: usize = 500;
+pub(super) const TEAMS_MAX: usize = 500;
 
 /// The maximum length of a name, in characters. Each roster item repeats it.
 const NAME_CHARS_MAX: usize = 64;
 
 /// The maximum number of rooms of a team. A client joins them all at each login.
-const ROOMS_MAX: usize = 50;
+pub(super) const ROOMS_MAX: usize = 50;
 
 /// The maximum number of members who are contacts of each other. They make 39,800 roster items.
 const MEMBERS_WITH_CONTACTS_MAX: usize = 200;

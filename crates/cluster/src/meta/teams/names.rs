@@ -141,7 +141,7 @@ impl Meta {
     /// Without a nick in the bookmark, clients join with the login name.
     fn is_login_of_another(&self, nick: &Nick, account: &BareJid) -> bool {
         let Ok(other) = BareJid::parse(&format!("{nick}@{}", account.domain())) else { return false };
-        other != *account && other.local() == Some(nick.as_str()) && self.accounts().get(&other).is_some()
+        other != *account && other.local() == Some(nick.as_str()) && self.accounts().holder(&other).is_some()
     }
 }
 

@@ -4,7 +4,7 @@ use conclave_accounts::AccountRefusal;
 use conclave_xmpp::{BareJid, Feature, Timestamp};
 
 use super::limits::check_name;
-use super::{Renames, Team, TeamChange, TeamEdit, TeamId, Teams};
+use super::{LostRoom, Renames, Team, TeamChange, TeamEdit, TeamId, Teams};
 use crate::meta::decide::Decided;
 use crate::meta::{Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest};
 
@@ -15,8 +15,24 @@ pub enum TeamRequest {
     Create(Team),
     /// Changes a team. The asking node has checked the rooms to attach.
     Edit(TeamId, TeamEdit),
-    /// Deletes a team, if it exists.
+    /// Deletes a team for ever, if it exists.
     Delete(TeamId),
+    /// Puts a team into the trash, if it exists. Since feature level 22, like the next two requests.
+    Trash {
+        /// The team.
+        id: TeamId,
+        /// The asking node's time.
+        now: Timestamp,
+    },
+    /// Brings a team back from the trash.
+    Restore(TeamId),
+    /// Erases a team from the trash.
+    Erase {
+        /// The team.
+        id: TeamId,
+        /// Names the deletion, so that a late request does not hit a later one.
+        since: Timestamp,
+    },
     /// Sets the full names of those accounts that exist.
     Rename(Renames),
     /// From a home whose shard has logged a higher revision than its node's meta has. If meta's leader lacks it too, a restore
@@ -31,6 +47,15 @@ pub enum TeamRequest {
         room: BareJid,
         /// The `created` that meta has, not that of a later room.
         created: Option<Timestamp>,
+    },
+    /// A detached room has left the trash. Since feature level 22.
+    SettleRoom {
+        /// The room's address.
+        room: BareJid,
+        /// The `created` with which it was detached.
+        created: Option<Timestamp>,
+        /// Whether it has returned, and so belongs to its teams again.
+        is_back: bool,
     },
 }
 
@@ -51,8 +76,11 @@ pub enum TeamRefusal {
 impl Meta {
     pub(in crate::meta) fn decide_team(&self, request: &TeamRequest) -> Decided {
         self.check_level(Feature::Teams)?;
-        let teams = &self.teams;
+        if let TeamRequest::Trash { .. } | TeamRequest::Restore(_) | TeamRequest::Erase { .. } = request {
+            self.check_level(Feature::AccountTrash)?;
+        }
 
+        let teams = &self.teams;
         let changes = match request {
             TeamRequest::Create(team) => {
                 self.check_accounts_exist(&team.members)?;
@@ -63,19 +91,23 @@ impl Meta {
                 teams.with_revision(teams.decide_edit(*id, edit)?)
             }
             TeamRequest::Delete(id) => teams.with_revision(teams.get(*id).map(|team| TeamChange::Delete(team.id))),
+            TeamRequest::Trash { id, now } => teams.put_into_trash(*id, *now),
+            TeamRequest::Restore(id) => teams.take_from_trash(*id)?,
+            TeamRequest::Erase { id, since } => teams.erase_from_trash(*id, *since),
             TeamRequest::Rename(renames) => {
                 self.check_level(Feature::FullNames)?;
                 self.rename(renames)
             }
             TeamRequest::RaiseRevision { logged } => teams.raise_revision(*logged),
-            TeamRequest::DetachRoom { room, created } => teams.detach_room(room, *created),
+            TeamRequest::DetachRoom { room, created } => teams.detach_room(room, *created, self.has(Feature::AccountTrash)),
+            TeamRequest::SettleRoom { room, created, is_back } => teams.settle_lost(room, *created, *is_back),
         };
         Ok((changes, MetaDone::Done))
     }
 
     fn check_accounts_exist<'a>(&self, accounts: impl IntoIterator<Item = &'a BareJid>) -> Result<(), AccountRefusal> {
         match accounts.into_iter().find(|account| self.accounts().get(account).is_none()) {
-            Some(missing) => Err(AccountRefusal::Absent(missing.clone())),
+            Some(missing) => Err(self.accounts().absence(missing)),
             None => Ok(()),
         }
     }
@@ -101,10 +133,11 @@ impl Teams {
         self.with_revision(changes)
     }
 
-    /// Removes a deleted account from all teams, and its full name. Otherwise the next account of its JID would inherit them.
+    /// Removes a deleted account from all teams and those in the trash, and its full name. Otherwise the next account of its JID would inherit them.
     pub(in crate::meta) fn remove_account(&self, account: &BareJid) -> Vec<MetaChange> {
         let edit = TeamEdit { remove: [account.clone()].into(), ..TeamEdit::default() };
-        let removals = self.with_revision(self.of_account(account).map(|team| TeamChange::Edit(team.id, edit.clone())));
+        let teams = self.of_account(account).chain(self.trashed_with(account));
+        let removals = self.with_revision(teams.map(|team| TeamChange::Edit(team.id, edit.clone())));
 
         let name = self.name_record(account).map(|_| MetaChange::Team(TeamChange::Name(account.clone(), None)));
         name.into_iter().chain(removals).collect()
@@ -117,15 +150,19 @@ impl Teams {
         }
 
         let team = Team { id: self.next_revision(), ..new.clone() };
-        self.check_new_name(team.id, &team.name)?;
-
-        let mut after = self.clone();
-        after.create(&team);
-        after.check_limits(&team, &Vec::from_iter(&team.members))?;
+        self.check_addition(&team)?;
         Ok(Some(TeamChange::Create(team)))
     }
 
-    fn decide_edit(&self, id: TeamId, edit: &TeamEdit) -> Result<Option<TeamChange>, TeamRefusal> {
+    pub(super) fn check_addition(&self, team: &Team) -> Result<(), TeamRefusal> {
+        self.check_new_name(team.id, &team.name)?;
+
+        let mut after = self.clone();
+        after.create(team);
+        after.check_limits(team, &Vec::from_iter(&team.members))
+    }
+
+    pub(super) fn decide_edit(&self, id: TeamId, edit: &TeamEdit) -> Result<Option<TeamChange>, TeamRefusal> {
         let mut after = self.clone();
         after.edit(id, edit);
         let team = after.get(id).ok_or(TeamRefusal::Absent(id))?;
@@ -155,10 +192,13 @@ impl Teams {
         vec![MetaChange::Team(TeamChange::Revision(logged.saturating_add(1)))]
     }
 
-    fn detach_room(&self, room: &BareJid, created: Option<Timestamp>) -> Vec<MetaChange> {
+    fn detach_room(&self, room: &BareJid, created: Option<Timestamp>, remembers: bool) -> Vec<MetaChange> {
         let edit = TeamEdit { detach: [room.clone()].into(), ..TeamEdit::default() };
         let stale = self.of_room(room).filter(|team| team.rooms.get(room) == Some(&created));
-        self.with_revision(stale.map(|team| TeamChange::Edit(team.id, edit.clone())))
+        let lost = LostRoom { created, teams: stale.map(|team| team.id).collect() };
+
+        let edits = Vec::from_iter(lost.teams.iter().map(|id| TeamChange::Edit(*id, edit.clone())));
+        self.with_revision(edits.into_iter().chain(self.note_lost(room, lost).filter(|_| remembers)))
     }
 
     /// Appends the next revision, unless nothing changes.

@@ -19,7 +19,8 @@ fn delete(meta: &mut Meta) -> Result<MetaDone, MetaRefusal> {
 }
 
 fn clear(meta: &mut Meta, number: u64, shard: u16) {
-    ask(meta, MetaRequest::Cleared { account: ann(), cleared: Deletion { number, shards: vec![shard] } }).unwrap();
+    ask(meta, MetaRequest::Cleared { account: ann(), cleared: Deletion { number, shards: vec![shard], keeps_files: false } })
+        .unwrap();
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! Requests about accounts, and the invitations that create accounts.
 
 use conclave_accounts::{Account, AccountChange, AccountRequest, FullName, Source};
-use conclave_xmpp::{BareJid, Credentials};
+use conclave_xmpp::{BareJid, Credentials, Timestamp};
 
 use super::{decode_digest, proto};
 use crate::meta::{
-    AccountInvitation, FirstLogin, InvitationDigest, InvitationKind, InvitationUse, Issuer, Leaver, Lockout, MetaChange,
-    OwnChange, UnixSeconds,
+    AccountInvitation, AccountTrashAction, AccountTrashRequest, DeleteOptions, FirstLogin, InvitationDigest, InvitationKind,
+    InvitationUse, Issuer, Leaver, Lockout, MetaChange, OwnChange, UnixSeconds,
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
@@ -71,15 +71,50 @@ pub(super) fn decode_use(used: proto::UseInvitation) -> Decoded<InvitationUse> {
     Ok(InvitationUse { digest: decode_digest(used.digest)?, now: UnixSeconds(used.now), account, full_name })
 }
 
-pub(super) fn encode_own_change(OwnChange { account, resets, login_version, credentials }: &OwnChange) -> proto::OwnChange {
+pub(super) fn encode_trash(request: &AccountTrashRequest) -> proto::AccountTrash {
+    use proto::account_trash::Action as To;
+    let action = match request.action {
+        AccountTrashAction::Delete(DeleteOptions { is_final, erases_files }) => {
+            To::Delete(proto::DeleteOptions { is_final, erases_files })
+        }
+        AccountTrashAction::Restore { generation } => To::Restore(generation),
+        AccountTrashAction::Erase { since } => To::Erase(since.0),
+    };
+
+    proto::AccountTrash {
+        account: request.account.to_string(),
+        now_ms: request.now.0,
+        may_change_admins: request.may_change_admins,
+        action: Some(action),
+    }
+}
+
+pub(super) fn decode_trash(request: proto::AccountTrash) -> Decoded<AccountTrashRequest> {
+    use proto::account_trash::Action as From;
+    let proto::AccountTrash { account, now_ms, may_change_admins, action } = request;
+    let action = match action.ok_or_else(|| Undecodable::lacks("a known action on the trash"))? {
+        From::Delete(proto::DeleteOptions { is_final, erases_files }) => {
+            AccountTrashAction::Delete(DeleteOptions { is_final, erases_files })
+        }
+        From::Restore(generation) => AccountTrashAction::Restore { generation },
+        From::Erase(since) => AccountTrashAction::Erase { since: Timestamp(since) },
+    };
+
+    Ok(AccountTrashRequest { account: BareJid::from_stored(&account), action, now: Timestamp(now_ms), may_change_admins })
+}
+
+pub(super) fn encode_own_change(change: &OwnChange) -> proto::OwnChange {
+    let OwnChange { account, resets, login_version, credentials, trashes_at } = change;
+    let trashes_at_ms = trashes_at.map(|time| time.0);
     let put = credentials.as_ref().map(|credentials| encode_put(account, credentials, &Source::Password));
-    proto::OwnChange { account: account.to_string(), resets: *resets, login_version: *login_version, put }
+    proto::OwnChange { account: account.to_string(), resets: *resets, login_version: *login_version, put, trashes_at_ms }
 }
 
 pub(super) fn decode_own_change(change: proto::OwnChange) -> Decoded<OwnChange> {
     let credentials = change.put.map(|put| decode_put(&put, |_, credentials, _| credentials)).transpose()?;
     let account = BareJid::from_stored(&change.account);
-    Ok(OwnChange { account, resets: change.resets, login_version: change.login_version, credentials })
+    let trashes_at = change.trashes_at_ms.map(Timestamp);
+    Ok(OwnChange { account, resets: change.resets, login_version: change.login_version, credentials, trashes_at })
 }
 
 pub(super) fn encode_lockout(lockout: &Lockout) -> proto::Lockout {

@@ -1,7 +1,7 @@
 //! The requests that nodes send to the leader of meta, and their outcomes.
 
 use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Timestamp};
 use prost::Message;
 
 use super::{
@@ -77,6 +77,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::CancelRemoval { node } => To::CancelRemoval(*node),
         MetaRequest::Made { shard, voters } => To::Made(proto::Made { shard: (*shard).into(), voters: voters.clone() }),
         MetaRequest::Account(request) => logins::encode_account(request),
+        MetaRequest::AccountTrash(request) => To::AccountTrash(logins::encode_trash(request)),
         MetaRequest::AdmitAll { logins, now } => {
             To::AdmitAll(proto::AdmitAll { logins: logins.iter().map(logins::encode_first_login).collect(), now: now.0 })
         }
@@ -166,6 +167,11 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::CreateTeam(team) => MetaRequest::Team(TeamRequest::Create(teams::decode_team(team))),
         From::EditTeam(edit) => MetaRequest::Team(TeamRequest::Edit(edit.id, teams::decode_edit(edit))),
         From::DeleteTeam(id) => MetaRequest::Team(TeamRequest::Delete(id)),
+        From::TrashTeam(deletion) => TeamRequest::Trash { id: deletion.id, now: Timestamp(deletion.since_ms) }.into(),
+        From::RestoreTeam(id) => TeamRequest::Restore(id).into(),
+        From::EraseTeam(deletion) => TeamRequest::Erase { id: deletion.id, since: Timestamp(deletion.since_ms) }.into(),
+        From::ReturnTeamRoom(room) => teams::decode_settlement(&room, true).into(),
+        From::ForgetTeamRoom(room) => teams::decode_settlement(&room, false).into(),
         From::Rename(renames) => MetaRequest::Team(TeamRequest::Rename(teams::decode_renames(renames))),
         From::RaiseTeamRevision(logged) => MetaRequest::Team(TeamRequest::RaiseRevision { logged }),
         From::DetachTeamRoom(room) => MetaRequest::Team(teams::decode_detachment(&room)),
@@ -180,6 +186,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::DeleteAccount(proto::DeleteAccount { account, now }) => {
             MetaRequest::DeleteAccount { account: BareJid::from_stored(&account), now: UnixSeconds(now) }
         }
+        From::AccountTrash(request) => logins::decode_trash(request)?.into(),
         From::Suspend(jid) => MetaRequest::Account(AccountRequest::SetSuspended(BareJid::from_stored(&jid), true)),
         From::Unsuspend(jid) => MetaRequest::Account(AccountRequest::SetSuspended(BareJid::from_stored(&jid), false)),
         From::ImportAccount(request) => MetaRequest::Account(logins::decode_import(&request)?),
@@ -257,6 +264,8 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
         MetaRefusal::Team(TeamRefusal::Invalid(text)) => To::InvalidTeam(text.clone()),
         MetaRefusal::Account(AccountRefusal::Exists(jid)) => To::AccountExists(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::Absent(jid)) => To::AccountAbsent(jid.to_string()),
+        MetaRefusal::Account(AccountRefusal::Deleted(jid)) => To::AccountDeleted(jid.to_string()),
+        MetaRefusal::Account(AccountRefusal::InTrash(jid)) => To::NameInTrash(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::BeingDeleted(jid)) => To::AccountDeparting(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::OtherSource(jid)) => To::OtherSource(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::ConsoleAdmin(jid)) => To::ConsoleAdmin(jid.to_string()),
@@ -321,6 +330,8 @@ fn decode_refusal(refusal: proto::refusal::Refusal) -> MetaRefusal {
         From::InvalidTeam(text) => MetaRefusal::Team(TeamRefusal::Invalid(text)),
         From::AccountExists(jid) => MetaRefusal::Account(AccountRefusal::Exists(BareJid::from_stored(&jid))),
         From::AccountAbsent(jid) => MetaRefusal::Account(AccountRefusal::Absent(BareJid::from_stored(&jid))),
+        From::AccountDeleted(jid) => MetaRefusal::Account(AccountRefusal::Deleted(BareJid::from_stored(&jid))),
+        From::NameInTrash(jid) => MetaRefusal::Account(AccountRefusal::InTrash(BareJid::from_stored(&jid))),
         From::AccountDeparting(jid) => MetaRefusal::Account(AccountRefusal::BeingDeleted(BareJid::from_stored(&jid))),
         From::OtherSource(jid) => MetaRefusal::Account(AccountRefusal::OtherSource(BareJid::from_stored(&jid))),
         From::ConsoleAdmin(jid) => MetaRefusal::Account(AccountRefusal::ConsoleAdmin(BareJid::from_stored(&jid))),

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use conclave_xmpp::{BareJid, Nick, Timestamp};
 
 use super::proto;
-use crate::meta::{FullName, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRequest};
+use crate::meta::{FullName, LostRoom, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRequest, TrashedTeam};
+use crate::wire::{Decoded, Undecodable};
 
 pub(super) fn encode_change(change: &TeamChange) -> proto::change::Change {
     use proto::change::Change as To;
@@ -15,6 +16,11 @@ pub(super) fn encode_change(change: &TeamChange) -> proto::change::Change {
         TeamChange::Delete(id) => To::TeamGone(*id),
         TeamChange::Name(account, Some(record)) => To::NameRecord(encode_name(account, record)),
         TeamChange::Name(account, None) => To::NameGone(account.to_string()),
+        TeamChange::Trashed(_, Some(TrashedTeam { team, since })) => {
+            To::TrashedTeam(proto::TrashedTeam { team: Some(encode_team(team)), since_ms: since.0 })
+        }
+        TeamChange::Trashed(id, None) => To::TrashedTeamGone(*id),
+        TeamChange::Lost(room, lost) => To::LostRooms(encode_lost(room, lost)),
         TeamChange::Revision(revision) => To::TeamRevision(*revision),
     }
 }
@@ -25,6 +31,11 @@ pub(super) fn encode_request(request: &TeamRequest) -> proto::request::Request {
         TeamRequest::Create(team) => To::CreateTeam(encode_team(team)),
         TeamRequest::Edit(id, edit) => To::EditTeam(encode_edit(*id, edit)),
         TeamRequest::Delete(id) => To::DeleteTeam(*id),
+        TeamRequest::Trash { id, now } => To::TrashTeam(proto::TeamDeletion { id: *id, since_ms: now.0 }),
+        TeamRequest::Restore(id) => To::RestoreTeam(*id),
+        TeamRequest::Erase { id, since } => To::EraseTeam(proto::TeamDeletion { id: *id, since_ms: since.0 }),
+        TeamRequest::SettleRoom { room, created, is_back: true } => To::ReturnTeamRoom(encode_room((room, created))),
+        TeamRequest::SettleRoom { room, created, is_back: false } => To::ForgetTeamRoom(encode_room((room, created))),
         TeamRequest::Rename(renames) => To::Rename(encode_renames(renames)),
         TeamRequest::RaiseRevision { logged } => To::RaiseTeamRevision(*logged),
         TeamRequest::DetachRoom { room, created } => To::DetachTeamRoom(encode_room((room, created))),
@@ -109,6 +120,29 @@ pub(super) fn decode_renames(proto::Renames { renames }: proto::Renames) -> Rena
 
 pub(super) fn decode_detachment(room: &proto::TeamRoom) -> TeamRequest {
     TeamRequest::DetachRoom { room: BareJid::from_stored(&room.room), created: room.created_ms.map(Timestamp) }
+}
+
+pub(super) fn decode_settlement(room: &proto::TeamRoom, is_back: bool) -> TeamRequest {
+    TeamRequest::SettleRoom { room: BareJid::from_stored(&room.room), created: room.created_ms.map(Timestamp), is_back }
+}
+
+pub(super) fn decode_trashed(proto::TrashedTeam { team, since_ms }: proto::TrashedTeam) -> Decoded<TeamChange> {
+    let team = decode_team(team.ok_or_else(|| Undecodable::lacks("the group in the trash"))?);
+    Ok(TeamChange::Trashed(team.id, Some(TrashedTeam { team, since: Timestamp(since_ms) })))
+}
+
+fn encode_lost(room: &BareJid, lost: &[LostRoom]) -> proto::LostRooms {
+    let encode = |LostRoom { created, teams }: &LostRoom| proto::LostRoom {
+        created_ms: created.map(|created| created.0),
+        teams: teams.iter().copied().collect(),
+    };
+    proto::LostRooms { room: room.to_string(), lost: lost.iter().map(encode).collect() }
+}
+
+pub(super) fn decode_lost(proto::LostRooms { room, lost }: proto::LostRooms) -> TeamChange {
+    let decode =
+        |lost: proto::LostRoom| LostRoom { created: lost.created_ms.map(Timestamp), teams: BTreeSet::from_iter(lost.teams) };
+    TeamChange::Lost(BareJid::from_stored(&room), lost.into_iter().map(decode).collect())
 }
 
 fn encode_room((room, created): (&BareJid, &Option<Timestamp>)) -> proto::TeamRoom {

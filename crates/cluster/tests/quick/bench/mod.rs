@@ -140,7 +140,7 @@ impl Bench {
     /// Meta tells the replica that only the deletion with this number is open.
     pub fn delete(&mut self, account: BareJid, number: u64) {
         let mut open = OpenDeletions::default();
-        open.set(account, Deletion { number, shards: vec![0] });
+        open.set(account, Deletion { number, shards: vec![0], keeps_files: false });
         self.replica.note_deleted_accounts(open);
     }
 

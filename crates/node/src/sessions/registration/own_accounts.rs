@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::meta::{Actor, MetaRequest, OwnChange};
+use conclave_cluster::meta::{Actor, DeleteOptions, MetaRequest, OwnChange};
 use conclave_xmpp::{Credentials, Feature};
 use tracing::info;
 
 use crate::accounts::{AccountError, AccountStore};
 use crate::sessions::session::handle::SessionHandle;
+use crate::ticks;
 
 impl AccountStore {
     /// The change outdates every login but that of `session`.
@@ -18,7 +19,7 @@ impl AccountStore {
         }
 
         let credentials = self.derive(password).await?;
-        self.ask(own_change(session, Some(credentials.clone()))).await?;
+        self.ask(MetaRequest::ChangeOwnAccount(own_change(session, Some(credentials.clone())))).await?;
 
         // An admin may have set another password since.
         if let Some(changed) = self.get(&account).filter(|found| *found.credentials == credentials) {
@@ -34,20 +35,22 @@ impl AccountStore {
     pub async fn delete_by_session(&self, session: &SessionHandle) -> Result<(), AccountError> {
         let account = session.session.jid.to_bare();
         if !self.meta().has(Feature::WebLinks) {
-            return self.delete(account.as_str(), &Actor::User(account.clone())).await.map(drop);
+            return self.delete(account.as_str(), DeleteOptions::default(), &Actor::User(account.clone())).await.map(drop);
         }
 
-        self.ask(own_change(session, None)).await?;
+        let trashes_at = self.meta().has(Feature::AccountTrash).then(ticks::wall_clock);
+        self.ask(MetaRequest::ChangeOwnAccount(OwnChange { trashes_at, ..own_change(session, None) })).await?;
         info!(name: "account_deleted", %account, "account deleted");
         Ok(())
     }
 }
 
-fn own_change(session: &SessionHandle, credentials: Option<Credentials>) -> MetaRequest {
-    MetaRequest::ChangeOwnAccount(OwnChange {
+fn own_change(session: &SessionHandle, credentials: Option<Credentials>) -> OwnChange {
+    OwnChange {
         account: session.session.jid.to_bare(),
         resets: session.resets(),
         login_version: session.login_version(),
         credentials,
-    })
+        trashes_at: None,
+    }
 }

@@ -71,7 +71,7 @@ impl Transfers {
             return Err(ENDED);
         }
         let is_allowed =
-            meta.accounts().get(owner).is_none_or(|account| account.standing().allows(Grant::UploadSlot, login_version));
+            meta.accounts().holder(owner).is_none_or(|account| account.standing().allows(Grant::UploadSlot, login_version));
         if !is_allowed && !planted::is(Bug::OldSlotAccepted) {
             return Err(TransferError::Sanctioned);
         }

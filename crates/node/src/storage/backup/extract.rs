@@ -185,7 +185,7 @@ impl WantedShard {
     }
 
     fn read_account(&self, jid: &BareJid, meta: &Meta) -> Result<Option<BackedUpAccount>, Undecodable> {
-        let Some(login) = meta.accounts().get(jid).cloned() else { return Ok(None) };
+        let Some(login) = meta.accounts().holder(jid).cloned() else { return Ok(None) };
         let data = stored_accounts::read_one(jid, self.records())?;
 
         let keys: BTreeSet<_> = values::values_of(&data).map(values::key).collect();

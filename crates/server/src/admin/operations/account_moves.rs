@@ -148,7 +148,10 @@ impl Operation for ImportAccount {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<AccountImport> {
         let node = context.node();
         let (jid, replaces, dry_run) = (node.accounts.account(&self.name)?, self.replaces, self.dry_run);
-        let present = node.accounts.get(&jid);
+        let present = node.accounts.holder(&jid);
+        if present.as_ref().is_some_and(|present| present.trashed.is_some()) {
+            return Err(AccountError::Refused(AccountRefusal::InTrash(jid)).into());
+        }
         if present.is_none() && (jid.has_guest_name() || jid.local().is_some_and(conclave_xmpp::is_dot_segment)) {
             return Err(AccountError::Refused(AccountRefusal::Reserved(jid)).into());
         }

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tracing::info;
 
+use super::deletions::UserDel;
 use super::in_time;
 use super::suspensions::{AccountLine, UserLines};
 use crate::admin::pages::{page, row};
@@ -45,18 +46,9 @@ pub struct UserPassword {
     pub password: String,
 }
 
+/// Creates an account. It erases a deleted one of that name, because scripts reuse names.
 #[derive(Serialize, Deserialize, JsonSchema)]
 pub struct UserAdd(pub UserPassword);
-
-impl Operation for UserAdd {
-    fn audit(&self) -> Audit {
-        Audit::Always(format!("add the account {:?}", self.0.name))
-    }
-
-    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
-        Ok(done(&context.node().accounts.add(&self.0.name, &self.0.password).await?))
-    }
-}
 
 #[derive(Serialize, Deserialize, JsonSchema)]
 pub struct UserPasswd(pub UserPassword);
@@ -96,19 +88,6 @@ pub struct WhichAccount {
     /// romeo or romeo@example.org
     #[schemars(with = "AccountName")]
     pub name: String,
-}
-
-#[derive(Serialize, Deserialize, JsonSchema)]
-pub struct UserDel(pub WhichAccount);
-
-impl Operation for UserDel {
-    fn audit(&self) -> Audit {
-        Audit::Always(format!("delete the account {:?}", self.0.name))
-    }
-
-    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
-        Ok(done(&context.node().accounts.delete(&self.0.name, context.actor).await?))
-    }
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -157,7 +136,7 @@ impl UserList {
         let records = meta.teams().name_records(Bound::Excluded(BareJid::from_stored(self.after.as_deref().unwrap_or_default())));
         let matches = |name: &FullName| searchable(name.as_str()).contains(&part);
         let found = records.filter(|(_, record)| record.full_name.as_ref().is_some_and(matches));
-        found.map(|(jid, _)| jid.clone()).take(LIST_MAX + 1).collect()
+        found.map(|(jid, _)| jid).filter(|jid| meta.accounts().trashed(jid).is_none()).cloned().take(LIST_MAX + 1).collect()
     }
 }
 
@@ -243,9 +222,9 @@ fn done(account: &BareJid) -> Done {
 impl From<AccountError> for AdminError {
     fn from(error: AccountError) -> AdminError {
         let reason = match &error {
-            AccountError::Refused(AccountRefusal::Exists(_)) => Reason::Exists,
+            AccountError::Refused(AccountRefusal::Exists(_) | AccountRefusal::InTrash(_)) => Reason::Exists,
             AccountError::Refused(AccountRefusal::ConsoleAdmin(_)) => Reason::Forbidden,
-            AccountError::Refused(AccountRefusal::Absent(_)) => Reason::Absent,
+            AccountError::Refused(AccountRefusal::Absent(_) | AccountRefusal::Deleted(_)) => Reason::Absent,
             AccountError::Refused(AccountRefusal::BeingDeleted(_)) | AccountError::Unreachable(_) => Reason::Unavailable,
             AccountError::Name(_) | AccountError::Password(_) | AccountError::LockedOutPassword | AccountError::Refused(_) => {
                 Reason::Invalid
@@ -285,13 +264,13 @@ pub(crate) fn calls() -> Vec<Call> {
             .restricts("or_name", ApiRight::Names)
             .fails(&[422]),
         Call::of::<UserAdd>(Verb::Post, "/accounts", ApiRight::Accounts)
-            .named("add_account", "user add", "Create an account")
+            .named("add_account", "user add", "Create an account, and erase a deleted one of that name")
             .creates(json!({"account": "romeo@example.org"}), |created| &created.account),
         Call::of::<UserPasswd>(Verb::Put, "/accounts/{account}/password", ApiRight::Accounts)
             .named("set_password", "user passwd", "Change the password of an account; its sessions stay open")
             .gives_nothing(),
         Call::of::<UserDel>(Verb::Delete, "/accounts/{account}", ApiRight::Accounts)
-            .named("delete_account", "user del", "Delete an account and close its sessions")
+            .named("delete_account", "user del", "Delete an account, which waits in the trash, and close its sessions")
             .gives_nothing(),
         // The password check answers `fits: false` for an unknown account. It answers 404 only if `{account}` is empty.
         Call::of::<UserCheck>(Verb::Post, "/accounts/{account}/check", ApiRight::Accounts)

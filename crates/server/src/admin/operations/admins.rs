@@ -58,6 +58,7 @@ impl Operation for GrantAdmin {
         let is_outside = found.as_ref().is_some_and(|found| found.source.is_outside());
         let refused = |refusal| Err(AdminError::from(AccountError::Refused(refusal)));
         match &found {
+            None if node.accounts.holder(&account).is_some() => return refused(AccountRefusal::InTrash(account)),
             None if self.keeps_password => return refused(AccountRefusal::Absent(account)),
             Some(found) if found.is_suspended => return refused(AccountRefusal::Suspended(account)),
             Some(_) if is_outside && self.password.is_some() => return refused(AccountRefusal::OtherSource(account)),

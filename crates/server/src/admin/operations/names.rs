@@ -91,10 +91,11 @@ impl Query for UserNames {
         let meta = context.node().cluster.meta().borrow().clone();
         let teams = meta.teams();
         let start = self.after.as_deref().map(BareJid::from_stored).map_or(Bound::Unbounded, Bound::Excluded);
+        let exists = |account: &&BareJid| meta.accounts().get(account).is_some();
 
         Ok(match &self.group {
             Some(group) => page_of(teams, group.find(&meta)?.members.range::<BareJid, _>((start, Bound::Unbounded))),
-            None => page_of(teams, teams.name_records(start).map(|(account, _)| account)),
+            None => page_of(teams, teams.name_records(start).map(|(account, _)| account).filter(exists)),
         })
     }
 }

@@ -205,7 +205,7 @@ pub struct RoomDestroy {
     #[arg(skip)]
     #[schemars(skip)]
     pub idle_days: Option<u32>,
-    /// Erase the room at once. By default, it waits in the trash for `undo_hours`
+    /// Erase the room at once, also an archive that `keeparchive` would keep. By default, it waits in the trash for `undo_hours`
     #[arg(long)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(extend("example" = false))]
@@ -226,14 +226,12 @@ impl Operation for RoomDestroy {
             return context.rooms().change(&self.room, request).await;
         }
 
-        // Earlier rooms of that name are not this command's to erase.
+        // Earlier rooms of that name are not this command's to erase, unless they have the same archive.
         let (node, room) = (context.node(), context.rooms().domains().room(&self.room)?);
         let last_earlier = trash::rooms::at(node, &room).await?.last().map_or(0, |earlier| earlier.line.id);
         let destroyed = context.rooms().change(&self.room, request).await?;
 
-        for trashed in trash::rooms::at(node, &room).await?.iter().filter(|trashed| trashed.line.id > last_earlier) {
-            trash::rooms::erase_one(node, trashed).await?;
-        }
+        trash::rooms::erase_after(node, &room, last_earlier).await?;
         Ok(destroyed)
     }
 }

@@ -1,10 +1,9 @@
 //! Suspends accounts, and shows which ones are suspended.
 
+use conclave_accounts::Source;
 use conclave_accounts::features::push::PushRequest;
-use conclave_accounts::{AccountRefusal, Source};
 use conclave_cluster::meta::{Actor, ApiRight};
 use conclave_node::Node;
-use conclave_node::accounts::AccountError;
 use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -73,8 +72,7 @@ pub struct UserSuspension(pub WhichAccount);
 impl Query for UserSuspension {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<AccountLine> {
         let jid = context.node().accounts.account(&self.0.name)?;
-        let line =
-            AccountLine::of(context.node(), &jid, context.actor).ok_or(AccountError::Refused(AccountRefusal::Absent(jid)))?;
+        let line = AccountLine::of(context.node(), &jid, context.actor).ok_or_else(|| context.node().accounts.absence(&jid))?;
         Ok(line)
     }
 }

@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use clap::Args;
 use conclave_cluster::delivery::teams::TeamQuery;
 use conclave_cluster::meta::{Actor, ApiRight, Team, TeamEdit, TeamId, TeamRequest};
-use conclave_node::{Node, seed};
-use conclave_xmpp::BareJid;
+use conclave_node::{Node, seed, ticks};
+use conclave_xmpp::{BareJid, Feature};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -26,6 +26,7 @@ use replies::{GroupLine, GroupShown};
 pub(crate) use calls::calls;
 pub use change::WhichGroup;
 pub(super) use change::confirmed_meta;
+pub(super) use rooms::check as check_room;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -133,22 +134,37 @@ impl Query for GroupShow {
     }
 }
 
-#[derive(Serialize, Deserialize, JsonSchema)]
-pub struct GroupDelete(pub GroupShow);
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GroupDelete {
+    #[arg(help = GROUP_HELP)]
+    #[schemars(with = "GroupId")]
+    pub group: WhichGroup,
+    /// Erase the group at once. By default, it waits in the trash for `undo_hours`
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false, "x-logged" = true))]
+    pub now: bool,
+}
 
 impl Operation for GroupDelete {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("delete the group {}", self.0.group))
+        let verb = if self.now { "delete and erase" } else { "delete" };
+        Audit::Always(format!("{verb} the group {}", self.group))
     }
 
     async fn subject(&self, node: &Node) -> Option<String> {
-        named([&self.0.group], node)
+        named([&self.group], node)
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
         let node = context.node();
-        let mut team = self.0.group.confirmed(node).await?;
-        let meta = node.accounts.change_teams(TeamRequest::Delete(team.id)).await?;
+        let mut team = self.group.confirmed(node).await?;
+
+        let waits = !self.now && local_meta(node).has(Feature::AccountTrash) && !node.erasure.period().is_zero();
+        let request =
+            if waits { TeamRequest::Trash { id: team.id, now: ticks::wall_clock() } } else { TeamRequest::Delete(team.id) };
+        let meta = node.accounts.change_teams(request).await?;
 
         let query = remaining(team.rooms.keys(), &team.members);
         team.members.clear();

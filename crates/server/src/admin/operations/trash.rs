@@ -1,5 +1,7 @@
 //! The trash: whatever has ended or is hidden, until `undo_hours` are over. Each kind of item has a file, and a row in `KINDS`.
 
+mod accounts;
+mod groups;
 mod kind;
 mod limits;
 pub(crate) mod rooms;
@@ -22,10 +24,13 @@ use kind::{Kind, Selection};
 pub(super) use limits::erase_now;
 
 /// In the order of the list.
-const KINDS: &[&dyn Kind] = &[&limits::Limits, &rooms::Rooms];
+const KINDS: &[&dyn Kind] = &[&limits::Limits, &accounts::Accounts, &groups::Groups, &rooms::Rooms];
 
 /// How many items a page has at most. With the longest addresses, it still fits into a response.
 const PAGE_ITEMS: usize = 100;
+
+/// How many ids the error for an ambiguous name has. A temporary room can end thousands of times at one address.
+const AMBIGUOUS_IDS_MAX: usize = 10;
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
 #[schemars(title = "TrashItem")]
@@ -39,7 +44,10 @@ pub struct TrashLine {
     pub name: String,
     /// Why it is in the trash, in words
     pub cause: String,
-    /// The size of its messages or files, on the node that has most of them
+    /// The user who has ended it from a client. The audit trail has the admins
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub actor: Option<String>,
+    /// The size of its messages or files, on the node that has most of them. 0 for an account or a group
     pub bytes: u64,
     /// How long it stays, unless a disk or the trash is full
     pub seconds_left: u64,
@@ -67,6 +75,10 @@ pub struct TrashItems {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Address>", extend("example" = "garden"))]
     pub name: Option<String>,
+    /// Also the temporary rooms, which end whenever their last occupant leaves. A search by `room` or `name` always has them
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false))]
+    pub temporary: bool,
 }
 
 impl Query for TrashItems {
@@ -79,6 +91,7 @@ impl Query for TrashItems {
 
         let first = self.after.as_deref().map(position_of_cursor).transpose()?.unwrap_or(0);
         let is_wanted = |kind: &dyn Kind| self.kind.as_deref().is_none_or(|name| name == kind.name()) && may_see(context, kind);
+        let with_temporary = self.temporary || self.name.is_some();
 
         let mut rows = Vec::new();
         for (position, kind) in KINDS.iter().enumerate().skip(first) {
@@ -88,7 +101,7 @@ impl Query for TrashItems {
 
             let after = self.after.as_deref().filter(|_| position == first);
             let wanted = PAGE_ITEMS + 1 - rows.len();
-            rows.extend(kind.list(node, &Selection { after, name: self.name.as_deref(), wanted }).await?);
+            rows.extend(kind.list(node, &Selection { after, name: self.name.as_deref(), wanted, with_temporary }).await?);
         }
 
         let mut page = Page { rows, more: false };
@@ -105,7 +118,7 @@ fn position_of_cursor(after: &str) -> Result<usize, AdminError> {
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TrashUndo {
-    /// The id of an item, the address of a room, or the name of a setting
+    /// The id of an item, the address of a room or an account, or the name of a group or a setting
     #[schemars(with = "TrashItemName")]
     pub item: String,
 }
@@ -171,10 +184,18 @@ async fn find(context: &AdminContext<'_>, item: &str) -> Result<Found, AdminErro
     }
 
     if named.len() > 1 {
-        let ids = listed(named.iter().map(|Found { line, .. }| format!("{} ({}, {})", line.id, line.kind, line.cause)));
-        return Err(AdminError::conflict(format!("the trash has several items {item:?}; name one by its id: {ids}")));
+        return Err(ambiguous(item, &named));
     }
     named.pop().ok_or_else(|| missing(item))
+}
+
+/// Each kind has its newest items last, and those are the likely ones.
+fn ambiguous(item: &str, named: &[Found]) -> AdminError {
+    let omitted = named.len().saturating_sub(AMBIGUOUS_IDS_MAX);
+    let ids = listed(named[omitted..].iter().map(|Found { line, .. }| format!("{} ({}, {})", line.id, line.kind, line.cause)));
+
+    let more = if omitted > 0 { format!("; `conclave trash list --temporary` shows {omitted} more") } else { String::new() };
+    AdminError::conflict(format!("the trash has several items {item:?}; name one by its id: {ids}{more}"))
 }
 
 async fn with_id(node: &Node, id: &str) -> Result<Option<Found>, AdminError> {
@@ -182,11 +203,14 @@ async fn with_id(node: &Node, id: &str) -> Result<Option<Found>, AdminError> {
     Ok(kind.with_id(node, id).await?.map(|line| Found { kind, line }))
 }
 
-/// Gives the audit trail the name of the item with this id. The id says nothing once the item has left the trash.
-async fn describe(node: &Node, id: &str) -> Option<String> {
+/// Gives the audit trail the item's name and who has ended it. Nothing else knows them once the item has left the trash.
+async fn describe(node: &Node, item: &str) -> Option<String> {
     node.cluster.meta().borrow().has(Feature::Trash).then_some(())?;
-    let Found { line, .. } = with_id(node, id).await.ok()??;
-    (line.name != id).then(|| format!("named {:?}", line.name))
+    let Found { line, .. } = find(&AdminContext::of_socket(node), item).await.ok()?;
+
+    let name = (line.id == item && line.name != item).then(|| format!("named {:?}", line.name));
+    let actor = line.actor.map(|actor| format!("which {actor} had ended"));
+    name.into_iter().chain(actor).reduce(|name, actor| format!("{name}, {actor}"))
 }
 
 fn may_see(context: &AdminContext<'_>, kind: &dyn Kind) -> bool {
@@ -229,15 +253,11 @@ pub(crate) fn calls() -> Vec<Call> {
     });
     vec![
         Call::of::<TrashItems>(Verb::Get, "/trash", ApiRight::Rooms)
-            .named(
-                "list_trash",
-                "trash list",
-                "List the rooms that have ended and the data that limits hide, until their erasure",
-            )
+            .named("list_trash", "trash list", "List what has ended and the data that limits hide, until their erasure")
             .lists(line)
             .fails(&[422]),
         Call::of::<TrashUndo>(Verb::Post, "/trash/{item}/undo", ApiRight::Rooms)
-            .named("undo_trash_item", "trash undo", "Bring a room back, or set a limit back. Only a console admin may")
+            .named("undo_trash_item", "trash undo", "Bring an item back, or set a limit back. Only a console admin may")
             .gives_as(|done, _| Undone { note: done.text }, json!({"note": "garden@conference.example.org is back"}))
             .fails(&[404, 409, 422]),
         Call::of::<TrashErase>(Verb::Delete, "/trash/{item}", ApiRight::Rooms)

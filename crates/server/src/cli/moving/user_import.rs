@@ -13,6 +13,7 @@ use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, account_table, ask, progress};
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::accounts::{UserAdd, UserCheck, UserPassword, WhichAccount};
+use crate::admin::operations::deletions::UserAddNew;
 use crate::admin::operations::names::{UserName, UserSetName};
 use crate::admin::operations::upkeep::GetStatus;
 use crate::args::WhichNode;
@@ -53,16 +54,22 @@ pub fn run(UserImport { file }: &UserImport, node: &WhichNode, out: &mut impl Wr
     report.print(ended, out)
 }
 
-/// Never changes an existing account.
+/// Never changes an existing account, or one in the trash.
 fn add(node: &WhichNode, domain: &str, name: &str, password: &str) -> Result<Fate, Failure> {
     let name = if name.contains('@') { name.to_owned() } else { format!("{name}@{domain}") };
     // The error does not repeat the name, because a row with swapped cells has the password there.
     let jid = BareJid::parse(&name).ok().map(|jid| jid.spelt_like([domain]).to_bare()).filter(|jid| jid.domain() == domain);
     check_password(&jid.ok_or_else(|| format!("the name is no valid address at {domain}"))?, password)?;
     let account = || UserPassword { name: name.clone(), password: password.to_owned() };
-    match ask(node, &UserAdd(account())) {
+
+    let added = match ask(node, &UserAddNew(account())) {
+        // A node that does not know the request has no accounts in its trash.
+        Err(Failure::Refused(text)) if text.starts_with("invalid request") => ask(node, &UserAdd(account())).map(drop),
+        added => added.map(drop),
+    };
+    match added {
         Err(Failure::Refused(_)) if ask(node, &UserCheck(account()))?.fits => Ok(Fate::Unchanged),
-        added => added.map(|_| Fate::New),
+        added => added.map(|()| Fate::New),
     }
 }
 

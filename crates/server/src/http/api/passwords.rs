@@ -45,7 +45,7 @@ impl Passwords {
         }
 
         node.outside.verify(Proof::Password { account, password }).await.map_err(|error| match error {
-            LoginError::Refused(_) => Denial::Refused,
+            LoginError::Refused(_) | LoginError::Disabled(_) => Denial::Refused,
             LoginError::TryLater(_) => Denial::TryLater,
         })
     }

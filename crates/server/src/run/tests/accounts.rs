@@ -23,7 +23,7 @@ async fn accounts_and_secrets_survive() {
     accounts.add("Juliet@Example.ORG", "rose").await.unwrap();
     accounts.add("tybalt", "cat").await.unwrap();
     accounts.set_password("juliet", "thorn", &Actor::Socket).await.unwrap();
-    accounts.delete("tybalt@example.org", &Actor::Socket).await.unwrap();
+    accounts.delete("tybalt@example.org", DeleteOptions { is_final: true, erases_files: false }, &Actor::Socket).await.unwrap();
     let decoy = accounts.decoy().secret;
     assert_ne!(decoy, accounts.secret("something else"));
 
@@ -55,7 +55,7 @@ async fn what_cannot_be_is_refused_and_nothing_happens() {
         accounts.add("", "other").await,
         accounts.add("juliet", "").await,
         accounts.set_password("juliet", "other", &Actor::Socket).await,
-        accounts.delete("juliet", &Actor::Socket).await,
+        accounts.delete("juliet", DeleteOptions { is_final: true, erases_files: false }, &Actor::Socket).await,
     ];
     let said: Vec<String> = said.into_iter().map(|outcome| outcome.unwrap_err().to_string()).collect();
     expect![[r#"

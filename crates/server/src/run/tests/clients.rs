@@ -68,7 +68,7 @@ async fn a_login_does_not_outlast_its_account() {
     for step in login {
         talk(&mut client, &step.say, step.mark).await;
     }
-    accounts.delete("romeo", &Actor::Socket).await.unwrap();
+    accounts.delete("romeo", DeleteOptions { is_final: true, erases_files: false }, &Actor::Socket).await.unwrap();
     accounts.add("romeo", "of another person").await.unwrap();
     talk(&mut client, &bind.say, "<stream:error><not-authorized").await;
     drop(client);

@@ -38,7 +38,7 @@ fn a_lockout_leaves_a_thief_no_password_session_or_link() {
 
     site.lock_out(lockout("user")).unwrap();
 
-    let by_thief = OwnChange { account: jid("user"), resets: 0, login_version: 0, credentials: Some(keys(2)) };
+    let by_thief = OwnChange { account: jid("user"), resets: 0, login_version: 0, credentials: Some(keys(2)), trashes_at: None };
     assert_eq!(site.ask(MetaRequest::ChangeOwnAccount(by_thief)), Err(ResetSinceLogin));
     assert_eq!(site.account(import(false)), Err(Exists(jid("user"))));
     assert_eq!(*user_of(&site), Account { locked_out_keys: Some(keys(0).into()), ..reset_once(keys(9), Source::Password) });

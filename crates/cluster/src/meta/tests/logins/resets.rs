@@ -61,7 +61,13 @@ fn a_session_from_before_a_reset_cannot_undo_it() {
         site.redeem(1, "user", 0).unwrap();
         let change = |resets| {
             let credentials = credentials.clone();
-            MetaRequest::ChangeOwnAccount(OwnChange { account: jid("user"), resets, login_version: resets, credentials })
+            MetaRequest::ChangeOwnAccount(OwnChange {
+                account: jid("user"),
+                resets,
+                login_version: resets,
+                credentials,
+                trashes_at: None,
+            })
         };
 
         assert_eq!(site.ask(change(0)), Err(ResetSinceLogin));
@@ -74,6 +80,7 @@ fn a_session_from_before_a_reset_cannot_undo_it() {
 fn new_keys_outdate_each_earlier_login_whatever_request_brings_them() {
     let own_change = |login_version, password| {
         MetaRequest::ChangeOwnAccount(OwnChange {
+            trashes_at: None,
             account: jid("user"),
             resets: 0,
             login_version,

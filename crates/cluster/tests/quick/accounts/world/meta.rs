@@ -114,7 +114,7 @@ impl World {
         let mut deleted = OpenDeletions::default();
         for (account, (number, open)) in &self.meta.deleted {
             let shards = (0..2_u16).filter(|shard| open[usize::from(*shard)]).collect();
-            deleted.set(account.clone(), Deletion { number: *number, shards });
+            deleted.set(account.clone(), Deletion { number: *number, shards, keeps_files: false });
         }
 
         let accounts = self.meta.accounts.clone();

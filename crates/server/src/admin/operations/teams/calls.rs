@@ -30,7 +30,7 @@ pub(crate) fn calls() -> Vec<Call> {
             .gives_or_accepts(json!(example), is_pending)
             .fails(&[404, 409, 422]),
         Call::of::<GroupDelete>(Verb::Delete, "/groups/{group}", ApiRight::Groups)
-            .named("delete_group", "group del", "Delete a group; its accounts and rooms stay")
+            .named("delete_group", "group del", "Delete a group, which waits in the trash; its accounts and rooms stay")
             .gives_or_accepts(json!(example), is_pending),
         Call::of::<GroupAdd>(Verb::Post, "/groups/{group}/members", ApiRight::Groups)
             .named("add_group_members", "group add", "Add accounts to a group: all of them, or none")

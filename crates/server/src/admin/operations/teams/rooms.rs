@@ -18,7 +18,7 @@ const OPTIONS: [(&str, &str); 5] =
 const TITLE_CHARS_MAX: usize = 64;
 
 /// Fails unless the room exists and suits a group. Returns its `created`.
-pub(super) async fn check(rooms: &dyn Rooms, room: &BareJid) -> Result<Option<Timestamp>, AdminError> {
+pub(in crate::admin::operations) async fn check(rooms: &dyn Rooms, room: &BareJid) -> Result<Option<Timestamp>, AdminError> {
     let (_, answer) = rooms.send(room.as_str(), ServiceRequest::CheckForTeam).await?;
     Ok(answer.and_then(|answer| Timestamp::parse(answer.attribute("created")?)))
 }

@@ -25,7 +25,7 @@ pub(super) trait Kind: Sync {
 
     /// The items that an operator may mean by `name`.
     async fn named(&self, node: &Node, name: &str) -> AdminResult<Vec<TrashLine>> {
-        self.list(node, &Selection { after: None, name: Some(name), wanted: PAGE_ITEMS }).await
+        self.list(node, &Selection { after: None, name: Some(name), wanted: PAGE_ITEMS, with_temporary: false }).await
     }
 
     /// Returns what was done, and what the admin must still do.
@@ -43,4 +43,6 @@ pub(super) struct Selection<'a> {
     pub name: Option<&'a str>,
     /// How many items the page has space for. Further ones are dropped.
     pub wanted: usize,
+    /// Whether temporary rooms are among them.
+    pub with_temporary: bool,
 }

@@ -10,7 +10,7 @@ use conclave_node::Node;
 use conclave_node::storage::erasure::ArchiveAt;
 use conclave_xmpp::{BareJid, Feature};
 
-use super::{Kind, Selection, TrashLine, missing, shown_time};
+use super::{Kind, Selection, TrashLine, groups, missing, shown_time};
 use crate::admin::rooms::Rooms as _;
 use crate::admin::{AdminContext, AdminError, AdminResult};
 
@@ -22,6 +22,17 @@ pub(super) struct Rooms;
 struct RoomId {
     shard: u16,
     id: u64,
+}
+
+/// Which rooms of a shard a list has.
+#[derive(Clone, Copy)]
+pub(crate) struct Filter<'a> {
+    room: Option<&'a BareJid>,
+    with_temporary: bool,
+}
+
+impl Filter<'_> {
+    pub const ALL: Filter<'static> = Filter { room: None, with_temporary: true };
 }
 
 pub(crate) struct Trashed {
@@ -45,7 +56,13 @@ impl Kind for Rooms {
 
     async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashLine>> {
         let Ok(room) = selection.name.map(|name| node.domains().room(name)).transpose() else { return Ok(Vec::new()) };
-        let trashed = page(node, selection.after.and_then(RoomId::parse), room.as_ref(), selection.wanted).await?;
+        let trashed = page(
+            node,
+            selection.after.and_then(RoomId::parse),
+            Filter { room: room.as_ref(), with_temporary: selection.with_temporary },
+            selection.wanted,
+        )
+        .await?;
         let mut lines = Vec::from_iter(trashed.iter().map(Trashed::line));
 
         // The command that ends a room asks for it by name, and must not wait for a node that hangs.
@@ -65,6 +82,16 @@ impl Kind for Rooms {
 
     async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashLine>> {
         Ok(with_id(node, id).await?.as_ref().map(Trashed::line))
+    }
+
+    /// A destroyed room's address often gets temporary rooms, because clients keep joining it. Those count only if no other does.
+    async fn named(&self, node: &Node, name: &str) -> AdminResult<Vec<TrashLine>> {
+        let Ok(room) = node.domains().room(name) else { return Ok(Vec::new()) };
+        let (temporary, persistent): (Vec<_>, Vec<_>) =
+            at(node, &room).await?.into_iter().partition(|one| one.line.end.is_temporary);
+
+        let meant = if persistent.is_empty() { temporary } else { persistent };
+        Ok(meant.iter().map(Trashed::line).collect())
     }
 
     async fn undo(&self, context: &AdminContext<'_>, id: &str) -> AdminResult<String> {
@@ -102,11 +129,15 @@ impl Trashed {
     }
 
     fn cause(&self) -> String {
-        let time = shown_time(self.line.end.time);
-        match self.line.end.cause {
-            EndCause::Destroyed => format!("destroyed at {time}"),
-            EndCause::Emptied => format!("empty and not persistent at {time}"),
-            EndCause::TombstoneEnded => format!("its kept archive ended at {time}"),
+        let end = &self.line.end;
+        let time = shown_time(end.time);
+
+        match (end.cause, &end.actor) {
+            (EndCause::Destroyed, Some(actor)) => format!("destroyed by {actor} at {time}"),
+            (EndCause::Destroyed, None) => format!("destroyed at {time}"),
+            (EndCause::Emptied, Some(actor)) => format!("left empty and not persistent by {actor} at {time}"),
+            (EndCause::Emptied, None) => format!("empty and not persistent at {time}"),
+            (EndCause::TombstoneEnded, _) => format!("its kept archive ended at {time}"),
         }
     }
 
@@ -116,6 +147,7 @@ impl Trashed {
             kind: Rooms.name().to_owned(),
             name: self.line.room.to_string(),
             cause: self.cause(),
+            actor: self.line.end.actor.as_ref().map(BareJid::to_string),
             seconds_left: self.line.left_ms / 1000,
             ..TrashLine::default()
         }
@@ -132,13 +164,13 @@ pub(crate) async fn of_shard(
     node: &Node,
     shard: u16,
     mut after: u64,
-    room: Option<&BareJid>,
+    Filter { room, with_temporary }: Filter<'_>,
     wanted: usize,
 ) -> Result<Vec<Trashed>, AdminError> {
     let mut found = Vec::new();
     loop {
         let TrashAnswer { lines, has_more, .. } =
-            ask(node, shard, TrashRequest::List { after, room: room.cloned(), with_temporary: true }).await?;
+            ask(node, shard, TrashRequest::List { after, room: room.cloned(), with_temporary }).await?;
         after = lines.last().map_or(after, |line| line.id);
         found.extend(lines.into_iter().map(|line| Trashed { shard, line }));
 
@@ -149,14 +181,14 @@ pub(crate) async fn of_shard(
 }
 
 /// Up to `wanted` of the rooms that follow `after`.
-async fn page(node: &Node, after: Option<RoomId>, room: Option<&BareJid>, wanted: usize) -> Result<Vec<Trashed>, AdminError> {
+async fn page(node: &Node, after: Option<RoomId>, filter: Filter<'_>, wanted: usize) -> Result<Vec<Trashed>, AdminError> {
     let start = after.unwrap_or(RoomId { shard: 0, id: 0 });
-    let is_wanted = |shard: &u16| *shard >= start.shard && room.is_none_or(|room| node.hub.shard_of(room) == *shard);
+    let is_wanted = |shard: &u16| *shard >= start.shard && filter.room.is_none_or(|room| node.hub.shard_of(room) == *shard);
 
     let mut found = Vec::new();
     for shard in node.hub.shards().filter(is_wanted) {
         let after = if shard == start.shard { start.id } else { 0 };
-        found.extend(of_shard(node, shard, after, room, wanted - found.len()).await?);
+        found.extend(of_shard(node, shard, after, filter, wanted - found.len()).await?);
 
         if found.len() >= wanted {
             found.truncate(wanted);
@@ -171,12 +203,12 @@ pub(crate) async fn at(node: &Node, room: &BareJid) -> Result<Vec<Trashed>, Admi
     if !node.cluster.meta().borrow().has(Feature::Trash) {
         return Ok(Vec::new());
     }
-    of_shard(node, node.hub.shard_of(room), 0, Some(room), usize::MAX).await
+    of_shard(node, node.hub.shard_of(room), 0, Filter { room: Some(room), ..Filter::ALL }, usize::MAX).await
 }
 
 async fn with_id(node: &Node, item: &str) -> Result<Option<Trashed>, AdminError> {
     let Some(wanted) = RoomId::parse(item).filter(|id| node.hub.shards().contains(&id.shard)) else { return Ok(None) };
-    let found = of_shard(node, wanted.shard, wanted.id - 1, None, 1).await?;
+    let found = of_shard(node, wanted.shard, wanted.id - 1, Filter::ALL, 1).await?;
     Ok(found.into_iter().find(|trashed| trashed.id() == wanted))
 }
 
@@ -184,6 +216,7 @@ async fn undo(context: &AdminContext<'_>, trashed: &Trashed) -> Result<String, A
     let node = context.node();
     let room = &trashed.line.room;
     check_rooms_max(node).await?;
+    let before = node.cluster.meta().borrow().clone();
 
     // After a failover, the retry of a request that has succeeded finds the room gone.
     let exists = async || context.rooms().show(room.clone()).await.is_ok_and(|shown| shown.exists.is_some());
@@ -200,8 +233,12 @@ async fn undo(context: &AdminContext<'_>, trashed: &Trashed) -> Result<String, A
         _ => return Err(AdminError::absent(format!("{room} has just been erased"))),
     }
 
-    let groups =
-        if trashed.line.end.had_groups { " Attach it to its groups again, which brings their members back." } else { "" };
+    let groups = match groups::attach_again(node, room, &before).await {
+        Ok(Some(outcome)) => outcome,
+        _ if !trashed.line.end.had_groups => String::new(),
+        Ok(None) => " Attach it to its groups again, which brings their members back.".to_owned(),
+        Err(_) => " It returns to its groups as soon as the cluster responds.".to_owned(),
+    };
     Ok(format!("{room} is back, and is persistent.{groups} Repeat any purge that you have run since its end"))
 }
 
@@ -221,6 +258,36 @@ async fn check_rooms_max(node: &Node) -> Result<(), AdminError> {
     }
 }
 
-pub(crate) async fn erase_one(node: &Node, trashed: &Trashed) -> Result<(), AdminError> {
-    ask(node, trashed.shard, TrashRequest::Erase(trashed.line.id)).await.map(drop)
+/// Also takes the room's archive from its tombstone, unless a later room has added to it. That comes first, so that a repeat
+/// after a failure still finds the room.
+async fn erase_one(node: &Node, trashed: &Trashed) -> Result<(), AdminError> {
+    let trash::TrashLine { id, room, archive, .. } = &trashed.line;
+    let is_shared = at(node, room).await?.iter().any(|other| other.line.id > *id && other.line.archive == *archive);
+    if archive.is_some() && !is_shared {
+        erase_kept_archive(node, room, *archive).await?;
+    }
+
+    ask(node, trashed.shard, TrashRequest::Erase(*id)).await.map(drop)
+}
+
+/// Erases the rooms at an address whose ids follow `last_earlier`, and all that shares an archive with them.
+pub(crate) async fn erase_after(node: &Node, room: &BareJid, last_earlier: u64) -> Result<(), AdminError> {
+    erase_kept_archive(node, room, None).await?;
+
+    let all = at(node, room).await?;
+    let is_new = |trashed: &Trashed| trashed.line.id > last_earlier;
+    let archives = Vec::from_iter(all.iter().filter(|trashed| is_new(trashed)).filter_map(|trashed| trashed.line.archive));
+
+    for trashed in all.iter().filter(|one| is_new(one) || one.line.archive.is_some_and(|archive| archives.contains(&archive))) {
+        ask(node, trashed.shard, TrashRequest::Erase(trashed.line.id)).await?;
+    }
+    Ok(())
+}
+
+async fn erase_kept_archive(node: &Node, room: &BareJid, archive: Option<u64>) -> Result<(), AdminError> {
+    // An older home could not read the request.
+    if !node.cluster.meta().borrow().has(Feature::TemporaryTrash) {
+        return Ok(());
+    }
+    ask(node, node.hub.shard_of(room), TrashRequest::EraseKept { room: room.clone(), archive }).await.map(drop)
 }

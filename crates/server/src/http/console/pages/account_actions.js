@@ -101,9 +101,10 @@ function remove(account) {
 
   ask({
     title: `Delete ${account}?`,
-    text: "This deletes its contacts, direct messages, files and memberships. They do not go to the Trash. A suspension keeps them.",
+    text: "Its contacts, direct messages and memberships wait in the Trash, if that is on, and are then erased. A suspension keeps them.",
     fields: [
       field(`Type ${name} to confirm`, input("confirm", { required: true })),
+      checkbox("Also erase the files that it has uploaded", "erase_files"),
       button("Suspend instead", () => {
         closeDialogs();
         suspend(account);
@@ -114,7 +115,7 @@ function remove(account) {
     async submit(form) {
       if (text(form, "confirm") !== name) throw new Error(`The name is ${name}. Nothing was deleted.`);
 
-      await call("DELETE", path`/accounts/${account}`);
+      await call("DELETE", path`/accounts/${account}` + (form.has("erase_files") ? "?erase_files=true" : ""));
       location.hash = "#/people";
     },
     done: `Deleted ${account}.`,

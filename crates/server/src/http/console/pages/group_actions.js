@@ -83,7 +83,7 @@ export function editGroup(group) {
 export function deleteGroup({ id, name }) {
   ask({
     title: `Delete ${name}?`,
-    text: "Its members lose the contacts and the access to rooms that it gave them. Accounts, rooms and messages stay.",
+    text: "Its members lose the contacts and the access to rooms that it gave them. Accounts, rooms and messages stay. The group waits in the Trash, if that is on.",
     verb: "Delete",
     danger: true,
     async submit() {

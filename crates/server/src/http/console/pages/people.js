@@ -2,18 +2,20 @@
 
 import { call, getPage, isTransient } from "../api.js";
 import { may, session } from "../session.js";
-import { ask } from "../ui/dialog.js";
+import { ask, closeDialogs } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
 import { checkbox, field, input, newPassword, searchBox, text } from "../ui/fields.js";
-import { messageOf, number, plural } from "../ui/format.js";
+import { messageOf, number, plural, sentence } from "../ui/format.js";
 import { pagedList } from "../ui/loader.js";
 import { notify } from "../ui/notice.js";
 import { button, card, empty, heading, itemLink } from "../ui/widgets.js";
 import { SOURCES, accountActions, accountBadges } from "./account_actions.js";
 import { invite } from "./invitations.js";
 import { withName } from "./names.js";
+import { deletedAccount, undo } from "./trash.js";
 
 /** @import { Account } from "./account_actions.js" */
+/** @import { TrashItem } from "./trash.js" */
 
 /** An announcement to all accounts takes longer than any other call. */
 const ANNOUNCEMENT_TIMEOUT_MS = 120_000;
@@ -61,10 +63,32 @@ function addAccount() {
     ],
     verb: "Add account",
     async submit(form) {
-      /** @type {{ account: string }} */
-      const { account } = await call("POST", "/accounts", { name: text(form, "name"), password: form.get("password") });
-      notify(`Added ${account}.`);
+      const request = { name: text(form, "name"), password: form.get("password") };
+      const deleted = await deletedAccount(request.name);
+      await (deleted ? offerUndo(deleted, request) : create(request));
     },
+  });
+}
+
+/** @param {object} request */
+async function create(request) {
+  /** @type {{ account: string, notes?: string[] }} */
+  const { account, notes = [] } = await call("POST", "/accounts", request);
+  notify([`Added ${account}.`, ...notes.map(sentence)].join(" "));
+}
+
+/** @param {TrashItem} deleted @param {object} request */
+function offerUndo(deleted, request) {
+  ask({
+    title: `${deleted.name} is in the Trash`,
+    text: `It was ${deleted.cause}. A new account of this name erases it, with its contacts and messages. That cannot be undone.`,
+    fields: button("Bring it back instead", () => {
+      closeDialogs();
+      undo(deleted);
+    }),
+    verb: "Erase and add",
+    danger: true,
+    submit: () => create(request),
   });
 }
 

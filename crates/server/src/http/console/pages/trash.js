@@ -1,10 +1,10 @@
 // The page "Trash": what waits for erasure, and can still be undone.
 
-import { call, get, getPage, path } from "../api.js";
+import { call, get, getPage, isTransient, path } from "../api.js";
 import { may } from "../session.js";
 import { ask } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
-import { searchBox } from "../ui/fields.js";
+import { checkbox, searchBox } from "../ui/fields.js";
 import { bytes, duration, plural, sentence } from "../ui/format.js";
 import { loader, pagedList } from "../ui/loader.js";
 import { notify } from "../ui/notice.js";
@@ -13,7 +13,7 @@ import { banner, button, card, empty, heading, row, small } from "../ui/widgets.
 /**
  * @typedef {object} TrashItem
  * @property {string} id
- * @property {"room" | "limit"} kind
+ * @property {keyof typeof KINDS} kind
  * @property {string} name
  * @property {string} cause
  * @property {number} bytes
@@ -21,30 +21,43 @@ import { banner, button, card, empty, heading, row, small } from "../ui/widgets.
  * @property {number[]} [silent_nodes]
  */
 
+/** What an undo brings back. The nodes measure only some kinds. */
+const KINDS = {
+  room: { label: "Room", returns: "It returns with its options, affiliations, groups and messages.", hasSize: true },
+  account: { label: "Account", returns: "It returns with its password, contacts, messages, rooms and groups.", hasSize: false },
+  group: { label: "Group", returns: "Its members get its contacts and rooms again.", hasSize: false },
+  file: { label: "File", returns: "Its link works again.", hasSize: true },
+  limit: { label: "Setting", returns: "", hasSize: true },
+};
+
 const OFFERED_HOURS = "72";
 
 const HOUR_SECONDS = 3600;
 
 export function trashPage() {
   // A search measures nothing.
-  const search = searchBox("The name of a room", () => list.restart());
-  const room = () => search.value.trim();
+  const search = searchBox("The name of an item", () => list.restart());
+  const name = () => search.value.trim();
+
+  const temporary = checkbox("Show temporary rooms", "temporary");
+  const showsTemporary = () => temporary.querySelector("input")?.checked || undefined;
+  temporary.addEventListener("change", () => list.restart());
 
   const list = pagedList({
-    columns: ["Item", "Size", "Time left", "Actions"],
-    fetch: (paging) => getPage("/trash", "items", { ...paging, room: room() }),
+    columns: ["Item", "Kind", "Size", "Time left", "Actions"],
+    fetch: (paging) => getPage("/trash", "items", { ...paging, name: name(), temporary: showsTemporary() }),
     /** @param {TrashItem} item */
-    cells: (item) => cells(item, room() ? "" : sizeOf(item)),
+    cells: (item) => cells(item, name() || !KINDS[item.kind].hasSize ? "" : sizeOf(item)),
     whenEmpty: () =>
-      room()
-        ? empty("The trash has no room of this name")
-        : empty("The trash is empty", "Deleted accounts and retracted messages never get here."),
+      name()
+        ? empty("The trash has no item of this name")
+        : empty("The trash is empty", "The text of retracted messages never gets here."),
   });
 
   return [
-    heading("Trash", "Rooms that have ended, and data beyond a lowered limit."),
+    heading("Trash", "Rooms that have ended, deleted accounts, groups and files, and data beyond a lowered limit."),
     loader(offer).element,
-    card("Waiting for erasure", list.element, search),
+    card("Waiting for erasure", [temporary, list.element], search),
   ];
 }
 
@@ -57,6 +70,22 @@ export async function undoHours() {
   return Number(settings.find(({ key }) => key === "undo_hours")?.value ?? 0);
 }
 
+/**
+ * The deleted account of this name. Undefined if the trash has none, or this login cannot look.
+ * @param {string} name @returns {Promise<TrashItem | undefined>}
+ */
+export async function deletedAccount(name) {
+  if (!may("rooms")) return undefined;
+
+  try {
+    return (await get("/trash", { kind: "account", name })).items[0];
+  } catch (error) {
+    // A cluster below the feature level refuses the call.
+    if (isTransient(error)) throw error;
+    return undefined;
+  }
+}
+
 async function offer() {
   if ((await undoHours()) !== 0) return [];
   return row(banner("The trash is off, so mistakes cannot be undone.", "warn"), button("Turn it on", turnOn));
@@ -65,7 +94,7 @@ async function offer() {
 function turnOn() {
   ask({
     title: "Turn the trash on?",
-    text: `Destroyed rooms, and what a lowered limit hides, then stay on the disks and in backups for ${OFFERED_HOURS} hours.`,
+    text: `What is deleted, and what a lowered limit hides, then stays on the disks and in backups for ${OFFERED_HOURS} hours.`,
     verb: "Turn on",
     submit: () => call("PUT", "/settings/undo_hours", { value: OFFERED_HOURS, old: "0" }),
     done: "The trash is on.",
@@ -88,9 +117,10 @@ function sizeOf(item) {
 /** @param {TrashItem} item @param {string} size */
 function cells(item, size) {
   const subject = item.name;
-  const id = item.kind === "room" ? ` Id ${item.id}.` : "";
+  const id = item.kind === "limit" ? "" : ` Id ${item.id}.`;
   return [
     [el("bdi", {}, item.name), small(sentence(item.cause) + id)],
+    KINDS[item.kind].label,
     size,
     timeLeft(item.seconds_left),
     row(button("Undo", () => undo(item), { subject }), button("Erase", () => erase(item), { kind: "danger", subject })),
@@ -98,10 +128,10 @@ function cells(item, size) {
 }
 
 /** @param {TrashItem} item */
-function undo({ id, kind, name, cause }) {
+export function undo({ id, kind, name, cause }) {
   ask({
-    title: kind === "room" ? `Bring ${name} back?` : `Set ${name} back?`,
-    text: kind === "room" ? "It returns with its options, affiliations and messages." : `It was ${cause}.`,
+    title: kind === "limit" ? `Set ${name} back?` : `Bring ${name} back?`,
+    text: kind === "limit" ? `It was ${cause}.` : KINDS[kind].returns,
     verb: "Undo",
     async submit() {
       /** @type {{ note: string }} */
@@ -114,7 +144,7 @@ function undo({ id, kind, name, cause }) {
 /** @param {TrashItem} item */
 function erase({ id, kind, name }) {
   ask({
-    title: kind === "room" ? `Erase ${name}?` : `Erase what ${name} hides?`,
+    title: kind === "limit" ? `Erase what ${name} hides?` : `Erase ${name}?`,
     text: "This cannot be undone.",
     verb: "Erase",
     danger: true,

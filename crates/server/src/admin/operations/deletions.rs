@@ -1,0 +1,126 @@
+//! Deletes accounts, and creates accounts whose names a deleted one may hold.
+
+use clap::Args;
+use conclave_accounts::{Account, Source};
+use conclave_cluster::meta::DeleteOptions;
+use conclave_node::Node;
+use conclave_xmpp::{BareJid, Feature};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::accounts::{UserAdd, UserPassword};
+use crate::admin::{AdminContext, AdminResult, Audit, Done, Operation};
+use crate::http::api::schema::AccountName;
+
+const HOUR_MS: u64 = 3_600_000;
+
+/// The account was added or deleted.
+#[derive(Serialize, Deserialize, JsonSchema, Debug)]
+pub struct AccountChanged {
+    /// The bare JID of the account
+    pub account: String,
+    /// What else the caller must know, such as that a deleted account of this name was erased
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserDel {
+    /// romeo or romeo@example.org
+    #[schemars(with = "AccountName")]
+    pub name: String,
+    /// Erase the account at once. By default, it waits in the trash for `undo_hours`
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false, "x-logged" = true))]
+    pub now: bool,
+    /// Erase the files that it has uploaded too. By default, their links keep working
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false, "x-logged" = true))]
+    pub erase_files: bool,
+}
+
+impl Operation for UserDel {
+    fn audit(&self) -> Audit {
+        let verb = if self.now { "delete and erase" } else { "delete" };
+        let files = if self.erase_files { " with its files" } else { "" };
+        Audit::Always(format!("{verb} the account {:?}{files}", self.name))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<AccountChanged> {
+        let node = context.node();
+        let former = node.accounts.holder(&node.accounts.account(&self.name)?);
+
+        let options = DeleteOptions { is_final: self.now || node.erasure.period().is_zero(), erases_files: self.erase_files };
+        let account = node.accounts.delete(&self.name, options, context.actor).await?;
+
+        let notes = self.fate(node, &account).into_iter().chain(former.as_ref().and_then(warning_of_return)).collect();
+        Ok(AccountChanged { account: account.to_string(), notes })
+    }
+}
+
+impl UserDel {
+    /// Says how to undo the deletion, or that nothing can.
+    fn fate(&self, node: &Node, account: &BareJid) -> Option<String> {
+        let meta = node.cluster.meta().borrow().clone();
+        if !meta.has(Feature::AccountTrash) {
+            let level = Feature::AccountTrash.level();
+            return Some(format!(
+                "below feature level {level}, the trash takes no accounts, so the account and its files are erased"
+            ));
+        }
+
+        let Some(trashed) = meta.accounts().trashed(account) else {
+            return (!self.now).then(|| "`undo_hours` is 0, so the account is erased".to_owned());
+        };
+        let hours = node.erasure.trash_calendar().left_ms(trashed.since).div_ceil(HOUR_MS);
+        let files = if trashed.erases_files { "with its files" } else { "and its files stay" };
+        Some(format!("the account waits in the trash for {hours} h, {files}: `conclave trash undo {account}`"))
+    }
+}
+
+fn warning_of_return(account: &Account) -> Option<String> {
+    let source = match account.source {
+        Source::Password => return None,
+        Source::Ldap(_) => "the directory",
+        Source::Token(_) => "the issuer of tokens",
+    };
+    Some(format!("after the erasure, a login creates the account again, unless you remove the person from {source}"))
+}
+
+impl Operation for UserAdd {
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("add the account {:?}", self.0.name))
+    }
+
+    async fn subject(&self, node: &Node) -> Option<String> {
+        node.accounts.holder(&node.accounts.account(&self.0.name).ok()?)?.trashed?;
+        Some("and erase the deleted one of that name".to_owned())
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<AccountChanged> {
+        let accounts = &context.node().accounts;
+        let account = accounts.account(&self.0.name)?;
+        let has_erased = accounts.add_over_trash(&account, &self.0.password, context.actor).await?;
+
+        let note = has_erased.then(|| format!("the deleted account {account} was erased from the trash"));
+        Ok(AccountChanged { account: account.to_string(), notes: Vec::from_iter(note) })
+    }
+}
+
+/// Like [`UserAdd`], but refuses the name of an account in the trash.
+#[derive(Serialize, Deserialize)]
+pub struct UserAddNew(pub UserPassword);
+
+impl Operation for UserAddNew {
+    fn audit(&self) -> Audit {
+        Audit::Always(format!("add the account {:?}", self.0.name))
+    }
+
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
+        let account = context.node().accounts.add(&self.0.name, &self.0.password).await?;
+        Ok(Done { account: account.to_string() })
+    }
+}
